@@ -81,8 +81,7 @@ struct control {
         bool post_needed;
         uint64_t post_ms; /* not before */
         uint64_t gap_ms; /* between the last two; 0: there was a rest */
-        uint64_t posted; /* digest of the last set */
-        bool has_posted;
+        uint64_t posted; /* digest of the last set; 0: none, or a partial one */
 
         struct ownpod *ownpod; /* NULL: no name was given */
         bool pod_asked; /* its uid is known, or that it will not be soon */
@@ -179,11 +178,11 @@ static void on_new_status(void *ctx, const char *ns, const char *name)
                 report_assigned(&c->report, ns, name, service->uid);
 }
 
-/* Building, comparing and taking in a set costs time by its size, on both threads. After a rest it is handed over at once,
- * the next one soon (10,000 addresses: 100 ms); while sets go on changing the pause doubles, to ten times that. */
-static uint64_t next_gap(struct control *c, size_t n, uint64_t now)
+/* Each set wakes the wire thread and may cost the kernel a new filter. After a rest it is handed over at once, the next one soon
+ * (10,000 Services: 22 ms); while changes go on the pause doubles, to ten times that. */
+static uint64_t next_gap(struct control *c, uint64_t now)
 {
-        uint64_t least = 2 + n / 100;
+        uint64_t least = 2 + informer_count(c->feeds[SERVICES].informer) / 500;
         bool rested = c->gap_ms == 0 || now > c->post_ms + 10 * least;
 
         c->gap_ms = rested ? least : MIN(2 * c->gap_ms, 10 * least);
@@ -195,20 +194,19 @@ static void hand_over(struct control *c)
         struct desired *d = NULL;
         uint64_t digest, now = uv_now(c->loop);
 
-        if (view_desired(c->view, &d) < 0) {
+        if (view_next(c->view, &d) < 0) {
                 no_memory(c);
                 c->post_ms = c->retry_ms;
                 return;
         }
         c->post_needed = false;
-        c->post_ms = now + next_gap(c, d->n, now);
-        digest = desired_digest(d);
-        if (c->has_posted && digest == c->posted) {
+        c->post_ms = now + next_gap(c, now);
+        digest = d->is_partial ? 0 : desired_digest(d);
+        if (digest != 0 && digest == c->posted) {
                 desired_free(d);
                 return;
         }
         c->posted = digest;
-        c->has_posted = true;
         c->post(c->ctx, d);
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/fnv.h"
+#include "speaker/ifset.h"
 
 struct set {
         struct desired pub; /* what the header shows; first, so that both are at one address */
@@ -15,6 +16,7 @@ struct set {
         bool mixed; /* they did not come in order */
         uint32_t *slots; /* open addressing: position in pub.vips + 1; 0: free */
         size_t n_slots; /* a power of two, at least twice cap */
+        struct ifset_table names; /* of interfaces */
 };
 
 static struct set *set_of(struct desired *d)
@@ -45,17 +47,17 @@ static int set_grow(struct set *s, size_t cap)
         struct desired_vip *vips;
         uint32_t *slots;
 
-        if (cap > UINT32_MAX / 4)
+        if (cap > INT32_MAX / sizeof(*vips))
                 return -ENOMEM;
         while (n_slots < cap * 2)
                 n_slots *= 2;
-        vips = arena_calloc(s->pub.arena, cap, sizeof(*vips));
-        slots = arena_calloc(s->pub.arena, n_slots, sizeof(*slots));
-        if (!vips || !slots)
+        vips = realloc(s->pub.vips, cap * sizeof(*vips));
+        if (!vips)
                 return -ENOMEM;
-        if (s->pub.n > 0)
-                memcpy(vips, s->pub.vips, s->pub.n * sizeof(*vips));
         s->pub.vips = vips;
+        slots = realloc(s->slots, n_slots * sizeof(*slots));
+        if (!slots)
+                return -ENOMEM;
         s->cap = cap;
         s->slots = slots;
         s->n_slots = n_slots;
@@ -71,8 +73,7 @@ int desired_new(struct desired **ret, size_t max_vips)
         if (!s)
                 return -ENOMEM;
         d = &s->pub;
-        d->arena = arena_new(256);
-        if (!d->arena || set_grow(s, MAX(max_vips, (size_t)1)) < 0) {
+        if (set_grow(s, MAX(max_vips, (size_t)1)) < 0) {
                 (void)desired_free(d);
                 return -ENOMEM;
         }
@@ -82,41 +83,45 @@ int desired_new(struct desired **ret, size_t max_vips)
 
 struct desired *desired_free(struct desired *d)
 {
-        if (!d)
-                return NULL;
-        for (size_t i = 0; i < d->n; i++)
-                line_unref(d->vips[i].line);
-        (void)arena_free(d->arena);
-        free(set_of(d));
+        for (struct desired *next; d; d = next) {
+                next = d->next;
+                for (size_t i = 0; i < d->n; i++)
+                        line_unref(d->vips[i].line);
+                ifset_table_fini(&set_of(d)->names);
+                free(set_of(d)->slots);
+                free(d->vips);
+                free(set_of(d));
+        }
         return NULL;
 }
 
-static int by_name(const void *a, const void *b)
+struct desired *desired_queue(struct desired *waiting, struct desired *d)
 {
-        return strcmp(*(const char *const *)a, *(const char *const *)b);
+        struct desired **end = &waiting;
+
+        if (!d->is_partial)
+                waiting = desired_free(waiting);
+        while (*end)
+                end = &(*end)->next;
+        *end = d;
+        return waiting;
 }
 
-/* @v's names and @more: sorted, unique, copied. */
-static int unite(struct arena *a, struct desired_vip *v, const char *const *more, size_t n)
+/* @v's names and @more: sorted, unique, and kept for as long as the set. */
+static int unite(struct set *s, struct desired_vip *v, const char *const *more, size_t n)
 {
-        const char **all = arena_calloc(a, v->n_interfaces + n, sizeof(*all));
-        size_t out = 1, total = v->n_interfaces;
+        size_t total = v->n_interfaces + n;
+        CLEANUP(freep) const char **all = calloc(total, sizeof(*all));
+        struct ifset *names;
 
         if (!all)
                 return -ENOMEM;
-        if (total > 0)
-                memcpy(all, v->interfaces, total * sizeof(*all));
-        for (size_t i = 0; i < n; i++)
-                if (!desired_vip_allows(v, more[i]) || v->n_interfaces == 0)
-                        all[total++] = arena_dup(a, more[i]);
-        if (!arena_ok(a))
+        for (size_t i = 0; i < total; i++)
+                all[i] = i < n ? more[i] : v->interfaces[i - n];
+        if (ifset_get(&names, &s->names, all, total) < 0)
                 return -ENOMEM;
-        qsort(all, total, sizeof(*all), by_name);
-        for (size_t i = 1; i < total; i++)
-                if (strcmp(all[i], all[out - 1]) != 0)
-                        all[out++] = all[i];
-        v->interfaces = all;
-        v->n_interfaces = (uint32_t)out;
+        v->interfaces = ifset_names(names);
+        v->n_interfaces = (uint32_t)ifset_count(names);
         return 0;
 }
 
@@ -142,7 +147,7 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
                 if (v->n_interfaces == 0)
                         return 0;
                 if (n > 0)
-                        return unite(d->arena, v, interfaces, n);
+                        return unite(s, v, interfaces, n);
                 v->interfaces = NULL;
                 v->n_interfaces = 0;
                 return 0;
@@ -150,11 +155,11 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
         if (d->n > 0 && names_same(&d->vips[d->n - 1], interfaces, n)) { /* as most have */
                 fresh.interfaces = d->vips[d->n - 1].interfaces;
                 fresh.n_interfaces = d->vips[d->n - 1].n_interfaces;
-        } else if (n > 0 && unite(d->arena, &fresh, interfaces, n) < 0) {
+        } else if (n > 0 && unite(s, &fresh, interfaces, n) < 0) {
                 return -ENOMEM;
         }
         if (d->n == s->cap) {
-                if (set_grow(s, s->cap * 2) < 0)
+                if (set_grow(s, s->cap + s->cap / 2 + 1) < 0)
                         return -ENOMEM;
                 slot = slot_of(s, ip);
         }
@@ -174,6 +179,43 @@ void desired_line(struct desired *d, const struct ip *ip, struct line *l)
         }
         line_unref(d->vips[at - 1].line);
         d->vips[at - 1].line = l;
+}
+
+int desired_put(struct desired *d, const struct desired_vip *v)
+{
+        uint32_t slot = *slot_of(set_of(d), &v->ip);
+        size_t at = slot ? slot - 1 : d->n;
+
+        if (slot == 0 && desired_add(d, &v->ip, v->interfaces, v->n_interfaces) < 0)
+                return -ENOMEM;
+        if (!names_same(&d->vips[at], v->interfaces, v->n_interfaces)) {
+                struct desired_vip fresh = { .ip = v->ip, .line = d->vips[at].line };
+
+                if (v->n_interfaces > 0 && unite(set_of(d), &fresh, v->interfaces, v->n_interfaces) < 0)
+                        return -ENOMEM;
+                d->vips[at] = fresh;
+        }
+        d->vips[at].ask = v->ask;
+        desired_line(d, &v->ip, line_ref(v->line));
+        return (int)at;
+}
+
+void desired_drop(struct desired *d, size_t at)
+{
+        struct set *s = set_of(d);
+        size_t i = (size_t)(slot_of(s, &d->vips[at].ip) - s->slots);
+
+        s->slots[i] = 0;
+        /* A search ends at a free slot, so those behind it are entered anew. */
+        for (uint32_t moved; (moved = s->slots[i = (i + 1) & (s->n_slots - 1)]) != 0;) {
+                s->slots[i] = 0;
+                *slot_of(s, &d->vips[moved - 1].ip) = moved;
+        }
+        line_unref(d->vips[at].line);
+        if (at == --d->n)
+                return;
+        *slot_of(s, &d->vips[d->n].ip) = (uint32_t)at + 1;
+        d->vips[at] = d->vips[d->n];
 }
 
 static int by_ip(const void *a, const void *b)

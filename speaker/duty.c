@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. Input only marks work (a question that was answered excepted); duty_tick() decides, so that everything one wake-up
  * of the loop brought is decided together. Looking at one address costs a few comparisons, and all of them are looked at
- * when anything changed. */
+ * when a node changed or a whole set came. */
 #include "speaker/duty_int.h"
 
 #include <errno.h>
@@ -140,18 +140,26 @@ void duty_say(struct duty *d, size_t vip, enum duty_event_type type, enum duty_c
         d->conf.event(d->conf.ctx, &ev);
 }
 
+static void enlist(struct duty *d, size_t vip, uint64_t due_ms)
+{
+        d->due_ms = MIN(d->due_ms, due_ms);
+        if (d->posts[vip].waits)
+                return;
+        d->posts[vip].waits = true;
+        d->waiting[d->n_waiting++] = vip;
+}
+
 void post_wait(struct duty *d, size_t vip, uint64_t until_ms)
 {
-        struct post *p = &d->posts[vip];
+        d->posts[vip].next_ms = until_ms;
+        if (until_ms != NEVER) /* else tick_all() drops it */
+                enlist(d, vip, until_ms);
+}
 
-        p->next_ms = until_ms;
-        if (until_ms == NEVER)
-                return; /* tick_all() drops it */
-        d->due_ms = MIN(d->due_ms, until_ms);
-        if (p->waits)
-                return;
-        p->waits = true;
-        d->waiting[d->n_waiting++] = vip;
+void post_mark(struct duty *d, size_t vip, uint64_t now_ms)
+{
+        d->posts[vip].changed = true;
+        enlist(d, vip, now_ms);
 }
 
 void post_set(struct duty *d, size_t vip, enum duty_state s, uint64_t now_ms)
@@ -304,6 +312,7 @@ void post_consider(struct duty *d, size_t vip, uint64_t now_ms)
 {
         struct node *first = duty_first(d, vip, NULL);
 
+        d->posts[vip].changed = false;
         d->watch_changed = true;
         if (first != d->me) {
                 give_up(d, vip, first, now_ms);
@@ -582,6 +591,9 @@ void duty_tick(struct duty *d, uint64_t now_ms)
                 return;
         if (d->dirty)
                 consider_all(d, now_ms);
+        for (size_t i = 0; i < d->n_waiting; i++)
+                if (d->posts[d->waiting[i]].changed)
+                        post_consider(d, d->waiting[i], now_ms);
         tick_all(d, now_ms);
         if (d->dirty)
                 d->due_ms = now_ms;

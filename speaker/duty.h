@@ -120,6 +120,12 @@ DEFINE_CLEANUP(struct duty, duty_free);
 /* The next set; borrowed until the one after. Addresses that are in both keep their state. Those that are missing are lost at once,
  * and told by their old positions; all else waits for duty_tick(). 0, or -ENOMEM and nothing has changed. */
 int duty_desired(struct duty *d, const struct desired *set, uint64_t now_ms) MUST_CHECK;
+/* The owner carries a partial set over to the one that was given last. First duty_reserve(): 0 or -ENOMEM. Then, for each of its
+ * addresses, duty_put() after desired_put(), or duty_drop() before desired_drop(). Last duty_changed(). */
+int duty_reserve(struct duty *d, const struct desired *partial) MUST_CHECK;
+void duty_put(struct duty *d, size_t vip, bool is_new, uint64_t now_ms);
+void duty_drop(struct duty *d, size_t vip, uint64_t now_ms);
+void duty_changed(struct duty *d);
 /* What the ring says of a node. @meta is taken (free() is enough); NULL: as before. 0 or -ENOMEM. */
 int duty_member(struct duty *d, const char *node, enum duty_status status, struct meta *meta,
         uint64_t now_ms) MUST_CHECK;

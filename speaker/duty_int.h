@@ -37,10 +37,10 @@ struct node {
         struct meta *meta; /* NULL: not told */
         bool gone; /* we took over from it; until it answers again */
         bool watched; /* some address is its, and ours after it */
-        bool in_line; /* of the present set */
         bool holds; /* the holder of some address, when the set came */
         bool heir; /* within duty_heirs() */
         bool bare; /* lives, and where it is on the LAN is not known */
+        unsigned in_line; /* for so many addresses */
         unsigned missed;
         uint64_t came_ms, died_ms; /* when the ring said so last */
         uint64_t missing_ms; /* since when it misses pings */
@@ -62,7 +62,7 @@ struct node {
 
 struct post { /* one address, at the same position as in the set */
         enum duty_state state;
-        struct node *line[LINE_PLACES];
+        struct node *line[LINE_PLACES]; /* NULL behind its end */
         /* Were before us in line until the control loop heard that they are dead: if they live, it is theirs. */
         struct node *ahead[AHEAD_MAX];
         uint8_t n_firsts; /* of ahead: they died as the first in line */
@@ -84,6 +84,7 @@ struct post { /* one address, at the same position as in the set */
         bool told; /* HOLD, YIELD: the event was given */
         bool speaks; /* YIELD: one question of its successor may be answered: that may be yielding to us */
         bool waits; /* stands in duty.waiting */
+        bool changed; /* by duty_put(), and not considered since; it waits */
 };
 
 static inline bool post_is_doubted(const struct post *p, uint64_t now_ms)
@@ -142,6 +143,7 @@ struct node *duty_first(
 size_t duty_place(const struct duty *d, size_t vip, const struct node *n); /* SIZE_MAX: not in line */
 bool duty_before_us(const struct duty *d, size_t vip, const struct node *n); /* in line, or before it died */
 void post_wait(struct duty *d, size_t vip, uint64_t until_ms); /* for post_tick(); NEVER: no more */
+void post_mark(struct duty *d, size_t vip, uint64_t now_ms); /* for post_consider() */
 void post_set(struct duty *d, size_t vip, enum duty_state s, uint64_t now_ms);
 void post_own(struct duty *d, size_t vip, enum duty_cause why, uint64_t now_ms);
 void post_lose(struct duty *d, size_t vip, enum duty_cause why, struct node *to, uint64_t now_ms);

@@ -50,86 +50,89 @@ static int look_up(
         return 0;
 }
 
-/* What the set before has of the address; NULL: nothing. @at goes along with ascending addresses. */
-static const struct desired_vip *find_old(const struct duty *d, const struct ip *ip, size_t *at)
-{
-        while (*at < d->set->n && ip_cmp(&d->set->vips[*at].ip, ip) < 0)
-                ++*at;
-        return *at < d->set->n && ip_equal(&d->set->vips[*at].ip, ip) ? &d->set->vips[*at] : NULL;
-}
-
 static int fill_lines(struct duty *d, const struct desired *set, struct post *posts)
 {
         struct looked_up memo[MEMO] = { { .line = NULL } };
 
-        for (size_t i = 0, at = 0; i < set->n; i++) {
-                const struct desired_vip *v = &set->vips[i], *old = find_old(d, &v->ip, &at);
-
+        for (size_t i = 0; i < set->n; i++) {
                 posts[i].next_ms = NEVER;
-                if (old && old->line == v->line)
-                        memcpy(posts[i].line, d->posts[at].line, sizeof(posts[i].line));
-                else if (v->line && look_up(d, memo, v->line, &posts[i]) < 0)
+                if (set->vips[i].line && look_up(d, memo, set->vips[i].line, &posts[i]) < 0)
                         return -ENOMEM;
         }
         return 0;
 }
 
-/* @h may come back, and is not named by the new line. */
-static bool is_lost(
-        const struct duty *d, const struct node *h, const struct post *now, size_t n_line, uint64_t now_ms)
+/* Of @n in the line of @p; where it is not in it, the length of that. */
+static size_t place_in(const struct post *p, const struct node *n)
 {
-        if (!h || h == d->me || !node_may_live(h, now_ms))
-                return false;
-        for (size_t k = 0; k < n_line; k++)
-                if (now->line[k] == h)
-                        return false;
-        return true;
+        size_t at = 0;
+
+        while (at < LINE_PLACES && p->line[at] && p->line[at] != n)
+                at++;
+        return at;
+}
+
+static void count_line(const struct post *p, int by)
+{
+        for (size_t i = 0; i < LINE_PLACES && p->line[i]; i++)
+                p->line[i]->in_line += (unsigned)by;
+}
+
+/* @h may come back, and is not named by the new line. */
+static bool is_lost(const struct duty *d, const struct node *h, const struct post *now, uint64_t now_ms)
+{
+        return h && h != d->me && node_may_live(h, now_ms) && place_in(now, h) == place_in(now, NULL);
 }
 
 /* What is remembered of the line before, and that line itself. Where gossip alone is cut, who died as the first in line goes
  * on announcing, and of several who did the one who died first: those are forgotten last. */
-static void keep_ahead(struct duty *d, size_t was, struct post *p, size_t n_line, uint64_t now_ms)
+static void keep_ahead(const struct duty *d, const struct post *old, struct post *p, uint64_t now_ms)
 {
-        const struct post *old = &d->posts[was];
-        size_t n = 0, ours = duty_place(d, was, d->me);
+        size_t n = 0, ours = place_in(old, d->me);
         struct node *found[AHEAD_MAX] = { NULL };
 
         for (size_t i = 0; i < old->n_firsts; i++)
-                if (is_lost(d, old->ahead[i], p, n_line, now_ms))
+                if (is_lost(d, old->ahead[i], p, now_ms))
                         found[n++] = old->ahead[i];
-        if (n < AHEAD_MAX && ours > 0 && is_lost(d, old->line[0], p, n_line, now_ms))
+        if (n < AHEAD_MAX && ours > 0 && is_lost(d, old->line[0], p, now_ms))
                 found[n++] = old->line[0];
         p->n_firsts = (uint8_t)n;
         for (size_t i = old->n_firsts; i < AHEAD_MAX && n < AHEAD_MAX; i++)
-                if (is_lost(d, old->ahead[i], p, n_line, now_ms))
+                if (is_lost(d, old->ahead[i], p, now_ms))
                         found[n++] = old->ahead[i];
-        for (size_t i = 1; i < line_count(d->set->vips[was].line) && i < ours && n < AHEAD_MAX; i++)
-                if (is_lost(d, old->line[i], p, n_line, now_ms))
+        for (size_t i = 1; i < ours && n < AHEAD_MAX; i++)
+                if (is_lost(d, old->line[i], p, now_ms))
                         found[n++] = old->line[i];
         memcpy(p->ahead, found, sizeof(found));
 }
 
+/* @p has nothing but its line; all else comes from @old. */
+static void inherit(const struct duty *d, const struct post *old, struct post *p, uint64_t now_ms)
+{
+        struct node *line[LINE_PLACES];
+
+        memcpy(line, p->line, sizeof(line));
+        *p = *old;
+        memcpy(p->line, line, sizeof(line));
+        if (old->ahead[0] || memcmp(old->line, line, sizeof(line)) != 0)
+                keep_ahead(d, old, p, now_ms);
+}
+
+static void withdraw(struct duty *d, size_t vip, uint64_t now_ms)
+{
+        if (d->posts[vip].state != DUTY_SILENT)
+                post_lose(d, vip, DUTY_WITHDRAWN, NULL, now_ms);
+}
+
 static void carry_over(struct duty *d, const struct desired *set, struct post *posts, uint64_t now_ms)
 {
-        size_t at = 0;
+        for (size_t i = 0; i < d->set->n; i++) {
+                const struct desired_vip *v = desired_find(set, &d->set->vips[i].ip);
 
-        for (size_t i = 0; i < d->set->n; i++) { /* both are sorted */
-                const struct desired_vip *v = &d->set->vips[i];
-                const struct post *old = &d->posts[i];
-
-                while (at < set->n && ip_cmp(&set->vips[at].ip, &v->ip) < 0)
-                        at++;
-                if (at < set->n && ip_equal(&set->vips[at].ip, &v->ip)) {
-                        const struct line *line = set->vips[at].line;
-                        struct post fresh = posts[at];
-
-                        posts[at] = *old;
-                        memcpy(posts[at].line, fresh.line, sizeof(fresh.line));
-                        if (line != v->line || old->ahead[0])
-                                keep_ahead(d, i, &posts[at], line_count(line), now_ms);
-                } else if (old->state != DUTY_SILENT) {
-                        post_lose(d, i, DUTY_WITHDRAWN, NULL, now_ms);
-                }
+                if (v)
+                        inherit(d, &d->posts[i], &posts[v - set->vips], now_ms);
+                else
+                        withdraw(d, i, now_ms);
         }
 }
 
@@ -148,7 +151,6 @@ int duty_desired(struct duty *d, const struct desired *set, uint64_t now_ms)
 {
         CLEANUP(freep) struct post *posts = calloc(set->n + 1, sizeof(*posts));
         CLEANUP(freep) size_t *waiting = calloc(2 * set->n + 1, sizeof(*waiting));
-        struct node *n;
 
         if (!posts || !waiting || fill_lines(d, set, posts) < 0)
                 return -ENOMEM;
@@ -159,17 +161,75 @@ int duty_desired(struct duty *d, const struct desired *set, uint64_t now_ms)
         free(d->waiting);
         d->waiting = TAKE(waiting);
         wait_again(d);
-        for (n = d->nodes; n; n = n->hh.next)
-                n->in_line = false;
+        for (struct node *n = d->nodes; n; n = n->hh.next)
+                n->in_line = 0;
         for (size_t i = 0; i < set->n; i++)
-                for (size_t k = 0; k < line_count(set->vips[i].line); k++)
-                        d->posts[i].line[k]->in_line = true;
+                count_line(&d->posts[i], 1);
         d->held_changed = true;
         forget_nodes(d, now_ms);
-        for (n = d->nodes; n; n = n->hh.next)
-                if (n->phase != NO_INQUEST) /* it goes on, however often sets come */
-                        inquest_rebase(d, n);
+        duty_changed(d);
         d->dirty = true;
         d->due_ms = now_ms;
         return 0;
+}
+
+/* ---- single addresses. Nodes are forgotten, and cease to be watched, with the next whole set at the latest ---- */
+
+int duty_reserve(struct duty *d, const struct desired *partial)
+{
+        size_t n = d->set->n + partial->n + 1, *waiting;
+        struct post *posts = realloc(d->posts, n * sizeof(*posts));
+
+        if (!posts)
+                return -ENOMEM;
+        d->posts = posts;
+        waiting = realloc(d->waiting, 2 * n * sizeof(*waiting));
+        if (!waiting)
+                return -ENOMEM;
+        d->waiting = waiting;
+        for (size_t i = 0; i < partial->n; i++)
+                for (size_t k = 0; k < line_count(partial->vips[i].line); k++)
+                        if (!node_get(d, partial->vips[i].line->places[k].node))
+                                return -ENOMEM;
+        return 0;
+}
+
+void duty_put(struct duty *d, size_t vip, bool is_new, uint64_t now_ms)
+{
+        const struct line *line = d->set->vips[vip].line;
+        struct post p = { .next_ms = NEVER };
+
+        for (size_t i = 0; i < line_count(line); i++)
+                p.line[i] = node_find(d, line->places[i].node);
+        count_line(&p, 1);
+        if (!is_new) {
+                count_line(&d->posts[vip], -1);
+                inherit(d, &d->posts[vip], &p, now_ms);
+        }
+        if (p.holder)
+                p.holder->holds = true;
+        d->posts[vip] = p;
+        post_mark(d, vip, now_ms);
+}
+
+void duty_drop(struct duty *d, size_t vip, uint64_t now_ms)
+{
+        size_t last = d->set->n - 1, kept = 0;
+
+        withdraw(d, vip, now_ms);
+        count_line(&d->posts[vip], -1);
+        d->posts[vip] = d->posts[last];
+        for (size_t i = 0; i < d->n_waiting; i++)
+                if (d->waiting[i] != vip)
+                        d->waiting[kept++] = d->waiting[i] == last ? vip : d->waiting[i];
+        d->n_waiting = kept;
+}
+
+void duty_changed(struct duty *d)
+{
+        for (struct node *n = d->nodes; n; n = n->hh.next) {
+                d->held_changed |= n->held_said;
+                if (n->phase != NO_INQUEST) /* it goes on, however often sets come */
+                        inquest_rebase(d, n);
+        }
 }

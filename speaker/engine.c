@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The announced set, the timers, start and end. What fails for want of memory is tried again a second later. */
+/* The timers, start and end. What fails for want of memory is tried again a second later. */
 #include "speaker/engine.h"
 
 #include <errno.h>
@@ -21,7 +21,6 @@ const enum ip_family engine_families[FAMILIES] = { IP_V4, IP_V6 };
 
 static void on_pump(uv_timer_t *t);
 static void on_chores(uv_timer_t *t);
-static void adopt_next(struct engine *e);
 
 void engine_again(struct engine *e)
 {
@@ -88,7 +87,7 @@ static void on_chores(uv_timer_t *t)
         if (e->closing)
                 return;
         if (e->next)
-                adopt_next(e);
+                engine_adopt(e);
         if (e->sync_again)
                 ports_sync(e);
         else
@@ -109,8 +108,10 @@ static void on_slow(uv_timer_t *t)
                 e->groups_dirty = true;
                 ports_groups(e);
         }
-        if (!e->wide &&
-                e->n_asked > e->n_owned) { /* questions for what was given away are nothing to us any more */
+        if (e->dropped ||
+                (!e->wide &&
+                        e->n_asked >
+                                e->n_owned)) { /* questions for what was given away are nothing to us any more */
                 engine_filters(e);
                 ports_filters(e);
         }
@@ -146,126 +147,6 @@ static void on_links_changed(void *ctx)
 
         if (!e->closing)
                 ports_sync(e);
-}
-
-/* The address may be announced where it was not before. */
-static bool widened(const struct desired_vip *was, const struct desired_vip *is)
-{
-        if (was->n_interfaces == 0 || is->n_interfaces == 0)
-                return was->n_interfaces != 0;
-        for (size_t i = 0; i < is->n_interfaces; i++)
-                if (!desired_vip_allows(was, is->interfaces[i]))
-                        return true;
-        return false;
-}
-
-/* One of the first @n in line: it may have to answer at any moment. */
-static bool is_near(const struct engine *e, const struct desired_vip *v, size_t n)
-{
-        for (size_t i = 0; i < line_count(v->line) && i < n; i++)
-                if (strcmp(v->line->places[i].node, e->conf.node) == 0)
-                        return true;
-        return !v->line;
-}
-
-void engine_filters(struct engine *e)
-{
-        struct filter_ranges ours, asked;
-        struct filter f;
-
-        e->unasked = false;
-        e->wide = ports_are_many(e);
-        e->n_asked = 0;
-        for (unsigned side = 0; side < FAMILIES; side++) {
-                filter_ranges(&ours, engine_families[side]);
-                filter_ranges(&asked, engine_families[side]);
-                for (size_t i = 0; i < e->desired->n; i++) {
-                        const struct ip *ip = &e->desired->vips[i].ip;
-                        struct vip *v = &e->vips[i];
-
-                        if (side_of(ip) != side)
-                                continue;
-                        filter_add(&ours, ip);
-                        v->asked = v->own || v->first || e->wide;
-                        e->n_asked += v->asked;
-                        if (v->asked)
-                                filter_add(&asked, ip);
-                }
-                memset(&f, 0, sizeof(f));
-                filter_build(&f, engine_families[side], &ours, &asked);
-                if (memcmp(&f, &e->filter[side], sizeof(f)) == 0)
-                        continue;
-                e->filter[side] = f;
-                e->filter_gen[side]++;
-        }
-}
-
-static void forget(struct engine *e, size_t vip)
-{
-        if (e->vips[vip].stat.requests)
-                wirestat_forget(&e->stat, &e->desired->vips[vip].ip);
-}
-
-/* What is known of the addresses of the old set goes to their places in @d. Both are sorted. */
-static void move_vips(struct engine *e, const struct desired *d, struct vip *vips)
-{
-        const struct desired *old = e->desired;
-        size_t at = 0;
-
-        for (size_t i = 0; i < d->n; i++) {
-                const struct desired_vip *v = &d->vips[i];
-                int c = 1;
-
-                while (at < old->n && (c = ip_cmp(&old->vips[at].ip, &v->ip)) < 0)
-                        forget(e, at++);
-                if (at < old->n && c == 0) {
-                        vips[i] = e->vips[at];
-                        if (vips[i].own && widened(&old->vips[at], v))
-                                announce_restart(e->announce, &v->ip);
-                        at++;
-                }
-                vips[i].near = is_near(e, v, 2);
-                vips[i].first = is_near(e, v, 1);
-        }
-        while (at < old->n)
-                forget(e, at++);
-}
-
-/* Everything that can fail comes first; @d is not taken then. */
-static int adopt(struct engine *e, struct desired *d)
-{
-        CLEANUP(freep) struct vip *vips = calloc(d->n + 1, sizeof(*vips));
-
-        if (!vips || duties_desired(e, d) < 0)
-                return -ENOMEM;
-        move_vips(e, d, vips);
-        (void)desired_free(e->desired);
-        e->desired = d;
-        free(e->vips);
-        e->vips = TAKE(vips);
-        engine_filters(e);
-        e->groups_dirty = true;
-        duties_adopted(e);
-        return 0;
-}
-
-static void adopt_next(struct engine *e)
-{
-        if (adopt(e, e->next) < 0) {
-                engine_warn(e, "no memory for the announced set: the one before stays for now");
-                engine_again(e);
-                return;
-        }
-        e->next = NULL;
-        ports_sync(e);
-}
-
-void engine_desired(struct engine *e, struct desired *d)
-{
-        (void)desired_free(e->next);
-        e->next = d;
-        if (!e->closing)
-                adopt_next(e);
 }
 
 void engine_exclude(struct engine *e, struct exclude *x)

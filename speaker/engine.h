@@ -53,7 +53,7 @@ int engine_new(
         struct engine **ret, uv_loop_t *loop, const struct engine_conf *conf, struct err *e) MUST_CHECK;
 void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx);
 
-void engine_desired(struct engine *e, struct desired *d); /* takes @d */
+void engine_desired(struct engine *e, struct desired *d); /* takes @d; the first one is whole */
 /* The ring; without one they do nothing. */
 void engine_begin(struct engine *e); /* see wire_begin() */
 void engine_peers(struct engine *e, const struct ip *peers, size_t n);

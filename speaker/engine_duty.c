@@ -139,7 +139,8 @@ static void on_own(void *ctx, size_t vip, bool answers)
         v->own = answers;
         e->n_owned += answers ? 1 : (size_t)-1;
         e->owned_changed = true;
-        e->unasked |= answers && !v->asked;
+        if (answers && !v->asked)
+                engine_let_through(e, vip);
         /* It may come from further behind in its line. */
         e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !v->near;
         if (answers)
@@ -196,8 +197,8 @@ static void owned_sync(struct engine *e)
 {
         bool unsaid = e->owned_unsaid;
 
-        if (e->unasked) {
-                engine_filters(e);
+        if (e->ranges_changed) {
+                engine_programs(e);
                 ports_filters(e);
         }
         e->owned_changed = e->owned_unsaid = false;

@@ -51,7 +51,6 @@ struct port {
 
 struct vip { /* beside desired->vips, at the same position */
         struct vipstat stat;
-        uint64_t conflict_ms; /* when the last conflict was reported */
         bool own; /* ours to answer for; else it may become so */
         bool asked; /* the filters let every question for it through */
         bool near; /* ... at once: the socket is in its multicast groups already */
@@ -87,7 +86,7 @@ struct engine {
         uint64_t leaving_ms;
         bool owned_changed; /* since owned_sync() */
         bool owned_unsaid; /* there was no memory to tell the schedule of one */
-        bool unasked; /* questions for one that is ours by now do not come through yet */
+        size_t n_vips[FAMILIES]; /* in the set */
         size_t n_owned, n_asked; /* vip.own, vip.asked */
         const struct port *heard_on; /* while a frame is looked at */
         struct wirestat stat;
@@ -99,6 +98,9 @@ struct engine {
         bool groups_dirty; /* other memberships are wanted, or some failed */
         size_t groups_failed;
         uint64_t groups_refused_ms; /* when that began */
+        struct filter_ranges ours[FAMILIES], asked[FAMILIES];
+        bool ranges_changed; /* perhaps, since the programs were made of them */
+        bool dropped; /* they have addresses that the set has no more */
         struct filter filter[FAMILIES];
         unsigned filter_gen[FAMILIES];
         size_t filter_at; /* the socket that got it last, or is the next */
@@ -137,11 +139,16 @@ extern const enum ip_family engine_families[FAMILIES];
 /* engine.c */
 void engine_again(struct engine *e); /* memory was short: ports_sync() in a second */
 void engine_soon(struct engine *e); /* ports_filters() in a moment */
-void engine_filters(struct engine *e); /* the programs that ports_filters() gives to sockets */
 void engine_warn(struct engine *e, const char *words); /* the same reason at most once a minute */
 void engine_pump(struct engine *e); /* sends what is due */
 void engine_pump_soon(struct engine *e);
 void engine_part_closed(void *engine); /* one of n_open */
+
+/* engine_set.c */
+void engine_adopt(struct engine *e); /* the sets that wait */
+void engine_let_through(struct engine *e, size_t vip); /* adds to the ranges what the address needs now */
+void engine_programs(struct engine *e); /* of the ranges; ports_filters() gives them to sockets */
+void engine_filters(struct engine *e); /* ranges and programs anew, without what is not needed any more */
 
 /* ports.c */
 void ports_sync(struct engine *e);

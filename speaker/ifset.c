@@ -92,6 +92,17 @@ void ifset_unref(struct ifset_table *t, struct ifset *s)
         free(s);
 }
 
+void ifset_table_fini(struct ifset_table *t)
+{
+        struct ifset *s = t->sets;
+
+        HASH_CLEAR(hh, t->sets);
+        for (struct ifset *next; s; s = next) {
+                next = s->hh.next;
+                free(s);
+        }
+}
+
 size_t ifset_count(const struct ifset *s)
 {
         return s ? s->n : 0;

@@ -13,6 +13,7 @@ struct ifset_table {
 int ifset_get(struct ifset **ret, struct ifset_table *t, const char **names, size_t n) MUST_CHECK;
 struct ifset *ifset_ref(struct ifset *s);
 void ifset_unref(struct ifset_table *t, struct ifset *s); /* NULL is fine */
+void ifset_table_fini(struct ifset_table *t); /* frees every set, however many references it has */
 
 size_t ifset_count(const struct ifset *s); /* 0 for NULL */
 const char *const *ifset_names(const struct ifset *s); /* sorted, unique; NULL for NULL */

@@ -300,7 +300,7 @@ static void side_want(struct side *s, unsigned f, bool want)
 
 static bool wanted(const struct engine *e, const struct port *p, unsigned f)
 {
-        for (size_t i = 0; i < e->desired->n; i++)
+        for (size_t i = 0; i < e->desired->n && e->n_vips[f] > 0; i++)
                 if (side_of(&e->desired->vips[i].ip) == f && engine_allows(&e->desired->vips[i], p))
                         return true;
         return false;
@@ -413,7 +413,7 @@ void ports_groups(struct engine *e)
         if (!e->groups_dirty)
                 return;
         for (size_t i = 0; i < e->n_ports; i++)
-                room += e->ports[i]->side[V6].responder ? e->desired->n : 0;
+                room += e->ports[i]->side[V6].responder ? e->n_vips[V6] : 0;
         v = calloc(room + 1, sizeof(*v));
         if (!v) {
                 engine_again(e);

@@ -141,7 +141,8 @@ static void vip_clear(struct view *v, struct vip *p)
         ifset_unref(&v->interfaces, p->interfaces);
         p->interfaces = NULL;
         p->chosen = SIZE_MAX;
-        v->desired_changed |= p->mine;
+        if (p->mine && !v->lines)
+                view_mark_changed(v, p);
         p->mine = p->handed = false;
 }
 
@@ -183,6 +184,7 @@ struct view *view_free(struct view *v)
         free(v->names.p);
         free(v->addresses.p);
         free(v->order.p);
+        free(v->changed.p);
         free(v->sorted);
         free(v->lb_class);
         free(v->node);
@@ -562,38 +564,6 @@ uint64_t view_deadline(const struct view *v)
         return v->held ? MIN(due, v->held->hold_until_ms) : due;
 }
 
-/* Addresses that are ours, or with lines those in which this node is, or was when it was last asked. */
-static bool is_handed_over(const struct view *v, const struct vip *p)
-{
-        return v->lines ? p->handed && p->line : p->mine;
-}
-
-int view_desired(const struct view *v, struct desired **ret)
-{
-        CLEANUP(desired_freep) struct desired *d = NULL;
-        size_t n = 0;
-        int r;
-
-        for (size_t i = 0; i < v->n_sorted; i++)
-                n += is_handed_over(v, v->sorted[i]);
-        r = desired_new(&d, n);
-        if (r < 0)
-                return r;
-        for (size_t i = 0; i < v->n_sorted; i++) {
-                const struct vip *p = v->sorted[i];
-
-                if (!is_handed_over(v, p))
-                        continue;
-                r = desired_add(d, &p->ip, ifset_names(p->interfaces), ifset_count(p->interfaces));
-                if (r < 0)
-                        return r;
-                desired_line(d, &p->ip, line_ref(p->line));
-        }
-        desired_seal(d);
-        *ret = TAKE(d);
-        return 0;
-}
-
 size_t view_others(const struct view *v, struct ip *ips, size_t max)
 {
         size_t n = 0;
@@ -613,14 +583,6 @@ void view_each_holder(
         for (const struct claim *c = p ? p->claims : NULL; c; c = c->next_in_vip)
                 if (c->s->o)
                         fn(ctx, &(struct view_holder){ c->s->key, c->s->name, c->s->o->meta.uid });
-}
-
-bool view_desired_changed(struct view *v)
-{
-        bool changed = v->desired_changed;
-
-        v->desired_changed = false;
-        return changed;
 }
 
 static void set_taken(struct view *v, struct vip *p, bool taken)

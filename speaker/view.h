@@ -104,6 +104,8 @@ uint64_t view_deadline(const struct view *v); /* when to run although nothing is
 bool view_desired_changed(struct view *v);
 /* Every address that is ours, also those without an existing interface: it may appear. A new sealed set. */
 int view_desired(const struct view *v, struct desired **ret) MUST_CHECK;
+/* What the wire thread lacks, if it got all that this gave before: that set, or a partial one. 0, or -ENOMEM and nothing is lost. */
+int view_next(struct view *v, struct desired **ret) MUST_CHECK;
 
 struct view_mine { /* an address that is ours, for one Service */
         struct ip ip;

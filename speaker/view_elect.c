@@ -64,7 +64,8 @@ static void settle(struct view *v, struct vip *p, const struct elect_result *res
         const bool mine = res->chosen != SIZE_MAX && res->chosen == cluster_tables(v->cluster)->me;
 
         if (!v->lines) {
-                v->desired_changed |= mine != p->mine || interfaces != p->interfaces;
+                if (mine != p->mine || interfaces != p->interfaces)
+                        view_mark_changed(v, p);
                 ifset_unref(&v->interfaces, p->interfaces);
                 p->interfaces = interfaces;
         } else if (res->chosen == SIZE_MAX) { /* nobody announces it: nothing is handed over to anybody */

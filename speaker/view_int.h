@@ -80,6 +80,9 @@ struct view {
         struct vservice *dirty, *report; /* stacks */
         struct vservice *held, **held_tail; /* a queue: the hold is the same for all */
         struct vip *dirty_vips;
+        struct scratch changed; /* addresses, since view_next() */
+        size_t n_changed;
+        size_t changes_left; /* until a whole set is due; there is room for them */
         struct voices voices;
         struct scratch ips, places, claims, ads, local, names, addresses, order;
         enum meta_able (*able)(
@@ -96,6 +99,9 @@ void view_mark_vip(struct view *v, struct vip *p);
 /* Moves one item from the count of *at to that of @now; UNCOUNTED is counted nowhere. */
 void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now);
 void view_count_candidates(struct view *v, struct vip *p, size_t now);
+
+/* view_set.c: what is handed over for the address may be different. Never fails. */
+void view_mark_changed(struct view *v, const struct vip *p);
 
 /* view_line.c: the nodes that are handed over, each with the interfaces it may use. 0 or -ENOMEM. */
 int view_make_line(

@@ -41,7 +41,8 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
 
 void view_set_line(struct view *v, struct vip *p, struct line *line)
 {
-        v->desired_changed |= p->handed && line != p->line; /* others' lines are not in the set */
+        if (p->handed && line != p->line) /* others' lines are not in the set */
+                view_mark_changed(v, p);
         if (line != p->line) { /* who had it may not be there any more */
                 ifset_unref(&v->names_kept, p->heir);
                 p->heir = NULL;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The thread, and what crosses to and from it. Over go a desired set and an exclusion list, each in a one-place mailbox:
- * a pointer exchanged atomically, so only the newest counts. Back come events in a bounded queue under a mutex that is
+/* The thread, and what crosses to and from it. Over go desired sets and an exclusion list, each in a one-place mailbox:
+ * a pointer exchanged atomically; partial sets queue up there. Back come events in a bounded queue under a mutex that is
  * held for a few instructions, and the newest view of the links.
  *
  * Closing: the flag `stop` goes over, the engine closes, the wire loop runs dry, the thread's last act is to say `done`;
@@ -683,7 +683,7 @@ void wire_post(struct wire *w, struct desired *d)
                 (void)desired_free(d);
                 return;
         }
-        (void)desired_free(atomic_exchange(&w->next_desired, d)); /* one that was never looked at */
+        atomic_store(&w->next_desired, desired_queue(atomic_exchange(&w->next_desired, NULL), d));
         (void)uv_async_send(&w->wake);
 }
 

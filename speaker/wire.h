@@ -3,7 +3,7 @@
 /* wire - the second thread of the speaker: its own libuv loop, every packet socket, the links, the timers of
  * announcements (and later gossip). It holds the announced set and nothing else decides for it.
  *
- * The control loop hands over whole desired sets and gets observations back; no other state is shared, and no
+ * The control loop hands over desired sets and gets observations back; no other state is shared, and no
  * handler takes a lock that the other thread can hold for long. A relist of 10,000 objects in the control loop does not
  * delay one answer here. */
 #include <uv.h>
@@ -92,7 +92,7 @@ struct wire_conf { /* zero: the default in brackets; copied */
 
 /* Starts the thread. The exclusion file is read at once: one that is there but broken is an error with words. */
 int wire_new(struct wire **ret, uv_loop_t *control, const struct wire_conf *conf, struct err *e) MUST_CHECK;
-/* Hands over the next set; takes @d. Never blocks; only the newest set counts. */
+/* Hands over the next set; takes @d. Never blocks; what came before a whole set may never be looked at. */
 void wire_post(struct wire *w, struct desired *d);
 /* All is known that decides what this node is to announce: it may join the ring, which it does at the latest with the first
  * set. See ring_begin(). */

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "test/lib/sets.h"
+
 #define PING_MS  100
 #define DEATH_MS 5000
 #define META_MS  200
@@ -162,16 +164,10 @@ static void carry_over(struct dw_node *n, const struct desired *next)
 void dw_lines(struct dw *w, size_t i, const char *lines)
 {
         struct dw_node *n = &w->nodes[i];
-        struct desired *next = parse(w, lines), *old = n->set;
+        CLEANUP(desired_freep) struct desired *next = parse(w, lines);
 
         carry_over(n, next);
-        n->set = next;
-        if (n->duty) {
-                n->set = old; /* what goes is told by its old position */
-                ck_assert_int_eq(duty_desired(n->duty, next, w->now_ms), 0);
-                n->set = next;
-        }
-        (void)desired_free(old);
+        sets_adopt(&n->set, w->partial ? sets_between(n->set, next) : TAKE(next), n->duty, w->now_ms);
 }
 
 /* ---- the ring ---- */

@@ -57,6 +57,7 @@ struct dw {
         const char *stranger; /* an address that a foreign host answers for; NULL: none */
         int stranger_lan;
         bool blind; /* nodes that start do not hear of their lines */
+        bool partial; /* dw_lines() tells only what is different; not for a start, nor for foreign nodes */
         bool proxy; /* somebody answers broadcast questions in the name of node n0, living or not */
         struct dw_message *queue;
         size_t n_queue, cap_queue;

@@ -252,6 +252,20 @@ static struct desired *lines(struct duties_member *m)
         return set;
 }
 
+/* The same addresses, with other lines: those that differ, one by one. Takes @set. */
+static void put_changes(struct duties_member *m, struct desired *set, uint64_t now_ms)
+{
+        must(duty_reserve(m->duty, set));
+        for (size_t v = 0; v < set->n; v++) {
+                if (set->vips[v].line == m->set->vips[v].line)
+                        continue;
+                desired_line(m->set, &set->vips[v].ip, line_ref(set->vips[v].line));
+                duty_put(m->duty, v, false, now_ms);
+        }
+        duty_changed(m->duty);
+        (void)desired_free(set);
+}
+
 static void on_tick(void *layer, uint64_t now_ms)
 {
         struct duties_member *m = layer;
@@ -268,10 +282,14 @@ static void on_tick(void *layer, uint64_t now_ms)
         if (now_ms >= m->set_ms) {
                 struct desired *old = m->set;
 
-                m->set = lines(m);
                 m->set_ms = UINT64_MAX;
-                must(duty_desired(m->duty, m->set, now_ms));
-                (void)desired_free(old);
+                if (old && now_ms % 2 > 0) {
+                        put_changes(m, lines(m), now_ms);
+                } else {
+                        m->set = lines(m);
+                        must(duty_desired(m->duty, m->set, now_ms));
+                        (void)desired_free(old);
+                }
                 m->all->changed = true;
         }
         duty_tick(m->duty, now_ms);

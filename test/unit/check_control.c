@@ -64,10 +64,11 @@ static void on_post(void *ctx, struct desired *d)
         char text[IP_TEXT_MAX];
 
         r->n_posts++;
-        r->desired[0] = '\0';
+        if (!d->is_partial) /* of so many none goes here */
+                r->desired[0] = '\0';
         for (size_t i = 0; i < d->n; i++) {
                 (void)snprintf(r->desired + strlen(r->desired), sizeof(r->desired) - strlen(r->desired),
-                        "%s%s", i > 0 ? " " : "", ip_format(&d->vips[i].ip, text));
+                        "%s%s", *r->desired ? " " : "", ip_format(&d->vips[i].ip, text));
                 if (!r->ring && !d->vips[i].ask)
                         tell_duty(r, &d->vips[i].ip, DUTY_TAKEN, DUTY_FIRST);
         }

@@ -135,7 +135,7 @@ static void on_wire(void *ctx, const struct wire_event *ev)
 static void post(void *ctx, struct desired *d)
 {
         (void)ctx;
-        w.n_desired = d->n;
+        w.n_desired = d->n + (d->is_partial ? w.n_desired : 0); /* here they only come */
         wire_post(w.wire, d);
 }
 

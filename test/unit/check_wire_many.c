@@ -9,6 +9,7 @@
 #include "common/mac.h"
 #include "speaker/announce.h"
 #include "speaker/arp.h"
+#include "test/lib/fault.h"
 #include "test/lib/unit.h"
 #include "test/lib/wirebench.h"
 
@@ -179,6 +180,55 @@ START_TEST(a_full_queue)
 }
 END_TEST
 
+/* "+ADDRESS" or "-ADDRESS" */
+static struct desired *change(const char *text)
+{
+        struct desired *d = bench_desired(NULL, (const char *const[]){ text + 1, NULL });
+
+        d->is_partial = true;
+        d->vips[0].gone = text[0] == '-';
+        return d;
+}
+
+/* Through the thread's mailbox; and without a thread, while the first, second, ... allocation fails. */
+START_TEST(single_changes)
+{
+        static const char *const changes[] = { "+10.9.7.7@a0", "-10.9.0.0", "+10.9.0.1@other", "-10.9.9.9",
+                "+2001:db8::7" };
+        struct bench b;
+        int b0;
+
+        if (!lan_new())
+                return;
+        lan_veth("a0", "b0", 0);
+        b0 = lan_socket("b0", true);
+        if (_i == 0)
+                bench_start(&b, NULL);
+        else
+                bench_start_here(&b);
+        BENCH_OWN(&b, NULL, "10.9.0.0", "10.9.0.1", "10.9.0.2", "10.9.200.1");
+        (void)bench_until_answered(&b, b0, "10.9.0.0");
+        for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
+                struct desired *d = change(changes[i]);
+
+                if (_i > 0 && i == 0)
+                        fault_arm((unsigned)_i - 1);
+                if (_i == 0)
+                        wire_post(b.wire, d);
+                else
+                        engine_desired(b.engine, d);
+                (void)fault_disarm();
+        }
+        (void)bench_until_answered(&b, b0, "10.9.7.7");
+        (void)bench_until_answered(&b, b0, "2001:db8::7");
+        ck_assert_uint_eq(bench_answers_before(&b, b0, "10.9.0.0", "10.9.200.1"), 0);
+        ck_assert_uint_eq(bench_answers_before(&b, b0, "10.9.0.1", "10.9.0.2"), 0);
+        ck_assert(!b.reg || bench_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.0.0\"}") < 0);
+        ck_assert(!b.reg || bench_metric(&b, "metallb_layer2_responses_sent{ip=\"10.9.7.7\"}") > 0);
+        bench_stop(&b);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("wire_many");
@@ -188,6 +238,7 @@ int main(void)
         tcase_add_loop_test(tc, a_thousand_at_once, 0, 2);
         tcase_add_loop_test(tc, who_hears_it_may_ask, 0, 4);
         tcase_add_test(tc, a_full_queue);
+        tcase_add_loop_test(tc, single_changes, 0, 10);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }

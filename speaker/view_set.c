@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* view_set - what is handed to the wire thread. Pure.
+ *
+ * A change goes over by itself, so that it costs the same however many addresses there are. Once a certain share of them has
+ * changed, all go over, and the wire thread lets go of what only the old ones needed: memory, nodes, ranges in its filters. */
+#include <errno.h>
+
+#include "speaker/view_int.h"
+
+#define SHARE 16 /* one in so many */
+
+void view_mark_changed(struct view *v, const struct vip *p)
+{
+        v->desired_changed = true;
+        if (v->changes_left == 0)
+                return;
+        v->changes_left--;
+        ((struct ip *)v->changed.p)[v->n_changed++] = p->ip;
+}
+
+bool view_desired_changed(struct view *v)
+{
+        bool changed = v->desired_changed;
+
+        v->desired_changed = false;
+        return changed;
+}
+
+/* Addresses that are ours, or with lines those in which this node is, or was when it was last asked. */
+static bool is_handed_over(const struct view *v, const struct vip *p)
+{
+        return v->lines ? p->handed && p->line : p->mine;
+}
+
+static int add(struct desired *d, const struct vip *p)
+{
+        int r = desired_add(d, &p->ip, ifset_names(p->interfaces), ifset_count(p->interfaces));
+
+        if (r == 0)
+                desired_line(d, &p->ip, line_ref(p->line));
+        return r;
+}
+
+int view_desired(const struct view *v, struct desired **ret)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+        size_t n = 0;
+
+        for (size_t i = 0; i < v->n_sorted; i++)
+                n += is_handed_over(v, v->sorted[i]);
+        if (desired_new(&d, n + n / SHARE) < 0)
+                return -ENOMEM;
+        for (size_t i = 0; i < v->n_sorted; i++)
+                if (is_handed_over(v, v->sorted[i]) && add(d, v->sorted[i]) < 0)
+                        return -ENOMEM;
+        desired_seal(d);
+        *ret = TAKE(d);
+        return 0;
+}
+
+static int add_change(const struct view *v, struct desired *d, const struct ip *ip)
+{
+        const struct vip *p;
+        int at;
+
+        HASH_FIND(hh, v->vips, ip, sizeof(*ip), p);
+        if (p && is_handed_over(v, p))
+                return add(d, p);
+        at = desired_put(d, &(struct desired_vip){ .ip = *ip });
+        if (at >= 0)
+                d->vips[at].gone = true;
+        return MIN(at, 0);
+}
+
+int view_next(struct view *v, struct desired **ret)
+{
+        CLEANUP(desired_freep) struct desired *d = NULL;
+
+        if (v->changes_left == 0) {
+                if (view_desired(v, &d) < 0 || view_scratch(&v->changed, d->n / SHARE, sizeof(struct ip)) < 0)
+                        return -ENOMEM;
+                v->changes_left = d->n / SHARE;
+        } else {
+                if (desired_new(&d, v->n_changed) < 0)
+                        return -ENOMEM;
+                for (size_t i = 0; i < v->n_changed; i++)
+                        if (add_change(v, d, (const struct ip *)v->changed.p + i) < 0)
+                                return -ENOMEM;
+                d->is_partial = true;
+                desired_seal(d);
+        }
+        v->n_changed = 0;
+        *ret = TAKE(d);
+        return 0;
+}

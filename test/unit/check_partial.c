@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Changes that go to the wire thread by themselves come to the same as whole sets. */
+#include <stdio.h>
+
+#include "common/buf.h"
+#include "common/rng.h"
+#include "test/lib/dutyworld.h"
+#include "test/lib/sets.h"
+#include "test/lib/story.h"
+#include "test/lib/unit.h"
+
+#define SERVICES 150
+#define VIPS     12
+
+static const struct {
+        const char *posted, *waiting; /* W: a whole set, p: a partial one; those that wait by their numbers */
+} queues[] = { { "W", "0" }, { "WW", "1" }, { "Wpp", "012" }, { "pp", "01" }, { "WpWp", "23" } };
+
+START_TEST(a_whole_set_replaces_those_that_wait)
+{
+        CLEANUP(desired_freep) struct desired *first = NULL;
+        CLEANUP(buf_fini) struct buf got = BUF_INIT;
+
+        for (uint8_t i = 0; queues[_i].posted[i]; i++) {
+                struct desired *d = NULL;
+
+                ck_assert_int_eq(desired_new(&d, 1), 0);
+                ck_assert_int_eq(desired_add(d, &(struct ip){ IP_V4, { i } }, NULL, 0), 0);
+                d->is_partial = queues[_i].posted[i] == 'p';
+                first = desired_queue(first, d);
+        }
+        for (const struct desired *d = first; d; d = d->next)
+                buf_addf(&got, "%u", d->vips[0].ip.b[0]);
+        ck_assert_str_eq(buf_str(&got), queues[_i].waiting);
+}
+END_TEST
+
+static void put_service(struct story *w, struct rng *rng, unsigned i)
+{
+        static const char *const how[] = { "", "", " local", " l:lan=b", " type=ClusterIP" };
+        char line[128];
+
+        (void)snprintf(line, sizeof(line), "svc s%u %s%u%s", i,
+                i % 4 ? "10.4.11." : "2001:db8::", (unsigned)rng_below(rng, 250) + 1,
+                how[rng_below(rng, ARRAY_LEN(how))]);
+        story_obey(w, line, "");
+        (void)snprintf(line, sizeof(line), "slice s%u s%u n%u=ready", i, i, (unsigned)rng_below(rng, 2) + 1);
+        story_obey(w, line, "");
+}
+
+/* With lines and without. */
+START_TEST(the_view_hands_over_what_changed)
+{
+        static const struct members everybody;
+        static struct story w;
+        CLEANUP(desired_freep) struct desired *have = NULL;
+        const struct view_conf conf = {
+                .node = "n1", .lb_class = "", .members = &everybody, .lines = _i > 0
+        };
+        struct rng rng = { 5 };
+        unsigned n_partial = 0, n_whole = 0;
+
+        w = (struct story){ .by_hand = true };
+        ck_assert_int_eq(view_new(&w.view, &conf), 0);
+        story_obey(&w, "basic", "");
+        story_obey(&w, "node- n3", "");
+        story_obey(&w, "ad a {\"interfaces\":[\"eth0\"]}", "");
+        story_obey(&w,
+                "ad b {\"interfaces\":[\"eth1\"],\"serviceSelectors\":[{\"matchLabels\":{\"lan\":\"b\"}}]}",
+                "");
+        for (unsigned step = 0; step < 3000; step++) {
+                CLEANUP(desired_freep) struct desired *whole = NULL, *wrong = NULL;
+                struct desired *d = NULL;
+
+                put_service(&w, &rng, step % SERVICES);
+                story_run(&w);
+                if (view_desired_changed(w.view) || !have) {
+                        ck_assert_int_eq(view_next(w.view, &d), 0);
+                        ck_assert(!d->is_partial || d->n <= 2); /* the one it had, the one it has */
+                        n_partial += d->is_partial;
+                        n_whole += !d->is_partial;
+                        sets_adopt(&have, d, NULL, 0);
+                }
+                ck_assert_int_eq(view_desired(w.view, &whole), 0);
+                wrong = sets_between(have, whole);
+                ck_assert_msg(wrong->n == 0 && have->n == whole->n, "step %u", step);
+        }
+        ck_assert_uint_gt(n_partial, 300);
+        ck_assert_uint_gt(n_whole, 300);
+        story_fini(&w);
+}
+END_TEST
+
+/* Addresses come, go and move while others are being asked for or handed over, and while a node is missed. */
+START_TEST(duty_follows_single_changes)
+{
+        static const char *const lines[] = { NULL, "n0,n1,n2", "n1,n2,n0", "n2,n0,n1", "n0,n2,n1" };
+        static struct dw w;
+        const char *line[VIPS] = { NULL };
+        struct rng rng = { (uint64_t)_i };
+        char ip[32];
+
+        dw_init(&w, 3, "10.0.0.99=n1,n2,n0");
+        for (size_t i = 0; i < 3; i++)
+                dw_start(&w, i);
+        dw_run(&w, 1000);
+        dw_measure(&w);
+        w.partial = true;
+        for (unsigned step = 1; step <= 100; step++) {
+                CLEANUP(buf_fini) struct buf all = BUF_INIT;
+                bool died = step >= 55;
+
+                if (step == 55)
+                        dw_kill(&w, 0);
+                line[rng_below(&rng, VIPS)] = lines[rng_below(&rng, ARRAY_LEN(lines))];
+                buf_adds(&all, w.lines);
+                for (unsigned v = 0; v < VIPS; v++)
+                        if (line[v])
+                                buf_addf(&all, " 10.0.0.%u=%s", v + 1, line[v]);
+                for (size_t i = died; i < 3; i++)
+                        dw_lines(&w, i, buf_str(&all));
+                dw_run(&w, step % 10 ? rng_below(&rng, 60) : 1500);
+                for (unsigned v = 0; v < VIPS && step % 10 == 0; v++) {
+                        int want = !line[v] ? -1 : line[v][died && line[v][1] == '0' ? 4 : 1] - '0';
+
+                        (void)snprintf(ip, sizeof(ip), "10.0.0.%u", v + 1);
+                        ck_assert_msg(dw_owner(&w, ip, 1) == want, "step %u: %s is with %d", step, ip,
+                                dw_owner(&w, ip, 1));
+                }
+        }
+        ck_assert_uint_eq(w.silent_ms[0] + w.double_ms[0], 0);
+        dw_fini(&w);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("partial");
+        TCase *tc = tcase_create("partial");
+
+        tcase_set_timeout(tc, 60);
+        tcase_add_loop_test(tc, a_whole_set_replaces_those_that_wait, 0, (int)ARRAY_LEN(queues));
+        tcase_add_loop_test(tc, the_view_hands_over_what_changed, 0, 2);
+        tcase_add_loop_test(tc, duty_follows_single_changes, 0, 10);
+        suite_add_tcase(s, tc);
+        return unit_main(s);
+}
