@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* ipam - who holds which address, which are free, and who waits for what.
- * Pure: no clock, log or I/O; time comes in as monotonic milliseconds. One object lives as long as the process; it is
- * edited in place, never rebuilt. Every call is atomic: a refusal or -ENOMEM leaves everything as it was.
+ * Pure: no clock, log or I/O; time comes in as monotonic milliseconds. One object lives while its process leads, and is
+ * edited in place. Every call is atomic: a refusal or -ENOMEM leaves everything as it was.
  *
  * Free space is kept per pool and family as a balanced tree of intervals in pool order (ranges in spec order,
  * ascending inside), so the lowest usable address costs O(log n) whatever the size of the pool.

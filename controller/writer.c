@@ -387,7 +387,7 @@ int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *co
         TAILQ_INIT(&w->flying);
         TAILQ_INIT(&w->delayed);
         TAILQ_INIT(&w->over);
-        w->max_in_flight = conf->max_in_flight ? conf->max_in_flight : 16;
+        w->max_in_flight = conf->max_in_flight ? conf->max_in_flight : WRITER_IN_FLIGHT;
         w->timeout_ms = conf->timeout_ms ? conf->timeout_ms : 5000;
         w->may_send = conf->may_send;
         w->on_room = conf->on_room;

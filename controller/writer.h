@@ -11,6 +11,8 @@
  * Nothing is sent while conf.may_send() says no (not the leader, or not long enough). */
 #include "common/kube/kube.h"
 
+#define WRITER_IN_FLIGHT 16
+
 struct writer;
 struct writer_job; /* owned by the writer */
 
@@ -42,7 +44,7 @@ struct writer_call { /* copied */
 };
 
 struct writer_conf {
-        unsigned max_in_flight; /* 0: 16 */
+        unsigned max_in_flight; /* 0: WRITER_IN_FLIGHT */
         unsigned timeout_ms; /* of one request; 0: 5000 */
         bool (*may_send)(void *ctx, unsigned for_ms); /* NULL: always */
         void (*on_room)(void *ctx); /* a job ended and writer_has_room(); NULL: nobody asks */

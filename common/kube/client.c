@@ -35,7 +35,7 @@ struct kube {
         struct curl_uv *cu;
         struct creds *creds;
         struct metrics *reg;
-        struct family *requests;
+        struct family *requests, *rest_requests;
         struct series *probe_failures, *connections;
         uint64_t connections_told;
 
@@ -98,6 +98,9 @@ static void count_request(const struct kube_request *r)
         series_add(metrics_with(r->k->requests, r->call.verb ? r->call.verb : "",
                            r->call.resource ? r->call.resource : "", code),
                 1);
+        series_add(metrics_with(r->k->rest_requests, r->code == 0 ? code : "<error>", r->k->server.host,
+                           r->call.method),
+                1);
 }
 
 static void count_connections(struct kube *k)
@@ -111,11 +114,14 @@ static void count_connections(struct kube *k)
 static int metrics_init(struct kube *k)
 {
         static const char *const labels[] = { "verb", "resource", "code", NULL };
+        static const char *const rest_labels[] = { "code", "host", "method", NULL };
 
         if (!k->reg)
                 return 0;
         k->requests = metrics_family(k->reg, METRIC_COUNTER, "metallb_k8s_api_requests_total",
                 "Requests to the Kubernetes API by outcome; code \"error\": no answer.", labels, NULL, 0);
+        k->rest_requests = metrics_family(k->reg, METRIC_COUNTER, "rest_client_requests_total",
+                "Requests to the Kubernetes API, with the labels of client-go.", rest_labels, NULL, 0);
         k->probe_failures =
                 metrics_series(metrics_family(k->reg, METRIC_COUNTER, "metallb_k8s_api_probe_failures_total",
                                        "Times the Kubernetes API was given up because nothing came any more.",
@@ -125,7 +131,7 @@ static int metrics_init(struct kube *k)
                 metrics_series(metrics_family(k->reg, METRIC_COUNTER, "metallb_k8s_api_connections_total",
                                        "Connections to the Kubernetes API tried.", NULL, NULL, 0),
                         (const char *const[]){ NULL });
-        return k->requests && k->probe_failures && k->connections ? 0 : -ENOMEM;
+        return k->requests && k->rest_requests && k->probe_failures && k->connections ? 0 : -ENOMEM;
 }
 
 /* ---- moving requests between states ---- */

@@ -63,24 +63,35 @@ static char *url_part(CURLU *u, CURLUPart part)
         return curl_url_get(u, part, &text, CURLU_DEFAULT_PORT) == CURLUE_OK ? text : NULL;
 }
 
+static char *host_and_port(CURLU *u) /* NULL: no memory */
+{
+        CLEANUP(buf_fini) struct buf both = BUF_INIT;
+        char *host = url_part(u, CURLUPART_HOST), *port = url_part(u, CURLUPART_PORT);
+
+        if (host && port)
+                buf_addf(&both, "%s:%s", host, port);
+        curl_free(host);
+        curl_free(port);
+        return both.len > 0 ? buf_take(&both) : NULL;
+}
+
 /* Connects to the server's host while URL, SNI and certificate check use the name that the kubeconfig gives. */
 static int rename_server(struct exchange_server *s, CURLU *u, const char *name)
 {
         struct buf to = BUF_INIT, host_header = BUF_INIT;
-        char *host = url_part(u, CURLUPART_HOST), *port = url_part(u, CURLUPART_PORT), *url = NULL;
+        char *port = url_part(u, CURLUPART_PORT), *url = NULL;
         int r = -ENOMEM;
 
-        if (host && port && curl_url_set(u, CURLUPART_HOST, name, 0) == CURLUE_OK &&
+        if (port && curl_url_set(u, CURLUPART_HOST, name, 0) == CURLUE_OK &&
                 curl_url_get(u, CURLUPART_URL, &url, 0) == CURLUE_OK) {
-                buf_addf(&to, "%s:%s:%s:%s", name, port, host, port);
-                buf_addf(&host_header, "Host: %s:%s", host, port);
+                buf_addf(&to, "%s:%s:%s", name, port, s->host);
+                buf_addf(&host_header, "Host: %s", s->host);
                 s->connect_to = buf_ok(&to) ? curl_slist_append(NULL, buf_str(&to)) : NULL;
                 s->host_header = buf_take(&host_header);
                 r = s->connect_to && s->host_header ? copy(&s->base, url) : -ENOMEM;
         }
         buf_fini(&to);
         buf_fini(&host_header);
-        curl_free(host);
         curl_free(port);
         curl_free(url);
         return r;
@@ -114,6 +125,8 @@ int exchange_server_init(struct exchange_server *ret, const struct kube_conf *co
                 r = -ENOMEM;
         else if (code != CURLUE_OK)
                 r = err_set(e, -EINVAL, "server \"%s\" is no URL", conf->server);
+        if (r == 0 && !(s.host = host_and_port(u)))
+                r = -ENOMEM;
         s.is_tls = strncmp(conf->server, "https:", 6) == 0;
         s.proxy = conf->proxy_url ? conf->proxy_url : r == 0 && is_local(u) ? "" : NULL;
         if (r == 0 && conf->tls_server_name)
@@ -158,6 +171,7 @@ void exchange_server_fini(struct exchange_server *s)
         exchange_server_renew(s);
         free(s->base);
         curl_slist_free_all(s->connect_to);
+        free(s->host);
         free(s->host_header);
         free(s->user_agent);
         *s = (struct exchange_server){ .base = NULL };

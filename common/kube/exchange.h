@@ -51,6 +51,7 @@ struct exchange_server { /* what each request needs to know of the server; built
         char *base; /* URL up to the path */
         struct curl_slist *connect_to; /* "name:port:host:port" when the TLS name is another; else NULL */
         char *host_header; /* with connect_to */
+        char *host; /* "host:port" */
         char *user_agent;
         const char *proxy; /* "": none; NULL: what the environment says */
         bool is_tls;

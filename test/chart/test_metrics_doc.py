@@ -10,7 +10,7 @@ from test.chart.chart import CHART, ROOT, render
 from test.lab.panels import heading, shown
 
 DOC = ROOT / "docs/metrics.md"
-NAME = re.compile(r'"((?:metallb|process|certwatcher|controller_runtime)_[a-z0-9_]+)"')
+NAME = re.compile(r'"((?:metallb|process|certwatcher|controller_runtime|workqueue|rest_client)_[a-z0-9_]+)"')
 
 
 def documented() -> dict[str, tuple[str, list[str]]]:

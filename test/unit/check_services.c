@@ -346,6 +346,38 @@ START_TEST(an_address_that_cannot_leave_is_shown_nowhere_else)
 }
 END_TEST
 
+/* Refused, written, and looked at once more when that has come back. */
+START_TEST(counted_by_the_names_of_metallbs_libraries)
+{
+        static const char *const lines[] = {
+                "controller_runtime_reconcile_total{controller=\"service\",result=\"error\"} 1\n",
+                "controller_runtime_reconcile_total{controller=\"service\",result=\"success\"} 2\n",
+                "controller_runtime_reconcile_errors_total{controller=\"service\"} 1\n",
+                "controller_runtime_reconcile_time_seconds_count{controller=\"service\"} 2\n",
+                "controller_runtime_active_workers{controller=\"service\"} 0\n",
+                "workqueue_adds_total{controller=\"service\",name=\"service\"} 3\n",
+                "workqueue_queue_duration_seconds_count{controller=\"service\",name=\"service\"} 3\n",
+                "workqueue_retries_total{controller=\"service\",name=\"service\"} 1\n",
+                "rest_client_requests_total{code=\"422\",host=\"127.0.0.1:",
+        };
+        CLEANUP(buf_fini) struct buf text = BUF_INIT;
+        struct scene s;
+
+        scene_init(&s);
+        scene_put_pool(&s, "p", "10.0.0.0/24");
+        scene_put_service(&s, "s0", "LoadBalancer", "{}");
+        s.fault = 422;
+        s.faults_left = 1;
+        s.contains = "/s0/status";
+        scene_open(&s);
+        fake_run_for(&s.loop, 1500);
+        metrics_print(s.m, &text);
+        for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+                ck_assert_msg(strstr(buf_str(&text), lines[i]) != NULL, "%s", lines[i]);
+        scene_fini(&s);
+}
+END_TEST
+
 /* Both ask for the other's address, and the status of s1 cannot be changed: s0 keeps showing what it had, and is told. */
 START_TEST(an_exchange_with_one_that_cannot_be_written)
 {
@@ -565,6 +597,7 @@ static Suite *suite(void)
         tcase_add_test(tc, another_load_balancer_is_left_alone_until_a_pool_serves);
         tcase_add_test(tc, who_has_none_comes_before_who_has_another_load_balancers);
         tcase_add_test(tc, what_another_class_shows_is_given_to_nobody);
+        tcase_add_test(tc, counted_by_the_names_of_metallbs_libraries);
         suite_add_tcase(s, tc);
         return s;
 }

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* No address stands in two statuses: one that a Service has lost is leaving until its status is written, and whoever is to have
+ * it next waits for that. */
+#include <errno.h>
+
+#include "controller/services_int.h"
+
+#define LEAVING_MS   10000 /* for somebody else's write, before it is said */
+#define SAY_AGAIN_MS 600000
+#define SHOWN_MAX    4 /* addresses of one status that are followed; we never write more than two */
+
+/* Addresses that it had to give up, but that its status still has. */
+int leaving_set(struct record *r, const struct ip *ips, size_t n)
+{
+        int code = ipam_set_shown(r->s->conf.ipam, r->key, ips, n);
+
+        if (code > 0)
+                services_wake_awaiting(r->s);
+        return MIN(code, 0);
+}
+
+static bool will_show(const struct record *r, const struct plan *p, const struct ip *ip)
+{
+        return p ? service_ingress_of(p->ingress, p->n_ingress, ip) != NULL
+                 : ipam_holds(r->s->conf.ipam, r->key, ip);
+}
+
+/* Remembers what stands in its status and will not stay, until that is written: what the plan takes out, or, before it
+ * could be planned (@p NULL), what it does not hold, be it there already or just being written. */
+int leaving_note(struct record *r, const struct service *now_service, const struct plan *p)
+{
+        const struct service_ingress *v = now_service ? now_service->ingress : NULL;
+        size_t n = 0, n_ingress = now_service && !(p && !p->ingress_differs) ? now_service->n_ingress : 0;
+        struct ip ips[SHOWN_MAX];
+
+        for (size_t i = 0; i < n_ingress && n < SHOWN_MAX; i++)
+                if (ip_parse(&ips[n], v[i].ip) == 0 && !will_show(r, p, &ips[n]))
+                        n++;
+        for (size_t i = 0; !p && r->state == WRITING && i < r->n_shows && n < SHOWN_MAX; i++)
+                if (!will_show(r, p, &r->shows[i]) && !service_ingress_of(v, n_ingress, &r->shows[i]))
+                        ips[n++] = r->shows[i];
+        return leaving_set(r, ips, n);
+}
+
+/* An exchange of addresses took from these what their statuses still show: nobody may show that before it is gone there. */
+int leaving_note_moved(struct services *s)
+{
+        const char *key;
+        int code = 0;
+
+        while ((key = ipam_moved(s->conf.ipam))) {
+                struct record *r = record_find(s, key);
+
+                if (r && leaving_note(r, record_cached(r), NULL) < 0)
+                        code = -ENOMEM;
+        }
+        return code;
+}
+
+/* Written: what it does not show is gone. What it shows and lost meanwhile has yet to leave. */
+void leaving_end(struct record *r)
+{
+        struct ip ips[ARRAY_LEN(r->shows)];
+        size_t n = 0;
+
+        for (size_t i = 0; i < r->n_shows; i++)
+                if (!will_show(r, NULL, &r->shows[i]))
+                        ips[n++] = r->shows[i];
+        (void)leaving_set(r, ips, n); /* no memory: what was left before stays so until it is planned */
+}
+
+/* Long enough that its owner wonders. */
+static void say_awaits(
+        struct record *r, const struct service *now_service, const struct ip *ip, const char *who)
+{
+        const struct event_object on = { "v1", "Service", r->ns, r->name, now_service->meta.uid };
+        char text[IP_TEXT_MAX];
+
+        events_say(r->s->conf.events, &on, EVENT_WARNING, "AddressStillShown",
+                "%s is given to this Service, but still stands in the status of Service %s",
+                ip_format(ip, text), who);
+}
+
+/* Each waits for the next one's status, and the last one for that of @r. */
+static bool is_round(const struct record *r, const struct record *o)
+{
+        for (int i = 0; i < 32 && o && o != r; i++)
+                o = record_waits(o, FOR_STATUS) ? o->awaits : NULL;
+        return o == r;
+}
+
+static void await_status(struct record *r, struct record *other, uint64_t for_ms)
+{
+        record_wait(r, FOR_STATUS, for_ms);
+        r->awaits = other;
+}
+
+/* True when an address that the plan brings, or asks for, still stands in somebody else's status: this write is put off. */
+bool leaving_awaits(struct record *r, const struct service *now_service, const struct plan *p)
+{
+        struct services *s = r->s;
+        uint64_t now_ms = now(s), due_ms = r->wait == FOR_STATUS ? r->due_ms : now_ms + LEAVING_MS;
+        uint64_t left_ms = due_ms - MIN(due_ms, now_ms);
+        struct record *asked = p->awaits ? record_find(s, p->awaits) : NULL;
+        struct ip ip;
+
+        r->wait = FOR_TIME;
+        if (asked && left_ms > 0)
+                await_status(r, asked, left_ms);
+        else if (asked) /* the next plan, which is due at once, says so */
+                ipam_set_stuck(s->conf.ipam, asked->key);
+        if (asked)
+                return true;
+        for (size_t i = 0; p->ingress_differs && i < p->n_ingress; i++) {
+                const char *who = ip_parse(&ip, p->ingress[i].ip) == 0 &&
+                                !service_ingress_of(now_service->ingress, now_service->n_ingress, &ip)
+                        ? ipam_shown_by(s->conf.ipam, &ip, r->key)
+                        : NULL;
+                struct record *other = who ? record_find(s, who) : NULL;
+
+                if (!other)
+                        continue;
+                if (is_round(r, other)) { /* it shows nothing for a moment: the next plan says so */
+                        ipam_pause(s->conf.ipam, r->key);
+                        return true;
+                }
+                if (left_ms == 0)
+                        say_awaits(r, now_service, &ip, who);
+                await_status(r, other, left_ms ? left_ms : SAY_AGAIN_MS);
+                return true;
+        }
+        return false;
+}
