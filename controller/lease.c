@@ -126,7 +126,12 @@ void lease_saw(struct lease *l, const cJSON *json, uint64_t now_ms)
 {
         struct lease_seen seen = { .duration_s = 0 };
         bool exists = json != NULL, changed;
+        uint64_t over_ms;
 
+        if (!exists && !is_free(l, now_ms, &over_ms)) { /* deleted, which its holder may not know yet */
+                settle(l, now_ms);
+                return;
+        }
         if (exists)
                 seen_from(&seen, json);
         /* What is kept in another object has no version of its own. */
