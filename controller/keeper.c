@@ -119,8 +119,8 @@ static void mark(struct record *r)
 
         if (r->last_ms > 0)
                 at_ms = MAX(at_ms, r->last_ms + pause_ms(r));
-        if (r->due_ms == UINT64_MAX)
-                r->due_ms = at_ms;
+        if (r->due_ms == UINT64_MAX || (r->wanted && r->due_ms == r->mended_ms + r->k->conf.again_ms))
+                r->due_ms = MIN(r->due_ms, at_ms); /* what is new does not wait out a fight */
 }
 
 /* ---- after a write ---- */

@@ -246,6 +246,24 @@ START_TEST(what_its_owner_wants_does_not_wait)
 }
 END_TEST
 
+START_TEST(nor_while_somebody_keeps_changing_it)
+{
+        struct world w;
+
+        world_open(&w, 0);
+        for (int i = 0; i < 2; i++) {
+                put(&w, 9);
+                fake_run_for(&w.loop, 3000);
+        }
+        ck_assert_uint_eq(n_writes(&w), 2);
+        w.want = 2;
+        keeper_touch(w.keeper, "p", true);
+        fake_run_for(&w.loop, 1000);
+        ck_assert_uint_eq(n_writes(&w), 3);
+        world_close(&w);
+}
+END_TEST
+
 /* Nothing wanted: the status that stands is left, and so is an object that is as it should be. */
 START_TEST(what_is_right_is_not_written)
 {
@@ -370,6 +388,7 @@ static Suite *suite(void)
         tcase_add_test(tc, what_somebody_keeps_changing_waits);
         tcase_add_test(tc, what_was_made_anew_does_not_wait);
         tcase_add_test(tc, what_its_owner_wants_does_not_wait);
+        tcase_add_test(tc, nor_while_somebody_keeps_changing_it);
         tcase_add_test(tc, what_is_right_is_not_written);
         tcase_add_loop_test(tc, only_a_missing_right_is_said, 0, 2);
         tcase_add_loop_test(tc, a_refusal_hurts_one_object_alone, 0, (int)ARRAY_LEN(denials));
