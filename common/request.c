@@ -103,14 +103,14 @@ static void read_ip_list(struct request *q, struct arena *a, const char *text)
                         p++;
                 for (len = (size_t)(end - p); len > 0 && is_blank(p[len - 1]);)
                         len--;
-                if (q->n_ips == ARRAY_LEN(q->ips)) {
-                        set_fault(q, REQUEST_BAD_IPS, "more than two addresses are requested");
-                        return;
-                }
                 if (len == 0) {
                         set_fault(q, REQUEST_BAD_IPS,
                                 arena_printf(a, "the list of requested addresses \"%.*s\" has an empty entry",
                                         SHOWN_MAX, text));
+                        return;
+                }
+                if (q->n_ips == ARRAY_LEN(q->ips)) {
+                        set_fault(q, REQUEST_BAD_IPS, "more than two addresses are requested");
                         return;
                 }
                 if (ip_parse_n(&q->ips[q->n_ips], p, len) < 0) {

@@ -91,6 +91,8 @@ static const struct {
                 "4 single BAD_IPS: addresses are requested by both spec.loadBalancerIP and annotation loadBalancerIPs" },
         { IPS("10.0.0.9,"), V4, NULL,
                 "4 single BAD_IPS: the list of requested addresses \"10.0.0.9,\" has an empty entry" },
+        { IPS("10.0.0.9,fd00::9,"), DUAL, NULL,
+                "46 4first single BAD_IPS: the list of requested addresses \"10.0.0.9,fd00::9,\" has an empty entry" },
         { IPS(" "), V4, NULL, "4 single BAD_IPS: the list of requested addresses \" \" has an empty entry" },
         { IPS("10.0.0.9,10.0.0.8"), DUAL, NULL,
                 "46 4first single BAD_IPS: the two requested addresses are of the same family" },
