@@ -537,35 +537,12 @@ static bool is_foreign(const struct ipam *m, const struct service *s)
         return true;
 }
 
-static bool holds_nothing(const struct build *b)
+static bool holds_nothing(const struct ipam *m, const char *key)
 {
         struct ipam_held held;
 
-        (void)ipam_get(b->m, b->q.key, &held); /* unknown: holds nothing */
+        (void)ipam_get(m, key, &held); /* unknown: holds nothing */
         return held.n == 0;
-}
-
-const char *plan_theirs(struct arena *a, const struct ipam *m, const char *key, const struct service *s)
-{
-        const char *list = "", *by = kv_get(&s->meta.labels, "implementation");
-        bool nodes = true;
-        struct ip ip;
-
-        for (size_t i = 0; i < s->n_ingress; i++) {
-                const struct service_ingress *in = &s->ingress[i];
-                bool is_ip = ip_parse(&ip, in->ip) == 0;
-
-                if (is_ip && ipam_holds(m, key, &ip))
-                        continue;
-                nodes &= is_ip && ipam_is_node(m, &ip);
-                list = text(a, "%s%s%.253s", list, *list ? ", " : "", *in->ip ? in->ip : in->hostname);
-        }
-        if (*list == '\0')
-                return "";
-        if (by && strcmp(by, "kube-vip") == 0) /* its cloud provider marks what it serves */
-                return text(a, "%s was written by kube-vip", list);
-        return text(a, "%s was written by somebody else%s", list,
-                nodes ? ", as ServiceLB of k3s writes addresses of nodes" : "");
 }
 
 static void say_taken(struct build *b)
@@ -759,8 +736,8 @@ int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct
                         note(&b, PLAN_INFO, "clearAssignment", "otherClass", "",
                                 "the Service is of another class");
         } else {
-                r = is_foreign(m, b.s) && holds_nothing(&b) ? plan_foreign(&b, now_ms)
-                                                            : plan_ours(&b, now_ms);
+                r = is_foreign(m, b.s) && holds_nothing(m, b.q.key) ? plan_foreign(&b, now_ms)
+                                                                    : plan_ours(&b, now_ms);
         }
         if (r == 0 && !arena_ok(a))
                 r = -ENOMEM;
@@ -781,6 +758,8 @@ int plan_reserve(struct ipam *m, const struct plan_conf *conf, const struct plan
 
         if (r < 0 || !is_ours(conf, in->service) || q.fault != REQUEST_OK)
                 return r;
+        if (is_foreign(m, in->service) && holds_nothing(m, q.key)) /* it comes last; its plan tells why */
+                return 0;
         r = ipam_claim(m, &q, ips, claimed(m, in->service, &q, ips), now_ms, NULL);
         if (r >= 0)
                 r = ipam_allocate(m, &q, now_ms, NULL);

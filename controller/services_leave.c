@@ -31,12 +31,13 @@ int leaving_note(struct record *r, const struct service *now_service, const stru
 {
         const struct service_ingress *v = now_service ? now_service->ingress : NULL;
         size_t n = 0, n_ingress = now_service && !(p && !p->ingress_differs) ? now_service->n_ingress : 0;
+        bool is_ahead = r->state == WRITING || record_waits(r, FOR_ECHO); /* of the cache */
         struct ip ips[SHOWN_MAX];
 
         for (size_t i = 0; i < n_ingress && n < SHOWN_MAX; i++)
                 if (ip_parse(&ips[n], v[i].ip) == 0 && !will_show(r, p, &ips[n]))
                         n++;
-        for (size_t i = 0; !p && r->state == WRITING && i < r->n_shows && n < SHOWN_MAX; i++)
+        for (size_t i = 0; !p && is_ahead && i < r->n_shows && n < SHOWN_MAX; i++)
                 if (!will_show(r, p, &r->shows[i]) && !service_ingress_of(v, n_ingress, &r->shows[i]))
                         ips[n++] = r->shows[i];
         return leaving_set(r, ips, n);

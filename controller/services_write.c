@@ -47,6 +47,7 @@ static void slow_down(struct record *r, enum wait what, uint64_t base_ms, unsign
 /* Its status is as it should be. */
 static void come_true(struct record *r)
 {
+        r->tries = 0;
         tally_ended(&r->s->tally, TALLY_SUCCESS, now(r->s) - r->since_ms);
         said_say(r->said, r->s->conf.events);
         r->said = said_free(r->said);
@@ -91,10 +92,17 @@ static void on_refused(struct record *r, int status, const char *words)
         services_wake_awaiting(r->s);
 }
 
+/* Where nothing has changed the server stores nothing, and the watch brings nothing. */
 static void on_done(struct record *r, const struct writer_answer *a)
 {
-        (void)a;
-        r->tries = 0;
+        struct peek stored;
+
+        peek_names(&stored, a->text, a->len);
+        if (is_version(r, stored.rv)) {
+                on_refused(r, a->status,
+                        "it is accepted but not stored: a mutating webhook or policy undoes it");
+                return;
+        }
         r->saw = 0;
         content_fight_wrote(&r->fight, r->writing, now(r->s));
         leaving_end(r);
@@ -132,17 +140,19 @@ static bool is_fought_over(
         const struct event_object on = { "v1", "Service", r->ns, r->name, now_service->meta.uid };
         struct services *s = r->s;
         bool is_due = r->waited && now(s) >= r->due_ms; /* else its owner has ended the wait */
+        uint64_t owner_before = r->owner;
         unsigned n;
 
+        r->owner = record_owner(now_service);
         r->waited = false;
-        if (is_due)
+        if (is_due || r->tries > 0) /* what was refused nobody has changed back */
                 return false;
         n = content_fight_next(&r->fight, now_service, w, hash, now(s));
         if (n == 0)
                 return false;
         series_add(s->tally.flips, 1);
         tally_ended(&s->tally, TALLY_REQUEUE_AFTER, 0);
-        if (n == 1) {
+        if (n == 1 && (content_fight_is_on(&r->fight) || r->owner != owner_before)) {
                 CLEANUP(arena_freep) struct arena *a = arena_new(256);
                 bool is_theirs =
                         a && content_fight_is_on(&r->fight); /* else it may be what we wrote before */
@@ -159,7 +169,6 @@ static bool is_fought_over(
         else
                 record_wait(r, FOR_TIME, CHANGES_MS);
         r->waited = true;
-        r->owner = record_owner(now_service);
         return true;
 }
 
@@ -230,10 +239,10 @@ int record_act(struct record *r, const struct service *now_service, const struct
         if (p->state == PLAN_NOT_OURS || p->state == PLAN_LEFT ||
                 (p->n_events == 0 && r->gives != gives)) /* what waits for a write of it will not come true */
                 r->said = said_free(r->said);
-        r->gives = gives;
-        r->saw = now_service && p->ingress_differs
+        r->saw = now_service && p->ingress_differs && (r->saw != 0 || r->gives != gives)
                 ? content_of_addresses(now_service->ingress, now_service->n_ingress)
                 : 0;
+        r->gives = gives;
         if (p->n_events > 0) {
                 code = said_new(&said, r->said, r->ns, r->name, now_service ? now_service->meta.uid : "", p);
                 if (code < 0)

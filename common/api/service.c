@@ -168,10 +168,22 @@ static const struct ip *external_ips(struct arena *a, const cJSON *spec)
         return v;
 }
 
+const char *service_ingress_manager(const cJSON *json)
+{
+        const cJSON *entry;
+        const char *name = "";
+
+        cJSON_ArrayForEach (entry, json_at(json, "metadata.managedFields")) /* the last one wrote last */
+                if (json_at(entry, "fieldsV1.f:status.f:loadBalancer.f:ingress"))
+                        name = json_str_at(entry, "manager", name);
+        return *name == '\0' || strcmp(name, "controller") == 0 || strcasestr(name, "metallb") ? NULL : name;
+}
+
 static int fill(struct object *o, const cJSON *json)
 {
         struct service *s = (struct service *)o;
 
+        s->ingress_by = arena_dup(o->arena, service_ingress_manager(json));
         s->external_ips = external_ips(o->arena, json_at(json, "spec"));
         s->conditions = condition_list_from(o->arena, json_at(json, "status.conditions"));
         return fill_brief(o, json);

@@ -31,6 +31,7 @@ struct service {
         struct kv_list selector;
         struct service_port *ports;
         struct service_ingress *ingress;
+        const char *ingress_by; /* see service_ingress_manager() */
         uint32_t n_ports, n_ingress;
         struct condition_list conditions; /* status.conditions */
 };
@@ -45,6 +46,8 @@ static inline const struct service *service_of(const struct object *o)
 {
         return (const struct service *)o;
 }
+/* Who wrote status.loadBalancer.ingress, by metadata.managedFields; NULL: nobody is noted, or we or MetalLB did. Borrowed. */
+const char *service_ingress_manager(const cJSON *json);
 /* The entry with this address, NULL: none. */
 const struct service_ingress *service_ingress_of(
         const struct service_ingress *v, size_t n, const struct ip *ip);

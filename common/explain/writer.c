@@ -4,19 +4,13 @@
 #include <errno.h>
 #include <string.h>
 
-#define INGRESS "fieldsV1.f:status.f:loadBalancer.f:ingress"
-
 /* ---- who is noted ---- */
 
 static int fill(struct object *o, const cJSON *json)
 {
-        const cJSON *entry;
-        const char *name = "";
+        const char *name = service_ingress_manager(json);
 
-        cJSON_ArrayForEach (entry, json_at(json, "metadata.managedFields")) /* the last one wrote last */
-                if (json_at(entry, INGRESS))
-                        name = json_str_at(entry, "manager", name);
-        ((struct fact *)o)->text = arena_dup(o->arena, name);
+        ((struct fact *)o)->text = name ? arena_dup(o->arena, name) : "";
         return 0;
 }
 
@@ -43,9 +37,8 @@ static const struct {
 static const char *manager_of(const struct snapshot *s, const struct object *o)
 {
         const struct object *f = snapshot_find(s, SNAP_WRITER, o->ns, o->name);
-        const char *name = f ? fact_of(f)->text : "";
 
-        return strcmp(name, "controller") == 0 || strcasestr(name, "metallb") ? "" : name;
+        return f ? fact_of(f)->text : "";
 }
 
 /* A load balancer by its name; others who write a status restore it, say. */

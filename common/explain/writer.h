@@ -4,7 +4,7 @@
  * The API server notes who wrote which field (metadata.managedFields); where it is not there, what stands in the status tells. */
 #include "common/explain/outlook.h"
 
-/* A struct fact of a Service: its text is the manager of status.loadBalancer.ingress, "" when nobody is noted. */
+/* A struct fact of a Service: its text is service_ingress_manager(), or "". */
 int writer_decode(struct object **ret, const cJSON *json) MUST_CHECK;
 
 /* "its status holds 10.0.0.1, which kube-vip wrote"; NULL: what is there may well be this installation's. In w->a. */

@@ -164,7 +164,18 @@ static char *closing(char *p, const char *end)
         return done ? p + n : NULL;
 }
 
-/* Who set which field is most of many objects, and nobody here asks: it need not be parsed. Within a string the quotes
+/* An entry of managedFields which tells that another program than ours wrote the addresses of a Service. */
+static bool has_foreign_ingress(const char *p, const char *end)
+{
+        static const char ingress[] = "\"f:ingress\"", entry[] = "{\"manager\":", ours[] = "\"controller\"";
+        const char *field = memmem(p, (size_t)(end - p), ingress, strlen(ingress)), *by = NULL;
+
+        while (field && (p = memmem(p, (size_t)(field - p), entry, strlen(entry))))
+                by = p += strlen(entry);
+        return by && strncmp(by, ours, strlen(ours)) != 0;
+}
+
+/* Who set which field is most of many objects, and hardly asked: it need not be parsed. Within a string the quotes
  * would be escaped, so what looks like the name is the name, with a list as its value. */
 static size_t without_managed_fields(struct buf *b)
 {
@@ -172,7 +183,7 @@ static size_t without_managed_fields(struct buf *b)
         char *end = b->p + b->len, *at = memmem(b->p, b->len, name, sizeof(name) - 1);
         char *list = at ? at + sizeof(name) - 2 : NULL, *after = list ? closing(list, end) : NULL;
 
-        if (!after)
+        if (!after || has_foreign_ingress(list, after))
                 return b->len;
         list[1] = ']';
         memmove(list + 2, after, (size_t)(end - after) + 1); /* with the text's end */

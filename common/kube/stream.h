@@ -19,7 +19,7 @@ enum stream_mode { STREAM_LIST, STREAM_WATCH };
 
 /* @max_object: bytes of one object. Of a larger one the first @max_object bytes are handed out with @cut true (the
  * object's name is usually among them, see peek.h), and the stream goes on. @bytes are borrowed for the call. The list
- * metadata.managedFields is handed out empty: it is half of many objects, and nobody here reads it in a list. */
+ * metadata.managedFields is half of many objects: it is handed out empty, unless it names another load balancer. */
 int stream_new(struct stream **ret, enum stream_mode mode, size_t max_object,
         int (*on_object)(void *ctx, const char *bytes, size_t len, bool cut), void *ctx) MUST_CHECK;
 struct stream *stream_free(struct stream *s);

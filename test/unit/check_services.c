@@ -378,6 +378,200 @@ START_TEST(counted_by_the_names_of_metallbs_libraries)
 }
 END_TEST
 
+static void undo_status_of_s0(void *ctx, const char *resource, cJSON *object)
+{
+        struct scene *s = ctx;
+        const cJSON *old = fakecluster_get(s->api, "services", "d", "s0");
+
+        count_refusals(ctx, resource, object);
+        if (strcmp(resource, "services") == 0 && strcmp(json_str_at(object, "metadata.name", ""), "s0") == 0)
+                cJSON_ReplaceItemInObject(object, "status", cJSON_Duplicate(json_at(old, "status"), true));
+}
+
+/* The pool has these addresses, and s0 has got 10.0.0.11. */
+static void settled(struct scene *s, const char *range)
+{
+        scene_init(s);
+        scene_put_pool(s, "p", range);
+        put_one(s, "s0", "LoadBalancer", "", "10.0.0.11");
+        scene_open(s);
+        fake_run_for(&s->loop, 1000);
+}
+
+/* The server says 200, and has stored nothing. */
+START_TEST(a_write_that_a_policy_undoes_frees_nothing)
+{
+        struct scene s;
+
+        settled(&s, "10.0.0.10/31");
+        s.want_name = "accepted but not stored";
+        fakecluster_set_mangle(s.api, undo_status_of_s0, &s);
+        put_one(&s, "s0", "LoadBalancer", "10.0.0.10", "10.0.0.11");
+        fake_run_for(&s.loop, 1000);
+        put_one(&s, "s1", "LoadBalancer", "10.0.0.11", "");
+        fake_run_for(&s.loop, 90000);
+        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
+        ck_assert_str_eq(ip_of(&s, "s1"), "");
+        ck_assert_uint_eq(s.reverts, 1);
+        fakecluster_set_mangle(s.api, NULL, NULL);
+        fake_run_for(&s.loop, 400000);
+        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.10");
+        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.11");
+        scene_fini(&s);
+}
+END_TEST
+
+START_TEST(a_status_that_is_changed_twice_is_put_back)
+{
+        struct scene s;
+
+        settled(&s, "10.0.0.8/29");
+        s.fault = 409;
+        s.faults_left = 1;
+        s.contains = "/s0/status";
+        put_one(&s, "s0", "LoadBalancer", "", "");
+        fake_run_for(&s.loop, 100);
+        put_one(&s, "s0", "LoadBalancer", "", "10.0.0.13");
+        fake_run_for(&s.loop, 5000);
+        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
+        scene_fini(&s);
+}
+END_TEST
+
+/* What was refused for long is put right by somebody else. */
+START_TEST(old_refusals_are_forgotten)
+{
+        CLEANUP(freep) char *right = NULL;
+        struct scene s;
+
+        settled(&s, "10.0.0.8/29");
+        fake_run_for(&s.loop, 10000); /* with the word that nobody announces it */
+        right = cJSON_PrintUnformatted(fakecluster_get(s.api, "services", "d", "s0"));
+        s.fault = 422;
+        s.faults_left = 1000;
+        s.contains = "/s0/status";
+        put_one(&s, "s0", "LoadBalancer", "", "");
+        fake_run_for(&s.loop, 60000);
+        fakecluster_put(s.api, "services", right);
+        fake_run_for(&s.loop, 2000);
+        s.faults_left = 1;
+        put_one(&s, "s0", "LoadBalancer", "", "");
+        fake_run_for(&s.loop, 2000);
+        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
+        scene_fini(&s);
+}
+END_TEST
+
+/* s0 is written, the watch has not said so yet, and its pool is no longer for it. */
+START_TEST(what_was_just_written_has_to_leave_too)
+{
+        struct scene s;
+
+        scene_init(&s);
+        scene_put_pool(&s, "p", "10.0.5.0/32");
+        scene_put_service(&s, "s0", "LoadBalancer", "{}");
+        fakecluster_put(s.api, "namespaces", "{\"metadata\":{\"name\":\"e\",\"labels\":{\"team\":\"y\"}}}");
+        fakecluster_put(s.api, "services",
+                "{\"metadata\":{\"name\":\"s1\",\"namespace\":\"e\"},"
+                "\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":[\"10.96.0.2\"]},\"status\":{}}");
+        s.fault = FAKECLUSTER_WAIT;
+        s.faults_left = 1;
+        s.contains = "/s0/status";
+        scene_open(&s);
+        fake_run_for(&s.loop, 500);
+        s.fault = 503;
+        s.faults_left = 1000;
+        s.contains = "/services?watch";
+        fakecluster_cut_watches(s.api, false);
+        fakecluster_release(s.api);
+        fake_run_for(&s.loop, 1000);
+        fakecluster_delete(s.api, "ipaddresspools", "lb", "p");
+        fakecluster_put(s.api, "ipaddresspools", FOR_TEAM_Y);
+        fake_run_for(&s.loop, 8000);
+        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.5.0");
+        ck_assert_ptr_null(
+                json_at(fakecluster_get(s.api, "services", "e", "s1"), "status.loadBalancer.ingress"));
+        s.faults_left = 0;
+        fake_run_for(&s.loop, 10000);
+        ck_assert_str_eq(ip_of(&s, "s0"), "");
+        ck_assert_ptr_nonnull(
+                json_at(fakecluster_get(s.api, "services", "e", "s1"), "status.loadBalancer.ingress"));
+        scene_fini(&s);
+}
+END_TEST
+
+START_TEST(a_long_fight_never_starts_over)
+{
+        struct scene s;
+
+        settled(&s, "10.0.0.8/29");
+        fakecluster_set_mangle(s.api, wipe, &s);
+        put_one(&s, "s0", "LoadBalancer", "", "");
+        fake_run_for(&s.loop, 120000);
+        s.reverts = 0;
+        fake_run_for(&s.loop, 10 * 60000);
+        ck_assert_msg(s.reverts >= 8 && s.reverts <= 13, "%u writes in ten minutes", s.reverts);
+        scene_fini(&s);
+}
+END_TEST
+
+static void count_words(void *ctx, const char *resource, cJSON *object)
+{
+        struct scene *s = ctx;
+
+        s->want +=
+                strcmp(resource, "events") == 0 && strstr(json_str_at(object, "message", ""), s->want_name);
+}
+
+/* So many that writes are slowed down. */
+START_TEST(nobody_is_blamed_for_our_own_changes)
+{
+        struct scene s;
+
+        settled(&s, "10.0.0.11/32");
+        s.want_name = "keeps changing";
+        fakecluster_set_mangle(s.api, count_words, &s);
+        for (int i = 0; i < 40; i++) {
+                fakecluster_delete(s.api, "ipaddresspools", "lb", i % 2 ? "q" : "p");
+                scene_put_pool(&s, i % 2 ? "p" : "q", "10.0.0.11/32");
+                fake_run_for(&s.loop, 500);
+        }
+        ck_assert_uint_eq(s.want, 0);
+        scene_fini(&s);
+}
+END_TEST
+
+/* The pool comes while all is calm (0), or while our condition is being taken off the Service. */
+START_TEST(who_wrote_a_foreign_address_is_named)
+{
+        struct scene s;
+
+        scene_init(&s);
+        fakecluster_put(s.api, "services",
+                "{\"metadata\":{\"name\":\"s0\",\"namespace\":\"d\",\"managedFields\":["
+                "{\"manager\":\"helm\",\"fieldsV1\":{\"f:spec\":{}}},"
+                "{\"manager\":\"cilium-lb-ipam\",\"fieldsV1\":{\"f:status\":{\"f:loadBalancer\":{\"f:ingress\":{}}}}},"
+                "{\"manager\":\"controller\",\"fieldsV1\":{\"f:status\":{\"f:conditions\":{}}}}]},"
+                "\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":[\"10.96.0.1\"]},"
+                "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.1\"}]},"
+                "\"conditions\":[{\"type\":\"metallb.io/IPAllocated\",\"status\":\"False\"}]}}");
+        s.want_name = "192.0.2.1 was written by cilium-lb-ipam. ";
+        fakecluster_set_mangle(s.api, count_words, &s);
+        s.fault = FAKECLUSTER_WAIT;
+        s.faults_left = _i;
+        s.contains = "/s0/status";
+        scene_open(&s);
+        fake_run_for(&s.loop, 500);
+        scene_put_pool(&s, "p", "10.0.0.10/32");
+        fake_run_for(&s.loop, 500);
+        fakecluster_release(s.api);
+        fake_run_for(&s.loop, 2000);
+        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.10");
+        ck_assert_uint_eq(s.want, 1);
+        scene_fini(&s);
+}
+END_TEST
+
 /* Both ask for the other's address, and the status of s1 cannot be changed: s0 keeps showing what it had, and is told. */
 START_TEST(an_exchange_with_one_that_cannot_be_written)
 {
@@ -598,6 +792,13 @@ static Suite *suite(void)
         tcase_add_test(tc, who_has_none_comes_before_who_has_another_load_balancers);
         tcase_add_test(tc, what_another_class_shows_is_given_to_nobody);
         tcase_add_test(tc, counted_by_the_names_of_metallbs_libraries);
+        tcase_add_test(tc, a_write_that_a_policy_undoes_frees_nothing);
+        tcase_add_test(tc, a_status_that_is_changed_twice_is_put_back);
+        tcase_add_test(tc, old_refusals_are_forgotten);
+        tcase_add_test(tc, what_was_just_written_has_to_leave_too);
+        tcase_add_test(tc, a_long_fight_never_starts_over);
+        tcase_add_test(tc, nobody_is_blamed_for_our_own_changes);
+        tcase_add_loop_test(tc, who_wrote_a_foreign_address_is_named, 0, 2);
         suite_add_tcase(s, tc);
         return s;
 }
