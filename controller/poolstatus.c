@@ -152,12 +152,20 @@ static void on_round(void *ctx)
         adstatus_end_round(((struct poolstatus *)ctx)->conf.ads);
 }
 
+/* MetalLB's alerts call a pool full when what is in use has reached this. Huge counts are cut, so none is subtracted. */
+static int64_t total_of(const struct ipam_counts *c, int family)
+{
+        return c->withheld[family] > 0 ? MIN(c->capacity[family], c->assigned[family] + c->available[family])
+                                       : c->capacity[family];
+}
+
 static void set_gauges(struct record *r, const struct ipam_pool_info *info)
 {
         const struct ipam_counts *c = &info->counts;
-        const int64_t v[N_GAUGES] = { [TOTAL] = c->capacity[0] + c->capacity[1],
-                [TOTAL4] = c->capacity[0],
-                [TOTAL6] = c->capacity[1],
+        const int64_t total4 = total_of(c, 0), total6 = total_of(c, 1);
+        const int64_t v[N_GAUGES] = { [TOTAL] = total4 + total6,
+                [TOTAL4] = total4,
+                [TOTAL6] = total6,
                 [USED] = c->assigned[0] + c->assigned[1],
                 [USED4] = c->assigned[0],
                 [USED6] = c->assigned[1],

@@ -49,7 +49,7 @@ def total(n: int, pool: str = "web", who: str = CTL) -> Series:
 
 
 def withheld(n: int, pool: str = "web") -> Series:
-    """Not from every controller: older ones have no such metric."""
+    """They are not in the total, so nothing may take them off again."""
     return {f'metallb_allocator_addresses_withheld{{{CTL},pool="{pool}"}}': f"{n}x2000"}
 
 
@@ -57,6 +57,7 @@ def expiry(values: str) -> Series:
     return {f'metallb_tls_certificate_expiry_seconds{{{A},listener="metrics"}}': values}
 
 
+A_SPEAKER = f"metallb_layer2_owned_addresses{{{A}}}"  # there unless a case says otherwise
 OTHER_CTL = CTL.replace('"c"', '"d"').replace("c-1", "d-1")
 FULL = {"MetalLBAddressPoolExhausted", "MetalLBAddressPoolUsage75Percent", "MetalLBAddressPoolUsage85Percent",
         "MetalLBAddressPoolUsage95Percent"}
@@ -70,11 +71,11 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "full": ({**used("16x5"), **total(16)}, 2, FULL),
     "full, as two controllers say": (
         {**used("16x5"), **total(16), **used("16x5", who=OTHER_CTL), **total(16, who=OTHER_CTL)}, 2, FULL),
-    "full but for a reserved one": ({**used("3x5"), **total(4), **withheld(1)}, 2, FULL),
-    "one left beside a reserved one": ({**used("2x5"), **total(4), **withheld(1)}, 2, set()),
-    "80 percent of what may be given out": ({**used("60x5"), **total(100), **withheld(25)}, 0, {"MetalLBAddressPoolUsage75Percent"}),
+    "full but for a reserved one": ({**used("3x5"), **total(3), **withheld(1)}, 2, FULL),
+    "one left beside a reserved one": ({**used("2x5"), **total(3), **withheld(1)}, 2, set()),
+    "80 percent of what may be given out": ({**used("60x5"), **total(75), **withheld(25)}, 0, {"MetalLBAddressPoolUsage75Percent"}),
     "filling up, half of it reserved": (
-        {**used("0+1x600"), **total(3000), **withheld(1500)}, 400, {"MetalLBAddressPoolExhaustionPredicted"}),
+        {**used("0+1x600"), **total(1500), **withheld(1500)}, 400, {"MetalLBAddressPoolExhaustionPredicted"}),
     "80 percent": ({**used("80x5"), **total(100)}, 0, {"MetalLBAddressPoolUsage75Percent"}),
     "75 percent": ({**used("75x5"), **total(100)}, 2, set()),
     "filling up": ({**used("0+1x600"), **total(1500)}, 400, {"MetalLBAddressPoolExhaustionPredicted"}),
@@ -83,6 +84,9 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "no history yet": ({**used("0+1x100"), **total(1000)}, 100, set()),
     "emptying": ({**used("900-1x600"), **total(1000)}, 400, set()),
     "nobody announces": (known(A, "noAdvertisement", 1), 3, {"MetalLBAddressNotAnnounced"}),
+    "no speaker runs": ({**used("1x9"), **total(16), A_SPEAKER: "1 stale"}, 4, {"MetalLBAddressNotAnnounced"}),
+    "none is needed": ({**used("0x9"), **total(16), A_SPEAKER: "0 stale"}, 4, set()),
+    "MetalLB's speakers run": ({**used("1x9"), **total(16), **announced(B), A_SPEAKER: "1 stale"}, 4, set()),
     "one of two is announced": (
         {**known(A, "announced", 1), **known(A, "noCandidate", 1), **announced(A)}, 3, {"MetalLBAddressNotAnnounced"}),
     "a Service waits for an address": (
@@ -141,6 +145,7 @@ def promtool(into: Path, groups: list[dict[str, Any]], tests: list[dict[str, Any
 
 def case(name: str, groups: list[dict[str, Any]]) -> dict[str, Any]:
     series, minute, firing = CASES[name]
+    series = {A_SPEAKER: "0x600", **series}
     severity = {r["alert"]: r["labels"]["severity"] for g in groups for r in g["rules"]}
     return {"name": name, "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
             "promql_expr_test": [{
@@ -197,10 +202,10 @@ def panels() -> dict[str, str]:
     return {p["title"]: p["targets"][0]["expr"] for p in found if p.get("targets")}
 
 
-@pytest.mark.parametrize("reserved", [withheld(1), {}], ids=["withheld", "older"])
+@pytest.mark.parametrize("reserved", [withheld(1), {}], ids=["withheld", "none"])
 def test_the_dashboard_shows_what_can_be_given_out(reserved: Series, tmp_path: Path) -> None:
     usable = 3 if reserved else 4
-    series = {**used("3x5"), **total(4), **reserved}
+    series = {**used("3x5"), **total(usable), **reserved}
     r = promtool(tmp_path, [], [{
         "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
         "promql_expr_test": [{"expr": panels()[title], "eval_time": "2m", "exp_samples": [{"labels": labels, "value": value}]}

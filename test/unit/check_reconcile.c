@@ -115,7 +115,7 @@ START_TEST(one_write_for_each)
                                  "status"),
                 "True");
         says(&s, "\nmetallb_allocator_services_allocated_total{pool=\"p\"} 200\n");
-        says(&s, "\nmetallb_allocator_addresses_total{pool=\"p\"} 256\n");
+        says(&s, "\nmetallb_allocator_addresses_total{pool=\"p\"} 255\n");
         says(&s, "\nmetallb_allocator_ipv4_addresses_in_use_total{pool=\"p\"} 200\n");
         says(&s, "\nmetallb_allocator_addresses_withheld{pool=\"p\"} 1\n");
         says(&s, "\nmetallb_k8s_client_config_loaded_bool 1\n");

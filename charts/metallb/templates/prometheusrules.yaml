@@ -5,9 +5,7 @@
 {{- $full := include "metallb.fullname" . }}
 {{- /* A job is called after the Service, or after the label app.kubernetes.io/name. */}}
 {{- $job := printf "job=~%q" (printf "%s.*|%s" $full (include "metallb.name" .)) }}
-{{- /* What a pool can give out. A controller of before has no count of what is withheld. */}}
 {{- $total := "max by (pool) (metallb_allocator_addresses_total)" }}
-{{- $total = printf "(%s - max by (pool) (metallb_allocator_addresses_withheld) or %s)" $total $total }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -102,6 +100,11 @@ spec:
           expr: >-
             max(sum by (instance) (metallb_speaker_addresses{ {{- $job }},reason!="noIPAllocated",reason!~{{ $reasons | quote }}}))
             - (count(count by (service, ip) (metallb_speaker_announced{ {{- $job -}} })) or vector(0)) > 0
+            {{- /* No speaker is there to count them, neither ours nor MetalLB's. */}}
+            {{- if .Values.speaker.enabled }}
+            or (sum(max by (pool) (metallb_allocator_addresses_in_use_total)) > 0
+            unless on () (metallb_layer2_owned_addresses or metallb_speaker_announced))
+            {{- end }}
           for: 2m
           labels:
             {{- dig "addressNotAnnounced" "labels" (dict "severity" "warning") $rule | toYaml | nindent 12 }}
