@@ -191,6 +191,12 @@ static void check_kube_proxy(struct check *c)
                         strcmp(mode, "ipvs") == 0 ? " with strictARP" : "");
 }
 
+/* In the namespace of the installation, which may be kube-system with all that runs there. */
+static bool is_beside_us(const struct check *c, const struct object *o)
+{
+        return !c->is_early && strcmp(o->ns, c->w->s->ns) == 0;
+}
+
 static void check_rivals(struct check *c)
 {
         static const struct {
@@ -211,7 +217,7 @@ static void check_rivals(struct check *c)
         {
                 for (size_t i = 0; i < ARRAY_LEN(rivals); i++) {
                         if (!strstr(fact_of(o)->text, rivals[i].part) ||
-                                (!c->is_early && strcmp(o->ns, c->w->s->ns) == 0))
+                                (is_beside_us(c, o) && strcmp(rivals[i].name, "MetalLB") == 0))
                                 continue;
                         if (strcmp(last, rivals[i].name) != 0)
                                 check_row(c, MARK_FAIL, "other controllers",
@@ -257,7 +263,9 @@ static void check_port(struct check *c)
 
         SNAPSHOT_FOREACH(o, c->w->s, SNAP_WORKLOAD)
         {
-                if (fact_of(o)->is_fine || (!c->is_early && strcmp(o->ns, c->w->s->ns) == 0))
+                if (fact_of(o)->is_fine ||
+                        (is_beside_us(c, o) &&
+                                (strstr(o->name, "speaker") || strstr(fact_of(o)->text, "speaker"))))
                         continue;
                 n++;
                 check_row(c, MARK_FAIL, "port 7946", "%s/%s takes it on its nodes, and speakers need it",

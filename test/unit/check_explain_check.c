@@ -41,6 +41,11 @@ static const struct {
         { "kube-vip, told elsewhere", VIP(", {name: svc_enable, valueFrom: {}}", ""), RIVAL, ANSWER_FOUND },
         { "kube-vip for the control plane", VIP(", {name: svc_enable, value: 'false'}", ""), NONE,
                 ANSWER_FINE },
+        { "ServiceLB in our own namespace",
+                "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: svclb, namespace: metallb-system}\n"
+                "spec: {template: {spec: {containers: [{image: rancher/klipper-lb}]}}}\n",
+                "FAIL      other controllers   ServiceLB of k3s in metallb-system/svclb gives out addresses too\n",
+                ANSWER_FOUND },
         { "kube-vip for nothing else", VIP("", ""), NONE, ANSWER_FINE },
         { "strictARP, where nothing tells", "",
                 "unknown   strictARP           no ConfigMap kube-system/kube-proxy that can be read\n",
