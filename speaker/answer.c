@@ -237,6 +237,15 @@ unsigned answer_home(void *engine, const struct ip *ip)
         return home ? home->index : 0;
 }
 
+/* A port has sockets only for the families of addresses that it may announce. */
+static bool listens(const void *sender, unsigned index)
+{
+        const struct side *s = sender;
+        const struct port *p = engine_port(s->port->engine, index);
+
+        return p && side_speaks(&p->side[s - s->port->side]);
+}
+
 bool answer_announce(struct engine *e, const struct announce_item *item)
 {
         struct port *p = engine_port(e, item->ifindex);
@@ -259,7 +268,7 @@ bool answer_announce(struct engine *e, const struct announce_item *item)
                 r = responder_send(p->side[v6].responder, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
                 series_add(own->stat.gratuitous, r == 0);
         }
-        if (r == 0 && p->shared && segment_sent(e->segment, p->index, uv_now(e->loop)))
+        if (r == 0 && p->shared && segment_sent(e->segment, p->index, uv_now(e->loop), listens, &p->side[v6]))
                 engine_segments_changed(e);
         return r != -ENOBUFS && r != -EAGAIN;
 }

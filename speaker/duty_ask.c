@@ -333,6 +333,10 @@ static void fighting(struct duty *d, size_t vip, uint64_t now_ms)
         struct post *p = &d->posts[vip];
 
         if (p->asked > 0) { /* it has understood: the next time is another story */
+                /* Who was doubted has not turned out a stranger. It has gone, and clients have its MAC. */
+                if (post_is_doubted(p, now_ms) &&
+                        (p->warned_ms == 0 || now_ms - p->warned_ms >= 2 * FIGHT_MS))
+                        d->conf.announce(d->conf.ctx, vip);
                 p->asked = 0;
                 p->fought_ms = 0;
                 post_wait(d, vip, NEVER);

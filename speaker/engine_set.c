@@ -67,6 +67,15 @@ static bool widened(const struct desired_vip *was, const struct desired_vip *is)
         return false;
 }
 
+/* Of ports on one LAN another one may speak for it now, with another MAC. */
+static bool lost_shared(const struct engine *e, const struct desired_vip *was, const struct desired_vip *is)
+{
+        for (size_t i = 0; i < e->n_ports && was->n_interfaces != is->n_interfaces; i++)
+                if (e->ports[i]->shared && engine_allows(was, e->ports[i]) && !engine_allows(is, e->ports[i]))
+                        return true;
+        return false;
+}
+
 /* One of the first @n in line: it may have to answer at any moment. */
 static bool is_near(const struct engine *e, const struct desired_vip *v, size_t n)
 {
@@ -83,7 +92,7 @@ static void renew(
         if (!was) {
                 *v = (struct vip){ .own = false };
                 e->n_vips[side_of(&is->ip)]++;
-        } else if (v->own && widened(was, is)) {
+        } else if (v->own && (widened(was, is) || lost_shared(e, was, is))) {
                 announce_restart(e->announce, &is->ip);
         }
         v->near = is_near(e, is, 2);

@@ -114,7 +114,8 @@ static const struct pair *overdue(const struct segment *s, unsigned from, uint64
         return NULL;
 }
 
-bool segment_sent(struct segment *s, unsigned from, uint64_t now_ms)
+bool segment_sent(struct segment *s, unsigned from, uint64_t now_ms,
+        bool (*listens)(const void *ctx, unsigned index), const void *ctx)
 {
         const struct pair *gone;
         bool forgot = false;
@@ -122,7 +123,7 @@ bool segment_sent(struct segment *s, unsigned from, uint64_t now_ms)
         for (size_t i = 0; i < s->n; i++) {
                 struct pair *p = &s->v[i];
 
-                if (p->from != from || p->stacked)
+                if (p->from != from || p->stacked || (listens && !listens(ctx, p->on)))
                         continue;
                 if (p->missed == 0)
                         p->missed_ms = now_ms;

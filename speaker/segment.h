@@ -24,8 +24,10 @@ DEFINE_CLEANUP(struct segment, segment_free);
 bool segment_heard(struct segment *s, unsigned from, unsigned on);
 /* @upper is stacked on @lower. True: that is news. */
 bool segment_stacked(struct segment *s, unsigned upper, unsigned lower);
-/* We announced something from @from. True: a pair was forgotten for not having heard it. */
-bool segment_sent(struct segment *s, unsigned from, uint64_t now_ms);
+/* We announced something from @from, which an interface would hear if it @listens (NULL: all do). True: a pair was forgotten for
+ * not having heard it. */
+bool segment_sent(struct segment *s, unsigned from, uint64_t now_ms,
+        bool (*listens)(const void *ctx, unsigned index), const void *ctx);
 void segment_unstack(struct segment *s); /* forgets what segment_stacked() said, of all interfaces */
 /* Forgets what was learnt of @index. True: there were some. */
 bool segment_reset(struct segment *s, unsigned index);

@@ -63,6 +63,9 @@ static void on_own(void *ctx, size_t vip, bool answers)
 
 static void on_announce(void *ctx, size_t vip)
 {
+        struct at *at = ctx;
+
+        at->w->nodes[at->i].again++;
         on_own(ctx, vip, true);
 }
 

@@ -32,6 +32,7 @@ struct dw_node {
         uint64_t lost_ms[DW_NODES]; /* since when it cannot hear whom; 0: it can */
         bool dead[DW_NODES]; /* whom it takes for dead */
         unsigned taken[DUTY_N_CAUSES], lost[DUTY_N_CAUSES], held, kept, conflicts, passed;
+        unsigned again; /* announcements of what it had already */
         unsigned defied; /* conflicts of which it said that it answers all the same */
         unsigned strangers; /* claims that count as a stranger's */
         uint32_t detected_ms, asked_ms; /* of the last take-over */

@@ -169,6 +169,25 @@ START_TEST(a_move_to_metallb_without_a_ring_blames_nobody)
 }
 END_TEST
 
+/* Another node had it for a moment of which the owner's API tells nothing; clients have heard that one. With a ring and without. */
+START_TEST(a_passing_claim_is_announced_over)
+{
+        dw_init(&w, 2, A "=n0,n1");
+        w.conf.gossip = _i == 0;
+        dw_start(&w, 0);
+        if (w.conf.gossip)
+                dw_start(&w, 1);
+        dw_run(&w, 5000);
+        w.nodes[0].again = 0;
+        duty_claimed(w.nodes[0].duty, 0, w.nodes[1].mac, w.now_ms);
+        dw_run(&w, w.conf.gossip ? 10 : 2500);
+        ck_assert_uint_eq(w.nodes[0].again, 1);
+        dw_run(&w, 20000);
+        ck_assert_uint_eq(w.nodes[0].again, 1);
+        ck_assert_uint_eq(w.nodes[0].conflicts, 0);
+}
+END_TEST
+
 START_TEST(a_claim_without_a_ring_is_told_of_later)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
@@ -278,6 +297,7 @@ static Suite *suite(void)
         tcase_add_loop_test(t, a_move_to_metallb_without_a_ring_blames_nobody, 0, 18);
         tcase_add_loop_test(t, a_claim_without_a_ring_is_told_of_later, 0, 3);
         tcase_add_loop_test(t, a_stall_without_a_ring, 0, 2);
+        tcase_add_loop_test(t, a_passing_claim_is_announced_over, 0, 2);
         suite_add_tcase(s, t);
         return s;
 }

@@ -56,7 +56,7 @@ START_TEST(forgets_both_ways)
         ck_assert(segment_heard(s, 1, 2));
         ck_assert(segment_heard(s, 2, 1));
         for (unsigned i = 0; i < SEGMENT_MISSES + 1; i++)
-                forgot |= segment_sent(s, 1, 1000 + i * SEGMENT_GRACE_MS);
+                forgot |= segment_sent(s, 1, 1000 + i * SEGMENT_GRACE_MS, NULL, NULL);
         ck_assert(forgot && !segment_same(s, 1, 2) && !segment_is_shared(s, 2));
 }
 END_TEST
@@ -80,7 +80,7 @@ START_TEST(stacked)
         ck_assert_msg(!segment_reset(s, 10), "it is known, not learnt");
         ck_assert(segment_same(s, 10, 11));
         for (unsigned i = 0; i < 10; i++)
-                ck_assert(!segment_sent(s, 10, 1000 + i * 10000));
+                ck_assert(!segment_sent(s, 10, 1000 + i * 10000, NULL, NULL));
         ck_assert(segment_heard(s, 2, 3));
         ck_assert(segment_same(s, 10, 3));
         segment_unstack(s);
@@ -96,13 +96,13 @@ START_TEST(unheard_is_forgotten)
 
         ck_assert(segment_heard(s, 1, 2));
         for (unsigned i = 0; i < 100; i++) { /* while it is heard, nothing happens */
-                ck_assert(!segment_sent(s, 1, now += 1000));
+                ck_assert(!segment_sent(s, 1, now += 1000, NULL, NULL));
                 ck_assert(!segment_heard(s, 1, 2));
         }
         for (unsigned i = 0; i < SEGMENT_MISSES; i++)
-                ck_assert(!segment_sent(s, 1, now += 30000));
-        ck_assert(!segment_sent(s, 2, now)); /* the other direction says nothing about this one */
-        ck_assert(segment_sent(s, 1, now += 30000));
+                ck_assert(!segment_sent(s, 1, now += 30000, NULL, NULL));
+        ck_assert(!segment_sent(s, 2, now, NULL, NULL)); /* the other direction says nothing about this one */
+        ck_assert(segment_sent(s, 1, now += 30000, NULL, NULL));
         ck_assert(!segment_is_shared(s, 1) && !segment_is_shared(s, 2));
 }
 END_TEST
@@ -114,7 +114,7 @@ START_TEST(burst_is_no_silence)
 
         ck_assert(segment_heard(s, 1, 2));
         for (unsigned i = 0; i < 1000; i++)
-                ck_assert(!segment_sent(s, 1, 5000 + i));
+                ck_assert(!segment_sent(s, 1, 5000 + i, NULL, NULL));
         ck_assert(segment_same(s, 1, 2));
 }
 END_TEST

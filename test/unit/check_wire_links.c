@@ -548,6 +548,37 @@ START_TEST(addresses_of_one_card_only)
 }
 END_TEST
 
+/* The silent card has no socket for IPv6, so it hears little of the other. Then it alone may have the address. */
+START_TEST(a_family_of_one_card_only)
+{
+        const struct wire_conf once = { .refresh_ms = UINT32_MAX };
+        unsigned two = 2;
+        uint8_t frame[2048];
+        struct arp_msg m;
+        struct bench b;
+        int br0;
+
+        if (!lan_new())
+                return;
+        br0 = one_segment();
+        bench_start(&b, &once);
+        BENCH_OWN(&b, NULL, "192.0.2.10");
+        bench_until(&b, sharing, &two, "both cards are found on one LAN");
+        for (int part = 0; part < 2; part++) { /* its burst ends; that of the others */
+                if (part == 1)
+                        BENCH_OWN(&b, NULL, "192.0.2.10", "2001:db8::1@a0", "2001:db8::2@a0");
+                for (uint64_t end = uv_hrtime() + (part ? 2500000000 : 4800000000); uv_hrtime() < end;) {
+                        bench_turn(&b);
+                        for (size_t len; (len = lan_receive(br0, frame)) > 0;)
+                                ck_assert(part == 0 || arp_parse(&m, frame, len) < 0 || m.sha[4] != A1 >> 8);
+                }
+        }
+        BENCH_OWN(&b, "a1", "192.0.2.10");
+        bench_until_announced(&b, br0, "192.0.2.10", A1);
+        bench_stop(&b);
+}
+END_TEST
+
 static bool own_heard(struct bench *b, const void *unused)
 {
         (void)unused;
@@ -805,6 +836,7 @@ int main(void)
         tcase_add_test(tc, two_cards_one_answer);
         tcase_add_test(tc, a_card_is_moved_to_another_lan);
         tcase_add_test(tc, addresses_of_one_card_only);
+        tcase_add_test(tc, a_family_of_one_card_only);
         tcase_add_test(tc, cards_of_one_mac);
         tcase_add_test(tc, allowed_card_answers_alone);
         tcase_add_test(tc, macvlan);
