@@ -30,6 +30,7 @@ struct boot {
         struct saved *saved; /* what was read, until settled; NULL: nothing */
         uint8_t *fate; /* of each of its addresses, while ON */
         size_t n_fates[N_FATES];
+        struct voices voices;
         uv_timer_t timer;
         uv_work_t work;
         struct saved_writer writer; /* the pool's while busy */
@@ -81,6 +82,7 @@ static int make_set(const struct saved *s, struct desired **ret)
 static void forget_saved(struct boot *b)
 {
         b->saved = saved_free(b->saved);
+        voices_fini(&b->voices);
         free(b->fate);
         b->fate = NULL;
 }
@@ -128,6 +130,27 @@ static void say(const struct boot *b, const struct saved_vip *v, const struct wi
                         F_STR("node", b->node), F_BOOL("saved", true));
 }
 
+static void show(const struct boot *b, const struct saved_vip *v)
+{
+        bool on = b->fate[v - b->saved->vips] == MINE &&
+                voices_of(&b->voices, &v->ip, v->interfaces, v->n_interfaces) >= VOICE_UNKNOWN;
+
+        for (size_t k = 0; k < v->n_services; k++)
+                gauge(b, v, v->services[k], on);
+}
+
+void boot_on_links(struct boot *b, const struct wire_link *links, size_t n)
+{
+        uint64_t now = uv_now(b->conf.loop);
+
+        if (!b->saved || b->closing || voices_set(&b->voices, links, n, now) < 0)
+                return;
+        (void)voices_tick(&b->voices, now + VOICE_HOLD_MS); /* a gauge may show a flap */
+        for (size_t i = 0; b->state == ON && i < b->saved->n; i++)
+                if (b->fate[i] == MINE)
+                        show(b, &b->saved->vips[i]);
+}
+
 void boot_on_asked(struct boot *b, const struct wire_asked *v, size_t n)
 {
         if (b->state != ON || b->closing)
@@ -143,8 +166,7 @@ void boot_on_asked(struct boot *b, const struct wire_asked *v, size_t n)
                 *fate = v[i].answered ? ELSEWHERE : MINE;
                 b->n_fates[*fate]++;
                 say(b, vip, &v[i]);
-                for (size_t k = 0; k < vip->n_services; k++)
-                        gauge(b, vip, vip->services[k], !v[i].answered);
+                show(b, vip);
         }
         show_fates(b);
 }

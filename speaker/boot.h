@@ -36,6 +36,7 @@ int boot_new(struct boot **ret, const struct boot_conf *conf) MUST_CHECK;
 /* The kept set is in force: another one is posted only when everything is decided. */
 bool boot_is_on(const struct boot *b);
 void boot_on_asked(struct boot *b, const struct wire_asked *v, size_t n); /* WIRE_ASKED */
+void boot_on_links(struct boot *b, const struct wire_link *links, size_t n); /* WIRE_LINKS */
 /* The picture is complete, and about to be decided upon: if the kept set is not in force yet, it never will be. */
 void boot_synced(struct boot *b);
 /* Everything is decided, and the caller posts its own set now. From here on the file is written. */

@@ -521,6 +521,7 @@ void control_on_wire(struct control *c, const struct wire_event *ev)
         switch (ev->type) {
         case WIRE_LINKS:
                 c->refused = voice_is_refused(ev->links, ev->n_links);
+                boot_on_links(c->boot, ev->links, ev->n_links);
                 if (view_links(c->view, ev->links, ev->n_links, uv_now(c->loop)) < 0)
                         no_memory(c); /* the next change of links will do */
                 arm(c);

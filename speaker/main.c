@@ -22,6 +22,7 @@
 #include "speaker/control.h"
 #include "speaker/gossip/ringfiles.h"
 #include "speaker/options.h"
+#include "speaker/responder.h"
 #include "speaker/ringlives.h"
 
 #define DESCRIPTORS 65536
@@ -30,6 +31,7 @@
 #define EVENTS_MS   4000 /* for events that wait, from the signal on */
 #define DRAIN_STEP  10
 #define SECRET_MS   5000 /* the secret's file is looked at this often */
+#define FORBIDDEN   "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
 #define GATHER_MS   40 /* of a flood of news from the API server some may wait so long */
 
 struct speaker {
@@ -55,6 +57,7 @@ struct speaker {
         struct control *control;
         unsigned n_open; /* parts that are still closing */
         bool ending;
+        bool forbidden; /* packet sockets are; else that would show only with the first address */
 };
 
 /* ---- the end ---- */
@@ -253,6 +256,10 @@ static bool is_ready(void *ctx, struct buf *why)
                 buf_adds(why, s->ending ? "ending" : "starting");
                 return false;
         }
+        if (s->forbidden) {
+                buf_adds(why, FORBIDDEN);
+                return false;
+        }
         return control_is_ready(s->control, why);
 }
 
@@ -413,6 +420,9 @@ static int run(struct speaker *s)
                 log_error("cannot start", F_ERR(r));
                 return 1;
         }
+        s->forbidden = responder_is_forbidden();
+        if (s->forbidden)
+                log_error(FORBIDDEN, F_STR("op", "startup"));
         r = open_all(s, &e);
         if (r < 0) {
                 log_error("cannot start", F_STR("error", e.text[0] != '\0' ? e.text : err_name(r)));

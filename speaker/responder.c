@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "common/err.h"
 #include "speaker/eth.h"
@@ -448,6 +449,16 @@ void responder_close(struct responder *r, void (*closed)(void *ctx), void *ctx)
                 shut(r);
         else if (r->state == WAITING)
                 finish(r);
+}
+
+bool responder_is_forbidden(void)
+{
+        int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0); /* of no protocol: it receives nothing */
+
+        if (fd < 0)
+                return errno == EPERM || errno == EACCES;
+        (void)close(fd);
+        return false;
 }
 
 void responder_rename(struct responder *r, const char *name)

@@ -61,3 +61,5 @@ void responder_filter(struct responder *r, const struct filter *f);
 int responder_send(struct responder *r, const uint8_t *frame, size_t len);
 /* Frames the kernel could not put into the ring, since the last call. */
 unsigned responder_lost(struct responder *r);
+/* This process will never get a packet socket. Takes some milliseconds: for its start. */
+bool responder_is_forbidden(void);

@@ -68,6 +68,7 @@ def kill(lab: Lab, judge: Judge, kills: int) -> list[float]:
     return led
 
 
+@pytest.mark.gate
 def test_three_kills(lab: Lab, judge: Judge) -> None:
     """The same in seconds, whatever else the machine does."""
     kill(lab, judge, 3)

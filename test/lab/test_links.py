@@ -2,6 +2,10 @@
 """Links go down, vanish and come back under a running speaker. The API server is reached over a second link."""
 from __future__ import annotations
 
+import time
+
+import pytest
+
 from test.lab.lab import Lab, Node
 
 LAB = {"mgmt": True, "nodes": 1}  # nobody to take over
@@ -20,6 +24,16 @@ def back(lab: Lab, ip: str, node: Node, pid: int) -> None:
     assert speaker.alive and speaker.pid == pid, "no crash, no restart"
 
 
+def test_at_rest_nothing_is_written(lab: Lab, pool: str) -> None:
+    announced(lab)
+    time.sleep(10)  # reports of the start, events, conditions
+    since = lab.audit.mark()
+    time.sleep(65)  # two refreshes, and the minute in which an event is counted up
+    for user in ("speaker", "controller"):
+        assert not lab.audit.writes(since, user=user, resource=lambda r: r != "leases")
+
+
+@pytest.mark.gate
 def test_a_link_goes_down_and_comes_back(lab: Lab, pool: str) -> None:
     ip, node = announced(lab)
     pid = lab.speakers[node.name].pid
@@ -97,3 +111,17 @@ def test_started_without_the_link(lab: Lab, pool: str) -> None:
     assert not lab.client.who_has(ip)
     node.add_link()
     back(lab, ip, node, speaker.pid)
+
+
+def test_without_net_raw_it_is_never_ready(lab: Lab) -> None:
+    """Before there is anything to announce: a roll-out must stop at its first node."""
+    speaker = lab.speakers["node1"]
+    speaker.launcher = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all"]
+    try:
+        speaker.restart()
+        lab.wait_for("it knows the cluster", lambda: speaker.lines(msg="synced with the API server"))
+        assert not lab.program_ready(speaker)
+        assert "NET_RAW" in speaker.log()
+    finally:
+        speaker.launcher = []
+        speaker.stop()

@@ -259,6 +259,24 @@ START_TEST(goes_on_and_ends)
 }
 END_TEST
 
+START_TEST(what_nobody_hears_is_not_shown_as_announced)
+{
+        static const enum voice voices[] = { VOICE_HEARD, VOICE_NO_CARRIER, VOICE_HEARD, VOICE_NO_SOCKET };
+        struct rig r;
+
+        rig_init(&r);
+        put_saved(&r, "n1");
+        start(&r);
+        ck_assert(fake_run_until(&r.loop, has_posted, &r));
+        asked(&r, "192.0.2.1", false);
+        for (size_t i = 0; i < ARRAY_LEN(voices); i++) {
+                boot_on_links(r.boot, &(struct wire_link){ .name = "eth0", .arp = voices[i] }, 1);
+                ck_assert(has_announced(&r, "192.0.2.1", "default/web") == (voices[i] == VOICE_HEARD));
+        }
+        rig_fini(&r);
+}
+END_TEST
+
 START_TEST(not_when_the_picture_comes_first)
 {
         struct rig r;
@@ -505,6 +523,7 @@ static Suite *suite(void)
         tcase_add_test(tc, off);
         tcase_add_loop_test(tc, closes_at_any_step, 0, 12);
         tcase_add_test(tc, without_memory);
+        tcase_add_test(tc, what_nobody_hears_is_not_shown_as_announced);
         suite_add_tcase(s, tc);
         return s;
 }
