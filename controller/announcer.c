@@ -96,6 +96,7 @@ struct announcer {
 };
 
 static void on_timer(uv_timer_t *t);
+static uint64_t hash_of(const struct service *s);
 static int source_open(struct announcer *a);
 static void listen_to_speakers(struct announcer *a);
 
@@ -395,6 +396,12 @@ static bool judge(struct announcer *a, struct announced *world, struct record *r
         const struct object *o = informer_get(a->conf.services, r->ns, r->name);
         struct announced_why why;
 
+        if (o &&
+                hash_of(service_of(o)) !=
+                        r->object) { /* its status may be one that is about to be put right */
+                r->is_stale = false; /* announcer_want() will tell */
+                return false;
+        }
         if (!o || r->since_ms >= a->look_ms || now(a) < due_of(a, r) ||
                 announced_why(world, service_of(o), &why) < 0)
                 return false; /* too early, or no memory: the next look */
