@@ -389,6 +389,14 @@ static void on_change(void *ctx, const struct object *old, const struct object *
                 arm(r, UINT64_MAX);
 }
 
+static void on_text(void *ctx, const char *rv, const char *bytes, size_t len)
+{
+        const struct source *s = ctx;
+
+        if (!s->r->closing && s->kind == SERVICES)
+                writer_saw(s->r->writer, kinds[s->kind].resource, rv, bytes, len);
+}
+
 static void on_synced(void *ctx)
 {
         struct source *s = ctx;
@@ -483,6 +491,7 @@ static int source_open(struct source *s)
         struct informer_conf conf = { .resource = kinds[s->kind].resource,
                 .decode = kinds[s->kind].decode,
                 .on_change = on_change,
+                .on_text = on_text,
                 .on_synced = on_synced,
                 .on_state = on_state,
                 .is_patient = s->kind != NODES || !r->told_nodes, /* then each look ends with the refusal */

@@ -15,6 +15,7 @@
 #include "common/log.h"
 #include "common/timer.h"
 #include "controller/patch.h"
+#include "controller/recent.h"
 
 #define GATE_MS      250 /* how often a closed gate is looked at */
 #define PATCH_AGAIN  (10 * 60 * 1000)
@@ -43,6 +44,7 @@ struct patching { /* whether a resource may be patched */
         struct right right;
         uint64_t again_ms; /* until then it is put without asking */
         bool told;
+        struct recent recent; /* while it is put */
 };
 
 struct writer {
@@ -120,6 +122,8 @@ static void maybe_closed(struct writer *w)
 
         if (!w->closing || !w->timer_closed || !TAILQ_EMPTY(&w->flying))
                 return;
+        for (size_t i = 0; i < RESOURCE_MAX; i++)
+                recent_fini(&w->patching[i].recent);
         free(w);
         closed(ctx);
 }
@@ -230,26 +234,6 @@ static void on_written(void *ctx, const struct kube_response *res)
                 pump(w);
 }
 
-/* The object as it is now with our patch carried out on it, or why there is none. */
-static int put_body(struct writer_job *j, const struct kube_response *res, char **ret)
-{
-        CLEANUP(json_deletep) cJSON *object = NULL;
-        CLEANUP(json_deletep) cJSON *patch = NULL;
-        int r = json_parse(&object, res->body, res->len);
-
-        if (r < 0)
-                return r;
-        if (strcmp(json_str_at(object, "metadata.resourceVersion", ""), j->rv) != 0)
-                return ERR_CONFLICT;
-        r = json_parse(&patch, j->body, j->body_len);
-        if (r == 0)
-                r = patch_apply(object, patch, j->strategic);
-        if (r < 0)
-                return r;
-        *ret = cJSON_PrintUnformatted(object);
-        return *ret ? 0 : -ENOMEM;
-}
-
 static int request(struct writer_job *j, const char *method, const char *type, const char *body, size_t len,
         void (*on_done)(void *, const struct kube_response *))
 {
@@ -275,11 +259,29 @@ static int request(struct writer_job *j, const char *method, const char *type, c
         return kube_send(j->w->k, &j->request, &call);
 }
 
+/* Sends @object with our patch carried out on it. */
+static int put(struct writer_job *j, cJSON *object)
+{
+        CLEANUP(json_deletep) cJSON *patch = NULL;
+        CLEANUP(freep) char *body = NULL;
+        int r;
+
+        if (strcmp(json_str_at(object, "metadata.resourceVersion", ""), j->rv) != 0)
+                return ERR_CONFLICT;
+        r = json_parse(&patch, j->body, j->body_len);
+        if (r == 0)
+                r = patch_apply(object, patch, j->strategic);
+        if (r < 0)
+                return r;
+        body = cJSON_PrintUnformatted(object);
+        return body ? request(j, "PUT", NULL, body, strlen(body), on_written) : -ENOMEM;
+}
+
 static void on_read(void *ctx, const struct kube_response *res)
 {
         struct writer_job *j = ctx;
         struct writer *w = j->w;
-        CLEANUP(freep) char *body = NULL;
+        CLEANUP(json_deletep) cJSON *object = NULL;
         int r;
 
         j->request = NULL;
@@ -290,9 +292,9 @@ static void on_read(void *ctx, const struct kube_response *res)
         } else if (!may_send(w)) {
                 job_move(j, &w->ready);
         } else {
-                r = put_body(j, res, &body);
+                r = json_parse(&object, res->body, res->len);
                 if (r == 0)
-                        r = request(j, "PUT", NULL, body, strlen(body), on_written);
+                        r = put(j, object);
                 if (r == 0)
                         return;
                 finish(j, r == ERR_CONFLICT ? WRITER_CONFLICT : WRITER_REFUSED, 0,
@@ -306,10 +308,16 @@ static void on_read(void *ctx, const struct kube_response *res)
 
 static int job_send(struct writer_job *j)
 {
-        if (now(j->w) < patching_of(j->w, j->resource)->again_ms)
+        const struct patching *p = patching_of(j->w, j->resource);
+
+        if (now(j->w) < p->again_ms)
                 j->as_put = true;
-        if (j->as_put)
-                return request(j, "GET", NULL, NULL, 0, on_read);
+        if (j->as_put) {
+                CLEANUP(json_deletep)
+                cJSON *object = recent_get(&p->recent, strrchr(j->path, '/') + 1, j->rv);
+
+                return object && put(j, object) == 0 ? 0 : request(j, "GET", NULL, NULL, 0, on_read);
+        }
         return request(j, "PATCH", j->strategic ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH, j->body,
                 j->body_len, on_written);
 }
@@ -400,6 +408,14 @@ int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *co
                         result_labels, NULL, 0);
         *ret = w;
         return 0;
+}
+
+void writer_saw(struct writer *w, const char *resource, const char *rv, const char *event, size_t len)
+{
+        struct patching *p = patching_of(w, resource);
+
+        if (now(w) < p->again_ms)
+                recent_put(&p->recent, rv, event, len);
 }
 
 bool writer_has_room(const struct writer *w)

@@ -56,6 +56,8 @@ int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *co
 /* Cancels everything: each job is answered with WRITER_CANCELED, then @closed once. Asynchronous. */
 void writer_close(struct writer *w, void (*closed)(void *ctx), void *ctx);
 
+/* A watch event of an object that may be written soon: a PUT then needs no GET before it. */
+void writer_saw(struct writer *w, const char *resource, const char *rv, const char *event, size_t len);
 /* Below its limit: callers make the next body only then, so that bodies do not pile up. Jobs that wait out a failure of
  * their own do not count. */
 bool writer_has_room(const struct writer *w);

@@ -284,12 +284,13 @@ static int on_watched(void *ctx, const char *bytes, size_t len, bool cut)
 
         if (r == -ENOMEM)
                 return r;
-        if (r == 0)
-                r = on_event(inf, json);
-        else {
+        if (r < 0) {
                 on_unreadable_event(inf, bytes, len, r);
-                r = 0;
+                return verdict(inf, 0);
         }
+        r = on_event(inf, json);
+        if (r == 0 && inf->conf.on_text && !inf->closing)
+                inf->conf.on_text(inf->conf.ctx, inf->rv, bytes, len);
         return verdict(inf, r);
 }
 

@@ -31,6 +31,8 @@ struct informer_conf { /* copied; strings too */
          * change. During the first list and relists changes arrive one by one as they are found; deletes found by
          * a relist arrive at its end. Content equal to the stored resourceVersion is not reported. */
         void (*on_change)(void *ctx, const struct object *old, const struct object *now);
+        /* May be NULL. A watch event as it came, after on_change(); @rv is that of its object. */
+        void (*on_text)(void *ctx, const char *rv, const char *bytes, size_t len);
         void (*on_synced)(void *ctx); /* once: the first list is complete */
         /* May be NULL. @ok false: list or watch fails now, with words; true: it works again. Only on change, and until there
          * is a list when what failed in another way turns out to be denied or missing (ERR_DENIED, ERR_MISSING). */

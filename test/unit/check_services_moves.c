@@ -288,6 +288,39 @@ START_TEST(what_a_killed_controller_gave_out_stays)
 }
 END_TEST
 
+/* MetalLB's role. s1 is sent back as the watch brought it, with what no cache keeps; unless it is large (1). */
+START_TEST(what_has_just_come_is_put_without_reading_it)
+{
+        CLEANUP(buf_fini) struct buf s1 = BUF_INIT;
+        const int digits = _i == 0 ? 10 : 10000;
+        unsigned reads;
+        struct scene s;
+
+        scene_init(&s);
+        scene_put_pool(&s, "p", "10.0.0.10-10.0.0.20");
+        scene_put_service(&s, "s0", "LoadBalancer", "{}");
+        s.fault = 403;
+        s.faults_left = 1000;
+        s.method = "PATCH";
+        s.resource = "services";
+        scene_open(&s);
+        fake_run_for(&s.loop, 500);
+        reads = fakecluster_requests(s.api, "GET", "services");
+        buf_addf(&s1,
+                "{\"metadata\":{\"name\":\"s1\",\"namespace\":\"d\",\"annotations\":{\"note\":\"%0*d\"}},"
+                "\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":[\"10.96.0.2\"]},\"status\":{}}",
+                digits, 0);
+        fakecluster_put(s.api, "services", buf_str(&s1));
+        fake_run_for(&s.loop, 500);
+        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.11");
+        ck_assert_int_eq(fakecluster_requests(s.api, "GET", "services") - reads, _i);
+        ck_assert_int_eq(strlen(json_str_at(fakecluster_get(s.api, "services", "d", "s1"),
+                                 "metadata.annotations.note", "")),
+                digits);
+        scene_fini(&s);
+}
+END_TEST
+
 static Suite *suite(void)
 {
         Suite *s = suite_create("services, moves");
@@ -303,6 +336,7 @@ static Suite *suite(void)
         tcase_add_test(tc, its_own_external_ip_comes_first);
         tcase_add_test(tc, what_was_refused_is_not_said_with_the_next_write);
         tcase_add_loop_test(tc, what_a_killed_controller_gave_out_stays, 0, 2);
+        tcase_add_loop_test(tc, what_has_just_come_is_put_without_reading_it, 0, 2);
         suite_add_tcase(s, tc);
         return s;
 }

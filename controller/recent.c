@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "controller/recent.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/fnv.h"
+
+void recent_fini(struct recent *t)
+{
+        for (size_t i = 0; i < RECENT_EVENTS; i++)
+                free(TAKE(t->v[i].text));
+}
+
+void recent_put(struct recent *t, const char *rv, const char *event, size_t len)
+{
+        if (len > RECENT_BYTES)
+                return;
+        free(t->v[t->next].text);
+        t->v[t->next].text = strndup(event, len);
+        t->v[t->next].version = fnv_text(FNV_BASIS, rv);
+        t->next = (t->next + 1) % RECENT_EVENTS;
+}
+
+cJSON *recent_get(const struct recent *t, const char *name, const char *rv)
+{
+        uint64_t version = fnv_text(FNV_BASIS, rv);
+
+        for (size_t i = 0; i < RECENT_EVENTS; i++) {
+                CLEANUP(json_deletep) cJSON *event = NULL;
+                const char *text = t->v[i].text;
+                cJSON *object;
+
+                if (!text || t->v[i].version != version || json_parse(&event, text, strlen(text)) < 0)
+                        continue;
+                if (strcmp(json_str_at(event, "object.metadata.name", ""), name) != 0)
+                        continue; /* a bookmark has the version of the event before it */
+                object = cJSON_DetachItemFromObjectCaseSensitive(event, "object");
+                /* They may have been emptied; where a write has none, the server keeps its own. */
+                cJSON_DeleteItemFromObjectCaseSensitive(
+                        cJSON_GetObjectItemCaseSensitive(object, "metadata"), "managedFields");
+                return object;
+        }
+        return NULL;
+}
