@@ -16,6 +16,7 @@
 #include "common/backoff.h"
 #include "common/kube/informer.h"
 #include "common/kube/judge.h"
+#include "common/kube/peek.h"
 #include "common/label.h"
 #include "common/log.h"
 #include "common/timer.h"
@@ -341,15 +342,12 @@ static int request(struct l2status_writer *w, struct kube_request **ret, const c
 /* Of an answer that holds the object: its version, and its name into @name if that is not NULL. 0: not understood. */
 static uint64_t read_answer(const struct kube_response *res, struct buf *name)
 {
-        CLEANUP(json_deletep) cJSON *tree = NULL;
-        const char *rv;
+        struct peek p;
 
-        if (json_parse(&tree, res->body, res->len) < 0)
-                return 0;
+        peek_names(&p, res->body, res->len);
         if (name)
-                buf_adds(name, json_str_at(tree, "metadata.name", ""));
-        rv = json_str_at(tree, "metadata.resourceVersion", NULL);
-        return rv ? echo_of(rv) : 0;
+                buf_adds(name, p.name);
+        return p.rv[0] != '\0' ? echo_of(p.rv) : 0;
 }
 
 /* Waits for @echo unless the watch was faster than the answer. */

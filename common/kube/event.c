@@ -17,6 +17,7 @@
 #define SAY_MS 60000
 #define HOLD_MS \
         5000 /* while the server does not answer: how often it is tried, beside others of this client */
+#define BUNCH_MS 35 /* where the rate is what limits them, they go together: each wake-up costs */
 #define YIELD_MS 30000
 #define WRITES   4 /* at once; the rest of the client's places are for what matters more */
 
@@ -39,7 +40,7 @@ struct events {
         struct counters count;
         struct log_limit say;
         struct right right; /* to write them */
-        uint64_t hold_until_ms;
+        uint64_t hold_until_ms, bunch_ms;
         uint64_t yield_ms; /* the first events_yield() of those in a row */
         struct kube_wait wait;
         bool closing;
@@ -94,7 +95,7 @@ static void arm(struct events *ev)
         for (size_t i = 0; i < WRITES; i++)
                 has_place |= !ev->writes[i].entry;
         if (due != UINT64_MAX)
-                due = MAX(due, ev->hold_until_ms);
+                due = MAX(due, MAX(ev->hold_until_ms, ev->bunch_ms));
         if (due == UINT64_MAX || !has_place)
                 (void)uv_timer_stop(&ev->timer); /* never fails */
         else
@@ -188,6 +189,8 @@ static int send_write(struct events *ev, struct write *w)
 
 static void pump(struct events *ev)
 {
+        uint64_t due;
+
         for (size_t i = 0; i < WRITES && now_ms(ev) >= ev->hold_until_ms; i++) {
                 struct write *w = &ev->writes[i];
                 int r;
@@ -203,6 +206,9 @@ static void pump(struct events *ev)
                 else
                         finish(ev, TAKE(w->entry), r, 0);
         }
+        due = event_book_deadline(ev->book, now_ms(ev));
+        if (due > now_ms(ev) && due < now_ms(ev) + BUNCH_MS)
+                ev->bunch_ms = now_ms(ev) + BUNCH_MS;
         arm(ev);
 }
 

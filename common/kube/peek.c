@@ -68,6 +68,11 @@ static void on_value(struct peek *ret, const struct walk *w, struct text value)
                 text_copy(ret->rv, sizeof(ret->rv), value);
 }
 
+static bool is_complete(const struct peek *p, const struct walk *w)
+{
+        return p->rv[0] && p->name[0] && p->ns[0] && (p->type[0] || text_is(w->path[1], "metadata"));
+}
+
 void peek_names(struct peek *ret, const char *bytes, size_t len)
 {
         struct walk w = { .p = bytes, .left = len };
@@ -76,7 +81,7 @@ void peek_names(struct peek *ret, const char *bytes, size_t len)
         *ret = (struct peek){ .type = "" };
         for (size_t i = 0; i <= DEPTH; i++)
                 w.path[i] = (struct text){ "", 0 };
-        while (w.left > 0) {
+        while (w.left > 0 && !is_complete(ret, &w)) {
                 char c = *w.p;
                 struct text t;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* peek - reads the names of an object from the first bytes of its JSON, when the whole is too big to parse. Pure.
+/* peek - reads the names of an object from the first bytes of its JSON, when the whole is too big to parse, or not needed. Pure.
  * Best effort on foreign bytes: what is not found, or would not fit, is "". */
 #include "common/base.h"
 
