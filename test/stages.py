@@ -201,7 +201,7 @@ def gate_lab_stage() -> Iterator[Result]:
     """What test/lab and test/interop mark with `gate`, all with programs under ASan and UBSan."""
     bad = list(built("the lab", "asan"))
     yield from bad or run_pytest("test/lab", "test/interop", "-m", "gate", limit_s=180,
-                                 env=(("LAB_BUILD", str(ROOT / "build/asan")), ("RING_ROUNDS", "1")))
+                                 env=(("LAB_BUILD", str(ROOT / "build/asan")), ("RING_ROUNDS", "1"), ("GITOPS_SECONDS", "5")))
 
 
 def files_stage(*files: str) -> Iterator[Result]:

@@ -113,6 +113,7 @@ def what_we_wrote(lab: Lab) -> list[str]:
             (web["metadata"].get("annotations") or {}).get("metallb.io/ip-allocated-from-pool", "")]
 
 
+@pytest.mark.gate
 def test_nothing_drifts(argo: tuple[Lab, Objects]) -> None:
     lab, found = argo
     assert all(what_we_wrote(lab)), "the programs have written what people suffer from"
