@@ -128,6 +128,10 @@ void lease_saw(struct lease *l, const cJSON *json, uint64_t now_ms)
         bool exists = json != NULL, changed;
         uint64_t over_ms;
 
+        if (!exists && l->seen.renewed[0] != '\0') { /* it may have been renewed since the last look */
+                l->seen.renewed[0] = '\0';
+                l->seen_ms = now_ms;
+        }
         if (!exists && !is_free(l, now_ms, &over_ms)) { /* deleted, which its holder may not know yet */
                 settle(l, now_ms);
                 return;

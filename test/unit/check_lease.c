@@ -338,7 +338,7 @@ START_TEST(deleted_by_hand_is_made_again)
 }
 END_TEST
 
-/* Its holder lives (0), or is dead. */
+/* Its holder lives (0), or is dead; or the other has missed its last renewal (2). */
 START_TEST(deleted_by_hand_is_not_free_at_once)
 {
         struct server s = { .rv = 0 };
@@ -351,7 +351,8 @@ START_TEST(deleted_by_hand_is_not_free_at_once)
                         server_fini(&s);
                 if (_i == 0 || t < 5500)
                         (void)run(&a, &s, t, t);
-                (void)run(&b, &s, t, t);
+                if (_i < 2 || t < 3000 || t > 5500)
+                        (void)run(&b, &s, t, t);
                 ck_assert(!lease_is_held(&a, t) || !lease_is_held(&b, t));
         }
         ck_assert(lease_is_held(_i == 0 ? &a : &b, 20000));
@@ -555,7 +556,7 @@ static Suite *suite(void)
         tcase_add_test(tc, runs_from_the_sending_not_the_answer);
         tcase_add_test(tc, each_term_has_its_own_acquire_time);
         tcase_add_test(tc, deleted_by_hand_is_made_again);
-        tcase_add_loop_test(tc, deleted_by_hand_is_not_free_at_once, 0, 2);
+        tcase_add_loop_test(tc, deleted_by_hand_is_not_free_at_once, 0, 3);
         tcase_add_test(tc, unreachable_server_is_asked_calmly);
         tcase_add_loop_test(tc, never_two_at_once, 0, 10);
         suite_add_tcase(s, tc);
