@@ -399,7 +399,8 @@ static bool judge(struct announcer *a, struct announced *world, struct record *r
         if (o &&
                 hash_of(service_of(o)) !=
                         r->object) { /* its status may be one that is about to be put right */
-                r->is_stale = false; /* announcer_want() will tell */
+                r->is_stale = false;
+                r->object = 0; /* until announcer_want() is asked next */
                 return false;
         }
         if (!o || r->since_ms >= a->look_ms || now(a) < due_of(a, r) ||
