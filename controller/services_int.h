@@ -31,6 +31,7 @@ struct record { /* one for each Service of ours */
                 struct { /* WRITING */
                         struct writer_job *job;
                         uint64_t writing; /* hash of what is under way */
+                        bool takes_out; /* perhaps an address */
                 };
                 struct { /* WAITING */
                         struct tree_node place;
@@ -100,5 +101,5 @@ uint64_t record_owner(const struct service *now_service); /* hash of what its ow
 int leaving_set(struct record *r, const struct ip *ips, size_t n);
 int leaving_note(struct record *r, const struct service *now_service, const struct plan *p) MUST_CHECK;
 int leaving_note_moved(struct services *s) MUST_CHECK;
-void leaving_end(struct record *r);
+void leaving_end(struct record *r, const struct writer_answer *a);
 bool leaving_awaits(struct record *r, const struct service *now_service, const struct plan *p);

@@ -58,16 +58,17 @@ int leaving_note_moved(struct services *s)
         return code;
 }
 
-/* Written: what it does not show is gone. What it shows and lost meanwhile has yet to leave. */
-void leaving_end(struct record *r)
+/* Written: what it does not show is gone. What it shows and lost meanwhile has yet to leave, and so has what a policy put back.
+ * Without memory, what was left before stays so until it is planned. */
+void leaving_end(struct record *r, const struct writer_answer *a)
 {
-        struct ip ips[ARRAY_LEN(r->shows)];
-        size_t n = 0;
+        CLEANUP(object_freep) struct object *stored = NULL;
+        CLEANUP(json_deletep) cJSON *json = NULL;
 
-        for (size_t i = 0; i < r->n_shows; i++)
-                if (!will_show(r, NULL, &r->shows[i]))
-                        ips[n++] = r->shows[i];
-        (void)leaving_set(r, ips, n); /* no memory: what was left before stays so until it is planned */
+        if (r->takes_out &&
+                (json_parse(&json, a->text, a->len) < 0 || service_decode_announced(&stored, json) < 0))
+                return;
+        (void)!leaving_note(r, service_of(stored), NULL);
 }
 
 /* Long enough that its owner wonders. */

@@ -105,7 +105,7 @@ static void on_done(struct record *r, const struct writer_answer *a)
         }
         r->saw = 0;
         content_fight_wrote(&r->fight, r->writing, now(r->s));
-        leaving_end(r);
+        leaving_end(r, a);
         come_true(r);
         await_newer(r, ECHO_MS);
 }
@@ -201,6 +201,7 @@ static int write_plan(struct record *r, const struct service *now_service, const
                 return code;
         record_move(r, WRITING);
         r->job = job;
+        r->takes_out = p->ingress_differs && now_service->n_ingress > 0;
         r->n_shows = 0;
         for (size_t i = 0; i < p->n_ingress && r->n_shows < ARRAY_LEN(r->shows); i++)
                 r->n_shows += ip_parse(&r->shows[r->n_shows], p->ingress[i].ip) == 0;

@@ -421,6 +421,25 @@ START_TEST(a_write_that_a_policy_undoes_frees_nothing)
 }
 END_TEST
 
+/* The annotation that names another pool is stored, the address is not. */
+START_TEST(nor_does_one_that_is_undone_in_part)
+{
+        struct scene s;
+
+        settled(&s, "10.0.0.11/32");
+        scene_put_pool(&s, "q", "10.0.0.20/32");
+        put_one(&s, "s1", "LoadBalancer", "10.0.0.11", "");
+        fake_run_for(&s.loop, 1000);
+        s.want_name = "";
+        fakecluster_set_mangle(s.api, undo_status_of_s0, &s);
+        put_one(&s, "s0", "LoadBalancer", "10.0.0.20", "10.0.0.11");
+        fake_run_for(&s.loop, 20000);
+        ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
+        ck_assert_str_eq(ip_of(&s, "s1"), "");
+        scene_fini(&s);
+}
+END_TEST
+
 START_TEST(a_status_that_is_changed_twice_is_put_back)
 {
         struct scene s;
@@ -793,6 +812,7 @@ static Suite *suite(void)
         tcase_add_test(tc, what_another_class_shows_is_given_to_nobody);
         tcase_add_test(tc, counted_by_the_names_of_metallbs_libraries);
         tcase_add_test(tc, a_write_that_a_policy_undoes_frees_nothing);
+        tcase_add_test(tc, nor_does_one_that_is_undone_in_part);
         tcase_add_test(tc, a_status_that_is_changed_twice_is_put_back);
         tcase_add_test(tc, old_refusals_are_forgotten);
         tcase_add_test(tc, what_was_just_written_has_to_leave_too);
