@@ -237,7 +237,7 @@ def test_values_of_rules(groups: list[dict[str, Any]], tmp_path: Path) -> None:
     assert 'reason!~"noEndpoints"' in found["MetalLBAddressNotAnnounced"]["expr"]
     assert 'pool!~"lab-.*"' in found["MetalLBAddressPoolExhaustionPredicted"]["expr"]
     quiet = case("nobody announces", groups)
-    quiet["input_series"][0]["series"] = quiet["input_series"][0]["series"].replace("noAdvertisement", "noEndpoints")
+    quiet["input_series"][-1]["series"] = quiet["input_series"][-1]["series"].replace("noAdvertisement", "noEndpoints")
     quiet["promql_expr_test"][0]["exp_samples"] = []
     r = promtool(tmp_path, own, [quiet])
     assert r.returncode == 0, r.stdout + r.stderr
