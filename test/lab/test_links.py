@@ -26,7 +26,7 @@ def back(lab: Lab, ip: str, node: Node, pid: int) -> None:
 
 def test_at_rest_nothing_is_written(lab: Lab, pool: str) -> None:
     announced(lab)
-    time.sleep(10)  # reports of the start, events, conditions
+    time.sleep(40)  # the start is over when the node report has told the end of --failback-delay
     since = lab.audit.mark()
     time.sleep(65)  # two refreshes, and the minute in which an event is counted up
     for user in ("speaker", "controller"):

@@ -439,10 +439,13 @@ def test_metallbs_own_definitions(lab: Lab, block: str, old_definitions: None) -
     assert lab.controller
     lab.controller.stop()
     lab.wait_for("the old definition counts", pruned)
+    begun = lab.audit.mark()
     controller_with(lab)
     lab.service("web")
     lab.wait_address("web")
     counters(lab, "pool", assignedIPv4=1, availableIPv4=15)
+    lab.wait_for("its first write has shown it", lambda: lab.controller.lines(level="warn", resource="l2advertisements") and
+                 lab.audit.writes(begun, resource="l2advertisements/status"))
     since = lab.audit.mark()
     for n in range(3):
         lab.api.patch(f"{MINE}/l2advertisements/ad", {"spec": {"interfaces": [f"eth{n}"]}})
