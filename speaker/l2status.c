@@ -359,23 +359,10 @@ static void await_version(struct entry *e, uint64_t echo)
         e->refused = e->refused && here; /* all is said to be well, and is as before: some policy undoes it */
 }
 
-static void failed(struct entry *e, int code, const struct kube_response *res)
+/* The last request for the entry is answered; where @code is 0 the watch is to bring @echo. */
+static void ended(struct entry *e, int code, uint64_t echo, const struct kube_response *res)
 {
         struct l2status_writer *w = e->w;
-
-        complain(w, code, res->error);
-        e->refused = code == ERR_REJECTED;
-        if (!e->refused)
-                pause_writing(w, res->retry_after_s);
-        else if (!w->mercy_ms)
-                w->mercy_ms = uv_now(w->timer.loop) + MERCY_MS;
-}
-
-static void on_written(void *ctx, const struct kube_response *res)
-{
-        struct entry *e = ctx;
-        struct l2status_writer *w = e->w;
-        int code = judge_write(w->kube, &w->rights[STATUS], res);
 
         e->request = NULL;
         e->busy = false;
@@ -383,36 +370,38 @@ static void on_written(void *ctx, const struct kube_response *res)
         if (!w->closing) {
                 if (code == 0) {
                         backoff_reset(&w->backoff);
-                        await_version(e, read_answer(res, NULL));
-                } else if (code == ERR_MISSING && e->have) {
-                        await_version(e, GONE); /* the watch will say so */
+                        await_version(e, echo);
                 } else {
-                        failed(e, code, res);
+                        complain(w, code, res->error);
+                        e->refused = code == ERR_REJECTED;
+                        if (!e->refused)
+                                pause_writing(w, res->retry_after_s);
                 }
+                if (e->refused && !w->mercy_ms)
+                        w->mercy_ms = uv_now(w->timer.loop) + MERCY_MS;
                 settle(e);
                 pump(w);
         }
         one_less(w);
 }
 
+static void on_written(void *ctx, const struct kube_response *res)
+{
+        struct entry *e = ctx;
+        int code = judge_write(e->w->kube, &e->w->rights[STATUS], res);
+
+        if (code == ERR_MISSING && e->have)
+                ended(e, 0, GONE, res); /* the watch will say so */
+        else
+                ended(e, code, read_answer(res, NULL), res);
+}
+
 static void on_deleted(void *ctx, const struct kube_response *res)
 {
         struct entry *e = ctx;
-        struct l2status_writer *w = e->w;
-        int code = judge_write(w->kube, &w->rights[DELETE], res);
+        int code = judge_write(e->w->kube, &e->w->rights[DELETE], res);
 
-        e->request = NULL;
-        e->busy = false;
-        w->in_flight--;
-        if (!w->closing) {
-                if (code == 0 || code == ERR_MISSING)
-                        await_version(e, GONE);
-                else
-                        failed(e, code, res);
-                settle(e);
-                pump(w);
-        }
-        one_less(w);
+        ended(e, code == ERR_MISSING ? 0 : code, GONE, res);
 }
 
 /* The object is there, without a status: that is the second request. Should it fail, the watch brings the object and it
@@ -423,34 +412,23 @@ static void on_created(void *ctx, const struct kube_response *res)
         struct entry *e = ctx;
         struct l2status_writer *w = e->w;
         int code = judge_write(w->kube, &w->rights[CREATE], res);
-        uint64_t echo = 0;
+        uint64_t echo = read_answer(res, &name);
 
-        e->request = NULL;
-        w->in_flight--;
         if (!w->closing && code == 0) {
                 const struct l2announcement a = announcement(e);
 
                 backoff_reset(&w->backoff);
-                echo = read_answer(res, &name);
                 e->said = true;
                 l2object_add_status(&body, &a);
                 if (e->wanted && name.len > 0 && buf_ok(&name) &&
                         request(w, &e->request, "PATCH", buf_str(&name), "status", &body, on_written, e) ==
                                 0) {
+                        w->in_flight--;
                         one_less(w);
                         return;
                 }
         }
-        e->busy = false;
-        if (!w->closing) {
-                if (code == 0)
-                        await_version(e, echo);
-                else
-                        failed(e, code, res);
-                settle(e);
-                pump(w);
-        }
-        one_less(w);
+        ended(e, code, echo, res);
 }
 
 static int start(struct entry *e, enum need need)

@@ -6,8 +6,8 @@
  * at a time. Objects of an earlier speaker on this node are taken over; those of Services that are not announced
  * here, and second ones, are deleted. Objects that other nodes left for a Service that came to us are deleted once, a
  * little after it came. Failures pause all writing (1 s doubling to 5 minutes) and disturb nothing else; what is refused for the
- * sake of one object waits ten minutes alone. Where the kind is not served or not permitted, a log line says so. Needs list,
- * watch, create, patch and delete on servicel2statuses, and patch on servicel2statuses/status. */
+ * sake of one object, or undone by a policy, waits ten minutes alone. Where the kind is not served or not permitted, a log line
+ * says so. Needs list, watch, create, patch and delete on servicel2statuses, and patch on servicel2statuses/status. */
 #include "common/kube/kube.h"
 
 struct l2status_writer;

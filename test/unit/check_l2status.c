@@ -652,7 +652,13 @@ START_TEST(what_is_undone_is_not_written_without_end)
         l2status_begin(r.writer);
         expect_writes(&r, CREATE PATCH);
         fakekube_fail(r.api, "PATCH", "", 0, 0);
-        announce(&r, "web", NULL); /* said again: tried again */
+        if (_i == 0) {
+                announce(&r, "web", NULL); /* said again: tried again */
+        } else {
+                fake_run_for(&r.loop, 9 * 60000);
+                ck_assert_str_eq(fakekube_writes(r.api), "");
+                fake_run_for(&r.loop, 60000); /* the policy may be gone */
+        }
         expect_writes(&r, PATCH);
         ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
         rig_fini(&r);
@@ -772,7 +778,7 @@ int main(void)
         tcase_add_test(tc, long_node_names);
         tcase_add_test(tc, kinds_without_the_service);
         tcase_add_loop_test(tc, tries_again, 0, (int)ARRAY_LEN(failures));
-        tcase_add_test(tc, what_is_undone_is_not_written_without_end);
+        tcase_add_loop_test(tc, what_is_undone_is_not_written_without_end, 0, 2);
         tcase_add_test(tc, mercy_is_not_for_what_is_under_way);
         tcase_add_loop_test(tc, a_refused_object_hurts_only_itself, 0, (int)ARRAY_LEN(refusals));
         tcase_add_loop_test(tc, minds_change_at_any_step, 0, 20);
