@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/fnv.h"
 #include "common/log.h"
 #include "common/tree.h"
 #include "controller/keeper.h"
@@ -116,20 +117,11 @@ static int fault_cmp(struct tree_node *a, struct tree_node *b)
         return fault_key_cmp(container_of(a, struct fault, node)->key, b);
 }
 
-static uint64_t hash_text(const char *t)
-{
-        uint64_t h = 0xcbf29ce484222325u; /* FNV-1a */
-
-        for (; *t; t++)
-                h = (h ^ (unsigned char)*t) * 0x100000001b3u;
-        return h;
-}
-
 /* True when @v is a fault that was not said about it yet. */
 static bool is_news(struct adstatus *s, const char *kind, const char *name, const struct advert_verdict *v)
 {
         CLEANUP(buf_fini) struct buf key = BUF_INIT;
-        uint64_t hash = hash_text(v->message);
+        uint64_t hash = fnv_text(FNV_BASIS, v->message);
         struct tree_node *n;
         struct fault *f;
         bool news;

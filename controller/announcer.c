@@ -13,6 +13,7 @@
 #include "common/api/misc.h"
 #include "common/api/slice.h"
 #include "common/buf.h"
+#include "common/fnv.h"
 #include "common/kube/judge.h"
 #include "common/log.h"
 #include "common/timer.h"
@@ -711,22 +712,14 @@ static int source_open(struct announcer *a)
 
 /* ---- what Services say of it ---- */
 
-static uint64_t hash_text(uint64_t h, const char *t)
-{
-        do
-                h = (h ^ (unsigned char)*t) * 0x100000001b3u; /* FNV-1a; the terminator separates */
-        while (*t++);
-        return h;
-}
-
 static uint64_t hash_of(const struct service *s)
 {
-        uint64_t h = hash_text(0xcbf29ce484222325u, s->local_policy ? "1" : "0");
+        uint64_t h = fnv_text(FNV_BASIS, s->local_policy ? "1" : "0");
 
         for (size_t i = 0; i < s->n_ingress; i++)
-                h = hash_text(h, s->ingress[i].ip);
+                h = fnv_text(h, s->ingress[i].ip);
         for (size_t i = 0; i < s->meta.labels.n; i++)
-                h = hash_text(hash_text(h, s->meta.labels.v[i].key), s->meta.labels.v[i].value);
+                h = fnv_text(fnv_text(h, s->meta.labels.v[i].key), s->meta.labels.v[i].value);
         return h;
 }
 
