@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Changes of pools and nodes only leave a mark; the timer then takes them in, once for many. Closing goes in three steps,
- * because the later parts are used by the earlier: writer; services and pool status; informers and timer. */
+/* Changes of pools and nodes only leave a mark; they are taken in once for many, by the timer or before Services are planned.
+ * Closing goes in three steps, because the later parts are used by the earlier: writer; services and pool status; informers
+ * and timer. */
 #include "controller/reconcile.h"
 
 #include <errno.h>
@@ -530,6 +531,15 @@ static const struct informer *nodes_of(void *ctx)
         return s->refused ? NULL : synced(s);
 }
 
+/* What was read together counts together: else a Service would get for good what the next event says to be a node's. */
+static void before_turn(void *ctx)
+{
+        struct reconcile *r = ctx;
+
+        if (!r->closing && !r->stopped && services_started(r->services) && (r->pools_dirty || r->nodes_dirty))
+                take_changes(r); /* what fails is tried again by the timer, which runs */
+}
+
 static void on_turn(void *ctx)
 {
         struct reconcile *r = ctx;
@@ -709,6 +719,7 @@ static int make_parts(struct reconcile *r)
         struct services_conf services_conf = { .kube = r->conf.kube,
                 .events = r->conf.events,
                 .lb_class = r->conf.lb_class,
+                .before_turn = before_turn,
                 .on_turn = on_turn,
                 .announced = announced,
                 .ctx = r,

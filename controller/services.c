@@ -10,6 +10,7 @@
 #include "common/timer.h"
 
 #define TURN_PLANS   64 /* plans in one turn of the loop */
+#define FLOOD_PLANS  64 /* in a second */
 #define NO_MEMORY_MS 200
 #define YIELD_MS     300 /* events wait while the writer is full */
 #define NAMESPACE_MS 3000 /* for the namespace of a Service that came first */
@@ -246,6 +247,21 @@ static struct record *pick(struct services *s)
         return TAILQ_FIRST(&s->queue);
 }
 
+/* Reading together halves what a flood costs. A few changes would only be later by it, and a backlog slower. */
+static void pace_reading(struct services *s, unsigned n_planned)
+{
+        uint64_t second = now(s) / 1000;
+
+        if (second != s->second) {
+                s->plans_before = second == s->second + 1 ? s->plans : 0;
+                s->plans = 0;
+                s->second = second;
+        }
+        s->plans += n_planned;
+        kube_gather(s->conf.kube,
+                MAX(s->plans, s->plans_before) >= FLOOD_PLANS && writer_has_room(s->conf.writer));
+}
+
 void services_turn(struct services *s)
 {
         struct record *r;
@@ -256,6 +272,7 @@ void services_turn(struct services *s)
         wake(&s->waiting, now(s));
         wake(&s->awaiting, now(s));
         s->in_turn = true;
+        s->conf.before_turn(s->conf.ctx);
         while (s->started && n < TURN_PLANS && writer_has_room(s->conf.writer) && (r = pick(s))) {
                 record_move(r, QUEUED);
                 plan_one(r);
@@ -264,6 +281,7 @@ void services_turn(struct services *s)
         s->in_turn = false;
         tally_load(&s->tally, s->n_queued, s->n_writing);
         arm(s);
+        pace_reading(s, n);
         if (n > 0 && !writer_has_room(s->conf.writer))
                 events_yield(s->conf.events, YIELD_MS);
         if (n > 0)

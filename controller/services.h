@@ -6,7 +6,7 @@
  * come back yet: a stale copy would undo what was just decided. One write is open for a Service at most. Plans are made
  * only while the writer has room, oldest first at the start, then as things happen; Services that wait for what was just
  * freed come before everything else. A Service that somebody else keeps changing back is written more and more
- * rarely, up to once a minute. */
+ * rarely, up to once a minute. While a flood of them comes and the writer keeps up, news are read together. */
 #include "common/ipam.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
@@ -23,6 +23,7 @@ struct services_conf { /* all borrowed, and alive until @closed */
         struct ipam *ipam;
         const struct informer *services, *namespaces;
         const char *lb_class;
+        void (*before_turn)(void *ctx); /* the ipam must learn now what is known of pools and nodes */
         void (*on_turn)(void *ctx); /* some were planned: counters of pools may differ */
         /* What its other condition should say; @s NULL: gone, without an address, or not ours. NULL: nobody says. */
         struct patch_announced (*announced)(

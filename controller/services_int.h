@@ -67,6 +67,8 @@ struct services {
         TAILQ_HEAD(records, record) queue;
         struct tree awaiting, waiting; /* by due_ms: FOR_STATUS, and all others */
         size_t n_queued, n_writing;
+        uint64_t second; /* of now(), in which ... */
+        unsigned plans, plans_before; /* ... so many were made, and so many in the one before */
         bool started, woken, in_turn, closing;
         struct rng rng;
         struct tally tally;

@@ -32,7 +32,6 @@
 #define DRAIN_STEP  10
 #define SECRET_MS   5000 /* the secret's file is looked at this often */
 #define FORBIDDEN   "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
-#define GATHER_MS   40 /* of a flood of news from the API server some may wait so long */
 
 struct speaker {
         struct speaker_options opt;
@@ -357,7 +356,6 @@ static void on_quiet(void *ctx)
 
 static int open_all(struct speaker *s, struct err *e)
 {
-        static const struct kube_limits limits = { .gather_ms = GATHER_MS };
         int r = stop_start(&s->stop, &s->loop, on_stop, s);
 
         (void)uv_timer_init(&s->loop, &s->leave); /* never fails */
@@ -366,9 +364,11 @@ static int open_all(struct speaker *s, struct err *e)
         if (r == 0)
                 r = open_wire(s, e);
         if (r == 0)
-                r = kube_new(&s->kube, &s->loop, &s->kube_conf, &limits, s->metrics, e);
-        if (r == 0)
+                r = kube_new(&s->kube, &s->loop, &s->kube_conf, NULL, s->metrics, e);
+        if (r == 0) {
+                kube_gather(s->kube, true);
                 r = open_telemetry(s, e);
+        }
         if (r == 0)
                 r = open_control(s);
         if (r == 0 && s->gossip.keys.n > 0 && uv_fs_poll_init(&s->loop, &s->secret) == 0) {

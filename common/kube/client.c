@@ -21,6 +21,7 @@
 #define STREAM_MS    60000 /* for the first headers of a stream */
 #define KICK_BATCH   256 /* answers told in one turn */
 #define PROBE_PATH   "/livez" /* this very path passes the queues in which a busy server lets all others wait */
+#define GATHER_MS    40
 #define N_DEFAULT    16
 #define QUEUE_MAX    20000
 #define REQUEST_MS   10000
@@ -515,7 +516,7 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
         if (r == 0)
                 r = exchange_server_init(&k->server, &k->conf, k->creds, &k->limits, e);
         if (r == 0)
-                r = curl_uv_new(&k->cu, loop, k->limits.gather_ms, on_transfer_done, k);
+                r = curl_uv_new(&k->cu, loop, on_transfer_done, k);
         if (r < 0)
                 return r;
         curl_uv_start(k->cu);
@@ -540,6 +541,11 @@ void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx)
 void kube_rest(struct kube *k)
 {
         exchange_server_rest(&k->server);
+}
+
+void kube_gather(struct kube *k, bool yes)
+{
+        curl_uv_gather(k->cu, yes ? GATHER_MS : 0);
 }
 
 const char *kube_server(const struct kube *k)

@@ -280,15 +280,14 @@ static CURLM *multi_new(struct curl_uv *cu)
         return NULL;
 }
 
-int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, uint32_t gather_ms,
-        void (*on_done)(void *ctx, CURL *easy, CURLcode code), void *ctx)
+int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, void (*on_done)(void *ctx, CURL *easy, CURLcode code),
+        void *ctx)
 {
         struct curl_uv *cu = calloc(1, sizeof(*cu));
 
         if (!cu)
                 return -ENOMEM;
         cu->loop = loop;
-        cu->gather_ms = gather_ms;
         cu->on_done = on_done;
         cu->ctx = ctx;
         cu->multi = multi_new(cu);
@@ -340,6 +339,11 @@ void curl_uv_close(struct curl_uv *cu, void (*closed)(void *ctx), void *ctx)
         multi_destroy(cu);
         uv_close((uv_handle_t *)&cu->timer, on_timer_closed);
         uv_close((uv_handle_t *)&cu->pause, on_timer_closed);
+}
+
+void curl_uv_gather(struct curl_uv *cu, uint32_t ms)
+{
+        cu->gather_ms = ms;
 }
 
 bool curl_uv_prepare(struct curl_uv *cu, CURL *easy)

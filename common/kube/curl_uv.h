@@ -11,16 +11,18 @@
 
 struct curl_uv;
 
-/* @gather_ms: what comes in quick succession may wait for so long, to be read together; 0: everything is read at once.
- * @on_done: a transfer ended, and was removed already; the handle is the caller's again. Called from the loop only.
+/* @on_done: a transfer ended, and was removed already; the handle is the caller's again. Called from the loop only.
  * It must not call curl_uv_reset() or curl_uv_close(). 0 or -ENOMEM. */
-int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, uint32_t gather_ms,
-        void (*on_done)(void *ctx, CURL *easy, CURLcode code), void *ctx) MUST_CHECK;
+int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, void (*on_done)(void *ctx, CURL *easy, CURLcode code),
+        void *ctx) MUST_CHECK;
 /* Puts its timer into the loop: from now on it is closed, before that freed. */
 void curl_uv_start(struct curl_uv *cu);
 struct curl_uv *curl_uv_free(struct curl_uv *cu); /* NULL is fine; returns NULL */
 /* Every transfer must have been removed. Asynchronous. */
 void curl_uv_close(struct curl_uv *cu, void (*closed)(void *ctx), void *ctx);
+
+/* What comes in quick succession may wait for @ms, to be read together; 0, as at first: everything is read at once. */
+void curl_uv_gather(struct curl_uv *cu, uint32_t ms);
 
 /* Lets @easy use our sockets: call it on each handle before curl_uv_add(). False: no memory. */
 bool curl_uv_prepare(struct curl_uv *cu, CURL *easy) MUST_CHECK;

@@ -26,8 +26,6 @@ struct kube_limits { /* zero: the default in brackets */
         unsigned connect_ms; /* [5000] */
         unsigned
                 silence_ms; /* without a byte: ask; as long again without one: the connection is dead [5000] */
-        unsigned
-                gather_ms; /* what comes in quick succession may wait for so long, and costs much less then [0] */
         size_t max_response; /* bytes kept of a response that is not streamed [1 MiB] */
 };
 
@@ -39,6 +37,8 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
 void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx);
 void kube_rest(
         struct kube *k); /* a busy time is over: frees what was kept for the next request of many at a time */
+/* Whether news and answers that come in quick succession may wait for 40 ms, to be read together at half the cost. Not at first. */
+void kube_gather(struct kube *k, bool yes);
 const char *kube_server(const struct kube *k);
 uv_loop_t *kube_loop(const struct kube *k);
 struct metrics *kube_metrics(const struct kube *k); /* as given; may be NULL */

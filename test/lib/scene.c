@@ -124,6 +124,13 @@ void scene_put_service(struct scene *s, const char *name, const char *type, cons
         fakecluster_put(s->api, "services", text);
 }
 
+const char *ip_of(const struct scene *s, const char *name)
+{
+        const cJSON *o = fakecluster_get(s->api, "services", "d", name);
+
+        return json_str_at(cJSON_GetArrayItem(json_at(o, "status.loadBalancer.ingress"), 0), "ip", "");
+}
+
 const char *condition_of(const cJSON *o, const char *type, const char *field)
 {
         const cJSON *c;

@@ -29,6 +29,7 @@ void scene_fini(struct scene *s);
 
 void scene_put_pool(struct scene *s, const char *name, const char *range);
 void scene_put_service(struct scene *s, const char *name, const char *type, const char *status);
+const char *ip_of(const struct scene *s, const char *name); /* the Service's first; "": none */
 /* A field of the object's condition, "" without one. */
 const char *condition_of(const cJSON *o, const char *type, const char *field);
 

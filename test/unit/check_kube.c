@@ -514,11 +514,11 @@ static unsigned trickle(struct world *w, unsigned n)
 
 START_TEST(a_flood_is_read_together)
 {
-        const struct kube_limits limits = { .gather_ms = _i ? 40 : 0 };
         struct world w = { .status = 0 };
         unsigned reads;
 
-        world_open(&w, hold, &limits);
+        world_open(&w, hold, NULL);
+        kube_gather(w.k, _i);
         watch(&w, 0, "/s");
         ck_assert(fake_run_until(&w.loop, is_held, &w));
         fake_begin(w.held[0], 200, "");
@@ -545,11 +545,11 @@ static bool are_held(void *ctx)
 /* HTTP/1.1 has a connection for each stream. */
 START_TEST(a_flood_on_one_connection_leaves_the_others_their_turn)
 {
-        const struct kube_limits limits = { .gather_ms = 40 };
         struct world w = { .status = 0 };
         unsigned quiet = (unsigned)_i;
 
-        world_open(&w, hold, &limits);
+        world_open(&w, hold, NULL);
+        kube_gather(w.k, true);
         watch(&w, 0, "/s");
         ck_assert(fake_run_until(&w.loop, is_held, &w));
         watch(&w, 1, "/s");

@@ -11,13 +11,6 @@
 #include "test/lib/scene.h"
 #include "test/lib/unit.h"
 
-static const char *ip_of(const struct scene *s, const char *name)
-{
-        const cJSON *o = fakecluster_get(s->api, "services", "d", name);
-
-        return json_str_at(cJSON_GetArrayItem(json_at(o, "status.loadBalancer.ingress"), 0), "ip", "");
-}
-
 static unsigned n_assigned(const struct scene *s)
 {
         unsigned n = 0;

@@ -4,17 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/json.h"
 #include "common/log.h"
 #include "test/lib/scene.h"
 #include "test/lib/unit.h"
-
-static const char *ip_of(const struct scene *s, const char *name)
-{
-        const cJSON *o = fakecluster_get(s->api, "services", "d", name);
-
-        return json_str_at(cJSON_GetArrayItem(json_at(o, "status.loadBalancer.ingress"), 0), "ip", "");
-}
 
 static bool has_ip(void *ctx)
 {

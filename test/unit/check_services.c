@@ -10,13 +10,6 @@
 #include "test/lib/scene.h"
 #include "test/lib/unit.h"
 
-static const char *ip_of(const struct scene *s, const char *name)
-{
-        const cJSON *o = fakecluster_get(s->api, "services", "d", name);
-
-        return json_str_at(cJSON_GetArrayItem(json_at(o, "status.loadBalancer.ingress"), 0), "ip", "");
-}
-
 #define FOR_TEAM_Y \
         "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\",\"generation\":1},\"spec\":{\"addresses\":[\"10.0.5.0/32\"]," \
         "\"serviceAllocation\":{\"namespaceSelectors\":[{\"matchLabels\":{\"team\":\"y\"}}]}}}"

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* News that come together: what is decided of them, and who waits for that. */
+#include <stdio.h>
+#include <string.h>
+
+#include "test/lib/scene.h"
+#include "test/lib/unit.h"
+
+struct writes { /* of statuses of Services, as the server sees them */
+        uv_loop_t *loop;
+        unsigned n, n_bunches;
+        uint64_t last_ms;
+};
+
+static int count(void *ctx, const struct fakecluster_request *q)
+{
+        struct writes *w = ctx;
+
+        if (strcmp(q->resource, "services") == 0 && strcmp(q->sub, "status") == 0) {
+                w->n++;
+                w->n_bunches += uv_now(w->loop) > w->last_ms + 3;
+                w->last_ms = uv_now(w->loop);
+        }
+        return FAKECLUSTER_NONE;
+}
+
+static void open_counted(struct scene *s, struct writes *w)
+{
+        scene_init(s);
+        *w = (struct writes){ .loop = &s->loop };
+        fakecluster_set_fault(s->api, count, w);
+        scene_put_pool(s, "p", "10.1.0.0/16");
+        scene_open(s);
+        scene_settle(s);
+        fake_run_for(&s->loop, 500);
+}
+
+/* Its name, until the next call. */
+static const char *put_numbered(struct scene *s, unsigned i)
+{
+        static char name[16];
+
+        (void)snprintf(name, sizeof(name), "s%u", i);
+        scene_put_service(s, name, "LoadBalancer", "{}");
+        return name;
+}
+
+/* The Service is read first, and in the same moment a pool that comes before the other (0), or a node with the first address. */
+START_TEST(pools_and_nodes_count_before_services)
+{
+        struct writes w;
+        struct scene s;
+
+        open_counted(&s, &w);
+        scene_put_service(&s, "web", "LoadBalancer", "{}");
+        if (_i == 0)
+                scene_put_pool(&s, "a", "10.2.0.0/24");
+        else
+                fakecluster_put(s.api, "nodes",
+                        "{\"metadata\":{\"name\":\"n2\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":\"10.1.0.0\"}]}}");
+        fake_run_for(&s.loop, 500);
+        ck_assert_str_eq(ip_of(&s, "web"), _i == 0 ? "10.2.0.0" : "10.1.0.1");
+        ck_assert_uint_eq(w.n, 1);
+        scene_fini(&s);
+}
+END_TEST
+
+START_TEST(a_flood_is_served_in_bunches)
+{
+        struct writes w;
+        struct scene s;
+
+        open_counted(&s, &w);
+        for (unsigned i = 0; i < 300; i++) {
+                put_numbered(&s, i);
+                fake_run_for(&s.loop, 8);
+        }
+        fake_run_for(&s.loop, 100);
+        ck_assert_uint_eq(w.n, 300);
+        ck_assert_uint_le(w.n_bunches, 150);
+        fake_run_for(&s.loop, 10000);
+        for (unsigned i = 300; i < 320; i++) { /* as a script does, which waits for each */
+                const char *name = put_numbered(&s, i);
+
+                fake_run_for(&s.loop, 10);
+                ck_assert_str_ne(ip_of(&s, name), "");
+                fake_run_for(&s.loop, 30);
+        }
+        scene_fini(&s);
+}
+END_TEST
+
+/* With a pause for each 16 of them it would take two seconds. */
+START_TEST(a_backlog_does_not_pause)
+{
+        struct writes w;
+        struct scene s;
+
+        open_counted(&s, &w);
+        for (unsigned i = 0; i < 800; i++)
+                put_numbered(&s, i);
+        fake_run_for(&s.loop, 500);
+        ck_assert_uint_eq(w.n, 800);
+        scene_fini(&s);
+}
+END_TEST
+
+int main(void)
+{
+        Suite *s = suite_create("reconcile_flood");
+        TCase *tc = tcase_create("flood");
+
+        tcase_set_timeout(tc, 60);
+        tcase_add_loop_test(tc, pools_and_nodes_count_before_services, 0, 2);
+        tcase_add_test(tc, a_flood_is_served_in_bunches);
+        tcase_add_test(tc, a_backlog_does_not_pause);
+        suite_add_tcase(s, tc);
+        return unit_main_virtual(s);
+}
