@@ -54,6 +54,7 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "allocator": controller.alone,
     "kills": controller.kills,
     "scale": scale.bench,
+    "load6": scale.solicitations,
     "scrape": scrape.bench,
     "cli": cli.bench,
     "images": images.bench,

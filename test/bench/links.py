@@ -12,14 +12,16 @@ import struct
 import threading
 import time
 from collections.abc import Iterator
+from itertools import product
 
 from test.bench.controller import unit
 from test.bench.row import Row
-from test.lab import network
-from test.lab.client import ArpSocket, mac_text
+from test.lab import frames, network
+from test.lab.client import socket_for
 from test.lab.lab import Lab, Node
 
 ROUNDS = 12
+FAMILIES = ("IPv4", "IPv6")
 SIOCGIFFLAGS, SIOCSIFFLAGS, IFF_UP = 0x8913, 0x8914, 1
 
 
@@ -36,13 +38,12 @@ def set_up(lab: Lab, node: Node, up: bool) -> float:
 
 def first_word(lab: Lab, node: Node, ip: str) -> float:
     """Sets the link up and listens: seconds until the address is announced by the node."""
-    wanted = socket.inet_aton(ip)
+    wanted, mac = frames.ip(ip), frames.mac(node.mac)
     begun = [0.0]
-    with ArpSocket(lab.box) as s:
+    with socket_for(lab.box, ip) as s:
         t = threading.Timer(0.05, lambda: begun.__setitem__(0, set_up(lab, node, True)))
         t.start()
-        heard = next((at for at, f in s.frames(time.perf_counter() + 20)
-                      if f[28:32] == f[38:42] == wanted and mac_text(f[22:28]) == node.mac), None)
+        heard = next((at for at, f in s.frames(time.perf_counter() + 20) if s.announcer(f, wanted) == mac), None)
         t.join()
     assert heard, "not announced"
     return heard - begun[0]
@@ -56,26 +57,29 @@ def link_new(lab: Lab, node: Node) -> None:
     """Another card under the name, with everything set but up."""
     node.remove_link()
     words = [f"ip link add {node.name} netns {network.SWITCH} mtu 1500 type veth peer name eth0 netns {node.name} address {node.mac}",
-             f"ip -n {network.SWITCH} link set {node.name} master br0 up", f"ip -n {node.name} addr add {node.ip}/20 dev eth0"]
+             f"ip -n {network.SWITCH} link set {node.name} master br0 up", f"ip -n {node.name} addr add {node.ip}/20 dev eth0",
+             f"ip -n {node.name} addr add {node.ip6}/64 dev eth0 nodad"]
     lab.box.run(["sh", "-ec", "\n".join(words)])
 
 
 def bench() -> Iterator[Row]:
     with Lab(nodes=1, mgmt=True) as lab:
-        lab.pool("pool", "10.4.11.0 - 10.4.11.254")
+        lab.pool("pool", "10.4.11.0 - 10.4.11.254", "fd00:10:4:0:cafe::/112")
         lab.advertisement("ad")
         lab.start_programs()
-        lab.service("web", [lab.pod("web")])
-        vip = lab.wait_address("web")
-        node = lab.node_of_mac(lab.client.wait_owner(vip, tails=lab.tails))
-        for what, prepare in (("link up", link_down), ("new interface", link_new)):
+        pods, node = [lab.pod("web")], lab.nodes[0]
+        for family in FAMILIES:
+            lab.service(family.lower(), pods, ipFamilies=[family], ipFamilyPolicy="SingleStack")
+        for (what, prepare), family in product((("link up", link_down), ("new interface", link_new)), FAMILIES):
+            vip = lab.wait_address(family.lower())
+            lab.client.wait_owner(vip, tails=lab.tails)
             took: list[float] = []
             for _ in range(ROUNDS):
                 prepare(lab, node)
                 time.sleep(0.3)  # whoever watches has seen it
                 took.append(first_word(lab, node, vip) * 1000)
                 lab.client.wait_owner(vip, tails=lab.tails)
-            yield Row(f"{what} to first announcement, the longest of {ROUNDS}", max(took), 50, " ms",
+            yield Row(f"{what} to first announcement, {family}, the longest of {ROUNDS}", max(took), 50, " ms",
                       f"median {statistics.median(took):.1f} ms")
 
 
@@ -83,6 +87,6 @@ def many() -> Iterator[Row]:
     """Addresses taken at one moment, by the wire alone: until the last of them is announced for the first time."""
     found = re.findall(r"(\d) cards: the last of (\d+) after (\d+) ms, (\d+) frames", unit("check_wire_many", SHOW_TIMES="1"))
     assert len(found) == 2, found
-    for cards, n, took, frames in found:
+    for cards, n, took, sent in found:
         yield Row(f"{int(n):,} addresses taken at once, {'one card' if cards == '1' else 'two cards'}: the last one announced",
-                  int(took), 300, " ms", f"{frames} frames until then")
+                  int(took), 300, " ms", f"{sent} frames until then")

@@ -6,6 +6,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 
 from test.bench import shipped
 from test.bench.arp import make_services, probe
@@ -56,36 +57,55 @@ def everywhere(lab: Lab, yes: bool) -> None:
     lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad", {"spec": {"nodeSelectors": only}})
 
 
-def make(lab: Lab, n: int, prefix: str) -> None:
+def make(lab: Lab, n: int, prefix: str, family: str = "IPv4") -> None:
     """As make_services(), by four at once."""
     with ThreadPoolExecutor(4) as pool:
-        list(pool.map(lambda i: make_services(lab, n // 4, f"{prefix}{i}"), range(4)))
+        list(pool.map(lambda i: make_services(lab, n // 4, f"{prefix}{i}", family), range(4)))
 
 
-def bench() -> Iterator[Row]:
+def load(lab: Lab, what: str) -> Iterator[Row]:
+    """Questions for all addresses, which the first node announces."""
+    speaker = lab.speakers["node1"]
+    addresses = [i["ip"] for s in lab.api.items("/api/v1/services")
+                 for i in s.get("status", {}).get("loadBalancer", {}).get("ingress", [])]
+    before, at = speaker.cpu_seconds(), time.monotonic()
+    seen = probe(lab, "load", "eth0", str(LOAD_MS), str(RATE), *addresses, timeout=LOAD_MS / 1000 + 60)
+    used = speaker.cpu_seconds() - before
+    took = time.monotonic() - at
+    lost = seen["asked"] - seen["answered"]
+    yield Row(f"{RATE} {what} a second for {len(addresses)} addresses: without an answer", lost, 0, "",
+              f"of {seen['asked']}, {seen['silent_addresses']} addresses silent")
+    yield Row(f"processor for {RATE} {what} a second", used / (LOAD_MS / 1000) * 100, 15, " %", f"{took:.0f} s in all")
+
+
+@contextmanager
+def one_announces(*ranges: str) -> Iterator[Lab]:
     with shipped.programs() as build, Lab(build=build) as lab:
         for node in lab.nodes:
             node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
-        lab.pool("pool", "10.4.8.0 - 10.4.15.254", "172.16.0.0/16")
+        lab.pool("pool", *ranges)
         lab.advertisement("ad")
         everywhere(lab, False)
         lab.start_programs()
+        yield lab
+
+
+def solicitations() -> Iterator[Row]:
+    with one_announces("fd00:10:4:0:cafe::/112") as lab:
+        make(lab, 1000, "a", "IPv6")
+        wait_announced(lab, 1000)
+        yield from load(lab, "solicitations")
+
+
+def bench() -> Iterator[Row]:
+    with one_announces("10.4.8.0 - 10.4.15.254", "172.16.0.0/16") as lab:
         speaker = lab.speakers["node1"]
         begun = speaker.cpu_seconds()
         make(lab, 1000, "a")
         wait_announced(lab, 1000)
         first = speaker.cpu_seconds() - begun
         yield Row("memory of a speaker that announces 1,000 Services", memory(lab), None, " MiB")
-        addresses = [i["ip"] for s in lab.api.items("/api/v1/services")
-                     for i in s.get("status", {}).get("loadBalancer", {}).get("ingress", [])]
-        before, at = speaker.cpu_seconds(), time.monotonic()
-        seen = probe(lab, "load", "eth0", str(LOAD_MS), str(RATE), *addresses, timeout=LOAD_MS / 1000 + 60)
-        used = speaker.cpu_seconds() - before
-        took = time.monotonic() - at
-        lost = seen["asked"] - seen["answered"]
-        yield Row(f"{RATE} requests a second for {len(addresses)} addresses: without an answer", lost, 0, "",
-                  f"of {seen['asked']}, {seen['silent_addresses']} addresses silent")
-        yield Row(f"processor for {RATE} requests a second", used / (LOAD_MS / 1000) * 100, 15, " %", f"{took:.0f} s in all")
+        yield from load(lab, "requests")
         everywhere(lab, True)
         rest(lab)
         yield Row("speaker's memory with 1,000 Services and slices, the largest of three", memory(lab), 9, " MiB")

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from test.lab import network
+from test.lab import frames, network
 from test.lab.box import Box
 from test.lab.process import Not, Wrong, wait_until
 
@@ -40,13 +40,14 @@ def arp_request(my_mac: bytes, my_ip: str, ip: str) -> bytes:
 
 class ArpSocket:
     """A packet socket for ARP on the client's link."""
+    KIND = ETH_ARP
 
     def __init__(self, box: Box, place: network.Place = network.CLIENT, device: str = "eth0") -> None:
         with box.inside(place.name):
-            self._s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_ARP))
-            self._s.bind((device, ETH_ARP))
+            self._s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(self.KIND))
+            self._s.bind((device, self.KIND))
         self.mac = bytes.fromhex(place.mac.replace(":", ""))
-        self.ip = place.ip
+        self.place = place
 
     def __enter__(self) -> ArpSocket:
         return self
@@ -54,14 +55,26 @@ class ArpSocket:
     def __exit__(self, *_: object) -> None:
         self._s.close()
 
+    def request(self, ip: str) -> bytes:
+        return arp_request(self.mac, self.place.ip, ip)
+
+    def answerer(self, frame: bytes, ip: bytes) -> bytes | None:
+        """The MAC that the frame names, if it is an answer to us about that address."""
+        return frame[22:28] if frame[20:22] == b"\0\2" and frame[28:32] == ip and frame[32:38] == self.mac else None
+
+    def announcer(self, frame: bytes, ip: bytes) -> bytes | None:
+        """The same of an announcement."""
+        return frame[22:28] if frame[28:32] == frame[38:42] == ip else None
+
     def ask(self, ip: str) -> float:
         """When the request was given to the kernel: taken before, since a kernel may answer while we still send."""
+        request = self.request(ip)
         begun = time.perf_counter()
-        self._s.send(arp_request(self.mac, self.ip, ip))
+        self._s.send(request)
         return begun
 
     def frames(self, until: float, done: Callable[[], bool] = lambda: False) -> Any:
-        """(time, frame) of every ARP frame seen until that perf_counter() time, or until done()."""
+        """(time, frame) of every frame seen until that perf_counter() time, or until done()."""
         while (left := until - time.perf_counter()) > 0 and not done():
             if select.select([self._s], [], [], left)[0]:
                 yield time.perf_counter(), self._s.recv(128)
@@ -70,11 +83,34 @@ class ArpSocket:
         """Asks once for ip and listens for the whole window: two answers mean two owners."""
         sent = self.ask(ip)
         found: list[ArpReply] = []
-        wanted = socket.inet_aton(ip)
+        wanted = frames.ip(ip)
         for at, frame in self.frames(sent + window, lambda: first_only and bool(found)):
-            if len(frame) >= 42 and frame[20:22] == b"\0\2" and frame[28:32] == wanted and frame[32:38] == self.mac:
-                found.append(ArpReply(mac_text(frame[22:28]), mac_text(frame[6:12]), at - sent))
+            if mac := self.answerer(frame, wanted):
+                found.append(ArpReply(mac_text(mac), mac_text(frame[6:12]), at - sent))
         return found
+
+
+class NdpSocket(ArpSocket):
+    """The same for neighbour discovery."""
+    KIND = frames.IPV6
+
+    def request(self, ip: str) -> bytes:
+        return frames.solicitation(self.place.mac, self.place.ip6, ip)
+
+    @staticmethod
+    def _advertised(frame: bytes, ip: bytes, solicited: bool) -> bytes | None:
+        is_one = frame[62:78] == ip and (frame[20], frame[54], bool(frame[58] & 0x40)) == (58, 136, solicited)
+        return frame[80:86] if is_one else None
+
+    def answerer(self, frame: bytes, ip: bytes) -> bytes | None:
+        return self._advertised(frame, ip, True)
+
+    def announcer(self, frame: bytes, ip: bytes) -> bytes | None:
+        return self._advertised(frame, ip, False)
+
+
+def socket_for(box: Box, ip: str, place: network.Place = network.CLIENT) -> ArpSocket:
+    return (NdpSocket if ":" in ip else ArpSocket)(box, place)
 
 
 class Client:
@@ -87,9 +123,9 @@ class Client:
     # ---- who owns an address ----
 
     def who_has(self, ip: str, window: float = 0.3) -> list[str]:
-        """MAC addresses that answer an ARP request, in the order of their answers. Nobody answers: nobody did three times, since
-        a busy machine may answer late."""
-        with ArpSocket(self.box, self.place) as s:
+        """MAC addresses that answer a request or solicitation, in the order of their answers. Nobody answers: nobody did three
+        times, since a busy machine may answer late."""
+        with socket_for(self.box, ip, self.place) as s:
             for _ in range(3):
                 if found := [r.mac for r in s.replies(ip, window)]:
                     return found

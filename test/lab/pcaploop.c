@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pcaploop - the least a program can do with libpcap: answers ARP for one address on one interface. The bench measures
+/* pcaploop - the least a program can do with libpcap: answers ARP or NDP for one address on one interface. The bench measures
  * the speaker against it, on the same interface: so it is woken by questions for its own address alone, and would else
  * stand in the speaker's way with every frame. Shares no code with the product.
  *
@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 static pcap_t *handle;
-static unsigned char mac[6], mine[4];
+static unsigned char mac[6], mine[16];
 
-static void on_frame(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
+static void on_arp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
 {
         unsigned char r[60] = { 0 };
 
@@ -33,21 +33,51 @@ static void on_frame(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
         (void)pcap_inject(handle, r, sizeof(r));
 }
 
+static void on_ndp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
+{
+        unsigned char r[86] = { [54] = 136, [58] = 0x60, [78] = 2, [79] = 1 };
+        unsigned sum = 32 + 58;
+
+        (void)ctx;
+        if (h->caplen < 86 || memcmp(f + 62, mine, 16) != 0)
+                return;
+        memcpy(r, f + 6, 6);
+        memcpy(r + 6, mac, 6);
+        memcpy(r + 12, f + 12, 10);
+        memcpy(r + 22, mine, 16);
+        memcpy(r + 38, f + 22, 16);
+        memcpy(r + 62, mine, 16);
+        memcpy(r + 80, mac, 6);
+        for (size_t i = 22; i < sizeof(r); i += 2)
+                sum += (unsigned)(r[i] << 8 | r[i + 1]);
+        while (sum >> 16)
+                sum = (sum & 0xffff) + (sum >> 16);
+        r[56] = (unsigned char)(~sum >> 8);
+        r[57] = (unsigned char)~sum;
+        (void)pcap_inject(handle, r, sizeof(r));
+}
+
 int main(int argc, char **argv)
 {
-        char text[PCAP_ERRBUF_SIZE], only[64];
+        char text[PCAP_ERRBUF_SIZE], only[128];
         struct bpf_program filter;
         struct ifreq ifr = { 0 };
         int s = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        int is_v6 = argc == 3 && strchr(argv[2], ':');
 
-        if (argc != 3 || s < 0 || inet_pton(AF_INET, argv[2], mine) != 1)
+        if (argc != 3 || s < 0 || inet_pton(is_v6 ? AF_INET6 : AF_INET, argv[2], mine) != 1)
                 return 2;
         (void)snprintf(ifr.ifr_name, sizeof(ifr.ifr_name), "%s", argv[1]);
         if (ioctl(s, SIOCGIFHWADDR, &ifr) < 0)
                 return 1;
         (void)close(s);
         memcpy(mac, ifr.ifr_hwaddr.sa_data, 6);
-        (void)snprintf(only, sizeof(only), "arp and dst host %s", argv[2]);
+        if (is_v6)
+                (void)snprintf(only, sizeof(only),
+                        "icmp6 and ip6[40] = 135 and ip6[60:4] = 0x%02x%02x%02x%02x", mine[12], mine[13],
+                        mine[14], mine[15]);
+        else
+                (void)snprintf(only, sizeof(only), "arp and dst host %s", argv[2]);
         handle = pcap_create(argv[1], text);
         if (!handle || pcap_set_immediate_mode(handle, 1) != 0 || pcap_set_snaplen(handle, 128) != 0 ||
                 pcap_activate(handle) < 0 || pcap_compile(handle, &filter, only, 1, 0) < 0 ||
@@ -55,5 +85,5 @@ int main(int argc, char **argv)
                 return 1;
         puts("ready");
         (void)fflush(stdout);
-        return pcap_loop(handle, -1, on_frame, NULL) < 0;
+        return pcap_loop(handle, -1, is_v6 ? on_ndp : on_arp, NULL) < 0;
 }
