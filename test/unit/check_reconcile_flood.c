@@ -9,7 +9,7 @@
 struct writes { /* of statuses of Services, as the server sees them */
         uv_loop_t *loop;
         unsigned n, n_bunches;
-        uint64_t last_ms;
+        uint64_t last_ms, longest_ms; /* between two */
 };
 
 static int count(void *ctx, const struct fakecluster_request *q)
@@ -17,8 +17,10 @@ static int count(void *ctx, const struct fakecluster_request *q)
         struct writes *w = ctx;
 
         if (strcmp(q->resource, "services") == 0 && strcmp(q->sub, "status") == 0) {
-                w->n++;
-                w->n_bunches += uv_now(w->loop) > w->last_ms + 3;
+                uint64_t pause_ms = w->n++ > 0 ? uv_now(w->loop) - w->last_ms : 0;
+
+                w->n_bunches += pause_ms > 3;
+                w->longest_ms = MAX(w->longest_ms, pause_ms);
                 w->last_ms = uv_now(w->loop);
         }
         return FAKECLUSTER_NONE;
@@ -82,15 +84,14 @@ START_TEST(a_flood_is_served_in_bunches)
         for (unsigned i = 300; i < 320; i++) { /* as a script does, which waits for each */
                 const char *name = put_numbered(&s, i);
 
-                fake_run_for(&s.loop, 10);
+                fake_run_for(&s.loop, 20);
                 ck_assert_str_ne(ip_of(&s, name), "");
-                fake_run_for(&s.loop, 30);
+                fake_run_for(&s.loop, 20);
         }
         scene_fini(&s);
 }
 END_TEST
 
-/* With a pause for each 16 of them it would take two seconds. */
 START_TEST(a_backlog_does_not_pause)
 {
         struct writes w;
@@ -101,6 +102,7 @@ START_TEST(a_backlog_does_not_pause)
                 put_numbered(&s, i);
         fake_run_for(&s.loop, 500);
         ck_assert_uint_eq(w.n, 800);
+        ck_assert_uint_lt(w.longest_ms, 30);
         scene_fini(&s);
 }
 END_TEST
