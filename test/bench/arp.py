@@ -101,8 +101,8 @@ def bench() -> Iterator[Row]:
 
 def make_services(lab: Lab, n: int, prefix: str = "s", family: str = "IPv4") -> None:
     """Services without node ports (they run out), each with one endpoint, 100 objects a call."""
-    pod = {"addresses": ["10.244.1.10" if family == "IPv4" else lab.nodes[0].pod_ip6(10)], "nodeName": lab.nodes[0].name,
-           "conditions": {"ready": True}}
+    address = "10.244.1.10" if family == "IPv4" else "fd00:10:244:1::10"
+    pod = {"addresses": [address], "nodeName": lab.nodes[0].name, "conditions": {"ready": True}}
     for first in range(0, n, 100):
         items: list[dict[str, Any]] = []
         for i in range(first, min(first + 100, n)):
