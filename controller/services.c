@@ -247,7 +247,7 @@ static struct record *pick(struct services *s)
         return TAILQ_FIRST(&s->queue);
 }
 
-/* Reading together halves what a flood costs. A few changes would only be later by it, and a backlog slower. */
+/* Reading together makes a flood cheaper, the more so the faster it is. A few changes would only be later by it, and a backlog slower. */
 static void pace_reading(struct services *s, unsigned n_planned)
 {
         uint64_t second = now(s) / 1000;

@@ -37,7 +37,7 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
 void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx);
 void kube_rest(
         struct kube *k); /* a busy time is over: frees what was kept for the next request of many at a time */
-/* Whether news and answers that come in quick succession may wait for 40 ms, to be read together at half the cost. Not at first. */
+/* Whether news and answers that come in quick succession may wait for 40 ms, to be read together, which costs less. Not at first. */
 void kube_gather(struct kube *k, bool yes);
 const char *kube_server(const struct kube *k);
 uv_loop_t *kube_loop(const struct kube *k);
