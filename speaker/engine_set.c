@@ -43,10 +43,8 @@ void engine_filters(struct engine *e)
         e->wide = ports_are_many(e);
         e->dropped = false;
         e->n_asked = 0;
-        for (unsigned side = 0; side < FAMILIES; side++) {
-                filter_ranges(&e->ours[side], engine_families[side]);
-                filter_ranges(&e->asked[side], engine_families[side]);
-        }
+        for (unsigned side = 0; side < FAMILIES; side++)
+                e->ours[side].n = e->asked[side].n = 0;
         for (size_t i = 0; i < e->desired->n; i++) {
                 e->vips[i].asked = false;
                 engine_let_through(e, i);

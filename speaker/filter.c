@@ -9,9 +9,7 @@
 
 #include "speaker/eth.h"
 
-/* Two searches for ARP, one for NDP; 5 instructions a range at the most. */
-#define RANGES_ARP 54
-#define ACCEPT     0xffff /* bytes to keep: all, the ring's frame size cuts */
+#define ACCEPT 0xffff /* bytes to keep: all, the ring's frame size cuts */
 
 enum {
         ARP_OP = 20,
@@ -19,6 +17,7 @@ enum {
         ARP_TARGET = 38,
         IP6_NEXT = 20,
         IP6_HOPS = 21,
+        IP6_SOURCE = 22,
         ICMP_TYPE = 54,
         ND_TARGET_END = 74
 };
@@ -45,7 +44,7 @@ static void add(struct filter_ranges *c, uint32_t v)
                 merge_next(c, at);
         if (at > 0 && c->v[at - 1].last + 1 == v)
                 merge_next(c, at - 1);
-        if (c->n <= c->max)
+        if (c->n <= FILTER_RANGES)
                 return;
         for (size_t i = 1; i + 1 < c->n; i++)
                 if (c->v[i + 1].first - c->v[i].last < c->v[best + 1].first - c->v[best].last)
@@ -135,12 +134,6 @@ static void head(struct filter *f, enum ip_family family)
         put(f, BPF_RET | BPF_K, 0, 0, 0);
 }
 
-void filter_ranges(struct filter_ranges *ret, enum ip_family family)
-{
-        ret->n = 0;
-        ret->max = family == IP_V4 ? RANGES_ARP : FILTER_RANGES;
-}
-
 void filter_add(struct filter_ranges *r, const struct ip *ip)
 {
         add(r, get_be32(ip->b + (ip->family == IP_V4 ? 0 : 12)));
@@ -160,8 +153,18 @@ void filter_build(struct filter *ret, enum ip_family family, const struct filter
                 load(ret, BPF_W, ARP_TARGET);
                 let_through(ret, asked);
         } else {
+                unsigned jump;
+
+                put(ret, BPF_JMP | BPF_JEQ | BPF_K, 136, 3, 0); /* head() has loaded the type */
+                load(ret, BPF_W, IP6_SOURCE);
+                put(ret, BPF_JMP | BPF_JEQ | BPF_K, 0, 1, 0); /* a probe, from :: */
+                jump = ret->n;
+                put(ret, BPF_JMP | BPF_JA, 0, 0, 0);
                 load(ret, BPF_W, ND_TARGET_END);
                 let_through(ret, ours);
+                ret->v[jump].k = ret->n - jump - 1;
+                load(ret, BPF_W, ND_TARGET_END);
+                let_through(ret, asked);
         }
         put(ret, BPF_RET | BPF_K, 0, 0, 0);
 }

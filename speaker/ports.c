@@ -36,7 +36,7 @@ bool ports_are_many(const struct engine *e)
         unsigned n = 0;
 
         for (size_t i = 0; i < e->n_ports; i++)
-                n += e->ports[i]->side[V4].responder != NULL;
+                n += e->ports[i]->side[V4].responder || e->ports[i]->side[V6].responder;
         return n > FILTERS;
 }
 

@@ -97,10 +97,8 @@ static bool passes_ndp(const struct filter *f, uint8_t type, const struct ip *ta
 /* Of those in @ips all are ours, and the first @n_asked are asked for here. */
 static void build(struct filter *f, enum ip_family family, const struct ip *ips, size_t n, size_t n_asked)
 {
-        struct filter_ranges ours, asked;
+        struct filter_ranges ours = { .n = 0 }, asked = { .n = 0 };
 
-        filter_ranges(&ours, family);
-        filter_ranges(&asked, family);
         for (size_t i = 0; i < n; i++) {
                 if (ips[i].family != family)
                         continue;
@@ -285,6 +283,26 @@ START_TEST(questions_go_to_the_owner)
 }
 END_TEST
 
+START_TEST(solicitations_go_to_the_owner)
+{
+        struct ip ips[] = { { IP_V6, { 0x20, [15] = 1 } }, { IP_V6, { 0x20, [15] = 9 } },
+                { IP_V6, { 0x20, [15] = 5 } } };
+        struct filter f;
+
+        build(&f, IP_V6, ips, 2, (size_t)_i);
+        kernel_takes(&f);
+        for (int i = 0; i < 3; i++) {
+                struct ndp_msg probe = { .type = NDP_SOLICIT };
+                uint8_t frame[NDP_FRAME_LEN];
+
+                memcpy(probe.target, ips[i].b, 16);
+                ck_assert_int_eq(passes_ndp(&f, NDP_SOLICIT, &ips[i], PACKET_MULTICAST), i < _i);
+                ck_assert_int_eq(passes_ndp(&f, NDP_ADVERT, &ips[i], PACKET_MULTICAST), i < 2);
+                ck_assert_int_eq(interpret(&f, frame, ndp_build(frame, &probe), PACKET_MULTICAST) > 0, i < 2);
+        }
+}
+END_TEST
+
 START_TEST(other_family_does_not_count)
 {
         struct ip ips[] = { { IP_V4, { 192, 0, 2, 1 } }, { IP_V6, { 0x20, [15] = 1 } } };
@@ -344,6 +362,7 @@ int main(void)
         tcase_add_test(tc, keeps_wide_gaps);
         tcase_add_test(tc, edges);
         tcase_add_test(tc, questions_go_to_the_owner);
+        tcase_add_loop_test(tc, solicitations_go_to_the_owner, 0, 3);
         tcase_add_test(tc, other_family_does_not_count);
         tcase_add_test(tc, all_is_all);
         tcase_add_test(tc, short_frames);
