@@ -92,7 +92,7 @@ test: deps ## what a change must pass to land, in minutes: lint, unit tests unde
 	$(Q)$(PY) -m test.run
 test-all: deps-all ## everything, for hours; PART=failover runs one part (test/run.py lists them)
 	$(Q)$(PY) -m test.run $(or $(PART),all)
-bench: deps-all ## every figure of the documents, measured now; PART=soak for one bench
+bench: deps-all ## the figures of docs/figures.md and more, measured now; PART=soak for one bench
 	$(Q)$(MAKE) -s all labtools
 	$(Q)$(PY) -m test.bench $(PART)
 picture: deps-all ## docs/dashboard.svg, from minutes of a real cluster
