@@ -307,7 +307,7 @@ static void say_assigned(struct build *b)
                         new_ip = &b->held.ips[i];
                         n_new++;
                 }
-        if (n_new == 1 && b->held.n == 2) {
+        if (n_new == 1 && b->held.n == 2 && b->q.n_current == 1) {
                 say(b, false, "IPAllocated",
                         text(b->a, "Assigned additional IP \"%s\"", ip_format(new_ip, ip)));
                 note(b, PLAN_INFO, "ipAllocated", "", "", "Additional IP address assigned by controller");

@@ -186,6 +186,18 @@ static const struct script scripts[] = {
           "orphans 3000\npool a 10.0.0.0/30\nsvc x\nplan x\npool a 10.0.0.2/31\ndrain\nplan x\ntick 1000\npool b 10.0.0.0/32\ndrain\ntick 9000\ndrain",
           NEW("x", "10.0.0.0") "nobody\nx assigned quiet\n"
           "x assigned pool=b True IPAllocated: Assigned IP [\"10.0.0.0\"] from pool \"b\".\nnobody\n" },
+        { "one wanted address comes while the other waits for a pool: it moves to the one that it asked for",
+          "orphans 3000\npool a 10.0.0.0/32 fd00::1/128\nsvc x 46 require\nplan x\nsvc x 46 require ip=10.1.0.0,fd00::1\nplan x\n"
+          "pool a 10.0.0.0/32 10.1.0.0/32\ndrain\ntick 3000\ndrain",
+          "x assigned [10.0.0.0 fd00::1] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::1\"] from pool \"a\"."
+          " N:IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::1\"].\n"
+          "x degraded(notCovered) False AllocationFailed: keeps IP [\"10.0.0.0\" \"fd00::1\"], but 10.1.0.0 is in no pool, the nearest is pool \"a\"."
+          " W:AllocationFailed: Failed to allocate IP for \"d/x\": 10.1.0.0 is in no pool, the nearest is pool \"a\".\n"
+          "x assigned [10.1.0.0 fd00::1] True IPAllocated: Assigned IP [\"10.1.0.0\" \"fd00::1\"] from pool \"a\"."
+          " N:IPAllocated: Assigned IP [\"10.1.0.0\" \"fd00::1\"].\n"
+          "x degraded(notCovered) [10.1.0.0] False AllocationFailed: keeps IP [\"10.1.0.0\"], but fd00::1 is in no pool."
+          " N:ClearAssignment: current IP for \"d/x\" not allowed by config, will attempt for new IP assignment: fd00::1 is in no pool."
+          " W:AllocationFailed: Failed to allocate IP for \"d/x\": fd00::1 is in no pool.\n" },
         { "who has to move while others wait for a pool moves at once, and who is new waits",
           "orphans 3000\npool a 10.0.0.0/32\npool b 10.1.0.0/32\nsvc x\nsvc y\nplan x y\nnopool a\npool b 10.1.0.0/32 ns=team\npool c 10.2.0.0/32\n"
           "drain\npool d 10.3.0.0/32\nsvc n\nplan n\npool a 10.0.0.0/32\ndrain",
@@ -456,7 +468,7 @@ static const struct script scripts[] = {
           "svc y 46 require\nstatus y [{'ip':'10.0.0.5'},{'ip':'fd09::'}]\nplan y",
           "x assigned [10.0.0.0 fd00::] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"] from pools \"a\" and \"b\". N:IPAllocated: Assigned IP [\"10.0.0.0\" \"fd00::\"].\n"
           "x assigned quiet\nrestart quiet\n"
-          "y assigned [10.0.0.5 fd01::] pool=a True IPAllocated: Assigned IP [\"10.0.0.5\" \"fd01::\"] from pools \"a\" and \"c\". N:ClearAssignment: current IP for \"d/y\" not allowed by config, will attempt for new IP assignment: fd09:: is in no pool, the nearest is pool \"c\". N:IPAllocated: Assigned additional IP \"fd01::\".\n" },
+          "y assigned [10.0.0.5 fd01::] pool=a True IPAllocated: Assigned IP [\"10.0.0.5\" \"fd01::\"] from pools \"a\" and \"c\". N:ClearAssignment: current IP for \"d/y\" not allowed by config, will attempt for new IP assignment: fd09:: is in no pool, the nearest is pool \"c\". N:IPAllocated: Assigned IP [\"10.0.0.5\" \"fd01::\"].\n" },
         { "who waits, and then asks for nonsense, waits no more",
           "pool a 10.0.0.0/32\nsvc x\nplan x\nsvc y\nplan y\nsvc y ip=nonsense\nplan y\nnosvc x\nplan x\ndrain",
           NEW("x", "10.0.0.0") "y pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address."
