@@ -674,18 +674,27 @@ static void check_valid(struct run *r, int i)
                 breach(r, "s%02d has an annotation without an address", i);
 }
 
+/* It had @ip while that waited for a pool, and what else it asked for may have come in that time. */
+static bool waited_with(const struct run *r, const struct model_svc *s, int ip)
+{
+        return r->w.ipam_conf.orphan_ms > 0 && had(s, ip) && !has(s, ip) &&
+                model_owner(&r->m, ip) == MODEL_NONE;
+}
+
 /* Did its own wish take @ip from it? */
 static bool moved_by_wish(const struct run *r, const struct model_svc *s, int ip)
 {
         bool all_there = true;
+        int n_gone = 0;
 
         for (int j = 0; j < s->n_ips; j++) {
                 if (s->ips[j] == ip)
                         return false;
-                all_there &= has(s, s->ips[j]);
+                n_gone += waited_with(r, s, s->ips[j]);
+                all_there &= has(s, s->ips[j]) || waited_with(r, s, s->ips[j]);
         }
         if (s->n_ips > 0)
-                return all_there && s->n_now == s->n_ips;
+                return all_there && s->n_now > 0 && s->n_now == s->n_ips - n_gone;
         for (int j = 0; s->pool != MODEL_NONE && j < s->n_now; j++)
                 all_there &= model_owner(&r->m, s->now[j]) == s->pool ||
                         (model_owner(&r->m, s->now[j]) == MODEL_NONE &&
