@@ -63,12 +63,13 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "migrate": migrate.bench,
     "soak": soak.bench,
 }
+IN_SCALE = ("scrape", "cli")  # run alone only when named
 
 
 def main() -> int:
     ap = argparse.ArgumentParser(description=__doc__)
     ap.add_argument("names", nargs="*", help=f"of {', '.join(BENCHES)}")
-    names = ap.parse_args().names or list(BENCHES)
+    names = ap.parse_args().names or [name for name in BENCHES if name not in IN_SCALE]
     root.ensure("test.bench")
     if unknown := set(names) - set(BENCHES):
         ap.error(f"no bench is called {', '.join(sorted(unknown))}")

@@ -3,22 +3,23 @@
 
 Two clients ask. A fast one in C (test/lab/probe.c) sees the bare difference between a kernel that answers inside the
 interrupt and a program that must be woken. The other is an ordinary program with a packet socket, as a host's own
-resolver is: it asks and sleeps until the answer wakes it.
+resolver is: it asks and sleeps until the answer wakes it. On a busy machine that one waits milliseconds for a processor, which a
+client on another machine would not: there an answer counts when its kernel has it.
 """
 from __future__ import annotations
 
 import json
 import statistics
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from test.bench.row import Row
-from test.lab.client import socket_for
+from test.lab.client import ArpSocket, socket_for
 from test.lab.lab import Lab
 
-ROUNDS, COUNT = 6, 500
+ROUNDS, COUNT, WINDOW_S = 6, 500, 0.2
 PEERS = {"IPv4": "10.4.0.250", "IPv6": "fd00:10:4::fa"}
 
 
@@ -27,14 +28,19 @@ def probe(lab: Lab, *args: str, timeout: float = 300) -> Any:
     return json.loads(out)
 
 
-def ask_in_turn(lab: Lab, addresses: list[str], count: int) -> list[list[float]]:
+def until_read(s: ArpSocket, ip: str, window: float) -> float | None:
+    replies = s.replies(ip, window, first_only=True)
+    return replies[0].seconds if replies else None
+
+
+def ask_in_turn(lab: Lab, addresses: list[str], count: int,
+                how: Callable[[ArpSocket, str, float], float | None] = until_read) -> list[list[float]]:
     """Seconds to the answer, asking each address in turn; an unanswered question counts as its whole window."""
     took: list[list[float]] = [[] for _ in addresses]
     with socket_for(lab.box, addresses[0]) as s:
         for _ in range(count):
             for i, ip in enumerate(addresses):
-                replies = s.replies(ip, 0.2, first_only=True)
-                took[i].append(replies[0].seconds if replies else 0.2)
+                took[i].append(how(s, ip, WINDOW_S) or WINDOW_S)
                 time.sleep(0.0003)
     return took
 
@@ -89,7 +95,7 @@ def bench() -> Iterator[Row]:
             making = pool.submit(make_services, lab, 1000)
             while not making.done():
                 for what, addresses in asked.items():
-                    for kept, new in zip(busy[what], ask_in_turn(lab, addresses, 50)):
+                    for kept, new in zip(busy[what], ask_in_turn(lab, addresses, 50, ArpSocket.arrival)):
                         kept += new
             making.result()
         for what, (ours, kernel, loop) in busy.items():

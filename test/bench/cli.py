@@ -7,8 +7,9 @@ import json
 import time
 from collections.abc import Iterator
 
+from test.bench.crowd import RANGES, everywhere, make, one_announces, wait_announced
 from test.bench.row import Row
-from test.bench.scale import make, wait_announced
+from test.lab.box import ROOT
 from test.lab.lab import NAMESPACE, Lab
 
 
@@ -17,27 +18,27 @@ def seconds(lab: Lab, *words: str, input: str | None = None, codes: tuple[int, .
     best = 1e9
     for _ in range(5):
         begun = time.monotonic()
-        r = lab.box.run([str(lab.build / "kubectl-metallb"), *words], netns=lab.cp.name, input=input, check=False,
+        r = lab.box.run([str(ROOT / "build/kubectl-metallb"), *words], netns=lab.cp.name, input=input, check=False,
                         env={"KUBECONFIG": str(lab.kubeconfig)})
         best = min(best, time.monotonic() - begun)
         assert r.returncode in codes, r.stdout[-500:] + r.stderr
     return best
 
 
+def rows(lab: Lab) -> Iterator[Row]:
+    name = next(s["metadata"]["name"] for s in lab.api.items("/api/v1/services") if s["status"]["loadBalancer"])
+    change = json.dumps({"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool",
+                         "metadata": {"name": "pool", "namespace": NAMESPACE},
+                         "spec": {"addresses": ["172.17.0.0/16"]}})
+    yield Row("kubectl metallb why, 10,000 Services", 1000 * seconds(lab, "why", name), 300, " ms")
+    yield Row("kubectl metallb plan that renumbers 10,000 Services",
+              seconds(lab, "plan", "-f", "-", input=change, codes=(2,)), 2, " s")
+    yield Row("kubectl metallb status, 10,000 Services", seconds(lab, "status"), None, " s")
+
+
 def bench() -> Iterator[Row]:
-    with Lab() as lab:
-        for node in lab.nodes:
-            node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
-        lab.pool("pool", "172.16.0.0/16")
-        lab.advertisement("ad")
-        lab.start_programs()
+    with one_announces(*RANGES) as lab:
+        everywhere(lab, True)
         make(lab, 10000, "a")
         wait_announced(lab, 10000)
-        name = next(s["metadata"]["name"] for s in lab.api.items("/api/v1/services") if s["status"]["loadBalancer"])
-        change = json.dumps({"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool",
-                             "metadata": {"name": "pool", "namespace": NAMESPACE},
-                             "spec": {"addresses": ["172.17.0.0/16"]}})
-        yield Row("kubectl metallb why, 10,000 Services", 1000 * seconds(lab, "why", name), 300, " ms")
-        yield Row("kubectl metallb plan that renumbers 10,000 Services",
-                  seconds(lab, "plan", "-f", "-", input=change, codes=(2,)), 2, " s")
-        yield Row("kubectl metallb status, 10,000 Services", seconds(lab, "status"), None, " s")
+        yield from rows(lab)

@@ -1,18 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a speaker costs: memory and processor time with 1,000 and 10,000 Services, each with a slice, and answering 5,000
-requests a second for 1,000 addresses, for which they all go to one node."""
+requests a second for 1,000 addresses, for which they all go to one node. Making 10,000 takes minutes, so scrapes and the
+command are measured among the same."""
 from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 
-from test.bench import shipped
-from test.bench.arp import make_services, probe
+from test.bench import cli, scrape
+from test.bench.arp import probe
+from test.bench.crowd import RANGES, announced, everywhere, make, one_announces, rest, wait_announced
 from test.bench.row import GIVEN_BACK_S, Row
-from test.lab.api import METALLB
-from test.lab.lab import NAMESPACE, Lab
+from test.lab.lab import Lab
 from test.lab.process import Not
 
 LOAD_MS, RATE = 10000, 5000
@@ -22,45 +21,6 @@ def memory(lab: Lab) -> float:
     """When they have given back what only the busy time before needed (common/trim.h)."""
     time.sleep(GIVEN_BACK_S)
     return max(s.memory_kib() for s in lab.speakers.values()) / 1024
-
-
-def announced(lab: Lab) -> dict[str, int]:
-    """Addresses that each speaker announces now, by its log."""
-    return {n: sum(len(line["ips"]) for line in s.lines(event="serviceAnnounced")) - len(s.lines(event="serviceWithdrawn"))
-            for n, s in lab.speakers.items()}
-
-
-def rest(lab: Lab) -> None:
-    """Until the speakers use next to no time: everything is taken in, said and written. What goes on is the refresh of what is
-    announced and the questions of the self-test: three hundredths of a processor with thousands of addresses."""
-    before = {n: s.cpu_seconds() for n, s in lab.speakers.items()}
-
-    def quiet() -> bool:
-        nonlocal before
-        time.sleep(2)
-        now = {n: s.cpu_seconds() for n, s in lab.speakers.items()}
-        calm = all(now[n] - before[n] <= 0.1 for n in now)
-        before = now
-        return calm
-
-    lab.wait_for("the speakers are at rest", quiet, 600)
-
-
-def wait_announced(lab: Lab, n: int) -> None:
-    lab.wait_for(f"{n} addresses are announced", lambda: sum((a := announced(lab)).values()) >= n or Not(a), 600, pause=2)
-    rest(lab)
-
-
-def everywhere(lab: Lab, yes: bool) -> None:
-    """Whether every node announces, or the first alone."""
-    only = [] if yes else [{"matchLabels": {"kubernetes.io/hostname": "node1"}}]
-    lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad", {"spec": {"nodeSelectors": only}})
-
-
-def make(lab: Lab, n: int, prefix: str, family: str = "IPv4") -> None:
-    """As make_services(), by four at once."""
-    with ThreadPoolExecutor(4) as pool:
-        list(pool.map(lambda i: make_services(lab, n // 4, f"{prefix}{i}", family), range(4)))
 
 
 def load(lab: Lab, what: str) -> Iterator[Row]:
@@ -78,18 +38,6 @@ def load(lab: Lab, what: str) -> Iterator[Row]:
     yield Row(f"processor for {RATE} {what} a second", used / (LOAD_MS / 1000) * 100, 15, " %", f"{took:.0f} s in all")
 
 
-@contextmanager
-def one_announces(*ranges: str) -> Iterator[Lab]:
-    with shipped.programs() as build, Lab(build=build) as lab:
-        for node in lab.nodes:
-            node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
-        lab.pool("pool", *ranges)
-        lab.advertisement("ad")
-        everywhere(lab, False)
-        lab.start_programs()
-        yield lab
-
-
 def solicitations() -> Iterator[Row]:
     with one_announces("fd00:10:4:0:cafe::/112") as lab:
         make(lab, 1000, "a", "IPv6")
@@ -98,7 +46,7 @@ def solicitations() -> Iterator[Row]:
 
 
 def bench() -> Iterator[Row]:
-    with one_announces("10.4.8.0 - 10.4.15.254", "172.16.0.0/16") as lab:
+    with one_announces(*RANGES) as lab:
         speaker = lab.speakers["node1"]
         begun = speaker.cpu_seconds()
         make(lab, 1000, "a")
@@ -119,6 +67,8 @@ def bench() -> Iterator[Row]:
         yield Row("processor seconds to take in 10,000 Services and slices, all announced by one speaker",
                   first + speaker.cpu_seconds() - begun, 12, " s", f"{first:.1f} s for the first 1,000")
         yield Row("memory of a speaker that announces 10,000 Services", memory(lab), None, " MiB")
+        yield from scrape.rows(lab, 10000)
         everywhere(lab, True)
         rest(lab)
         yield Row("speaker's memory with 10,000 Services and slices, the largest of three", memory(lab), 24, " MiB")
+        yield from cli.rows(lab)

@@ -12,9 +12,10 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from test.bench.arp import ask_in_turn, centile
+from test.bench.arp import ask_in_turn, ratio
+from test.bench.crowd import RANGES, make, one_announces, wait_announced
 from test.bench.row import Row
-from test.bench.scale import everywhere, make
+from test.lab.client import ArpSocket
 from test.lab.lab import Lab
 from test.lab.programs import Program
 
@@ -50,37 +51,31 @@ def times(scraper: Scraper, n: int = SCRAPES) -> tuple[float, int]:
     return statistics.median(t for t, _ in rows) * 1000, rows[-1][1]
 
 
+def rows(lab: Lab, services: int) -> Iterator[Row]:
+    speaker, token = lab.speakers["node1"], lab.tokens["admin"]
+    assert lab.controller
+    assert f"\nmetallb_layer2_owned_addresses {services}\n" in Scraper(lab, speaker, token).page()
+    for name, program in (("the speaker that announces all", speaker), ("the controller", lab.controller)):
+        took, size = times(Scraper(lab, program, token))
+        yield Row(f"a scrape of {name}, {services:,} Services, p50", took, 50, " ms", f"{size / 1e6:.1f} MB")
+    ip = lab.wait_address("a000000")
+    assert lab.client.who_has(ip) == [lab.nodes[0].mac]
+    scraper = Scraper(lab, speaker, token)
+    ask_in_turn(lab, [ip], 100)  # warm
+    idle = ask_in_turn(lab, [ip], 2000, ArpSocket.arrival)[0]
+    busy: list[float] = []
+    with ThreadPoolExecutor(1) as pool:
+        scraping = pool.submit(times, scraper, 100)
+        while not scraping.done():
+            busy += ask_in_turn(lab, [ip], 50, ArpSocket.arrival)[0]
+        scraping.result()
+    for percent in (50, 99):
+        value, detail = ratio(busy, idle, percent)
+        yield Row(f"ARP answer while scraped without pause against idle, p{percent}", value, 2.0, "x", detail)
+
+
 def bench() -> Iterator[Row]:
-    with Lab() as lab:
-        for node in lab.nodes:
-            node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
-        lab.pool("pool", "10.4.8.0 - 10.4.15.254", "172.16.0.0/16")
-        lab.advertisement("ad")
-        lab.start_programs()
-        everywhere(lab, False)
-        make(lab, SERVICES, "s")
-        speaker, token = lab.speakers["node1"], lab.tokens["admin"]
-        assert lab.controller
-        lab.wait_for("node1 announces all", lambda: f"\nmetallb_layer2_owned_addresses {SERVICES}\n" in Scraper(
-            lab, speaker, token).page(), 900, pause=5)
-        for name, program in (("the speaker that announces all", speaker), ("the controller", lab.controller)):
-            took, size = times(Scraper(lab, program, token))
-            yield Row(f"a scrape of {name}, {SERVICES} Services, p50", took, 50, " ms", f"{size / 1e6:.1f} MB")
-        ip = lab.wait_address("s000000")
-        assert lab.client.who_has(ip) == [lab.nodes[0].mac]
-        own = lab.nodes[0].ip
-        scraper = Scraper(lab, speaker, token)
-        ask_in_turn(lab, [ip, own], 100)  # warm
-        idle = ask_in_turn(lab, [ip, own], 1000)
-        busy: list[list[float]] = [[], []]
-        with ThreadPoolExecutor(1) as pool:
-            scraping = pool.submit(times, scraper, 100)
-            while not scraping.done():
-                for kept, new in zip(busy, ask_in_turn(lab, [ip, own], 50)):
-                    kept += new
-            scraping.result()
-        # The processors are busy with the scraper too, which the node's kernel feels as we do.
-        slower, kernel = centile(busy[0], 99) / centile(idle[0], 99), centile(busy[1], 99) / centile(idle[1], 99)
-        yield Row("ARP answer while scraped without pause against idle, and the same of the kernel, p99", slower / kernel, 2.0,
-                  "x", f"{centile(idle[0], 99) * 1e6:.0f} to {centile(busy[0], 99) * 1e6:.0f} us, "
-                       f"the kernel's {centile(idle[1], 99) * 1e6:.0f} to {centile(busy[1], 99) * 1e6:.0f} us")
+    with one_announces(*RANGES) as lab:
+        make(lab, SERVICES, "a")
+        wait_announced(lab, SERVICES)
+        yield from rows(lab, SERVICES)

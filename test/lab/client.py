@@ -19,6 +19,7 @@ from test.lab.box import Box
 from test.lab.process import Not, Wrong, wait_until
 
 ETH_ARP = 0x0806
+SO_TIMESTAMPNS = 35  # socket(7); Python has no name for it
 BROADCAST = b"\xff" * 6
 
 
@@ -88,6 +89,19 @@ class ArpSocket:
             if mac := self.answerer(frame, wanted):
                 found.append(ArpReply(mac_text(mac), mac_text(frame[6:12]), at - sent))
         return found
+
+    def arrival(self, ip: str, window: float) -> float | None:
+        """Asks once: the seconds until this host's kernel had the answer, however long this program then waited for its turn."""
+        self._s.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
+        request, until = self.request(ip), time.perf_counter() + window
+        begun = time.time_ns()
+        self._s.send(request)
+        while select.select([self._s], [], [], max(until - time.perf_counter(), 0))[0]:
+            frame, notes, _, _ = self._s.recvmsg(128, socket.CMSG_SPACE(16))
+            seconds, nanos = struct.unpack("ll", notes[0][2])
+            if self.answerer(frame, frames.ip(ip)) and (took := seconds * 10**9 + nanos - begun) > 0:
+                return took / 1e9
+        return None
 
 
 class NdpSocket(ArpSocket):

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A lab with thousands of Services, each with a slice, for the benches that measure among them."""
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+from test.bench import shipped
+from test.bench.arp import make_services
+from test.lab.api import METALLB
+from test.lab.lab import NAMESPACE, Lab
+from test.lab.process import Not
+
+RANGES = ("10.4.8.0 - 10.4.15.254", "172.16.0.0/16")  # the first is of the client's LAN
+
+
+def announced(lab: Lab) -> dict[str, int]:
+    """Addresses that each speaker announces now, by its log."""
+    return {n: sum(len(line["ips"]) for line in s.lines(event="serviceAnnounced")) - len(s.lines(event="serviceWithdrawn"))
+            for n, s in lab.speakers.items()}
+
+
+def rest(lab: Lab) -> None:
+    """Until the speakers use next to no time: everything is taken in, said and written. What goes on is the refresh of what is
+    announced and the questions of the self-test: three hundredths of a processor with thousands of addresses."""
+    before = {n: s.cpu_seconds() for n, s in lab.speakers.items()}
+
+    def quiet() -> bool:
+        nonlocal before
+        time.sleep(2)
+        now = {n: s.cpu_seconds() for n, s in lab.speakers.items()}
+        calm = all(now[n] - before[n] <= 0.1 for n in now)
+        before = now
+        return calm
+
+    lab.wait_for("the speakers are at rest", quiet, 600)
+
+
+def wait_announced(lab: Lab, n: int) -> None:
+    lab.wait_for(f"{n} addresses are announced", lambda: sum((a := announced(lab)).values()) >= n or Not(a), 600, pause=2)
+    rest(lab)
+
+
+def everywhere(lab: Lab, yes: bool) -> None:
+    """Whether every node announces, or the first alone."""
+    only = [] if yes else [{"matchLabels": {"kubernetes.io/hostname": "node1"}}]
+    lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad", {"spec": {"nodeSelectors": only}})
+
+
+def make(lab: Lab, n: int, prefix: str, family: str = "IPv4") -> None:
+    """As make_services(), by four at once."""
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda i: make_services(lab, n // 4, f"{prefix}{i}", family), range(4)))
+
+
+@contextmanager
+def one_announces(*ranges: str) -> Iterator[Lab]:
+    with shipped.programs() as build, Lab(build=build) as lab:
+        for node in lab.nodes:
+            node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
+        lab.pool("pool", *ranges)
+        lab.advertisement("ad")
+        everywhere(lab, False)
+        lab.start_programs()
+        yield lab
