@@ -21,6 +21,7 @@ def bench() -> Iterator[Row]:
     rough = min(TENTH_MINUTE, SECONDS / 3)
     with Cluster(GRACE_S) as cluster:
         said = soak(cluster, SEED, rough, SECONDS - rough)
+    print(said, flush=True)
     what = f"soak of {SECONDS / 60:.0f} minutes, seed {SEED}"
     done = sum(said.done.values())
     yield Row(f"{what}: addresses changed", sum(said.begun[n] != said.ended[n] for n in said.begun), 0, "", f"{done} things done")

@@ -8,9 +8,11 @@ from __future__ import annotations
 import collections
 import json
 import random
+import re
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, fields
+from datetime import datetime
 from typing import Any
 
 from test.chart.chart import CHART
@@ -197,6 +199,7 @@ class Soaked:
     written: collections.Counter[tuple[str, str]] = field(default_factory=collections.Counter)  # calm part, by verb and resource
     calm_s: float = 0
     before: list[str] = field(default_factory=list)  # what was done before and during the longest silence
+    logged: list[str] = field(default_factory=list)  # by the speakers, in that time
 
     def worst(self, what: str) -> float:
         return max(a[what] for a in self.lan.values())
@@ -204,7 +207,7 @@ class Soaked:
     def __str__(self) -> str:
         return "\n".join([f"done: {dict(self.done)}", *(
             f"{ip}: silent for {a['longest_silence_ms']:.0f} ms, two for {a['longest_double_ms']:.0f} ms" for ip, a in self.lan.items()),
-            f"before the longest one ended: {', '.join(self.before)}",
+            f"from the begin of the longest one: {', '.join(self.before)}", *self.logged,
             *(f"{pod}: {self.early.get(pod)} -> {now}" for pod, now in self.late.items()),
             f"{sum(self.written.values())} writes for {self.calm} things done in {self.calm_s:.0f} s: {dict(self.written)}"])
 
@@ -273,6 +276,19 @@ def around(churn: Churn, watched_since: float, of: dict[str, Any]) -> list[str]:
             if ended > at - 30 and begun < at + of["longest_silence_ms"] / 1000]
 
 
+def logged(cluster: Cluster, watched_since: float, of: dict[str, Any]) -> list[str]:
+    """What the speakers that still run said in that time, but not of other addresses."""
+    at = time.time() - time.monotonic() + watched_since + of["longest_silence_at_ms"] / 1000
+    found = []
+    for pod in cluster.program_pods("speaker"):
+        for line in cluster.kubectl("logs", "-n", NAMESPACE, pod["metadata"]["name"], "--timestamps", check=False).splitlines():
+            stamp, _, text = line.partition(" ")
+            since = datetime.fromisoformat(re.sub(r"(\.\d{3})\d*", r"\1", stamp).replace("Z", "+00:00")).timestamp() - at
+            if -15 < since < of["longest_silence_ms"] / 1000 + 1 and (f'"{of["address"]}"' in text or '"ip":' not in text):
+                found.append((since, pod["spec"]["nodeName"], text))
+    return [f"{since:.2f} s, {node}: {text}" for since, node, text in sorted(found)]
+
+
 def soak(cluster: Cluster, seed: int, rough_s: float, calm_s: float) -> Soaked:
     """Everything that must hold at each moment is asserted here; figures are the caller's to judge."""
     prepare(cluster)
@@ -300,7 +316,10 @@ def soak(cluster: Cluster, seed: int, rough_s: float, calm_s: float) -> Soaked:
         raise
     finally:
         said.lan = watch.end()
-    said.before = around(churn, begun, max(said.lan.values(), key=lambda a: a["longest_silence_ms"]))
+    worst = max(said.lan.values(), key=lambda a: a["longest_silence_ms"])
+    said.before = around(churn, begun, worst)
+    if worst["longest_silence_ms"] > MEASURED.silent_ms:
+        said.logged = logged(cluster, begun, worst)
     said.done, said.ended = collections.Counter(name for name, _, _ in churn.done), addresses(cluster)
     assert said.early.keys() == said.late.keys(), f"programs ended or moved in the calm part: {said.early} {said.late}"
     at_rest(cluster)
