@@ -259,7 +259,7 @@ static uint64_t digest_names(uint64_t h, const char *const *names, size_t n)
 
 uint64_t desired_digest(const struct desired *d)
 {
-        uint64_t h = FNV_BASIS;
+        uint64_t h = fnv_byte(FNV_BASIS, d->is_out);
 
         for (size_t i = 0; i < d->n; i++) {
                 const struct desired_vip *v = &d->vips[i];

@@ -22,6 +22,7 @@ struct desired {
         struct desired_vip *vips; /* unique; sorted by ip until desired_put() or desired_drop() */
         size_t n;
         bool is_partial;
+        bool is_out; /* this node may announce nothing, whichever address it is. A partial set says it, too */
         struct desired *next; /* owned; see desired_queue() */
 };
 

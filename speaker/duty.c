@@ -39,24 +39,39 @@ static bool leaves(const struct duty *d, const struct node *n)
         return n == d->me ? d->leaving : n->meta && n->meta->leaving;
 }
 
-#define PENALTY_UNABLE 4
+/* It will not begin to answer for anything. */
+static bool stands_back(const struct duty *d, const struct node *n)
+{
+        return leaves(d, n) || (n != d->me && n->meta && n->meta->out);
+}
+
+enum links { TRUSTED, SHAKY, OFF_SUBNET, SHAKY_OFF_SUBNET, DOWN, N_LINKS }; /* the best first */
+
+/* After a switch has restarted, the links of all nodes are shaky. They still go before one that has not come back. */
+static enum links links_of(const struct duty *d, size_t vip, size_t place)
+{
+        const struct desired_vip *v = &d->set->vips[vip];
+        const struct line_place *at = &v->line->places[place];
+        const struct meta *m = d->posts[vip].line[place]->meta;
+        enum meta_able able = m ? meta_able(m, &v->ip, at->interfaces, at->n_interfaces) : META_ABLE, heard;
+
+        if (able == META_ABLE || (able == META_OFF_SUBNET && !d->conf.require_subnet))
+                return TRUSTED;
+        heard = meta_heard(m, &v->ip, at->interfaces, at->n_interfaces);
+        if (heard == META_UNABLE)
+                return DOWN;
+        if (heard == META_ABLE || !d->conf.require_subnet)
+                return SHAKY;
+        return able == META_OFF_SUBNET ? OFF_SUBNET : SHAKY_OFF_SUBNET;
+}
 
 /* What speaks against this node of ours; the line's order decides among equals. */
 static unsigned penalty(const struct duty *d, size_t vip, size_t place)
 {
-        const struct desired_vip *v = &d->set->vips[vip];
-        const struct line_place *at = &v->line->places[place];
         const struct node *n = d->posts[vip].line[place];
-        unsigned sum = leaves(d, n) ? 2 * PENALTY_UNABLE : 0;
 
-        if (n->meta) {
-                switch (meta_able(n->meta, &v->ip, at->interfaces, at->n_interfaces)) {
-                case META_UNABLE: sum += PENALTY_UNABLE; break;
-                case META_OFF_SUBNET: sum += d->conf.require_subnet ? 2 : 0; break;
-                case META_ABLE: break;
-                }
-        }
-        return sum + (withholds(d, &d->posts[vip], n) ? 1 : 0);
+        return 2 * (links_of(d, vip, place) + (stands_back(d, n) ? N_LINKS : 0)) +
+                withholds(d, &d->posts[vip], n);
 }
 
 /* Between two of MetalLB's, and between one of theirs and one of ours, the order alone decides, since theirs know of nothing
@@ -83,7 +98,7 @@ struct node *duty_first(const struct duty *d, size_t vip, const struct node *wit
                                 return n;
                         continue;
                 }
-                ours |= !leaves(d, n);
+                ours |= !stands_back(d, n);
                 against = penalty(d, vip, i);
                 if (against < least) {
                         least = against;
@@ -212,13 +227,9 @@ void post_lose(struct duty *d, size_t vip, enum duty_cause why, struct node *to,
 /* None of our links that may carry the address has a carrier: whatever we say, nobody hears it. */
 static bool cut_off(const struct duty *d, size_t vip)
 {
-        const struct desired_vip *v = &d->set->vips[vip];
+        size_t place = duty_place(d, vip, d->me);
 
-        for (size_t i = 0; i < line_count(v->line) && d->me->meta; i++)
-                if (d->posts[vip].line[i] == d->me)
-                        return meta_able(d->me->meta, &v->ip, v->line->places[i].interfaces,
-                                       v->line->places[i].n_interfaces) == META_UNABLE;
-        return false;
+        return place != SIZE_MAX && links_of(d, vip, place) == DOWN;
 }
 
 /* First in line is somebody else, or nobody. */
@@ -273,8 +284,7 @@ static bool gives_away(const struct duty *d, size_t vip, const struct node *n)
 
         if (d->set->vips[vip].ask) /* an old set: who comes next is not known */
                 return false;
-        return d->posts[vip].voided || leaves(d, n) ||
-                (place != SIZE_MAX && penalty(d, vip, place) >= PENALTY_UNABLE);
+        return d->posts[vip].voided || leaves(d, n) || (place != SIZE_MAX && links_of(d, vip, place) == DOWN);
 }
 
 static void take(struct duty *d, size_t vip, uint64_t now_ms)
@@ -608,12 +618,12 @@ uint64_t duty_deadline(const struct duty *d)
 
 /* ---- questions ---- */
 
-bool duty_flags(struct duty *d, bool *ret_withhold, bool *ret_leaving)
+bool duty_flags(struct duty *d, struct duty_flags *ret)
 {
-        bool leaving = d->leaving || d->set == &empty_set; /* for the others it is the same */
-        bool changed = d->withhold != d->told_withhold || leaving != d->told_leaving;
+        const struct duty_flags was = d->told;
 
-        *ret_withhold = d->told_withhold = d->withhold;
-        *ret_leaving = d->told_leaving = leaving;
-        return changed;
+        *ret = d->told = (struct duty_flags){ .withhold = d->withhold,
+                .leaving = d->leaving || d->set == &empty_set, /* for the others it is the same */
+                .out = d->set->is_out };
+        return ret->withhold != was.withhold || ret->leaving != was.leaving || ret->out != was.out;
 }

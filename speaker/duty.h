@@ -7,6 +7,7 @@
  * Nobody begins without a reason that the LAN confirms:
  *  - the owner lives and gives the address away: the new one begins at once, the old one answers until it hears that, however
  *    long the new one is not told by the API. Only where it could not hear it (no subnet in common) it ends after five seconds.
+ *    A node that may announce nothing says so in the ring, too, and is passed over by those whom the API has not told yet.
  *  - the owner said good-bye: one of ours answers for a second more, but not to its successor, which asks once more.
  *  - the owner is a speaker of MetalLB's, which answers until it has heard that the address is ours, or until its process has
  *    ended, and says nothing then: ask it every few milliseconds, and begin when it is silent.
@@ -169,9 +170,12 @@ size_t duty_heirs(struct duty *d, const char **names, size_t max);
 /* A living member that goes on answering for what should be ours: the two know different things of the ring, and are to compare
  * them. NULL: none, or it was given a moment ago. Valid until the next input. */
 const char *duty_disputed(struct duty *d);
+struct duty_flags {
+        bool withhold, leaving, out;
+};
 /* For the meta; true: other than at the last call. Leaving it is also before its first set: what it does not know of it
  * cannot announce. */
-bool duty_flags(struct duty *d, bool *ret_withhold, bool *ret_leaving);
+bool duty_flags(struct duty *d, struct duty_flags *ret);
 bool duty_idle(const struct duty *d); /* it answers for nothing */
 /* Another node announces it and is well, and this one is next in line, so that it is the one to ask the LAN now and then
  * whether that is so. *ret_owner: whose it is, valid until the next input. */

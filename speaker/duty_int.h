@@ -102,7 +102,8 @@ struct duty {
         size_t *waiting; /* positions of those for which something is, or was, due; room for each twice: see tick_waiting() */
         size_t n_waiting;
         bool dirty; /* lines or nodes changed: look at every address */
-        bool withhold, leaving, told_withhold, told_leaving;
+        bool withhold, leaving;
+        struct duty_flags told;
         uint64_t withhold_until_ms;
         uint64_t back_ms; /* when it last had to withhold itself though it had not just started; 0: never */
         uint32_t withhold_ms; /* how long, this time */

@@ -145,6 +145,7 @@ static int adopt_partial(struct engine *e, struct desired *d)
         if (!vips)
                 return -ENOMEM;
         e->vips = vips;
+        e->desired->is_out = d->is_out;
         r = duty_reserve(e->duty, d);
         for (size_t i = 0; i < d->n && r == 0; i++) {
                 e->groups_dirty |= d->vips[i].ip.family == IP_V6;

@@ -7,8 +7,8 @@
 
 #include "common/fnv.h"
 
-enum { FLAG_WITHHOLD = 1, FLAG_LEAVING = 2, FLAG_TRUNCATED = 4 };
-enum { LINK_UP = 1 };
+enum { FLAG_WITHHOLD = 1, FLAG_LEAVING = 2, FLAG_TRUNCATED = 4, FLAG_OUT = 8 };
+enum { LINK_UP = 1, LINK_SHAKY = 2 };
 
 static const uint8_t magic[] = { 'm', 'l', 'b', 'C', 1 };
 #define FLAGS_AT  sizeof(magic)
@@ -30,7 +30,7 @@ static size_t put_link(uint8_t *out, size_t room, const struct meta_link *l)
                 need += 2 + prefix_bytes(&l->subnets[i]);
         if (need > room || l->n_subnets > 255)
                 return 0;
-        out[n++] = l->up ? LINK_UP : 0;
+        out[n++] = l->up ? LINK_UP : l->shaky ? LINK_SHAKY : 0;
         memcpy(out + n, l->mac, 6);
         n += 6;
         out[n++] = (uint8_t)name;
@@ -63,7 +63,7 @@ size_t meta_put(uint8_t out[static META_MAX], const struct meta *m)
                 truncated |= len == 0 && m->links[i].up;
         }
         out[FLAGS_AT] = (uint8_t)((m->withhold ? FLAG_WITHHOLD : 0) | (m->leaving ? FLAG_LEAVING : 0) |
-                (truncated || m->truncated ? FLAG_TRUNCATED : 0));
+                (truncated || m->truncated ? FLAG_TRUNCATED : 0) | (m->out ? FLAG_OUT : 0));
         out[COUNT_AT] = (uint8_t)count;
         return n;
 }
@@ -115,7 +115,8 @@ static struct ip_prefix take_prefix(struct reader *r)
 /* One link; subnets go to @subnets when it is given, and are counted in either case. */
 static struct meta_link take_link(struct reader *r, struct ip_prefix *subnets)
 {
-        struct meta_link l = { .up = take_byte(r) & LINK_UP, .subnets = subnets };
+        uint8_t flags = take_byte(r);
+        struct meta_link l = { .up = flags & LINK_UP, .shaky = flags & LINK_SHAKY, .subnets = subnets };
         const uint8_t *mac = take(r, 6), *name;
         uint8_t len = take_byte(r);
 
@@ -173,6 +174,7 @@ struct meta *meta_get(const uint8_t *bytes, size_t n)
         m->ours = true;
         m->withhold = bytes[FLAGS_AT] & FLAG_WITHHOLD;
         m->leaving = bytes[FLAGS_AT] & FLAG_LEAVING;
+        m->out = bytes[FLAGS_AT] & FLAG_OUT;
         m->truncated = bytes[FLAGS_AT] & FLAG_TRUNCATED;
         m->links = links;
         m->n_links = n_links;
@@ -197,7 +199,13 @@ static bool is_named(const char *name, const char *const *names, size_t n)
         return n == 0;
 }
 
-enum meta_able meta_able(const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
+static bool has_carrier(const struct meta_link *l)
+{
+        return l->up || l->shaky;
+}
+
+static enum meta_able best_link(
+        const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n, bool with_shaky)
 {
         enum meta_able best = META_UNABLE;
 
@@ -206,7 +214,7 @@ enum meta_able meta_able(const struct meta *m, const struct ip *ip, const char *
         for (size_t i = 0; i < m->n_links; i++) {
                 const struct meta_link *l = &m->links[i];
 
-                if (!l->up || !is_named(l->name, interfaces, n))
+                if (!(with_shaky ? has_carrier(l) : l->up) || !is_named(l->name, interfaces, n))
                         continue;
                 best = MAX(best, META_OFF_SUBNET);
                 for (size_t k = 0; k < l->n_subnets; k++)
@@ -214,6 +222,16 @@ enum meta_able meta_able(const struct meta *m, const struct ip *ip, const char *
                                 return META_ABLE;
         }
         return best;
+}
+
+enum meta_able meta_able(const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
+{
+        return best_link(m, ip, interfaces, n, false);
+}
+
+enum meta_able meta_heard(const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
+{
+        return best_link(m, ip, interfaces, n, true);
 }
 
 static bool link_meets(const struct meta_link *l, const struct meta_link *other)
@@ -231,7 +249,7 @@ bool meta_meets(const struct meta *m, const char *const *interfaces, size_t n, c
 {
         for (size_t i = 0; i < m->n_links; i++)
                 for (size_t k = 0; k < other->n_links; k++)
-                        if (m->links[i].up && other->links[k].up &&
+                        if (has_carrier(&m->links[i]) && has_carrier(&other->links[k]) &&
                                 is_named(m->links[i].name, interfaces, n) &&
                                 link_meets(&m->links[i], &other->links[k]))
                                 return true;

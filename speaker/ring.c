@@ -42,7 +42,7 @@ struct ring {
         struct meta_link links[LINKS_MAX];
         struct ip_prefix *subnets; /* of links */
         size_t n_links;
-        bool withhold, leaving;
+        struct duty_flags flags;
         uint64_t leave_ms; /* the good-bye, at the latest; 0: there is none to say, or it was said */
         bool joined, told, members_changed;
         size_t n_suspects; /* when members were told last */
@@ -210,8 +210,9 @@ static bool is_good(struct ring *r, const struct wire_link *l)
 static void publish(struct ring *r)
 {
         struct meta m = { .ours = true,
-                .withhold = r->withhold,
-                .leaving = r->leaving,
+                .withhold = r->flags.withhold,
+                .leaving = r->flags.leaving,
+                .out = r->flags.out,
                 .links = r->links,
                 .n_links = r->n_links };
         uint8_t bytes[META_MAX];
@@ -249,6 +250,7 @@ void ring_links(struct ring *r, const struct wire_link *links, size_t n)
                 memcpy(to->name, links[i].name, sizeof(to->name));
                 memcpy(to->mac, links[i].mac, sizeof(to->mac));
                 to->up = is_good(r, &links[i]);
+                to->shaky = links[i].up && !to->up;
                 to->subnets = subnets + used;
                 for (size_t k = 0; k < links[i].n_subnets; k++) {
                         if (ip_is_link_local(&links[i].subnets[k].ip))
@@ -311,7 +313,6 @@ static void say_good_bye(struct ring *r)
 void ring_after(struct ring *r)
 {
         const char *names[WATCH_MAX], *disputed;
-        bool withhold, leaving;
         size_t n;
 
         if (r->closing)
@@ -325,11 +326,8 @@ void ring_after(struct ring *r)
         disputed = duty_disputed(r->conf.duty);
         if (disputed)
                 gossip_sync(r->gossip, disputed);
-        if (duty_flags(r->conf.duty, &withhold, &leaving)) {
-                r->withhold = withhold;
-                r->leaving = leaving;
+        if (duty_flags(r->conf.duty, &r->flags))
                 publish(r);
-        }
         say_good_bye(r);
 }
 

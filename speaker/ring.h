@@ -5,7 +5,7 @@
  *
  * A link that lost its carrier, or vanished, and is there again counts for others only after it was up for the failback delay,
  * so that one that flaps does not move addresses twice a minute; the delay doubles with each loss, to 5 minutes, and is forgotten
- * after 10 minutes of rest. */
+ * after 10 minutes of rest. Meanwhile it is shaky (meta.h): it is heard, and better than none. */
 #include <uv.h>
 
 #include "speaker/duty.h"

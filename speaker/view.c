@@ -526,6 +526,16 @@ static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct
         return r;
 }
 
+static void judge_own_node(struct view *v)
+{
+        const struct cluster_tables *t = cluster_tables(v->cluster);
+        bool is_out = v->lines &&
+                (t->me == SIZE_MAX || t->nodes[t->me].excluded || t->nodes[t->me].network_unavailable);
+
+        v->desired_changed |= is_out != v->is_out;
+        v->is_out = is_out;
+}
+
 int view_run(struct view *v, uint64_t now_ms, size_t budget,
         void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
 {
@@ -539,6 +549,7 @@ int view_run(struct view *v, uint64_t now_ms, size_t budget,
                 r = cluster_build(v->cluster);
                 if (r < 0)
                         return r;
+                judge_own_node(v);
                 for (struct vip *p = v->vips; p; p = p->hh.next)
                         view_mark_vip(v, p);
         }

@@ -68,6 +68,7 @@ struct scratch { /* a buffer that grows and is used again */
 struct view {
         char *lb_class, *node;
         bool lines, desired_changed;
+        bool is_out; /* see struct desired */
         uint32_t hold_ms;
         struct cluster *cluster;
         struct elect *elect;

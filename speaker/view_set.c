@@ -53,6 +53,7 @@ int view_desired(const struct view *v, struct desired **ret)
         for (size_t i = 0; i < v->n_sorted; i++)
                 if (is_handed_over(v, v->sorted[i]) && add(d, v->sorted[i]) < 0)
                         return -ENOMEM;
+        d->is_out = v->is_out;
         desired_seal(d);
         *ret = TAKE(d);
         return 0;
@@ -87,6 +88,7 @@ int view_next(struct view *v, struct desired **ret)
                         if (add_change(v, d, (const struct ip *)v->changed.p + i) < 0)
                                 return -ENOMEM;
                 d->is_partial = true;
+                d->is_out = v->is_out;
                 desired_seal(d);
         }
         v->n_changed = 0;

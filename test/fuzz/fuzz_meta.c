@@ -15,6 +15,7 @@ static void again(const struct meta *m)
         struct meta *copy = meta_get(bytes, n);
 
         assert(copy && copy->ours && copy->withhold == m->withhold && copy->leaving == m->leaving);
+        assert(copy->out == m->out);
         assert(copy->n_links == m->n_links || copy->truncated);
         for (size_t i = 0; i < copy->n_links && copy->n_links == m->n_links; i++) {
                 assert(strcmp(copy->links[i].name, m->links[i].name) == 0);
@@ -29,7 +30,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         struct meta *m = meta_get(data, size);
 
         assert(m);
-        (void)meta_able(m, &ip, NULL, 0);
+        assert(meta_able(m, &ip, NULL, 0) <= meta_heard(m, &ip, NULL, 0));
         if (m->ours && size <= META_MAX)
                 again(m);
         free(m);

@@ -13,8 +13,9 @@ from typing import Any
 import pytest
 
 from test.lab import failover
+from test.lab.api import METALLB
 from test.lab.failover import Account, answering, fail_and_return, members, owner, wait_moved, wait_owner, watched
-from test.lab.lab import Lab, Node
+from test.lab.lab import NAMESPACE, Lab, Node
 from test.lab.process import Not
 
 ROUNDS = int(os.environ.get("RING_ROUNDS", "3"))
@@ -109,9 +110,12 @@ def test_who_is_not_told_is_waited_for(lab: Lab, service: tuple[Node, list[str]]
     speaker = lab.speakers[first.name]
     mend = [failover.not_told(n) for n in lab.nodes if n is not first]
 
+    def select(*how: Any) -> None:
+        lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad", {"spec": {"nodeSelectors": [{"matchExpressions": how}]}})
+
     def drain(_: Any) -> None:
         try:
-            failover.drained(lab, first)
+            select({"key": "kubernetes.io/hostname", "operator": "NotIn", "values": [first.name]})
             for ip in ips:
                 lab.wait_for(f"{ip} is kept", lambda ip=ip: speaker.lines(event="announceKept", ip=ip), 30)
         finally:
@@ -121,12 +125,22 @@ def test_who_is_not_told_is_waited_for(lab: Lab, service: tuple[Node, list[str]]
             wait_moved(lab, ip, first)
     account = watched(lab, ips, drain)
     print(account)
-    lab.api.patch(first.path(), {"metadata": {"labels": {failover.EXCLUDE: None}}})
+    select()
     assert account.worst("longest_silence_ms") < WORST_MS and account.worst("longest_double_ms") < DOUBLE_MS, account
     assert account.felt("outage") < WORST_MS, account
     assert any(e["reason"] == "announceKept" for e in lab.events("web"))
     for ip in ips:
         wait_owner(lab, ip, first)
+
+
+def test_who_is_excluded_tells_the_ring(lab: Lab, service: tuple[Node, list[str]]) -> None:
+    """The API server tells nobody else, neither of the label nor that it is gone."""
+    mend = [failover.not_told(n) for n in lab.nodes if n is not service[0]]
+    try:
+        fails_and_returns(lab, service, failover.drained)
+    finally:
+        for m in mend:
+            m()
 
 
 def test_a_good_bye_is_a_hand_over(lab: Lab, service: tuple[Node, list[str]]) -> None:
@@ -208,3 +222,16 @@ def test_the_whole_ring_restarts_at_once(lab: Lab, service: tuple[Node, list[str
         account = watched(lab, service[1], restart)
         print(account)
         assert account.felt("outage") < 3 * WORST_MS and account.felt("stream_outage") < 3 * WORST_MS, account
+
+
+def test_a_link_that_flapped_is_better_than_none(lab: Lab, service: tuple[Node, list[str]]) -> None:
+    """As after restarts of a switch. Last in this file: these links are not trusted for a quarter of a minute."""
+    first, ips = service
+    for _ in range(4):
+        for mend in [failover.link_pulled(lab, n) for n in lab.nodes if n is not first]:
+            time.sleep(0.3)
+            mend()
+        time.sleep(0.3)
+    account = watched(lab, ips, lambda _: (first.unplug(), [wait_moved(lab, ip, first) for ip in ips]))
+    first.plug()
+    assert account.worst("longest_silence_ms") < WORST_MS, account

@@ -171,6 +171,7 @@ void dw_lines(struct dw *w, size_t i, const char *lines)
 
         carry_over(n, next);
         sets_adopt(&n->set, w->partial ? sets_between(n->set, next) : TAKE(next), n->duty, w->now_ms);
+        n->set->is_out = n->out;
 }
 
 /* ---- the ring ---- */
@@ -178,8 +179,9 @@ void dw_lines(struct dw *w, size_t i, const char *lines)
 static struct meta *meta_of(const struct dw_node *n)
 {
         const struct ip_prefix subnet = { { IP_V4, { n->elsewhere ? 172 : 10 } }, 8 };
-        struct meta_link link = { "eth0", { 0 }, !n->linkless, &subnet, 1 };
-        struct meta m = { true, n->told_withhold, n->told_leaving, false, &link, 1 };
+        struct meta_link link = { "eth0", { 0 }, !n->linkless && !n->shaky, !n->linkless && n->shaky, &subnet,
+                1 };
+        struct meta m = { true, n->told.withhold, n->told.leaving, n->told.out, false, &link, 1 };
         uint8_t bytes[META_MAX];
 
         memcpy(link.mac, n->mac, 6);
@@ -259,7 +261,7 @@ static void spread(struct dw *w, size_t i)
 
         if (disputed)
                 sync_with(w, i, (size_t)(disputed[1] - '0'));
-        if (duty_flags(n->duty, &n->told_withhold, &n->told_leaving))
+        if (duty_flags(n->duty, &n->told))
                 n->flags_ms = w->now_ms + META_MS;
         if (n->flags_ms == 0 || w->now_ms < n->flags_ms)
                 return;
@@ -357,7 +359,7 @@ void dw_start(struct dw *w, size_t i)
         duty_withhold(n->duty, w->now_ms);
         if (!w->blind)
                 dw_lines(w, i, w->lines);
-        (void)duty_flags(n->duty, &n->told_withhold, &n->told_leaving);
+        (void)duty_flags(n->duty, &n->told);
         for (size_t k = 0; k < w->n; k++) {
                 n->missed[k] = 0;
                 n->lost_ms[k] = 0;

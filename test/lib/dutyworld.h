@@ -17,6 +17,8 @@ struct dw_node {
         struct desired *set;
         bool stopped; /* the process stands still */
         bool linkless; /* no carrier */
+        bool shaky; /* it has one again, which is not trusted yet */
+        bool out; /* its Node is excluded, as far as it knows: goes with the next dw_lines() */
         bool elsewhere; /* its link has another subnet */
         bool foreign; /* see above; its duty is there and does nothing */
         bool has[DW_VIPS]; /* foreign: what it answers for, by position in its set */
@@ -25,7 +27,7 @@ struct dw_node {
         uint64_t left_ms; /* its good-bye is heard from then on; 0: it has said none */
         int lan, ring; /* who has the same number hears each other */
         uint8_t mac[6];
-        bool told_withhold, told_leaving;
+        struct duty_flags told;
         uint64_t flags_ms; /* when the others hear of its flags; 0: they know */
         unsigned missed[DW_NODES]; /* of whom */
         bool watched[DW_NODES]; /* whom it pings: of others it does not hear that they answer again */

@@ -96,7 +96,12 @@ static void publish(struct duties_member *m)
 {
         static const struct ip_prefix subnet = { { IP_V4, { 10 } }, 8 };
         struct meta_link link = { .name = "eth0", .up = true, .subnets = &subnet, .n_subnets = 1 };
-        const struct meta meta = { true, m->withhold, m->leaving, false, &link, 1 };
+        const struct meta meta = { .ours = true,
+                .withhold = m->flags.withhold,
+                .leaving = m->flags.leaving,
+                .out = m->flags.out,
+                .links = &link,
+                .n_links = 1 };
         struct sim *s = m->all->s;
         const char *heirs[DUTIES_VIPS];
         size_t n_heirs = duty_heirs(m->duty, heirs, DUTIES_VIPS), n;
@@ -115,7 +120,6 @@ static void publish(struct duties_member *m)
 static void after(struct duties_member *m)
 {
         struct sim *s = m->all->s;
-        bool withhold, leaving;
         const char *disputed, **names = sim_alloc(s->conf.n, sizeof(*names));
         size_t n;
 
@@ -127,11 +131,8 @@ static void after(struct duties_member *m)
         disputed = duty_disputed(m->duty);
         if (disputed)
                 swim_sync(s->nodes[m->k].swim, disputed, s->now_ms);
-        if (duty_flags(m->duty, &withhold, &leaving)) {
-                m->withhold = withhold;
-                m->leaving = leaving;
+        if (duty_flags(m->duty, &m->flags))
                 publish(m);
-        }
 }
 
 static enum duty_status status_of(enum swim_status s)
@@ -248,6 +249,7 @@ static struct desired *lines(struct duties_member *m)
                 must(line_get(&line, &d->known, places, n));
                 desired_line(set, &ip, line);
         }
+        set->is_out = d->says_out && is_out(m->out, m->k);
         desired_seal(set);
         return set;
 }
@@ -256,6 +258,7 @@ static struct desired *lines(struct duties_member *m)
 static void put_changes(struct duties_member *m, struct desired *set, uint64_t now_ms)
 {
         must(duty_reserve(m->duty, set));
+        m->set->is_out = set->is_out;
         for (size_t v = 0; v < set->n; v++) {
                 if (set->vips[v].line == m->set->vips[v].line)
                         continue;

@@ -17,7 +17,7 @@ struct duties_member { /* what runs on one node */
         struct duty *duty;
         struct desired *set; /* NULL: the control loop has not spoken */
         unsigned k;
-        bool withhold, leaving;
+        struct duty_flags flags;
         bool soon; /* something was told: decide at the end of this millisecond */
         uint64_t set_ms; /* when the control loop speaks */
         unsigned out; /* what it knows, ... */
@@ -33,6 +33,7 @@ struct duties {
         unsigned n_vips, n_line;
         unsigned line[DUTIES_VIPS][LINE_PLACES];
         unsigned out; /* number and 1 of who may announce nothing; 0: nobody */
+        bool says_out; /* that is by its Node's label, of which it tells the ring; else by advertisements */
         uint32_t failback_ms;
         struct lines known; /* shared by all members */
         struct rng rng;

@@ -390,6 +390,7 @@ static void put_exclusion(struct round *r, uint64_t at)
 
         a.side = rng_below(&r->rng, 2) ? rng_next(&r->rng) : 0;
         a.late_ms = rng_below(&r->rng, SETTLED_MS);
+        r->d.says_out = a.late_ms % 2;
         put(r, a, 2 * SETTLED_MS + rng_below(&r->rng, SETTLED_MS));
 }
 

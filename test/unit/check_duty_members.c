@@ -463,7 +463,7 @@ END_TEST
 START_TEST(a_common_lan_is_enough)
 {
         static const struct ip_prefix subnets[] = { { { IP_V4, { 10 } }, 8 }, { { IP_V4, { 172 } }, 8 } };
-        struct meta_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, subnets, 2 };
+        struct meta_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, false, subnets, 2 };
         const struct meta m = { .ours = true, .links = &link, .n_links = 1 };
         uint8_t bytes[META_MAX];
         const char *owner;
@@ -610,20 +610,20 @@ END_TEST
 START_TEST(a_kept_set_is_a_set)
 {
         CLEANUP(desired_freep) struct desired *set = NULL;
-        bool withhold, leaving;
+        struct duty_flags flags;
         struct ip ip;
 
         dw_init(&w, 1, A "=n0");
         w.blind = true;
         dw_start(&w, 0);
-        ck_assert(w.nodes[0].told_leaving);
+        ck_assert(w.nodes[0].told.leaving);
         ck_assert_int_eq(ip_parse(&ip, A), 0);
         ck_assert_int_eq(desired_new(&set, 1), 0);
         ck_assert_int_eq(desired_add(set, &ip, NULL, 0), 0);
         set->vips[0].ask = true;
         desired_seal(set);
         ck_assert_int_eq(duty_desired(w.nodes[0].duty, set, w.now_ms), 0);
-        ck_assert(duty_flags(w.nodes[0].duty, &withhold, &leaving) && !leaving);
+        ck_assert(duty_flags(w.nodes[0].duty, &flags) && !flags.leaving);
         dw_kill(&w, 0);
 }
 END_TEST

@@ -14,11 +14,11 @@ static const struct ip_prefix subnets[] = {
         { { IP_V4, { 10, 128 } }, 9 },
 };
 static const struct meta_link links[] = {
-        { "eth0", { 2, 0, 0, 0, 0, 1 }, true, subnets, 2 },
-        { "eth1", { 2, 0, 0, 0, 0, 2 }, false, subnets + 2, 1 },
-        { "bond0.4094", { 2, 0, 0, 0, 0, 3 }, true, NULL, 0 },
+        { "eth0", { 2, 0, 0, 0, 0, 1 }, true, false, subnets, 2 },
+        { "eth1", { 2, 0, 0, 0, 0, 2 }, false, false, subnets + 2, 1 },
+        { "bond0.4094", { 2, 0, 0, 0, 0, 3 }, true, false, NULL, 0 },
 };
-static const struct meta whole = { true, true, false, false, links, ARRAY_LEN(links) };
+static const struct meta whole = { true, true, false, false, false, links, ARRAY_LEN(links) };
 
 START_TEST(what_is_put_is_got)
 {
@@ -49,12 +49,17 @@ START_TEST(layout)
         static const uint8_t expected[] = { 'm', 'l', 'b', 'C', 1, 1, 1, 1, 2, 0, 0, 0, 0, 1, 4, 'e', 't',
                 'h', '0', 1, 4, 24, 192, 0, 2 };
         struct meta_link link = links[0];
-        struct meta m = { true, true, false, false, &link, 1 };
+        struct meta m = { true, true, false, false, false, &link, 1 };
         uint8_t bytes[META_MAX];
 
         link.n_subnets = 1;
         ck_assert_uint_eq(meta_put(bytes, &m), sizeof(expected));
         ck_assert_mem_eq(bytes, expected, sizeof(expected));
+        m.out = link.shaky = true;
+        link.up = false;
+        ck_assert_uint_eq(meta_put(bytes, &m), sizeof(expected));
+        ck_assert_uint_eq(bytes[5], 1 | 8);
+        ck_assert_uint_eq(bytes[7], 2); /* who does not know that flag takes the link for down */
 }
 END_TEST
 
@@ -87,7 +92,7 @@ START_TEST(too_many_links_are_cut)
 {
         static struct meta_link many[40];
         uint8_t bytes[META_MAX];
-        struct meta m = { true, false, true, false, many, ARRAY_LEN(many) }, *got;
+        struct meta m = { true, false, true, false, false, many, ARRAY_LEN(many) }, *got;
 
         for (size_t i = 0; i < ARRAY_LEN(many); i++) {
                 many[i] = links[0];
