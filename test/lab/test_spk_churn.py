@@ -86,9 +86,11 @@ def test_one_answer_through_all_changes(lab: Lab) -> None:
         churn.make(name)
     owned = {BASE4 + str(10 + n): BASE4 + str(10 + n) for n in range(len(NAMES))}
     owned |= {BASE6 + str(10 + n): BASE4 + str(10 + n) for n in range(3)}  # elected by the first address
-    lab.client.wait_owner(BASE4 + "10", tails=lab.tails)
+    for ip in owned:
+        lab.client.wait_owner(ip, tails=lab.tails)
 
-    watch = Observer(lab, SECONDS + 1, [*owned, *STRANGERS])
+    watch = Observer(lab, SECONDS + 2, [*owned, *STRANGERS])
+    time.sleep(1)  # the first change may take a Service away for good
     until = time.monotonic() + SECONDS
     while time.monotonic() < until:
         churn.step()
