@@ -2,6 +2,7 @@
 #include "test/lib/unit.h"
 
 #include <string.h>
+#include <time.h>
 
 #include "test/lib/clock.h"
 
@@ -31,4 +32,17 @@ unsigned unit_logged(FILE *log, const char *words)
         while (fgets(line, sizeof(line), log))
                 n += strstr(line, words) != NULL;
         return n;
+}
+
+double unit_cpu_s(void)
+{
+#ifdef __SANITIZE_THREAD__
+        const double slower = 4;
+#else
+        const double slower = 1;
+#endif
+        struct timespec t;
+
+        (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
+        return ((double)t.tv_sec + (double)t.tv_nsec / 1e9) / slower;
 }

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/api/misc.h"
 #include "common/api/pool.h"
@@ -15,14 +14,6 @@
 #include "test/lib/unit.h"
 
 enum { ENTRIES = 16000, N = 5000 };
-
-static double now_s(void)
-{
-        struct timespec t;
-
-        (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-        return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
 
 static void add_ip(struct buf *b, int net, int i)
 {
@@ -99,9 +90,9 @@ START_TEST(many_entries)
         buf_adds(&b, "}}");
         ck_assert_int_eq(
                 admit_new(&a, "/validate-metallb-io-v1beta1-ipaddresspool", buf_str(&b), b.len, &e), 0);
-        start = now_s();
+        start = unit_cpu_s();
         ck_assert_int_eq(admit_answer(a, &w, &out), 0);
-        start = now_s() - start;
+        start = unit_cpu_s() - start;
         ck_assert_msg(strstr(buf_str(&out), "from Service n0/s;"), "%.300s", buf_str(&out));
         ck_assert_msg(start < 3, "one edit took %.2f s", start);
         admit_free(a);

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "test/lib/audit.h"
 #include "test/lib/fault.h"
@@ -164,14 +163,6 @@ END_TEST
 
 /* ---- much of everything ---- */
 
-static double now_s(void)
-{
-        struct timespec t;
-
-        (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-        return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
-
 static void fill_request(struct request *q, char key[static 32], size_t i)
 {
         static const struct kv_list none = { 0 };
@@ -213,13 +204,13 @@ START_TEST(fills_a_16)
         ck_assert(world_line(w, "pool a 10.0.0.0/16"));
         for (size_t i = 0; i < N; i++)
                 fill_request(&q, keys[i], i);
-        start = now_s();
+        start = unit_cpu_s();
         for (size_t i = 0; i < N; i++) { /* asserts cost more than what they watch here */
                 q.key = keys[i];
                 q.name = keys[i] + 3;
                 r |= ipam_allocate(w->m, &q, 0, NULL);
         }
-        start = now_s() - start;
+        start = unit_cpu_s() - start;
         ck_assert_int_eq(r, 0);
         MUST(take_one(w->m, 65536) == (ERR_FULL));
         ck_assert(ipam_pool_get(w->m, "a", &info));
@@ -260,7 +251,7 @@ START_TEST(ten_thousand_wait)
 {
         enum { N = 10000, HELD = 256 };
         struct world *w = calloc(1, sizeof(*w));
-        double start = now_s();
+        double start = unit_cpu_s();
         char key[32];
 
         world_init(w, 0);
@@ -278,9 +269,9 @@ START_TEST(ten_thousand_wait)
                 MUST(take_one(w->m, i + HELD) == (0));
                 MUST(ipam_woken(w->m) == NULL);
         }
-        ck_assert_msg(now_s() - start < 10, "took %.2f s", now_s() - start);
+        ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
         if (getenv("SHOW_TIMES"))
-                printf("10,000 waiting served in %.1f ms\n", (now_s() - start) * 1e3);
+                printf("10,000 waiting served in %.1f ms\n", (unit_cpu_s() - start) * 1e3);
         world_fini(w);
         free(w);
 }
@@ -291,7 +282,7 @@ START_TEST(thousands_share)
 {
         enum { N = 3000 };
         struct world *w = calloc(1, sizeof(*w));
-        double start = now_s();
+        double start = unit_cpu_s();
         struct ipam_stats stats;
 
         world_init(w, 0);
@@ -309,9 +300,9 @@ START_TEST(thousands_share)
         }
         ipam_get_stats(w->m, &stats);
         ck_assert_uint_eq(stats.n_held, N / 2);
-        ck_assert_msg(now_s() - start < 10, "took %.2f s", now_s() - start);
+        ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
         if (getenv("SHOW_TIMES"))
-                printf("%d with one key in %.1f ms\n", N, (now_s() - start) * 1e3);
+                printf("%d with one key in %.1f ms\n", N, (unit_cpu_s() - start) * 1e3);
         world_fini(w);
         free(w);
 }
@@ -346,7 +337,7 @@ START_TEST(ten_thousand_wait_to_share)
         ck_assert(world_line(w, "pool a 10.0.0.0/24"));
         for (size_t i = 0; i < N; i++)
                 MUST(share_one(w->m, i) == (i < HELD ? 0 : ERR_FULL));
-        took = now_s();
+        took = unit_cpu_s();
         for (size_t i = 0; i < FREED; i++) {
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i);
                 MUST(ipam_release(w->m, key, 0));
@@ -355,7 +346,7 @@ START_TEST(ten_thousand_wait_to_share)
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i + HELD);
                 MUST(ipam_get(w->m, key, &held) && held.n == 1);
         }
-        took = (now_s() - took) / FREED;
+        took = (unit_cpu_s() - took) / FREED;
         ck_assert_uint_lt(n_woken, 20 * FREED); /* a few are told who has it now */
         ck_assert_msg(took < 0.01, "took %.2f ms", took * 1e3);
         if (getenv("SHOW_TIMES"))
@@ -402,11 +393,11 @@ START_TEST(ten_thousand_wait_each_for_its_own)
                 if (i % 2)
                         MUST(ipam_release(w->m, key, 0));
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i);
-                took -= now_s();
+                took -= unit_cpu_s();
                 MUST(ipam_release(w->m, key, 0));
                 for (; (woken = ipam_woken(w->m)); n_woken++)
                         MUST(own_one(w->m, strtoul(strchr(woken, '-') + 1, NULL, 10)) != -ENOMEM);
-                took += now_s();
+                took += unit_cpu_s();
                 n_asked += ipam_n_asked(w->m);
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i % 2 ? 2 * OWN + i / 2 : OWN + i);
                 MUST(ipam_get(w->m, key, &held) && held.n == 1);
@@ -434,16 +425,16 @@ START_TEST(a_pool_of_many_ranges)
         object_free(w->pools[0].o);
         w->pools[0].o =
                 object_from(pool_decode, "{'metadata':{'name':'a'},'spec':{'addresses':[%s]}}", buf_str(&b));
-        start = now_s();
+        start = unit_cpu_s();
         ck_assert_int_eq(world_set_pools(w), 1);
         for (size_t i = 0; i < 1000; i++)
                 MUST(take_one(w->m, i) == (0));
         for (int i = 0; i < 20; i++)
                 ck_assert_int_eq(world_set_pools(w), 0);
         ck_assert(world_line(w, "pool b 10.0.0.1/32"));
-        ck_assert_msg(now_s() - start < 10, "took %.2f s", now_s() - start);
+        ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
         if (getenv("SHOW_TIMES"))
-                printf("%d ranges, edited, in %.1f ms\n", N, (now_s() - start) * 1e3);
+                printf("%d ranges, edited, in %.1f ms\n", N, (unit_cpu_s() - start) * 1e3);
         world_fini(w);
         free(w);
 }
