@@ -137,9 +137,10 @@ $(BINS): $(O)/common.a $(O)/lean
 	$(LINK)
 	$(Q)$(CC) $(LDALL) -Wl,--gc-sections $(if $(STATIC),-Wl$(comma)-Map=$@.map) -o $@ $(filter-out %/lean $<,$^) $< $(LEANLIBS)
 # Linked statically, the tests must fail allocations of ours and not of the libraries: so ours are wrapped beforehand.
+# On ARMv7 libc brings its own clock along with something else; that of test/lib/clock.c is the first, and counts.
 $(UNITS): $(BIN)/unit/%: $(O)/test/unit/%.o $(HELP) $(PROGS:%=$(O)/%.a) $(O)/common.a
 	$(LINK)
-	$(Q)$(if $(STATIC),$(CC) -r $(WRAP) -o $@.o $^ && $(CC) $(LDALL) -o $@ $@.o $(TLIBS) $(LEANLIBS) && rm $@.o, \
+	$(Q)$(if $(STATIC),$(CC) -r $(WRAP) -o $@.o $^ && $(CC) $(LDALL) $(if $(ARM32),-z muldefs) -o $@ $@.o $(TLIBS) $(LEANLIBS) && rm $@.o, \
 		$(CC) $(LDALL) $(WRAP) -o $@ $^ $(TLIBS) $(LIBS))
 $(FUZZERS): $(BIN)/fuzz/%: $(O)/test/fuzz/%.o $(if $(filter fuzz,$(VARIANT)),,$(O)/test/fuzz/replay.o) \
 		$(PROGS:%=$(O)/%.a) $(O)/common.a

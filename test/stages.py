@@ -251,7 +251,8 @@ def board_units(board: boards.Board, tests: list[str]) -> Iterator[Result]:
         yield Result(f"build of unit tests for {board.name}", FAIL, r.stderr[-3000:])
         return
     with ThreadPoolExecutor(os.cpu_count() or 2) as pool:  # more starve each other, and what counts time fails
-        for rows in pool.map(lambda t: run_unit(where / t, board.run(str(where / t)), QEMU_TIMEOUT_S), tests):
+        for rows in pool.map(lambda t: run_unit(where / t, ["env", "UNDER_QEMU=1", *board.run(str(where / t))], QEMU_TIMEOUT_S),
+                             tests):
             yield from (Result(f"{board.name} {r.name}", r.verdict, r.words) for r in rows if not boards.cannot(r.name))
 
 

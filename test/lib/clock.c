@@ -16,7 +16,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#if __SIZEOF_POINTER__ == 8
+#ifdef __USE_TIME_BITS64 /* a board of 32 bits */
+#define CALL_CLOCK SYS_clock_gettime64
+#define CALL_PPOLL SYS_ppoll_time64
+#else
+#define CALL_CLOCK SYS_clock_gettime
+#define CALL_PPOLL SYS_ppoll
+#endif
 
 enum {
         QUIET_MS = 2, /* this long nothing may come in before time jumps */
@@ -34,7 +40,7 @@ static int64_t machine_ns(clockid_t id)
 {
         struct timespec t = { 0 };
 
-        (void)syscall(SYS_clock_gettime, id, &t);
+        (void)syscall(CALL_CLOCK, id, &t);
         return (int64_t)t.tv_sec * NS + t.tv_nsec;
 }
 
@@ -64,7 +70,7 @@ int clock_gettime(clockid_t id, struct timespec *t)
         int64_t ns;
 
         if (!jumps(id) && id != CLOCK_BOOTTIME)
-                return (int)syscall(SYS_clock_gettime, id, t);
+                return (int)syscall(CALL_CLOCK, id, t);
         ns = !jumps(id) ? machine_ns(id)
                         : base_ns[id] + (machine_ns(CLOCK_MONOTONIC) - begun_ns) / CLOCK_SLOWER +
                         atomic_load(&ahead_ns);
@@ -74,10 +80,9 @@ int clock_gettime(clockid_t id, struct timespec *t)
         return 0;
 }
 
-bool clock_slept(int64_t ms)
+void clock_slept(int64_t ms)
 {
         atomic_fetch_add(&slept_ns, ms * (NS / 1000));
-        return true;
 }
 
 time_t time(time_t *t)
@@ -159,7 +164,7 @@ static int wait_epoll(void *ctx, int timeout_ms)
 {
         const struct epoll_args *a = ctx;
 
-        return (int)syscall(SYS_epoll_pwait, a->fd, a->events, a->max, timeout_ms, a->mask, sizeof(long));
+        return (int)syscall(SYS_epoll_pwait, a->fd, a->events, a->max, timeout_ms, a->mask, _NSIG / 8);
 }
 
 int epoll_pwait(int fd, struct epoll_event *events, int max, int timeout_ms, const sigset_t *mask)
@@ -184,7 +189,7 @@ static int wait_poll(void *ctx, int timeout_ms)
         const struct poll_args *a = ctx;
         struct timespec t = { .tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * (NS / 1000) };
 
-        return (int)syscall(SYS_ppoll, a->fds, a->n, timeout_ms < 0 ? NULL : &t, NULL, 0);
+        return (int)syscall(CALL_PPOLL, a->fds, a->n, timeout_ms < 0 ? NULL : &t, NULL, 0);
 }
 
 int poll(struct pollfd *fds, nfds_t n, int timeout_ms)
@@ -194,20 +199,40 @@ int poll(struct pollfd *fds, nfds_t n, int timeout_ms)
         return wait_or_jump(wait_poll, &a, timeout_ms);
 }
 
-#else
+#ifdef __USE_TIME_BITS64
 
-void clock_virtual(void)
+/* What is defined above has other names there. Debian's libraries were compiled for these. */
+struct time32 {
+        int32_t seconds, part;
+};
+int clock_gettime32(clockid_t id, struct time32 *t) __asm__("clock_gettime");
+int gettimeofday32(struct time32 *t, void *zone) __asm__("gettimeofday");
+int32_t time32(int32_t *t) __asm__("time");
+
+int clock_gettime32(clockid_t id, struct time32 *t)
 {
+        struct timespec now = { 0 };
+        int r = clock_gettime(id, &now);
+
+        *t = (struct time32){ (int32_t)now.tv_sec, (int32_t)now.tv_nsec };
+        return r;
 }
 
-bool clock_is_virtual(void)
+int gettimeofday32(struct time32 *t, void *zone UNUSED)
 {
-        return false;
+        int r = clock_gettime32(CLOCK_REALTIME, t);
+
+        t->part /= 1000;
+        return r;
 }
 
-bool clock_slept(int64_t ms UNUSED)
+int32_t time32(int32_t *t)
 {
-        return false;
+        int32_t now = (int32_t)time(NULL);
+
+        if (t)
+                *t = now;
+        return now;
 }
 
 #endif

@@ -7,12 +7,12 @@
  * thread has work, it is that time at once. So half an hour of waiting passes in milliseconds (libcheck ends a test
  * that takes 36 minutes), and a second of starving for a processor is a few hundredths.
  *
- * Not for tests that wait for another loop, for a process or for the kernel's own timers. Off on boards of 32 bits. */
+ * Not for tests that wait for another loop, for a process or for the kernel's own timers. */
 #include "common/base.h"
 
 enum { CLOCK_SLOWER = 32 };
 
 void clock_virtual(void); /* forked children inherit it */
 bool clock_is_virtual(void);
-/* As if the machine had been suspended for so long: CLOCK_BOOTTIME alone has gone on. False: not on this board. */
-bool clock_slept(int64_t ms);
+/* As if the machine had been suspended for so long: CLOCK_BOOTTIME alone has gone on. */
+void clock_slept(int64_t ms);

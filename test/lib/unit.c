@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "test/lib/unit.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -39,7 +40,7 @@ double unit_cpu_s(void)
 #ifdef __SANITIZE_THREAD__
         const double slower = 4;
 #else
-        const double slower = 1;
+        const double slower = getenv("UNDER_QEMU") ? 4 : 1;
 #endif
         struct timespec t;
 

@@ -11,6 +11,6 @@ int unit_main(Suite *s);
 int unit_main_virtual(Suite *s);
 
 unsigned unit_logged(FILE *log, const char *words); /* its lines that hold @words */
-/* Processor time so far, for bounds on work. They are set for ASan; under TSan, where the same work takes six times as long, a
- * quarter is counted. */
+/* Processor time so far, for bounds on work. They are set for ASan; under TSan or qemu, where the same work takes six times as
+ * long, a quarter is counted. */
 double unit_cpu_s(void);

@@ -142,8 +142,7 @@ int main(void)
         TCase *tc = tcase_create("clock");
 
         clock_virtual();
-        if (clock_is_virtual()) /* not on boards of 32 bits */
-                tcase_add_test(tc, half_an_hour_passes_at_once);
+        tcase_add_test(tc, half_an_hour_passes_at_once);
         tcase_add_test(tc, names_no_time_of_an_unknown_clock);
         tcase_add_test(tc, never_goes_back);
         tcase_add_test(tc, no_sleep_on_a_condition_that_is_true);

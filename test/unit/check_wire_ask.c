@@ -268,8 +268,8 @@ START_TEST(the_machine_has_slept)
         bench_until(&b, two_members, NULL, "the other member is known");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         ck_assert_uint_eq(b.n_resumed, 0);
-        if (clock_slept(60000))
-                bench_until(&b, resumed, NULL, "the LAN is asked before it goes on");
+        clock_slept(60000);
+        bench_until(&b, resumed, NULL, "the LAN is asked before it goes on");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         gossip_close(other, NULL, NULL);
         bench_stop(&b);
@@ -351,8 +351,8 @@ START_TEST(the_machine_has_slept_without_a_ring)
         bench_start(&b, NULL);
         BENCH_OWN(&b, NULL, "192.0.2.10");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
-        if (clock_slept(60000))
-                bench_until(&b, resumed, NULL, "the LAN is asked before it goes on");
+        clock_slept(60000);
+        bench_until(&b, resumed, NULL, "the LAN is asked before it goes on");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         bench_stop(&b);
 }
