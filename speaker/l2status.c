@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* l2status - an entry for each Service that is announced here or has an object of ours. An entry with something to
  * write stands in a queue once; at most IN_FLIGHT entries are busy. A new object takes two requests (POST, then PATCH of
- * the status under the name the server chose), everything else one.
+ * the status under the name the server chose), everything else one. Fixed names would save neither, a status being a
+ * subresource; and objects with chosen names, MetalLB's and ours, would still have to be taken over.
  *
  * After a write the entry waits until the watch brings the version the server answered with (or ECHO_MS passed), so
  * that an older copy is not mended again. A failed write puts the entry back and pauses all of them. */
