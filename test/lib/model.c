@@ -178,7 +178,12 @@ static bool is_withheld(const struct model *m, const struct model_pool *p, int i
         return is_node(m, ip) || (p->has_reserved && in_range(&p->reserved, ip));
 }
 
-static bool holds(const struct model_svc *s, int ip)
+bool model_had(const struct model_svc *s, int ip)
+{
+        return (s->n_was > 0 && s->was[0] == ip) || (s->n_was > 1 && s->was[1] == ip);
+}
+
+bool model_has(const struct model_svc *s, int ip)
 {
         return (s->n_now > 0 && s->now[0] == ip) || (s->n_now > 1 && s->now[1] == ip);
 }
@@ -186,7 +191,7 @@ static bool holds(const struct model_svc *s, int ip)
 /* Another load balancer wrote it into the status of a Service of its class. */
 static bool is_theirs(const struct model_svc *t, int ip)
 {
-        return t->exists && t->is_lb && t->is_foreign && holds(t, ip);
+        return t->exists && t->is_lb && t->is_foreign && model_has(t, ip);
 }
 
 /* Somebody else's: only by name, and for other ports. */
@@ -194,7 +199,7 @@ static bool is_external_of(const struct model_svc *t, const struct model_svc *s,
 {
         bool asks = (s->n_ips > 0 && s->ips[0] == ip) || (s->n_ips > 1 && s->ips[1] == ip);
 
-        return t->exists && t != s && t->external == ip && !(model_is_ours(t) && holds(t, ip)) &&
+        return t->exists && t != s && t->external == ip && !(model_is_ours(t) && model_has(t, ip)) &&
                 (!asks || (t->ports & s->ports) != 0);
 }
 
@@ -248,7 +253,7 @@ bool model_satisfied(const struct model *m, const struct model_svc *s)
         if (model_faulty(s))
                 return false;
         for (int i = 0; i < s->n_ips; i++)
-                if (!holds(s, s->ips[i]))
+                if (!model_has(s, s->ips[i]))
                         return false;
         if (s->n_ips > 0 && s->pool == MODEL_POOLS)
                 return false;
@@ -282,7 +287,7 @@ const char *model_missed(const struct model *m, const struct model_svc *s)
                 return 0;
         if (s->n_ips > 0) {
                 for (int i = 0; i < s->n_ips; i++)
-                        if (!(holds(s, s->ips[i]) &&
+                        if (!(model_has(s, s->ips[i]) &&
                                     (s->pool == MODEL_NONE || s->pool == model_owner(m, s->ips[i]))) &&
                                 (!model_can_have(m, s, s->ips[i], true) ||
                                         (s->pool != MODEL_NONE && s->pool != model_owner(m, s->ips[i]))))

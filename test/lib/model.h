@@ -91,3 +91,5 @@ int model_first_fit(const struct model *m, const struct model_svc *s, bool v6);
 const char *ip_text(int ip, char out[static 32]);
 int ip_number(const char *text);
 const char *key_text(int i, char out[static 16]); /* "namespace/name" of a Service */
+bool model_had(const struct model_svc *s, int ip); /* before this operation */
+bool model_has(const struct model_svc *s, int ip);

@@ -623,16 +623,6 @@ static void operate(struct run *r)
 
 /* ---- what must be true now ---- */
 
-static bool had(const struct model_svc *s, int ip)
-{
-        return (s->n_was > 0 && s->was[0] == ip) || (s->n_was > 1 && s->was[1] == ip);
-}
-
-static bool has(const struct model_svc *s, int ip)
-{
-        return (s->n_now > 0 && s->now[0] == ip) || (s->n_now > 1 && s->now[1] == ip);
-}
-
 static void check_once(struct run *r, int i)
 {
         const struct model_svc *s = &r->m.svcs[i];
@@ -640,7 +630,7 @@ static void check_once(struct run *r, int i)
 
         for (int j = 0; j < i; j++)
                 for (int a = 0; a < s->n_now && !r->m.svcs[j].is_foreign; a++)
-                        if (has(&r->m.svcs[j], s->now[a]) && !model_may_share(s, &r->m.svcs[j]))
+                        if (model_has(&r->m.svcs[j], s->now[a]) && !model_may_share(s, &r->m.svcs[j]))
                                 breach(r, "%s is held by s%02d and s%02d", ip_text(s->now[a], ip), i, j);
 }
 
@@ -660,7 +650,7 @@ static void check_valid(struct run *r, int i)
                 ip_text(s->now[a], ip);
                 if (!model_wants(s, s->now[a]))
                         breach(r, "s%02d has %s of another family", i, ip);
-                if (had(s, s->now[a]) || r->slipped[i] == s->now[a]) {
+                if (model_had(s, s->now[a]) || r->slipped[i] == s->now[a]) {
                         if (!model_may_keep(&r->m, s, s->now[a], false))
                                 breach(r, "s%02d may not keep %s", i, ip);
                 } else if (!model_can_have(
@@ -677,7 +667,7 @@ static void check_valid(struct run *r, int i)
 /* It had @ip while that waited for a pool, and what else it asked for may have come in that time. */
 static bool waited_with(const struct run *r, const struct model_svc *s, int ip)
 {
-        return r->w.ipam_conf.orphan_ms > 0 && had(s, ip) && !has(s, ip) &&
+        return r->w.ipam_conf.orphan_ms > 0 && model_had(s, ip) && !model_has(s, ip) &&
                 model_owner(&r->m, ip) == MODEL_NONE;
 }
 
@@ -691,21 +681,21 @@ static bool moved_by_wish(const struct run *r, const struct model_svc *s, int ip
                 if (s->ips[j] == ip)
                         return false;
                 n_gone += waited_with(r, s, s->ips[j]);
-                all_there &= has(s, s->ips[j]) || waited_with(r, s, s->ips[j]);
+                all_there &= model_has(s, s->ips[j]) || waited_with(r, s, s->ips[j]);
         }
         if (s->n_ips > 0)
                 return all_there && s->n_now > 0 && s->n_now == s->n_ips - n_gone;
         for (int j = 0; s->pool != MODEL_NONE && j < s->n_now; j++)
                 all_there &= model_owner(&r->m, s->now[j]) == s->pool ||
                         (model_owner(&r->m, s->now[j]) == MODEL_NONE &&
-                                (had(s, s->now[j]) || r->slipped[s - r->m.svcs] == s->now[j]));
+                                (model_had(s, s->now[j]) || r->slipped[s - r->m.svcs] == s->now[j]));
         return s->pool != MODEL_NONE && s->n_now > 0 && all_there && model_owner(&r->m, ip) != s->pool;
 }
 
 static bool lost_by_edit(const struct run *r, int i, int ip)
 {
         for (int j = 0; j < MODEL_SVCS; j++)
-                if (j != i && had(&r->m.svcs[j], ip) && model_is_ours(&r->m.svcs[j]) &&
+                if (j != i && model_had(&r->m.svcs[j], ip) && model_is_ours(&r->m.svcs[j]) &&
                         !model_may_share(&r->m.svcs[i], &r->m.svcs[j]))
                         return r->m.svcs[i].was_touched;
         return false;
@@ -720,7 +710,7 @@ static void check_kept(struct run *r, int i)
         if (!model_is_ours(s) || model_keeps_nothing(s) || r->may_collide[i])
                 return;
         for (int a = 0; a < s->n_was; a++) {
-                if (has(s, s->was[a]))
+                if (model_has(s, s->was[a]))
                         continue;
                 r->n_moved++;
                 sure = r->is_start && !s->was_touched && s->was_owner[a] == MODEL_NONE; /* of a bad pool */
@@ -773,7 +763,7 @@ static void check_offered(struct run *r, int i)
 static bool is_held(const struct run *r, int ip)
 {
         for (int i = 0; i < MODEL_SVCS; i++)
-                if (model_is_ours(&r->m.svcs[i]) && has(&r->m.svcs[i], ip))
+                if (model_is_ours(&r->m.svcs[i]) && model_has(&r->m.svcs[i], ip))
                         return true;
         return false;
 }
