@@ -135,12 +135,19 @@ static enum elect_why claim_node(const struct elect_claim *c, size_t i, int64_t 
         return ELECT_RUNNER_UP;
 }
 
+enum elect_why elect_node_refusal(const struct elect_node *node)
+{
+        if (node->network_unavailable)
+                return ELECT_NETWORK_UNAVAILABLE;
+        return node->excluded ? ELECT_EXCLUDED : ELECT_RUNNER_UP;
+}
+
 /* The node alone, then the claims that take part. @n_taking is their number. */
 static struct elect_place place_node(const struct elect_input *in, size_t i, size_t n_taking)
 {
         const struct elect_node *node = &in->nodes[i];
         struct elect_place p = { .score = INT64_MIN };
-        enum elect_why refusal = ELECT_NOT_COVERED;
+        enum elect_why refusal = ELECT_NOT_COVERED, alone = elect_node_refusal(node);
 
         for (size_t c = 0; c < in->n_claims; c++) {
                 enum elect_why why;
@@ -158,12 +165,11 @@ static struct elect_place place_node(const struct elect_input *in, size_t i, siz
         }
         if (p.serves == 0)
                 p.score = 0;
-        p.why = !node->has_speaker          ? ELECT_NO_SPEAKER
-                : node->network_unavailable ? ELECT_NETWORK_UNAVAILABLE
-                : node->excluded            ? ELECT_EXCLUDED
-                : n_taking == 0             ? ELECT_NOT_ASKED
-                : p.serves == 0             ? refusal
-                                            : ELECT_RUNNER_UP;
+        p.why = !node->has_speaker         ? ELECT_NO_SPEAKER
+                : alone != ELECT_RUNNER_UP ? alone
+                : n_taking == 0            ? ELECT_NOT_ASKED
+                : p.serves == 0            ? refusal
+                                           : ELECT_RUNNER_UP;
         return p;
 }
 

@@ -67,6 +67,9 @@ struct elect_node { /* the same for every address; names are unique */
         bool last; /* only while nobody else is able */
 };
 
+/* What the API says against the node, whichever address it is; ELECT_RUNNER_UP: nothing. */
+enum elect_why elect_node_refusal(const struct elect_node *node);
+
 /* Bitmaps over the nodes: bit i % 64 of word i / 64. */
 #define ELECT_WORDS(n_nodes) (((n_nodes) + 63) / 64)
 static inline bool elect_bit(const uint64_t *map, size_t i)

@@ -224,10 +224,10 @@ void post_lose(struct duty *d, size_t vip, enum duty_cause why, struct node *to,
                 duty_say(d, vip, answered ? DUTY_LOST : DUTY_PASSED, why, to, NULL);
 }
 
-/* None of our links that may carry the address has a carrier: whatever we say, nobody hears it. */
-static bool cut_off(const struct duty *d, size_t vip)
+/* None of its links that may carry the address has a carrier: whatever it says, nobody hears it. */
+static bool cut_off(const struct duty *d, size_t vip, const struct node *n)
 {
-        size_t place = duty_place(d, vip, d->me);
+        size_t place = duty_place(d, vip, n);
 
         return place != SIZE_MAX && links_of(d, vip, place) == DOWN;
 }
@@ -241,7 +241,7 @@ static void give_up(struct duty *d, size_t vip, struct node *to, uint64_t now_ms
 
         if (p->state == DUTY_YIELD)
                 return;
-        if (p->state == DUTY_OWN && to && !cut_off(d, vip)) {
+        if (p->state == DUTY_OWN && to && !cut_off(d, vip, d->me)) {
                 post_set(d, vip, DUTY_YIELD, now_ms);
                 p->told = p->speaks = false;
                 post_wait(d, vip, now_ms + (heard ? 0 : YIELD_FIRST_MS));
@@ -280,11 +280,9 @@ static void begin(struct duty *d, size_t vip, uint64_t now_ms)
 /* It lives, and has said that it cannot go on with what it answers for: it waits for us, or is silent already. */
 static bool gives_away(const struct duty *d, size_t vip, const struct node *n)
 {
-        size_t place = duty_place(d, vip, n);
-
         if (d->set->vips[vip].ask) /* an old set: who comes next is not known */
                 return false;
-        return d->posts[vip].voided || leaves(d, n) || (place != SIZE_MAX && links_of(d, vip, place) == DOWN);
+        return d->posts[vip].voided || leaves(d, n) || cut_off(d, vip, n);
 }
 
 static void take(struct duty *d, size_t vip, uint64_t now_ms)

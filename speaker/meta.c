@@ -49,6 +49,11 @@ static size_t put_link(uint8_t *out, size_t room, const struct meta_link *l)
         return n;
 }
 
+static bool has_carrier(const struct meta_link *l)
+{
+        return l->up || l->shaky;
+}
+
 size_t meta_put(uint8_t out[static META_MAX], const struct meta *m)
 {
         size_t n = LINKS_AT, count = 0;
@@ -60,7 +65,7 @@ size_t meta_put(uint8_t out[static META_MAX], const struct meta *m)
 
                 n += len;
                 count += len > 0;
-                truncated |= len == 0 && m->links[i].up;
+                truncated |= len == 0 && has_carrier(&m->links[i]);
         }
         out[FLAGS_AT] = (uint8_t)((m->withhold ? FLAG_WITHHOLD : 0) | (m->leaving ? FLAG_LEAVING : 0) |
                 (truncated || m->truncated ? FLAG_TRUNCATED : 0) | (m->out ? FLAG_OUT : 0));
@@ -197,11 +202,6 @@ static bool is_named(const char *name, const char *const *names, size_t n)
                 if (strcmp(names[i], name) == 0)
                         return true;
         return n == 0;
-}
-
-static bool has_carrier(const struct meta_link *l)
-{
-        return l->up || l->shaky;
 }
 
 static enum meta_able best_link(

@@ -106,5 +106,5 @@ enum meta_able roster_able(
         const struct roster *r = roster;
         char **at = find(r, node);
 
-        return at ? meta_able(r->metas[at - r->names], ip, interfaces, n) : META_ABLE;
+        return at ? meta_heard(r->metas[at - r->names], ip, interfaces, n) : META_ABLE;
 }

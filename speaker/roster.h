@@ -21,6 +21,6 @@ int roster_set(struct roster *r, const struct wire_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined),
         void *ctx) MUST_CHECK;
 bool roster_has(void *roster, const char *node); /* fits struct members */
-/* Fits view_conf.able. Whoever is not known or tells nothing is able. */
+/* Fits view_conf.able. Whoever is not known or tells nothing is able, and so is a link that has just come back. */
 enum meta_able roster_able(
         void *roster, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);

@@ -529,8 +529,8 @@ static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct
 static void judge_own_node(struct view *v)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
-        bool is_out = v->lines &&
-                (t->me == SIZE_MAX || t->nodes[t->me].excluded || t->nodes[t->me].network_unavailable);
+        bool is_out =
+                v->lines && (t->me == SIZE_MAX || elect_node_refusal(&t->nodes[t->me]) != ELECT_RUNNER_UP);
 
         v->desired_changed |= is_out != v->is_out;
         v->is_out = is_out;

@@ -516,6 +516,17 @@ void dw_measure(struct dw *w)
         memset(w->double_ms, 0, sizeof(w->double_ms));
 }
 
+void dw_three(struct dw *w, const char *lines)
+{
+        dw_init(w, 3, lines);
+        for (size_t i = 0; i < 3; i++)
+                dw_start(w, i);
+        dw_run(w, 1000);
+        for (const struct desired_vip *v = w->measured->vips; v < w->measured->vips + w->measured->n; v++)
+                ck_assert_int_eq(owner_of(w, &v->ip, 1), v->line->places[0].node[1] - '0');
+        dw_measure(w);
+}
+
 bool dw_answers(const struct dw *w, size_t i, const char *text)
 {
         struct ip ip;

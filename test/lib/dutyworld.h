@@ -70,6 +70,8 @@ struct dw {
 
 void dw_init(struct dw *w, size_t n,
         const char *lines); /* nothing runs yet; gossip, quick probes, no failback delay */
+/* Three nodes that have run for a second: each address is with the first in its line, and measured from now on. */
+void dw_three(struct dw *w, const char *lines);
 void dw_fini(struct dw *w);
 void dw_start(struct dw *w,
         size_t i); /* the process of node i, which knows the ring at once, and unless blind its lines */

@@ -15,17 +15,6 @@
 
 static struct dw w;
 
-static void three(void)
-{
-        dw_init(&w, 3, LINES);
-        for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
-        dw_measure(&w);
-}
-
 static void end(void)
 {
         dw_fini(&w);
@@ -104,7 +93,7 @@ END_TEST
 /* Healed before the ring declares anybody dead: the one that yields makes the owner speak. */
 START_TEST(short_split_heals_at_once)
 {
-        three();
+        dw_three(&w, LINES);
         w.nodes[1].lan = w.nodes[1].ring = 2;
         dw_run(&w, 2000);
         ck_assert(dw_answers(&w, 1, A));
@@ -118,7 +107,7 @@ END_TEST
 
 START_TEST(killed_owner_is_replaced)
 {
-        three();
+        dw_three(&w, LINES);
         dw_kill(&w, 0);
         dw_run(&w, 600);
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
@@ -136,7 +125,7 @@ END_TEST
 
 START_TEST(both_first_dead)
 {
-        three();
+        dw_three(&w, LINES);
         dw_kill(&w, 0);
         dw_kill(&w, 1);
         dw_run(&w, 7000);
@@ -150,7 +139,7 @@ START_TEST(sets_do_not_delay_it)
 {
         static const char *const sets[] = { LINES " 10.0.0.0=n2,n1", LINES };
 
-        three();
+        dw_three(&w, LINES);
         dw_kill(&w, 0);
         for (unsigned i = 0; i < 60; i++) {
                 dw_lines(&w, 1, sets[i % 2]);
@@ -163,7 +152,7 @@ END_TEST
 
 START_TEST(returns_by_hand_over)
 {
-        three();
+        dw_three(&w, LINES);
         dw_kill(&w, 0);
         dw_run(&w, 1000);
         dw_measure(&w);
@@ -291,7 +280,7 @@ END_TEST
 
 START_TEST(short_stall_ends_in_the_old_order)
 {
-        three();
+        dw_three(&w, LINES);
         dw_stop(&w, 0, true);
         dw_run(&w, 20);
         dw_stop(&w, 0, false);
@@ -328,7 +317,7 @@ START_TEST(gossip_cut_moves_nothing)
 {
         struct duty_held held;
 
-        three();
+        dw_three(&w, LINES);
         w.nodes[0].ring = 2;
         dw_run(&w, 20000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
@@ -359,7 +348,7 @@ END_TEST
 /* Two heirs that do not reach each other in the ring: the quicker one has it, and the other sees that on the LAN. */
 START_TEST(heirs_meet_on_the_lan)
 {
-        three();
+        dw_three(&w, LINES);
         w.nodes[1].ring = 2;
         dw_run(&w, 800 + 400 * (uint64_t)_i);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
@@ -379,7 +368,7 @@ END_TEST
 /* n0 said good-bye and came again, which the ring has not told: that it left is no reason to take what it has now. */
 START_TEST(who_left_may_be_back)
 {
-        three();
+        dw_three(&w, LINES);
         dw_leave(&w, 0);
         dw_run(&w, 500);
         dw_kill(&w, 0);
@@ -409,7 +398,7 @@ START_TEST(next_in_line_is_the_witness)
         const char *owner = NULL;
         unsigned n = 0;
 
-        three();
+        dw_three(&w, LINES);
         for (size_t i = 0; i < 3; i++)
                 n += duty_is_witness(w.nodes[i].duty, 0, &owner);
         ck_assert_uint_eq(n, 1);
@@ -429,7 +418,7 @@ END_TEST
 
 START_TEST(proxy_does_not_hold_for_long)
 {
-        three();
+        dw_three(&w, LINES);
         w.proxy = true;
         dw_kill(&w, 0);
         dw_run(&w, 2000);
@@ -441,7 +430,7 @@ END_TEST
 
 START_TEST(split_lan_heals)
 {
-        three();
+        dw_three(&w, LINES);
         w.nodes[0].ring = w.nodes[0].lan = 2;
         dw_run(&w, 8000);
         ck_assert_int_eq(dw_owner(&w, A, 2), 0);
@@ -460,7 +449,7 @@ END_TEST
 
 START_TEST(the_new_one_knew_first)
 {
-        three();
+        dw_three(&w, LINES);
         dw_lines(&w, 2, A "=n2,n1 " B "=n1,n2,n0");
         dw_run(&w, 20 + 5 * (uint64_t)_i);
         dw_lines(&w, 0, A "=n2,n1 " B "=n1,n2,n0");
@@ -475,7 +464,7 @@ END_TEST
 /* Shorter than the ring needs to give anybody up. */
 START_TEST(split_lan_heals_soon)
 {
-        three();
+        dw_three(&w, LINES);
         w.nodes[0].ring = w.nodes[0].lan = 2;
         dw_run(&w, 600 + 50 * (uint64_t)_i);
         ck_assert_int_eq(dw_owner(&w, A, 2), 0);
@@ -491,7 +480,7 @@ END_TEST
 
 START_TEST(split_lan_heals_and_gossip_does_not)
 {
-        three();
+        dw_three(&w, LINES);
         w.nodes[0].ring = w.nodes[0].lan = 2;
         dw_run(&w, 600 + 400 * (uint64_t)_i);
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
@@ -509,7 +498,7 @@ END_TEST
 
 START_TEST(split_lan_heals_again_and_again)
 {
-        three();
+        dw_three(&w, LINES);
         for (int i = 0; i < 4; i++) {
                 w.nodes[0].ring = w.nodes[0].lan = 2;
                 dw_run(&w, 1200);
@@ -526,7 +515,7 @@ END_TEST
 
 START_TEST(leaving_is_a_hand_over)
 {
-        three();
+        dw_three(&w, LINES);
         dw_leave(&w, 0);
         dw_run(&w, 1000);
         ck_assert(duty_idle(w.nodes[0].duty));
@@ -542,7 +531,7 @@ END_TEST
 /* One that somebody has recorded, or made up. */
 START_TEST(a_false_good_bye_moves_nothing)
 {
-        three();
+        dw_three(&w, LINES);
         for (size_t i = 1; i < 3; i++) {
                 ck_assert_int_eq(duty_member(w.nodes[i].duty, "n0", DUTY_LEFT, NULL, w.now_ms), 0);
                 dw_run(&w, 1000);
@@ -567,7 +556,7 @@ START_TEST(election_moves_it)
 {
         static const char other[] = A "=n2,n1 " B "=n1,n2,n0";
 
-        three();
+        dw_three(&w, LINES);
         dw_lines(&w, 0, other); /* the owner hears first ... */
         dw_run(&w, 300);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
@@ -594,7 +583,7 @@ END_TEST
 
 START_TEST(differing_views_end_with_one)
 {
-        three();
+        dw_three(&w, LINES);
         dw_lines(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0"); /* and n0 never hears of it */
         dw_run(&w, 20000);
         ck_assert_int_ge(dw_owner(&w, A, 1), 0);
@@ -607,7 +596,7 @@ END_TEST
 /* n0 holds because n2 had another view. Once n2 knows better, neither waits for the other's silence. */
 START_TEST(who_hands_over_does_not_hold_its_successor)
 {
-        three();
+        dw_three(&w, LINES);
         dw_lines(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
         dw_run(&w, 5000 + 100 * (uint64_t)_i);
         ck_assert_int_eq(dw_owner(&w, A, 1), 2);
@@ -623,7 +612,7 @@ END_TEST
 /* n0 holds because n2 had another view, and n2 ends or loses its link: it says so, and n0 does not wait for its next look. */
 START_TEST(who_is_held_for_gives_away)
 {
-        three();
+        dw_three(&w, LINES);
         dw_lines(&w, 2, A "=n2,n0,n1 " B "=n1,n2,n0");
         dw_run(&w, 5000 + 100 * (uint64_t)(_i / 2));
         ck_assert_int_eq(dw_owner(&w, A, 1), 2);
@@ -666,7 +655,7 @@ END_TEST
 
 START_TEST(a_crash_loop_waits_longer)
 {
-        three();
+        dw_three(&w, LINES);
         w.conf.failback_ms = 2000;
         w.conf.return_ms = 6000;
         dw_kill(&w, 0);
@@ -688,7 +677,7 @@ END_TEST
 
 START_TEST(withdrawn_at_once)
 {
-        three();
+        dw_three(&w, LINES);
         dw_lines(&w, 0, B "=n1,n2,n0");
         ck_assert(!dw_answers(&w, 0, A));
         ck_assert_uint_eq(w.nodes[0].lost[DUTY_WITHDRAWN], 1);
@@ -697,7 +686,7 @@ END_TEST
 
 START_TEST(lost_link_moves_it)
 {
-        three();
+        dw_three(&w, LINES);
         dw_link(&w, 0, false);
         dw_run(&w, 400);
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);

@@ -10,16 +10,6 @@
 
 static struct dw w;
 
-static void three(void)
-{
-        dw_init(&w, 3, LINES);
-        for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_measure(&w);
-}
-
 static void end(void)
 {
         dw_fini(&w);
@@ -56,7 +46,7 @@ static void expect_smoothly_at(int node)
 /* A switch has restarted, and one of its ports stays down. Gossip has a network of its own. */
 START_TEST(a_shaky_link_is_better_than_none)
 {
-        three();
+        dw_three(&w, LINES);
         shake_all();
         dw_link(&w, 0, false);
         dw_run(&w, 1000);
@@ -67,7 +57,7 @@ END_TEST
 
 START_TEST(a_trusted_link_is_better_than_a_shaky_one)
 {
-        three();
+        dw_three(&w, LINES);
         shake_all();
         shake(2, false);
         dw_run(&w, 1000);
@@ -81,7 +71,7 @@ END_TEST
 /* It is heard by clients, and the others may not be. */
 START_TEST(a_shaky_link_on_the_subnet_is_better_than_one_elsewhere)
 {
-        three();
+        dw_three(&w, LINES);
         for (size_t i = 1; i < 3; i++) {
                 w.nodes[i].elsewhere = true;
                 dw_link(&w, i, true);
@@ -95,7 +85,7 @@ END_TEST
 /* n0 is to give it away: its line has changed (0), or it is no longer in it. Nobody else is told. */
 START_TEST(on_shaky_links_it_is_kept_too)
 {
-        three();
+        dw_three(&w, LINES);
         shake_all();
         dw_lines(&w, 0, _i == 0 ? A "=n1,n0,n2" : N0_EXCLUDED);
         dw_run(&w, 60000);
@@ -106,7 +96,7 @@ END_TEST
 
 START_TEST(who_is_out_is_passed_over)
 {
-        three();
+        dw_three(&w, LINES);
         w.partial = _i;
         exclude(0, true, N0_EXCLUDED);
         dw_run(&w, 1000);
@@ -123,7 +113,7 @@ END_TEST
 /* n0 was excluded and has not heard that it is no more. n1 has, and dies. For n2 it is n0's. */
 START_TEST(who_thinks_it_is_out_is_not_waited_for)
 {
-        three();
+        dw_three(&w, LINES);
         for (size_t i = 0; i < 3; i++)
                 exclude(i, i == 0, N0_EXCLUDED);
         dw_run(&w, 1000);
@@ -140,7 +130,7 @@ END_TEST
 
 START_TEST(where_all_think_so_it_is_kept)
 {
-        three();
+        dw_three(&w, LINES);
         exclude(2, true, A "=n0,n1");
         exclude(1, true, A "=n0,n2");
         exclude(0, true, N0_EXCLUDED);

@@ -14,16 +14,6 @@
 
 static struct dw w;
 
-static void three(void)
-{
-        dw_init(&w, 3, LINES);
-        for (size_t i = 0; i < 3; i++)
-                dw_start(&w, i);
-        dw_run(&w, 1000);
-        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        dw_measure(&w);
-}
-
 static void end(void)
 {
         dw_fini(&w);
@@ -33,7 +23,7 @@ static void end(void)
  * owner stands still for so long that the address is taken over. */
 START_TEST(the_dead_are_no_strangers)
 {
-        three();
+        dw_three(&w, LINES);
         w.nodes[0].ring = 2;
         dw_run(&w, 8000);
         dw_lines(&w, 0, A "=n0 " B "=n0");
@@ -91,7 +81,7 @@ END_TEST
 /* The control loops on both sides know no line with the others any more when the LAN heals. */
 START_TEST(a_healed_lan_knows_who_was_first)
 {
-        three();
+        dw_three(&w, LINES);
         w.nodes[0].ring = w.nodes[0].lan = 2;
         dw_run(&w, 8000);
         dw_lines(&w, 0, A "=n0 " B "=n0");
@@ -183,7 +173,7 @@ START_TEST(an_old_miss_is_forgotten)
         const char *owner;
         unsigned asked;
 
-        three();
+        dw_three(&w, LINES);
         duty_missed(w.nodes[1].duty, "n0", 1, w.now_ms);
         dw_run(&w, 3000);
         asked = w.asked;
@@ -212,7 +202,7 @@ START_TEST(who_has_just_come_is_no_stranger)
         static const uint8_t mac[6] = { 2, 0, 0, 0, 0, 9 };
         bool ours = _i & 1, again = _i & 2;
 
-        three();
+        dw_three(&w, LINES);
         joins_without_macs(0, again ? "n2" : "n3", ours);
         duty_claimed(w.nodes[0].duty, 0, again ? w.nodes[2].mac : mac, w.now_ms);
         if (ours)
@@ -280,7 +270,7 @@ END_TEST
 /* n0 is told by the API that the address is not its any more, and the API server dies before it tells anybody else. */
 START_TEST(who_is_told_first_goes_on)
 {
-        three();
+        dw_three(&w, LINES);
         dw_lines(&w, 0, N0_EXCLUDED);
         dw_run(&w, 4000);
         ck_assert_uint_eq(w.nodes[0].kept, 0);
@@ -299,7 +289,7 @@ END_TEST
 /* ... or n1 dies, whose it is to be, and for n2 it is still n0's. */
 START_TEST(whom_it_is_kept_for_dies)
 {
-        three();
+        dw_three(&w, LINES);
         dw_lines(&w, 0, N0_EXCLUDED);
         dw_run(&w, 10000);
         dw_kill(&w, 1);
@@ -333,7 +323,7 @@ END_TEST
 /* The LAN was in two and gossip was not. Each side keeps the address for the other one when the LAN heals. */
 START_TEST(two_who_keep_it_for_each_other)
 {
-        three();
+        dw_three(&w, LINES);
         w.nodes[0].lan = 2;
         dw_lines(&w, 0, N0_EXCLUDED);
         dw_lines(&w, 1, N0_EXCLUDED);
@@ -363,7 +353,7 @@ START_TEST(two_who_differ_compare)
         struct duty_held held;
         uint8_t bytes[META_MAX];
 
-        three();
+        dw_three(&w, LINES);
         ck_assert_int_eq(duty_member(w.nodes[1].duty, "n0", DUTY_ALIVE, meta_get(bytes, meta_put(bytes, &m)),
                                  w.now_ms),
                 0);
@@ -585,7 +575,7 @@ END_TEST
 /* It lives and knows nothing of the cluster: the API is out of its reach. */
 START_TEST(who_knows_no_lines_is_given_nothing)
 {
-        three();
+        dw_three(&w, LINES);
         dw_kill(&w, 0);
         dw_run(&w, 1000);
         dw_measure(&w);

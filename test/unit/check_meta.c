@@ -109,6 +109,10 @@ START_TEST(too_many_links_are_cut)
         ck_assert(
                 !got->truncated && got->n_links > 5 && got->n_links < 40); /* who is left out cannot speak */
         free(got);
+        many[39].shaky = true;
+        got = meta_get(bytes, meta_put(bytes, &m));
+        ck_assert(got && got->truncated);
+        free(got);
 }
 END_TEST
 
@@ -241,6 +245,24 @@ START_TEST(roster_tells_who_came_and_went)
 }
 END_TEST
 
+/* Else, after a switch has restarted, a long line could be cut before the only nodes that are on the address's LAN. */
+START_TEST(roster_counts_a_link_that_has_just_come_back)
+{
+        const struct ip ip = { IP_V4, { 10, 0, 0, 7 } };
+        const struct ip_prefix lan = { { IP_V4, { 10 } }, 24 };
+        const struct meta_link eth0 = { .name = "eth0", .shaky = _i, .subnets = &lan, .n_subnets = 1 };
+        uint8_t meta[META_MAX];
+        struct roster r = { 0 };
+        struct heard h = { "" };
+        struct wire_member m = { .name = "a", .alive = true, .meta = meta };
+
+        m.n_meta = meta_put(meta, &(struct meta){ .links = &eth0, .n_links = 1 });
+        ck_assert_int_eq(roster_set(&r, &m, 1, on_change, &h), 0);
+        ck_assert_int_eq(roster_able(&r, "a", &ip, NULL, 0), _i ? META_ABLE : META_UNABLE);
+        roster_fini(&r);
+}
+END_TEST
+
 static Suite *suite(void)
 {
         Suite *s = suite_create("meta");
@@ -253,6 +275,7 @@ static Suite *suite(void)
         tcase_add_loop_test(t, able, 0, (int)ARRAY_LEN(able_cases));
         tcase_add_loop_test(t, meets, 0, (int)ARRAY_LEN(meets_cases));
         tcase_add_test(t, roster_tells_who_came_and_went);
+        tcase_add_loop_test(t, roster_counts_a_link_that_has_just_come_back, 0, 2);
         suite_add_tcase(s, t);
         return s;
 }

@@ -91,6 +91,46 @@ START_TEST(the_view_hands_over_what_changed)
 }
 END_TEST
 
+static const struct {
+        const char *told;
+        bool lines, is_out;
+} own_nodes[] = {
+        { "node n1 unavailable", true, true },
+        { "node n1 l:node.kubernetes.io/exclude-from-external-load-balancers=", true, true },
+        { "node- n1", true, true }, { "node n2 unavailable", true, false },
+        { "node n1 unavailable", false, false }, /* there is no ring to tell */
+};
+
+static bool says_out(struct story *w, const char *line)
+{
+        CLEANUP(desired_freep) struct desired *next = NULL, *whole = NULL;
+
+        story_obey(w, line, "");
+        story_run(w);
+        ck_assert_int_eq(view_next(w->view, &next), 0);
+        ck_assert_int_eq(view_desired(w->view, &whole), 0);
+        ck_assert(next->is_out == whole->is_out);
+        return next->is_out;
+}
+
+START_TEST(every_set_says_whether_the_node_is_out)
+{
+        static const struct members everybody;
+        static struct story w;
+        const struct view_conf conf = {
+                .node = "n1", .lb_class = "", .members = &everybody, .lines = own_nodes[_i].lines
+        };
+
+        w = (struct story){ .by_hand = true };
+        ck_assert_int_eq(view_new(&w.view, &conf), 0);
+        ck_assert(!says_out(&w, "basic"));
+        ck_assert(says_out(&w, own_nodes[_i].told) == own_nodes[_i].is_out);
+        ck_assert(says_out(&w, "svc web 10.4.11.7") == own_nodes[_i].is_out);
+        ck_assert(!says_out(&w, "node n1"));
+        story_fini(&w);
+}
+END_TEST
+
 /* Addresses come, go and move while others are being asked for or handed over, and while a node is missed. */
 START_TEST(duty_follows_single_changes)
 {
@@ -141,6 +181,7 @@ int main(void)
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, a_whole_set_replaces_those_that_wait, 0, (int)ARRAY_LEN(queues));
         tcase_add_loop_test(tc, the_view_hands_over_what_changed, 0, 2);
+        tcase_add_loop_test(tc, every_set_says_whether_the_node_is_out, 0, (int)ARRAY_LEN(own_nodes));
         tcase_add_loop_test(tc, duty_follows_single_changes, 0, 10);
         suite_add_tcase(s, tc);
         return unit_main(s);
