@@ -453,8 +453,9 @@ static int ask_writers(struct gather *g)
         for (size_t i = 0, n = 0; i < l->n && r == 0 && n < WRITERS_MAX; i++) {
                 const struct service *s = service_of(l->v[i]);
 
-                if (s->n_ingress == 0 || is_announced(g->s, l->v[i]) ||
-                        !(s == mine || (by_ip && service_ingress_of(s->ingress, s->n_ingress, &ip))))
+                if (s != mine && !(by_ip && service_ingress_of(s->ingress, s->n_ingress, &ip)))
+                        continue;
+                if (s->n_ingress == 0 || is_announced(g->s, l->v[i])) /* goes through all statuses */
                         continue;
                 r = ask_service(g, l->v[i]);
                 n++;
