@@ -327,7 +327,7 @@ static const char *number(double v, char out[static NUMBER_LEN])
         if (isinf(v))
                 return v > 0 ? "+Inf" : "-Inf";
         if (fabs(v) < 9007199254740992.0 && trunc(v) == v) {
-                (void)snprintf(out, NUMBER_LEN, "%.0f", v == 0 ? 0.0 : v); /* 2^53 has 16 digits; no "-0" */
+                (void)snprintf(out, NUMBER_LEN, "%lld", (long long)v); /* 2^53 has 16 digits; no "-0" */
                 return out;
         }
         for (int digits = 15; digits <= 17; digits++) {
@@ -338,6 +338,16 @@ static const char *number(double v, char out[static NUMBER_LEN])
         return out;
 }
 
+/* Of the ASCII at @p that stands for itself everywhere. */
+static size_t plain_length(const unsigned char *p)
+{
+        size_t n = 0;
+
+        while (p[n] >= ' ' && p[n] < 0x80 && p[n] != '"' && p[n] != '\\')
+                n++;
+        return n;
+}
+
 /* Text format 0.0.4: a line feed and a backslash are escaped everywhere, a quote in label values. What is not UTF-8
  * would make the reader refuse the whole page, so such bytes become U+FFFD. */
 static void print_escaped(struct buf *out, const char *text, bool quoted)
@@ -346,7 +356,9 @@ static void print_escaped(struct buf *out, const char *text, bool quoted)
         size_t left = strlen(text), n;
 
         for (; left > 0; p += n, left -= n) {
-                n = buf_utf8_len(p, left);
+                size_t plain = plain_length(p);
+
+                n = plain > 0 ? plain : buf_utf8_len(p, left);
                 if (n == 0) {
                         buf_adds(out, "\xef\xbf\xbd");
                         n = 1;
