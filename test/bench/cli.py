@@ -7,10 +7,13 @@ import json
 import time
 from collections.abc import Iterator
 
-from test.bench.crowd import RANGES, everywhere, make, one_announces, wait_announced
+from test.bench.crowd import RANGES, everywhere, make, one_announces, wait_announced, written
 from test.bench.row import Row
 from test.lab.box import ROOT
-from test.lab.lab import NAMESPACE, Lab
+from test.lab.lab import API_PORT, NAMESPACE, Lab
+
+LISTS = ("/api/v1/services", "/apis/discovery.k8s.io/v1/endpointslices?resourceVersion=0",
+         "/apis/metallb.io/v1beta1/servicel2statuses?resourceVersion=0")
 
 
 def seconds(lab: Lab, *words: str, input: str | None = None, codes: tuple[int, ...] = (0,)) -> float:
@@ -25,14 +28,29 @@ def seconds(lab: Lab, *words: str, input: str | None = None, codes: tuple[int, .
     return best
 
 
+def bare(lab: Lab, *paths: str) -> float:
+    """The best of five: what the API server needs for these lists, asked for at once and not looked at."""
+    best = 1e9
+    for _ in range(5):
+        begun = time.monotonic()
+        lab.box.run(["curl", "-fsSk", "--parallel", "-H", f"Authorization: Bearer {lab.tokens['admin']}",
+                     *(word for path in paths for word in ("-o", "/dev/null", f"https://127.0.0.1:{API_PORT}{path}"))], netns=lab.cp.name)
+        best = min(best, time.monotonic() - begun)
+    return best
+
+
 def rows(lab: Lab) -> Iterator[Row]:
+    written(lab)
     name = next(s["metadata"]["name"] for s in lab.api.items("/api/v1/services") if s["status"]["loadBalancer"])
     change = json.dumps({"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool",
                          "metadata": {"name": "pool", "namespace": NAMESPACE},
                          "spec": {"addresses": ["172.17.0.0/16"]}})
-    yield Row("kubectl metallb why, 10,000 Services", 1000 * seconds(lab, "why", name), 300, " ms")
-    yield Row("kubectl metallb plan that renumbers 10,000 Services",
-              seconds(lab, "plan", "-f", "-", input=change, codes=(2,)), 2, " s")
+    why, plan = seconds(lab, "why", name), seconds(lab, "plan", "-f", "-", input=change, codes=(2,))
+    events = f"/api/v1/namespaces/default/events?resourceVersion=0&fieldSelector=involvedObject.name%3D{name}"
+    yield Row("kubectl metallb why, 10,000 Services", 1000 * why, 300, " ms")
+    yield Row("the same against curl's fetching the Service's events", why / bare(lab, events), None, "x")
+    yield Row("kubectl metallb plan that renumbers 10,000 Services", plan, 2, " s")
+    yield Row("the same against curl's fetching Services, slices and statuses", plan / bare(lab, *LISTS), None, "x")
     yield Row("kubectl metallb status, 10,000 Services", seconds(lab, "status"), None, " s")
 
 

@@ -23,7 +23,7 @@ def announced(lab: Lab) -> dict[str, int]:
 
 
 def rest(lab: Lab) -> None:
-    """Until the speakers use next to no time: everything is taken in, said and written. What goes on is the refresh of what is
+    """Until the speakers use next to no time: everything is taken in and said. What goes on is the refresh of what is
     announced and the questions of the self-test: three hundredths of a processor with thousands of addresses."""
     before = {n: s.cpu_seconds() for n, s in lab.speakers.items()}
 
@@ -36,6 +36,22 @@ def rest(lab: Lab) -> None:
         return calm
 
     lab.wait_for("the speakers are at rest", quiet, 600)
+
+
+def writes(lab: Lab) -> int:
+    """The API server's revision, which every write raises."""
+    return int(lab.api.get("/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"])
+
+
+def written(lab: Lab) -> None:
+    """Until statuses, conditions and events have followed. Who waits for the API server uses no time, so rest() cannot tell. Leases
+    go on."""
+    def quiet() -> bool:
+        before = writes(lab)
+        time.sleep(5)
+        return writes(lab) - before <= 25
+
+    lab.wait_for("next to nothing is written", quiet, 900)
 
 
 def wait_announced(lab: Lab, n: int) -> None:
