@@ -12,7 +12,8 @@ import argparse
 import os
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 from test import lint, stages
 from test.stages import FAIL, LATE, PASS, SKIP, Result
@@ -57,6 +58,8 @@ LONG: dict[str, Part] = {
     "boards": stages.boards_stage,
 }
 PARTS = {**GATE, **LONG}
+# The lab mostly waits. These only compute, and get the processor time that it leaves.
+WAITS, BESIDE = "gate-lab", ("values", "rings")
 
 
 class Count:
@@ -92,18 +95,40 @@ class Count:
         return f"{self.of[PASS]} passed, {self.of[FAIL]} failed, {self.of[SKIP]} skipped"
 
 
+def in_spare_time(name: str) -> tuple[float, list[Result]]:
+    """For a thread of its own: on Linux the priority is the thread's, and that of what it starts."""
+    os.nice(19)
+    begun = time.monotonic()
+    results = list(PARTS[name]())
+    return time.monotonic() - begun, results
+
+
+def count(total: Count, name: str, results: Iterable[Result], took: float = 0) -> None:
+    begun, before = time.monotonic() - took, dict(total.of)
+    print(f"== {name}", flush=True)
+    for r in results:
+        total.take(r)
+    mine = {k: total.of[k] - before[k] for k in before}
+    print(f"   {mine[PASS]} passed, {mine[FAIL]} failed, {mine[SKIP]} skipped in {time.monotonic() - begun:.0f} s", flush=True)
+
+
+def run(total: Count, names: list[str]) -> None:
+    beside = [name for name in BESIDE if name in names and WAITS in names]
+    for name in (n for n in names if n not in beside):
+        with ThreadPoolExecutor(1) as pool:
+            others = {n: pool.submit(in_spare_time, n) for n in beside if name == WAITS}
+            count(total, name, PARTS[name]())
+            for other, future in others.items():
+                took, results = future.result()
+                count(total, f"{other}, beside {name}", results, took)
+
+
 def main() -> int:
     ap = argparse.ArgumentParser(description="Runs the tests; without names, the gate.")
     ap.add_argument("parts", nargs="*", choices=[[], "all", *PARTS], help="parts to run; all: every one")
     names = ap.parse_args().parts or list(GATE)
     total = Count()
-    for name in PARTS if "all" in names else names:
-        begun, before = time.monotonic(), dict(total.of)
-        print(f"== {name}", flush=True)
-        for r in PARTS[name]():
-            total.take(r)
-        mine = {k: total.of[k] - before[k] for k in before}
-        print(f"   {mine[PASS]} passed, {mine[FAIL]} failed, {mine[SKIP]} skipped in {time.monotonic() - begun:.0f} s", flush=True)
+    run(total, list(PARTS) if "all" in names else names)
     total.again()
     print(total)
     return 1 if total.of[FAIL] or not total.of[PASS] else 0

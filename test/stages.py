@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import xml.etree.ElementTree as ET
 from collections.abc import Iterator
@@ -40,8 +41,12 @@ class Result:
     env: tuple[tuple[str, str], ...] = ()  # with which it ran
 
 
+MAKING = threading.Lock()  # parts that run side by side share build/
+
+
 def make(*args: str) -> subprocess.CompletedProcess:
-    return subprocess.run(["make", "-s", "-j2", *args], cwd=ROOT, capture_output=True, text=True)
+    with MAKING:
+        return subprocess.run(["make", "-s", "-j2", *args], cwd=ROOT, capture_output=True, text=True)
 
 
 def lint_stage() -> Iterator[Result]:
@@ -199,7 +204,7 @@ def built(what: str, *variants: str) -> Iterator[Result]:
 
 def gate_lab_stage() -> Iterator[Result]:
     """What test/lab and test/interop mark with `gate`, all with programs under ASan and UBSan."""
-    bad = list(built("the lab", "asan"))
+    bad = list(built("the lab", "release", "asan"))
     yield from bad or run_pytest("test/lab", "test/interop", "-m", "gate", limit_s=180,
                                  env=(("LAB_BUILD", str(ROOT / "build/asan")), ("RING_ROUNDS", "1"), ("GITOPS_SECONDS", "5")))
 
