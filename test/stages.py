@@ -21,6 +21,7 @@ from test.lab import root
 
 ROOT = lint.ROOT
 PASS, FAIL, SKIP, LATE = "passed", "failed", "skipped", "late"
+MAKING = threading.Lock()  # parts that run side by side share build/
 ALONE = [ROOT / "test/cluster/test_soak.py"]  # has a cluster of its own; after it, reflectors pause for up to a minute
 UNIT_TIMEOUT_S = 300
 QEMU_TIMEOUT_S = 1800
@@ -39,9 +40,6 @@ class Result:
     verdict: str
     words: str = ""
     env: tuple[tuple[str, str], ...] = ()  # with which it ran
-
-
-MAKING = threading.Lock()  # parts that run side by side share build/
 
 
 def make(*args: str) -> subprocess.CompletedProcess:
