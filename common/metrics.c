@@ -319,6 +319,21 @@ double series_value(const struct series *s)
         return (double)n;
 }
 
+/* Nearly all values are such, and snprintf() would take a third of a scrape's time. Somewhere in @out. */
+static const char *integer(long long v, char out[static NUMBER_LEN])
+{
+        char *p = out + NUMBER_LEN - 1;
+        long long left = llabs(v);
+
+        *p = '\0';
+        do
+                *--p = (char)('0' + left % 10);
+        while ((left /= 10) > 0);
+        if (v < 0)
+                *--p = '-';
+        return p;
+}
+
 /* The shortest text that reads back as @v. A double has at most 17 digits; with 15 or fewer there is only one. */
 static const char *number(double v, char out[static NUMBER_LEN])
 {
@@ -326,10 +341,8 @@ static const char *number(double v, char out[static NUMBER_LEN])
                 return "NaN";
         if (isinf(v))
                 return v > 0 ? "+Inf" : "-Inf";
-        if (fabs(v) < 9007199254740992.0 && trunc(v) == v) {
-                (void)snprintf(out, NUMBER_LEN, "%lld", (long long)v); /* 2^53 has 16 digits; no "-0" */
-                return out;
-        }
+        if (fabs(v) < 9007199254740992.0 && trunc(v) == v)
+                return integer((long long)v, out); /* 2^53 has 16 digits; no "-0" */
         for (int digits = 15; digits <= 17; digits++) {
                 (void)snprintf(out, NUMBER_LEN, "%.*g", digits, v);
                 if (strtod(out, NULL) == v)

@@ -72,3 +72,5 @@ void serve_set_user(struct serve_request *r, void *user);
 void *serve_user(const struct serve_request *r);
 /* Copies @body; @content_type is static text. @r is not to be touched afterwards. */
 void serve_reply(struct serve_request *r, int status, const char *content_type, const void *body, size_t len);
+/* The same without a copy, for megabytes: @body, which must be buf_ok(), is empty afterwards. */
+void serve_reply_take(struct serve_request *r, int status, const char *content_type, struct buf *body);

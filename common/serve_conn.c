@@ -102,6 +102,7 @@ static void on_conn_closed(uv_handle_t *h)
         input_free(c);
         body_free(c);
         buf_fini(&c->out);
+        buf_fini(&c->rest);
         free(c);
         serve_released(s);
 }
@@ -186,8 +187,10 @@ static void answer(
 
         (void)snprintf(code, sizeof(code), "%d", status);
         series_add(metrics_with(s->m_responses, code), 1);
-        http_response_head(&c->out, status, content_type, len, c->keep_alive, (int64_t)time(NULL));
-        if (!c->is_head)
+        http_response_head(&c->out, status, content_type, len + c->rest.len, c->keep_alive, (int64_t)time(NULL));
+        if (c->is_head)
+                buf_fini(&c->rest);
+        else
                 buf_add(&c->out, body, len);
         if (!buf_ok(&c->out)) {
                 c->state = CONN_WRITING; /* answered: nobody is told that it is gone */
@@ -197,7 +200,7 @@ static void answer(
         c->out_at = 0;
         c->state = CONN_WRITING;
         c->want = UV_WRITABLE;
-        c->deadline_ms = uv_now(s->loop) + s->request_ms + c->out.len * 1000 / SLOWEST_BS;
+        c->deadline_ms = uv_now(s->loop) + s->request_ms + (c->out.len + c->rest.len) * 1000 / SLOWEST_BS;
         if (!c->running)
                 conn_poll(c);
 }
@@ -221,6 +224,16 @@ void serve_reply(struct serve_request *r, int status, const char *content_type, 
                 return;
         }
         answer(r, status, content_type, body, len);
+}
+
+void serve_reply_take(struct serve_request *r, int status, const char *content_type, struct buf *body)
+{
+        assert(buf_ok(body));
+        if (body->len > 0) {
+                r->rest = *body;
+                *body = (struct buf)BUF_INIT;
+        }
+        serve_reply(r, status, content_type, "", 0);
 }
 
 void conn_expire(struct serve_request *c)
@@ -413,7 +426,15 @@ static int step_writing(struct serve_request *c)
         if (n <= 0)
                 return n == 0 ? -ECONNRESET : (int)n;
         c->out_at += (size_t)n;
-        return c->out_at == c->out.len ? next_request(c) : 0;
+        if (c->out_at < c->out.len)
+                return 0;
+        if (c->rest.len == 0)
+                return next_request(c);
+        buf_fini(&c->out);
+        c->out = c->rest;
+        c->rest = (struct buf)BUF_INIT;
+        c->out_at = 0;
+        return 0;
 }
 
 static int step_linger(struct serve_request *c)

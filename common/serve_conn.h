@@ -41,6 +41,7 @@ struct serve_request { /* a connection, and the one request it is busy with */
         struct http_head head;
         struct http_chunks chunks;
         struct buf body, out;
+        struct buf rest; /* of the answer, after @out: a body that was taken over */
         size_t out_at;
         void *user;
 };

@@ -117,7 +117,7 @@ static void reply_page(struct telemetry *t, struct serve_request *r)
                 t->on_scrape(t->ctx);
         metrics_print(t->reg, &page);
         if (buf_ok(&page))
-                serve_reply(r, 200, PROMETHEUS, buf_str(&page), page.len);
+                serve_reply_take(r, 200, PROMETHEUS, &page);
         else
                 reply_text(r, 500, "the page does not fit into memory\n");
 }

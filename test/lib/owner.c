@@ -56,6 +56,12 @@ void owner_on_request(void *ctx, struct serve_request *r)
                 serve_reply(r, 200, "text/plain", o->big, OWNER_BIG);
                 return;
         }
+        if (strcmp(serve_path(r), "/taken") == 0) {
+                buf_add(&text, o->big, OWNER_BIG);
+                serve_reply_take(r, 200, "text/plain", &text);
+                require(text.len == 0);
+                return;
+        }
         body = serve_body(r, &len);
         buf_addf(&text, "%s %s?%s [%s] ", serve_method(r), serve_path(r), serve_query(r),
                 serve_bearer(r) ? serve_bearer(r) : "-");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* owner - the owner of a server under test. It answers a request with what was asked, "METHOD /path?query [token] body";
- * "/big" with OWNER_BIG letters, "/later" when told, "/never" not at all. */
+ * "/big" with OWNER_BIG letters, "/taken" with the same by serve_reply_take(), "/later" when told, "/never" not at all. */
 #include "common/serve.h"
 #include "test/lib/client.h"
 
