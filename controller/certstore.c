@@ -615,3 +615,8 @@ bool certstore_is_ready(const struct certstore *s, struct buf *why)
         buf_addf(why, "webhook certificate: %s", s->waits_for);
         return false;
 }
+
+bool certstore_is_shut_out(const struct certstore *s)
+{
+        return s->sources[SECRET].denied && s->sources[HOOKS].denied;
+}

@@ -32,3 +32,5 @@ void certstore_close(struct certstore *s, void (*closed)(void *ctx), void *ctx);
 
 /* What was handed over last is in time, and clients are told to trust it; else @why says what is missing. */
 bool certstore_is_ready(const struct certstore *s, struct buf *why);
+/* The role is known not to allow reading the Secret, and the webhook configuration is refused as well. */
+bool certstore_is_shut_out(const struct certstore *s);

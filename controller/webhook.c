@@ -633,8 +633,16 @@ int webhook_new(struct webhook **ret, const struct webhook_conf *conf)
         return 0;
 }
 
+/* The manifests of the first release have no webhooks: neither rights for them nor a place for certificates. */
+static bool is_not_installed(const struct webhook *w)
+{
+        return w->certs && certstore_is_shut_out(w->certs) && access(w->conf.cert_dir, F_OK) < 0;
+}
+
 bool webhook_is_ready(const struct webhook *w, struct buf *why)
 {
+        if (is_not_installed(w))
+                return true;
         if (w->certs && !w->files && !certstore_is_ready(w->certs, why))
                 return false;
         if (!w->serve) {

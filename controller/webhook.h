@@ -32,6 +32,6 @@ int webhook_new(struct webhook **ret, const struct webhook_conf *conf) MUST_CHEC
 void webhook_close(struct webhook *w, void (*closed)(void *ctx), void *ctx); /* asynchronous */
 
 /* The listener answers with a certificate that is good, clients are told to trust it, and the caches are complete; else
- * @why says what is missing. */
+ * @why says what is missing. Also true where the installation has no webhooks. */
 bool webhook_is_ready(const struct webhook *w, struct buf *why);
 uint16_t webhook_port(const struct webhook *w); /* 0: does not listen yet */

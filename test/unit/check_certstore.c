@@ -18,6 +18,7 @@
 struct rig {
         int refusals; /* still to come */
         int outages; /* before them */
+        bool hides_hooks; /* the webhook configuration is refused, too */
         unsigned n_certs, n_denied, n_closed;
 };
 
@@ -25,6 +26,8 @@ static int refuse(void *ctx, const struct fakecluster_request *q)
 {
         struct rig *r = ctx;
 
+        if (r->hides_hooks && strcmp(q->resource, "validatingwebhookconfigurations") == 0)
+                return 403;
         if (strcmp(q->resource, "secrets") != 0 || r->refusals == 0)
                 return FAKECLUSTER_NONE;
         if (r->outages > 0) {
@@ -50,6 +53,30 @@ static void on_closed(void *ctx)
         ((struct rig *)ctx)->n_closed++;
 }
 
+static struct fakecluster *cluster_open(uv_loop_t *loop, struct rig *r, struct kube **ret_kube)
+{
+        struct kube_conf conf = { .server = NULL };
+        struct fakecluster *api;
+
+        ck_assert_int_eq(uv_loop_init(loop), 0);
+        api = fakecluster_new(loop);
+        fakecluster_set_fault(api, refuse, r);
+        conf.server = strdup(fakecluster_url(api));
+        ck_assert_int_eq(kube_new(ret_kube, loop, &conf, NULL, NULL, NULL), 0);
+        kube_conf_fini(&conf);
+        return api;
+}
+
+/* What is tested was told to close just before. */
+static void cluster_close(uv_loop_t *loop, struct rig *r, struct kube *kube, struct fakecluster *api)
+{
+        fake_run_for(loop, 100);
+        kube_close(kube, on_closed, r);
+        fakecluster_close(api);
+        fake_finish(loop);
+        ck_assert_uint_eq(r->n_closed, 2);
+}
+
 /* By an API server that was just started (0), and for want of the right (1). */
 START_TEST(only_a_missing_right_is_said)
 {
@@ -61,30 +88,20 @@ START_TEST(only_a_missing_right_is_said)
                 .on_cert = on_cert,
                 .on_denied = on_denied,
                 .ctx = &r };
-        struct kube_conf kube = { .server = NULL };
         struct fakecluster *api;
         struct certstore *s;
         FILE *log = tmpfile();
         uv_loop_t loop;
 
         log_set_fd(fileno(log));
-        ck_assert_int_eq(uv_loop_init(&loop), 0);
-        api = fakecluster_new(&loop);
-        fakecluster_set_fault(api, refuse, &r);
-        kube.server = strdup(fakecluster_url(api));
-        ck_assert_int_eq(kube_new(&conf.kube, &loop, &kube, NULL, NULL, NULL), 0);
-        kube_conf_fini(&kube);
+        api = cluster_open(&loop, &r, &conf.kube);
         ck_assert_int_eq(certstore_new(&s, &conf), 0);
         fake_run_for(&loop, 60000);
         ck_assert_uint_eq(r.n_certs, _i == 0);
         ck_assert_uint_eq(r.n_denied, _i == 1);
         ck_assert_uint_eq(unit_logged(log, "rbac.create=true"), (unsigned)_i);
         certstore_close(s, on_closed, &r);
-        fake_run_for(&loop, 100);
-        kube_close(conf.kube, on_closed, &r);
-        fakecluster_close(api);
-        fake_finish(&loop);
-        ck_assert_uint_eq(r.n_closed, 2);
+        cluster_close(&loop, &r, conf.kube, api);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
 }
@@ -119,7 +136,6 @@ START_TEST(files_serve_while_a_refusal_may_pass)
                 .secret = "cert",
                 .dns = terms.dns,
                 .cert_life_s = terms.life_s };
-        struct kube_conf kube = { .server = NULL };
         struct fakecluster *api;
         struct webhook *w;
         uv_loop_t loop;
@@ -132,12 +148,7 @@ START_TEST(files_serve_while_a_refusal_may_pass)
         write_file(crt, set.tls_crt);
         write_file(key, set.tls_key);
         ck_assert_int_eq(tlsopt_parse(&tls, "", "", "", NULL), 0);
-        ck_assert_int_eq(uv_loop_init(&loop), 0);
-        api = fakecluster_new(&loop);
-        fakecluster_set_fault(api, refuse, &r);
-        kube.server = strdup(fakecluster_url(api));
-        ck_assert_int_eq(kube_new(&conf.kube, &loop, &kube, NULL, NULL, NULL), 0);
-        kube_conf_fini(&kube);
+        api = cluster_open(&loop, &r, &conf.kube);
         ck_assert_int_eq(webhook_new(&w, &conf), 0);
         fake_run_for(&loop, 2000);
         ck_assert_msg(webhook_is_ready(w, &why), "%s", buf_str(&why));
@@ -150,13 +161,48 @@ START_TEST(files_serve_while_a_refusal_may_pass)
         ck_assert_msg(webhook_is_ready(w, &why), "%s", buf_str(&why));
         ck_assert_uint_eq(fakecluster_count(api, "secrets"), _i == 1);
         webhook_close(w, on_closed, &r);
-        fake_run_for(&loop, 100);
-        kube_close(conf.kube, on_closed, &r);
-        fakecluster_close(api);
-        fake_finish(&loop);
-        ck_assert_uint_eq(r.n_closed, 2);
+        cluster_close(&loop, &r, conf.kube, api);
         tlsopt_fini(&tls);
         ck_assert_int_eq(rmdir(dir), 0);
+}
+END_TEST
+
+static const struct {
+        const char *cert_dir;
+        bool hides_hooks, is_ready;
+} installations[] = {
+        { "/nonexistent", true, true }, /* the first release's */
+        { "/", true, false }, /* files are to come */
+        { "/nonexistent", false, false }, /* the role is meant for webhooks */
+};
+
+START_TEST(ready_where_no_webhooks_are_installed)
+{
+        CLEANUP(buf_fini) struct buf why = BUF_INIT;
+        struct rig r = { .refusals = 1000, .hides_hooks = installations[_i].hides_hooks };
+        struct tlsopt tls;
+        struct webhook_conf conf = { .ns = "lb",
+                .lb_class = "",
+                .tls = &tls,
+                .rotate = true,
+                .cert_dir = installations[_i].cert_dir,
+                .secret = "cert",
+                .dns = "hook.lb.svc" };
+        struct fakecluster *api;
+        struct webhook *w;
+        uv_loop_t loop;
+
+        ck_assert_int_eq(log_set_level("none"), 0);
+        ck_assert_int_eq(tlsopt_parse(&tls, "", "", "", NULL), 0);
+        api = cluster_open(&loop, &r, &conf.kube);
+        ck_assert_int_eq(webhook_new(&w, &conf), 0);
+        fake_run_for(&loop, 10000);
+        ck_assert(!webhook_is_ready(w, &why)); /* the refusal may pass */
+        fake_run_for(&loop, 50000);
+        ck_assert(webhook_is_ready(w, &why) == installations[_i].is_ready);
+        webhook_close(w, on_closed, &r);
+        cluster_close(&loop, &r, conf.kube, api);
+        tlsopt_fini(&tls);
 }
 END_TEST
 
@@ -168,6 +214,7 @@ int main(void)
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, only_a_missing_right_is_said, 0, 2);
         tcase_add_loop_test(tc, files_serve_while_a_refusal_may_pass, 0, 3);
+        tcase_add_loop_test(tc, ready_where_no_webhooks_are_installed, 0, (int)ARRAY_LEN(installations));
         suite_add_tcase(s, tc);
         return unit_main_virtual(s);
 }
