@@ -50,6 +50,7 @@ LONG: dict[str, Part] = {
     "failover": lab("ring_failover"),
     "faults": lab("faults"),
     "coming": lab("migrate", "takeover", "neighbours", "gitops"),
+    "released": lab("released"),
     "manual": lab("box", "demo", "cli", "metrics", "docs", "docs_live"),
     "chart": lambda: stages.files_stage("test/chart/test_install.py", "test/chart/test_users.py"),
     "images": stages.images_test_stage,

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What was released goes on working, and what it wrote into a cluster (format 1) is taken over. The release itself is built from the
+history and run: so this needs a whole clone."""
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from test.lab.api import METALLB
+from test.lab.box import ROOT
+from test.lab.lab import NAMESPACE, Lab
+from test.lab.process import Not
+from test.lab.programs import Program
+
+RELEASE = "3e554c8"
+LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"
+PLAIN = ["--metrics-plain-http"]
+SHARED = {"metallb.io/allow-shared-ip": "key", "metallb.io/loadBalancerIPs": "10.4.15.7"}
+SERVICES: dict[str, dict[str, Any]] = {
+    "any": {}, "both": {"ipFamilyPolicy": "RequireDualStack"},
+    "asks": {"annotations": {"metallb.universe.tf/loadBalancerIPs": "10.4.15.9"}},
+    "shares": {"annotations": SHARED}, "shares-too": {"annotations": SHARED, "port": 81}}
+
+
+def said(*argv: str | Path, cwd: Path = ROOT) -> str:
+    r = subprocess.run(argv, cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+    assert r.returncode == 0, r.stdout[-3000:]
+    return r.stdout
+
+
+@pytest.fixture(scope="module")
+def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    tree = tmp_path_factory.mktemp("release")
+    said("git", "archive", "-o", tree / "all.tar", RELEASE)
+    said("tar", "-xf", "all.tar", cwd=tree)
+    said("make", "-s", f"-j{os.cpu_count()}", "CFLAGS=-Wno-error", cwd=tree)  # compilers learn new warnings
+    return tree
+
+
+@pytest.mark.parametrize("program", ["controller", "speaker"])
+def test_flags_and_environment(release: Path, program: str) -> None:
+    then, now = (set(re.findall(r"^  --\S+(?: \w+)?$|\$METALLB_\w+", said(tree / "build" / program, "--help"), re.M))
+                 for tree in (release, ROOT))
+    assert len(then) > 20 and then - now == set()
+
+
+def test_make_targets(release: Path) -> None:
+    then, now = (set(re.findall(r"^([a-z-]+):(?!=)", (tree / "Makefile").read_text(), re.M)) for tree in (release, ROOT))
+    assert len(then) > 10 and then - now == set()
+
+
+@pytest.mark.parametrize("program", ["controller", "speaker"])
+def test_names_of_metrics(release: Path, program: str) -> None:
+    """Also those that show only after some trouble."""
+    then, now = (set(re.findall(rb"(?<!\w)((?:metallb|process)_\w+)\0", (tree / "build" / program).read_bytes()))
+                 for tree in (release, ROOT))
+    assert len(then) > 20 and then - now == set()
+
+
+@pytest.fixture
+def running(release: Path) -> Iterator[Lab]:
+    """The release, installed as its README says, with Services that are answered for."""
+    with Lab(manifests=None) as lab:
+        lab.kubectl("apply", "-f", str(release / "manifests"))
+        lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
+        lab.prepare_programs()
+        for p in lab.programs():
+            p.binary = release / "build" / p.binary.name
+        lab.start_programs(args=PLAIN)
+        lab.web = [lab.pod("web")]
+        lab.pool("pool", "10.4.15.0-10.4.15.15", "fd00:10:4:0:fa00::/124")
+        lab.advertisement("all")
+        for name, more in {"gone": {}, **SERVICES}.items():
+            lab.service(name, lab.web, **more)
+            lab.wait_address(name)
+        lab.delete_service("gone")  # leaves a gap, which whoever begins anew would fill
+        answered(lab)
+        yield lab
+
+
+def answered(lab: Lab) -> None:
+    for name in SERVICES:
+        for ip in lab.addresses(name):
+            lab.client.wait_owner(ip, tails=lab.tails)
+
+
+def kept(lab: Lab) -> dict[str, Any]:
+    """What must not change."""
+    services = [s for s in lab.api.items("/api/v1/namespaces/default/services") if s["metadata"]["name"] in SERVICES]
+    return {"services": [(s["metadata"]["annotations"], s["status"]["loadBalancer"]) for s in services],
+            "lease": [o["metadata"]["uid"] for o in lab.api.items(LEASES)],
+            "key": lab.api.get(f"/api/v1/namespaces/{NAMESPACE}/secrets/memberlist")["data"],
+            **{kind: [o.get("spec") for o in lab.api.items(f"{METALLB}/{kind}")] for kind in ("ipaddresspools", "l2advertisements")}}
+
+
+def conditions(lab: Lab) -> set[tuple[str, str, str]]:
+    return {(o["metadata"]["name"], c["type"], c["status"])
+            for path in ("/api/v1/services", f"{METALLB}/ipaddresspools") for o in lab.api.items(path)
+            for c in o.get("status", {}).get("conditions", [])}
+
+
+def series(lab: Lab, programs: list[Program]) -> set[tuple[str, ...]]:
+    """Names, each with the names of its labels."""
+    return {(s.split("{")[0], *re.findall(r'[{,](\w+)="', s)) for p in programs for s in lab.metrics(p)}
+
+
+@pytest.mark.parametrize("how", ["images", "manifests"])
+def test_an_upgrade(running: Lab, how: str) -> None:
+    """One program after the other: with the release's roles, kinds and Pods, or with today's."""
+    lab = running
+    before, said_before, counted = kept(lab), conditions(lab), series(lab, lab.programs())
+    assert len(before["services"]) == len(SERVICES) and said_before and len(before["lease"]) == 1
+    if how == "manifests":
+        lab.kubectl("apply", "-f", str(ROOT / "manifests"))
+    for p in lab.programs():
+        p.stop()
+        p.binary = lab.build / p.binary.name
+        p.reload()
+        p.start(args=PLAIN)
+        lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 90)  # a missing right is certain within a minute
+        answered(lab)
+    lab.service("new", lab.web)
+    lab.client.wait_owner(lab.wait_address("new"), tails=lab.tails)
+    assert kept(lab) == before
+    assert said_before - conditions(lab) == set()
+    lab.wait_for("all that was counted still is", lambda: not (lost := counted - series(lab, lab.programs())) or Not(lost))
+    lab.wait_for("each Service has one status", lambda: (names := sorted(
+        s.get("status", {}).get("serviceName", "") for s in lab.api.items(f"{METALLB}/servicel2statuses"))) == sorted([*SERVICES, "new"])
+        or Not(names), 40)
