@@ -159,18 +159,30 @@ static unsigned zero_run(const struct ip *ip, unsigned *ret_len)
         return best;
 }
 
+/* Without snprintf(): plans and sets format each address several times. */
+static void format_dotted(const uint8_t b[static 4], char out[static 16])
+{
+        for (unsigned i = 0; i < 4; i++) {
+                if (b[i] >= 100)
+                        *out++ = (char)('0' + b[i] / 100);
+                if (b[i] >= 10)
+                        *out++ = (char)('0' + b[i] / 10 % 10);
+                *out++ = (char)('0' + b[i] % 10);
+                *out++ = i < 3 ? '.' : '\0';
+        }
+}
+
 const char *ip_format(const struct ip *ip, char out[static IP_TEXT_MAX])
 {
         unsigned run, run_len;
         size_t at = 0;
 
         if (ip->family != IP_V6) {
-                (void)snprintf(out, IP_TEXT_MAX, "%u.%u.%u.%u", ip->b[0], ip->b[1], ip->b[2], ip->b[3]);
+                format_dotted(ip->b, out);
                 return out;
         }
         if (memcmp(ip->b, mapped, sizeof(mapped)) == 0) { /* RFC 5952 section 5 */
-                (void)snprintf(
-                        out, IP_TEXT_MAX, "::ffff:%u.%u.%u.%u", ip->b[12], ip->b[13], ip->b[14], ip->b[15]);
+                format_dotted(ip->b + 12, stpcpy(out, "::ffff:"));
                 return out;
         }
         run = zero_run(ip, &run_len);

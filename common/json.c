@@ -35,7 +35,13 @@ static size_t scan_string(struct scan *s, const char *p, size_t left)
 /* The first byte from @i on that scan() has to look at; @len: none. Most bytes are none such. */
 static size_t next_mark(const char *p, size_t i, size_t len)
 {
-        static const bool marks[256] = { ['\0'] = true, ['"'] = true, ['\\'] = true, ['{'] = true, ['}'] = true, ['['] = true, [']'] = true };
+        static const bool marks[256] = { ['\0'] = true,
+                ['"'] = true,
+                ['\\'] = true,
+                ['{'] = true,
+                ['}'] = true,
+                ['['] = true,
+                [']'] = true };
 
         while (i < len && !marks[(unsigned char)p[i]])
                 i++;

@@ -187,7 +187,8 @@ static void answer(
 
         (void)snprintf(code, sizeof(code), "%d", status);
         series_add(metrics_with(s->m_responses, code), 1);
-        http_response_head(&c->out, status, content_type, len + c->rest.len, c->keep_alive, (int64_t)time(NULL));
+        http_response_head(
+                &c->out, status, content_type, len + c->rest.len, c->keep_alive, (int64_t)time(NULL));
         if (c->is_head)
                 buf_fini(&c->rest);
         else

@@ -127,6 +127,18 @@ START_TEST(literal_stops_at_its_length)
 }
 END_TEST
 
+START_TEST(every_byte_is_printed_in_decimal)
+{
+        for (unsigned n = 0; n < 256; n++) {
+                const struct ip ip = { .family = IP_V4, .b = { (uint8_t)n, 0, 100, (uint8_t)(255 - n) } };
+                char text[IP_TEXT_MAX], want[IP_TEXT_MAX];
+
+                (void)snprintf(want, sizeof(want), "%u.0.100.%u", n, 255 - n);
+                ck_assert_str_eq(ip_format(&ip, text), want);
+        }
+}
+END_TEST
+
 START_TEST(longest_texts_fit)
 {
         struct ip ip = { .family = IP_V6 };
@@ -490,6 +502,7 @@ int main(void)
 
         tcase_add_loop_test(tc, literal_parses, 0, (int)ARRAY_LEN(literals));
         tcase_add_test(tc, literal_stops_at_its_length);
+        tcase_add_test(tc, every_byte_is_printed_in_decimal);
         tcase_add_test(tc, longest_texts_fit);
         tcase_add_loop_test(tc, range_parses, 0, (int)ARRAY_LEN(ranges));
         tcase_add_test(tc, error_says_how_to_write_one_address);
