@@ -156,7 +156,7 @@ START_TEST(answers_a_megabyte)
         owner_read_big(&o, &c, GET("/big"), 50);
         owner_read_big(&o, &c, GET("/taken"), 50);
         client_expect(&c, "HEAD /taken HTTP/1.1\r\nHost: x\r\n\r\n", 200, "");
-        owner_read_big(&o, &c, GET("/taken"), 0);
+        client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
         owner_read_big(&o, &c, GET("/big"), 0);
         client_close(&c);
         owner_stop(&o);

@@ -9,6 +9,7 @@
 #include "common/mac.h"
 #include "speaker/announce.h"
 #include "speaker/arp.h"
+#include "speaker/engine_impl.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 #include "test/lib/wirebench.h"
@@ -229,6 +230,27 @@ START_TEST(single_changes)
 }
 END_TEST
 
+START_TEST(a_single_change_says_whether_the_node_is_out)
+{
+        struct bench b;
+
+        if (!lan_new())
+                return;
+        bench_start_here(&b);
+        BENCH_OWN(&b, NULL, "10.9.0.0");
+        for (int out = 1; out >= 0; out--) {
+                struct desired *d = change("+10.9.0.1");
+                struct duty_flags flags;
+
+                d->is_out = out;
+                engine_desired(b.engine, d);
+                (void)duty_flags(b.engine->duty, &flags);
+                ck_assert_int_eq(flags.out, out);
+        }
+        bench_stop(&b);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("wire_many");
@@ -239,6 +261,7 @@ int main(void)
         tcase_add_loop_test(tc, who_hears_it_may_ask, 0, 4);
         tcase_add_test(tc, a_full_queue);
         tcase_add_loop_test(tc, single_changes, 0, 10);
+        tcase_add_test(tc, a_single_change_says_whether_the_node_is_out);
         suite_add_tcase(s, tc);
         return unit_main(s);
 }
