@@ -12,43 +12,45 @@ from test.bench.row import Row
 from test.lab.box import ROOT
 from test.lab.lab import API_PORT, NAMESPACE, Lab
 
+# As common/explain/gather.c asks for them.
 LISTS = ("/api/v1/services", "/apis/discovery.k8s.io/v1/endpointslices?resourceVersion=0",
          "/apis/metallb.io/v1beta1/servicel2statuses?resourceVersion=0")
 
 
-def seconds(lab: Lab, *words: str, input: str | None = None, codes: tuple[int, ...] = (0,)) -> float:
-    """The best of five."""
+def best_of_five(lab: Lab, argv: list[str], input: str | None = None, code: int = 0) -> float:
     best = 1e9
     for _ in range(5):
         begun = time.monotonic()
-        r = lab.box.run([str(ROOT / "build/kubectl-metallb"), *words], netns=lab.cp.name, input=input, check=False,
-                        env={"KUBECONFIG": str(lab.kubeconfig)})
+        r = lab.box.run(argv, netns=lab.cp.name, input=input, check=False, env={"KUBECONFIG": str(lab.kubeconfig)})
         best = min(best, time.monotonic() - begun)
-        assert r.returncode in codes, r.stdout[-500:] + r.stderr
+        assert r.returncode == code, r.stdout[-500:] + r.stderr
     return best
+
+
+def seconds(lab: Lab, *words: str, input: str | None = None, code: int = 0) -> float:
+    return best_of_five(lab, [str(ROOT / "build/kubectl-metallb"), *words], input, code)
 
 
 def bare(lab: Lab, *paths: str) -> float:
-    """The best of five: what the API server needs for these lists, asked for at once and not looked at."""
-    best = 1e9
-    for _ in range(5):
-        begun = time.monotonic()
-        lab.box.run(["curl", "-fsSk", "--parallel", "-H", f"Authorization: Bearer {lab.tokens['admin']}",
-                     *(word for path in paths for word in ("-o", "/dev/null", f"https://127.0.0.1:{API_PORT}{path}"))], netns=lab.cp.name)
-        best = min(best, time.monotonic() - begun)
-    return best
+    """What the API server needs for these lists, asked for at once and not looked at."""
+    return best_of_five(lab, ["curl", "-fsSk", "--parallel", "-H", f"Authorization: Bearer {lab.tokens['admin']}",
+                              *(word for path in paths for word in ("-o", "/dev/null", f"https://127.0.0.1:{API_PORT}{path}"))])
 
 
 def rows(lab: Lab) -> Iterator[Row]:
+    lab.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}})
+    lab.service("web", [lab.pod("web")], namespace="shop")
+    lab.wait_address("web", "shop")
     written(lab)
-    name = next(s["metadata"]["name"] for s in lab.api.items("/api/v1/services") if s["status"]["loadBalancer"])
+    name = next(s["metadata"]["name"] for s in lab.api.items("/api/v1/namespaces/default/services") if s["status"]["loadBalancer"])
     change = json.dumps({"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool",
                          "metadata": {"name": "pool", "namespace": NAMESPACE},
                          "spec": {"addresses": ["172.17.0.0/16"]}})
-    why, plan = seconds(lab, "why", name), seconds(lab, "plan", "-f", "-", input=change, codes=(2,))
-    events = f"/api/v1/namespaces/default/events?resourceVersion=0&fieldSelector=involvedObject.name%3D{name}"
+    why, plan = seconds(lab, "why", name), seconds(lab, "plan", "-f", "-", input=change, code=2)
+    events = f"/api/v1/namespaces/default/events?resourceVersion=0&fieldSelector=involvedObject.kind%3DService,involvedObject.name%3D{name}"
     yield Row("kubectl metallb why, 10,000 Services", 1000 * why, 300, " ms")
     yield Row("the same against curl's fetching the Service's events", why / bare(lab, events), None, "x")
+    yield Row("kubectl metallb why, of a Service in another namespace than those", 1000 * seconds(lab, "why", "shop/web"), 300, " ms")
     yield Row("kubectl metallb plan that renumbers 10,000 Services", plan, 2, " s")
     yield Row("the same against curl's fetching Services, slices and statuses", plan / bare(lab, *LISTS), None, "x")
     yield Row("kubectl metallb status, 10,000 Services", seconds(lab, "status"), None, " s")

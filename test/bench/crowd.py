@@ -14,6 +14,7 @@ from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import Not
 
 RANGES = ("10.4.8.0 - 10.4.15.254", "172.16.0.0/16")  # the first is of the client's LAN
+QUIET_S, QUIET_WRITES = 5, 25  # above what Leases leave, far below what thousands of Services do
 
 
 def announced(lab: Lab) -> dict[str, int]:
@@ -48,8 +49,8 @@ def written(lab: Lab) -> None:
     go on."""
     def quiet() -> bool:
         before = writes(lab)
-        time.sleep(5)
-        return writes(lab) - before <= 25
+        time.sleep(QUIET_S)
+        return writes(lab) - before <= QUIET_WRITES
 
     lab.wait_for("next to nothing is written", quiet, 900)
 
