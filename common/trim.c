@@ -43,15 +43,30 @@ bool trim_is_due(struct trim *t, uint64_t resident)
         return t->given;
 }
 
+bool trim_has_crept(struct trim *t, uint64_t resident)
+{
+        bool crept = t->least > 0 && resident >= t->least + TRIM_CREPT;
+
+        if (crept)
+                t->least = 0;
+        else if (t->least == 0 || resident < t->least)
+                t->least = resident;
+        return crept;
+}
+
 static void on_timer(uv_timer_t *timer)
 {
         struct trim *t = timer->data;
+        uint64_t resident = procstat_resident();
+        bool crept = trim_has_crept(t, resident);
 
-        if (!trim_is_due(t, procstat_resident()))
-                return;
-        if (t->before)
-                t->before(t->ctx);
-        trim_now();
+        if (trim_is_due(t, resident)) {
+                if (t->before)
+                        t->before(t->ctx);
+                trim_now();
+        } else if (crept) {
+                (void)malloc_trim(0);
+        }
 }
 
 void trim_start(struct trim *t, uv_loop_t *loop, void (*before)(void *ctx), void *ctx)
