@@ -303,6 +303,8 @@ def soak(cluster: Cluster, seed: int, rough_s: float, calm_s: float) -> Soaked:
             no_address_belongs_to_two(cluster)
     try:
         go_on(rough_s, True)
+        if churn.level == "debug":  # a line for each answer: the kubelet would soon have dropped those that explain a silence
+            churn.upgrade()
         settled(cluster)
         go_on(WARM_S, False)
         said.early, since, calm_from, said.calm = used_at_least(cluster), cluster.audit.mark(), time.monotonic(), -len(churn.done)
