@@ -32,25 +32,9 @@ static size_t scan_string(struct scan *s, const char *p, size_t left)
         return 2;
 }
 
-/* The first byte from @i on that scan() has to look at; @len: none. Most bytes are none such. */
-static size_t next_mark(const char *p, size_t i, size_t len)
-{
-        static const bool marks[256] = { ['\0'] = true,
-                ['"'] = true,
-                ['\\'] = true,
-                ['{'] = true,
-                ['}'] = true,
-                ['['] = true,
-                [']'] = true };
-
-        while (i < len && !marks[(unsigned char)p[i]])
-                i++;
-        return i;
-}
-
 static int scan(struct scan *s, const char *p, size_t len)
 {
-        for (size_t i = 0; (i = next_mark(p, i, len)) < len;) {
+        for (size_t i = 0; (i = json_next_mark(p, i, len)) < len;) {
                 if (p[i] == '\0')
                         return ERR_MALFORMED;
                 if (s->in_string) {

@@ -22,6 +22,22 @@ static inline UNUSED void json_deletep(cJSON **p)
         *p = NULL;
 }
 
+/* The first byte from @i on that is NUL, or may begin or end a string, an escape or brackets; @len: none. Most bytes are not. */
+static inline UNUSED size_t json_next_mark(const char *p, size_t i, size_t len)
+{
+        static const bool marks[256] = { ['\0'] = true,
+                ['"'] = true,
+                ['\\'] = true,
+                ['{'] = true,
+                ['}'] = true,
+                ['['] = true,
+                [']'] = true };
+
+        while (i < len && !marks[(unsigned char)p[i]])
+                i++;
+        return i;
+}
+
 /* 0; -ENOENT: no such member, or null; -EPROTOTYPE: another type; -ERANGE: does not fit.
  * On failure *ret is untouched, so a default can stand in it. @obj may be NULL (-ENOENT). */
 int json_str(const cJSON *obj, const char *key, const char **ret);

@@ -319,7 +319,7 @@ double series_value(const struct series *s)
         return (double)n;
 }
 
-/* Nearly all values are such, and snprintf() would take a third of a scrape's time. Somewhere in @out. */
+/* Nearly all values are such, and snprintf() would take a third of printing them. Somewhere in @out. */
 static const char *integer(long long v, char out[static NUMBER_LEN])
 {
         char *p = out + NUMBER_LEN - 1;

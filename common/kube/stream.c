@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/json.h"
 
 #define KEEP_MAX (64u * 1024) /* a buffer grown beyond this is given back after its object */
 
@@ -115,18 +116,6 @@ static int value_keep(struct stream *s, const char *bytes, size_t len)
         return buf_ok(b) ? 0 : -ENOMEM;
 }
 
-/* The first byte from @i on that may begin or end a string, an escape or brackets; @len: none. Most bytes do not. */
-static size_t next_mark(const char *bytes, size_t i, size_t len)
-{
-        static const bool marks[256] = {
-                ['"'] = true, ['\\'] = true, ['{'] = true, ['}'] = true, ['['] = true, [']'] = true
-        };
-
-        while (i < len && !marks[(unsigned char)bytes[i]])
-                i++;
-        return i;
-}
-
 /* Follows the value through @bytes. Returns how many of them belong to it; *ret_done when that was all of it. */
 static size_t value_scan(struct value *v, const char *bytes, size_t len, bool *ret_done)
 {
@@ -134,7 +123,7 @@ static size_t value_scan(struct value *v, const char *bytes, size_t len, bool *r
                 char c;
 
                 if (v->depth > 0 && !v->escaped)
-                        i = next_mark(bytes, i, len);
+                        i = json_next_mark(bytes, i, len);
                 if (i == len)
                         break;
                 c = bytes[i];
