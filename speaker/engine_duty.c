@@ -108,10 +108,12 @@ unsigned duties_probe(struct engine *e, const struct desired_vip *v, const uint8
 static bool is_opening(const struct engine *e)
 {
         for (size_t i = 0; i < e->n_ports; i++)
-                for (unsigned f = 0; f < FAMILIES; f++)
-                        if (e->ports[i]->side[f].responder && e->ports[i]->running &&
-                                !side_speaks(&e->ports[i]->side[f]))
+                for (unsigned f = 0; f < FAMILIES; f++) {
+                        const struct side *s = &e->ports[i]->side[f];
+
+                        if (s->responder && !s->failed && s->port->running && !side_speaks(s))
                                 return true;
+                }
         return false;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "common/log.h"
@@ -169,6 +170,43 @@ START_TEST(an_interface_comes_late)
         until_verdicts(&b, 1);
         ck_assert_uint_eq(b.n_answered, 1);
         (void)b0;
+        bench_stop(&b);
+}
+END_TEST
+
+static bool has_no_socket(struct bench *b, const void *arg)
+{
+        (void)arg;
+        return b->n_links > 0 && b->links[0].ndp == VOICE_NO_SOCKET;
+}
+
+static bool verdict_among_sets(struct bench *b, const void *arg)
+{
+        (void)arg;
+        OWN_IF_SILENT(b, "192.0.2.10", "192.0.2.11", "2001:db8::10");
+        return b->n_silent > 0;
+}
+
+/* Questions wait for a socket that is being opened, anew with each set. Not for one that cannot be had. */
+START_TEST(a_failed_socket_holds_up_no_question)
+{
+        struct rlimit was, none;
+        struct bench b;
+        int b0;
+
+        if (!plug(&b0))
+                return;
+        bench_start(&b, NULL);
+        BENCH_OWN(&b, NULL, "192.0.2.10");
+        (void)bench_until_answered(&b, b0, "192.0.2.10");
+        ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &was), 0);
+        none = (struct rlimit){ (rlim_t)dup(0), was.rlim_max }; /* the lowest free one */
+        ck_assert_int_eq(close((int)none.rlim_cur), 0);
+        ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &none), 0);
+        BENCH_OWN(&b, NULL, "192.0.2.10", "2001:db8::10");
+        bench_until(&b, has_no_socket, NULL, "there is no socket for IPv6");
+        bench_until(&b, verdict_among_sets, NULL, "the LAN was asked");
+        ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &was), 0);
         bench_stop(&b);
 }
 END_TEST
@@ -369,6 +407,7 @@ static Suite *suite(void)
         tcase_add_test(tc, a_claim_is_no_verdict);
         tcase_add_test(tc, what_is_asked);
         tcase_add_test(tc, an_interface_comes_late);
+        tcase_add_test(tc, a_failed_socket_holds_up_no_question);
         tcase_add_test(tc, the_machine_has_slept);
         tcase_add_test(tc, the_machine_has_slept_without_a_ring);
         tcase_add_loop_test(tc, stood_still, 0, 2);
