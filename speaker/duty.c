@@ -329,6 +329,7 @@ void post_consider(struct duty *d, size_t vip, uint64_t now_ms)
                 return;
         }
         take(d, vip, now_ms);
+        post_watch_rival(d, vip);
         /* Whom we took it from is pinged on, so that its return is noticed at once. */
         for (size_t i = 0; i < line_count(d->set->vips[vip].line) && d->conf.gossip; i++) {
                 struct node *n = d->posts[vip].line[i];
@@ -438,8 +439,10 @@ void duty_missed(struct duty *d, const char *name, unsigned in_a_row, uint64_t n
 
         if (!n || n == d->me)
                 return;
-        if (n->missed == 0)
+        if (n->missed == 0) {
                 n->missing_ms = now_ms;
+                post_rival_missed(d, n, now_ms);
+        }
         n->missed = MAX(in_a_row, 1u);
         n->missed_ms = now_ms;
         d->due_ms = now_ms;

@@ -13,12 +13,13 @@
  *    ended, and says nothing then: ask it every few milliseconds, and begin when it is silent.
  *  - the owner does not answer pings any more, or the ring believes it dead: the next in line asks the LAN for a few of the
  *    owner's addresses. Silence: take over. The owner's MAC: only gossip is cut, so hold, and ask that MAC alone from then
- *    on (proxies and switches answer questions to everybody); one second without an answer ends the hold.
+ *    on (proxies and switches answer questions to everybody); one second without an answer ends the hold, half of one in
+ *    its first second.
  *  - nobody had the address: ask whether a stranger has it (RFC 5227 section 2.1.1; RFC 4862 section 5.4).
  *  - this node stood still: ask before going on.
- * Two who ask at the same time: the worse placed one stops. A member that announces what we own: the better placed one
- * goes on; where views differ for longer, the one that heard the other twice holds. So at any time one node answers, and no
- * rule needs the API to be reachable.
+ * Two who ask at the same time, since one takes the other for dead: the worse placed one stops. A member that announces what
+ * we own: the better placed one goes on; where views differ for longer, the one that heard the other twice holds, and pings
+ * the other. So at any time one node answers, and no rule needs the API to be reachable.
  *
  * All times are monotonic milliseconds. Callbacks run inside the call that causes them and must not call back. */
 #include "speaker/desired.h"

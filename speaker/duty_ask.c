@@ -28,7 +28,7 @@
 #define FIGHT_MS       10000
 #define FIGHT_AGAIN_MS 300
 #define INSIST_MS      2000
-#define FRESH_MS       1000 /* after taking, others' announcements are old news */
+#define FRESH_MS       850 /* after taking, others' announcements are old news: three FIGHT_AGAIN_MS */
 
 bool ask(struct duty *d, size_t vip, const uint8_t *mac, uint64_t now_ms)
 {
@@ -173,8 +173,10 @@ static void say_held(struct duty *d, struct node *n, size_t vip, uint64_t now_ms
 static void held(struct duty *d, struct node *n, uint64_t now_ms)
 {
         bool ending = is_ending(d, n, now_ms);
+        /* A hold that has just begun may be of a link that was back for a moment, and not of gossip that is cut. */
+        uint64_t haste = n->answered_ms - n->started_ms < DUTY_HOLD_MS ? 2 : 1;
 
-        if (now_ms - n->answered_ms >= (ending ? FOLLOW_ASKS * FOLLOW_GAP_MS : DUTY_HOLD_MS)) {
+        if (now_ms - n->answered_ms >= (ending ? FOLLOW_ASKS * FOLLOW_GAP_MS : DUTY_HOLD_MS / haste)) {
                 given_up(d, n);
                 return;
         }
@@ -183,7 +185,7 @@ static void held(struct duty *d, struct node *n, uint64_t now_ms)
         for (size_t i = 0; i < (ending ? 1 : n->n_reps); i++)
                 (void)ask(d, n->reps[i], n->mac, now_ms);
         say_held(d, n, n->reps[0], now_ms);
-        n->next_ms = now_ms + (ending ? FOLLOW_GAP_MS : HELD_GAP_MS);
+        n->next_ms = now_ms + (ending ? FOLLOW_GAP_MS : HELD_GAP_MS / haste);
 }
 
 void inquest(struct duty *d, struct node *n, uint64_t now_ms)
@@ -260,6 +262,7 @@ void post_hold(
         d->held_changed |= p->stranger != (!member && p->told);
         p->stranger = !member && p->told;
         post_holder(p, by);
+        post_watch_rival(d, vip);
         p->voided = false; /* whatever it has said before: it has it now */
         pause = !say ? HOLD_SOON_MS : member || !d->conf.gossip ? check_ms : STRANGER_MS;
         if (is_followed(d, p))
@@ -275,6 +278,25 @@ void post_hold(
         if (say && !told)
                 duty_say(d, vip, member ? DUTY_HELD : DUTY_CONFLICT, member ? DUTY_RIVAL : DUTY_STRANGER, by,
                         mac);
+}
+
+void post_watch_rival(struct duty *d, size_t vip)
+{
+        struct node *h = d->posts[vip].holder;
+
+        if (d->posts[vip].state != DUTY_HOLD || !h || h->watched || !d->conf.gossip)
+                return;
+        h->watched = d->watch_changed = true;
+}
+
+void post_rival_missed(struct duty *d, const struct node *n, uint64_t now_ms)
+{
+        for (size_t i = 0; i < d->n_waiting; i++) {
+                const struct post *p = &d->posts[d->waiting[i]];
+
+                if (p->state == DUTY_HOLD && p->holder == n && p->asked == 0)
+                        post_wait(d, d->waiting[i], now_ms);
+        }
 }
 
 void post_is_members(struct duty *d, struct node *n)
@@ -630,6 +652,13 @@ void duty_claimed(struct duty *d, size_t vip, const uint8_t mac[static 6], uint6
         }
 }
 
+/* @n asks for what we are about to take. Where we know that it lives, we have passed it over for what it has said of itself, and
+ * it will not begin. It asks for another reason, and may go on with that for ever: it gives the address away, say. */
+static bool may_go_first(const struct duty *d, size_t vip, const struct node *n)
+{
+        return !node_present(d, n) && duty_place(d, vip, n) < duty_place(d, vip, d->me);
+}
+
 void duty_asked(struct duty *d, size_t vip, const uint8_t mac[static 6], bool probe,
         const uint8_t own[static 6], uint64_t now_ms)
 {
@@ -644,7 +673,7 @@ void duty_asked(struct duty *d, size_t vip, const uint8_t mac[static 6], bool pr
         by = duty_by_mac(d, mac);
         if (!by && p->state == DUTY_PROBE && probe && memcmp(mac, own, 6) < 0)
                 found_taken(d, vip, NULL, mac, now_ms);
-        if (!by || by == h || duty_place(d, vip, by) >= duty_place(d, vip, d->me))
+        if (!by || by == h || !may_go_first(d, vip, by))
                 return;
         if (p->state == DUTY_PROBE) {
                 p->asked = 0;

@@ -166,5 +166,9 @@ void post_tick(struct duty *d, size_t vip, uint64_t now_ms);
 /* @by NULL: a stranger, or one of MetalLB's members, which are not known by their MACs. */
 void post_hold(
         struct duty *d, size_t vip, struct node *by, const uint8_t mac[static 6], bool say, uint64_t now_ms);
+/* A hold is checked once a second. So that it ends sooner when the member dies that has the address, that one is pinged; and
+ * when it begins to miss pings, the LAN is asked at once. */
+void post_watch_rival(struct duty *d, size_t vip);
+void post_rival_missed(struct duty *d, const struct node *n, uint64_t now_ms);
 void post_is_members(
         struct duty *d, struct node *n); /* its MACs are known now: none of them is a stranger's */

@@ -424,7 +424,8 @@ START_TEST(proxy_does_not_hold_for_long)
         dw_run(&w, 2000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.nodes[1].held, 1);
-        ck_assert_uint_gt(w.silent_ms[0], 1000);
+        ck_assert_uint_gt(w.silent_ms[0], DUTY_HOLD_MS / 2);
+        ck_assert_uint_lt(w.silent_ms[0], DUTY_HOLD_MS);
 }
 END_TEST
 

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* duty among nodes whose links have flapped, and whom the API tells at different times. */
+#include "common/rng.h"
 #include "speaker/duty.h"
 #include "test/lib/dutyworld.h"
 #include "test/lib/unit.h"
 
 #define A           "10.0.0.1"
+#define B           "10.0.0.2"
 #define LINES       A "=n0,n1,n2"
 #define N0_EXCLUDED A "=n1,n2"
 
@@ -139,6 +141,135 @@ START_TEST(where_all_think_so_it_is_kept)
 }
 END_TEST
 
+/* n2 is out, or its link is shaky. It gives B to n0, which has not heard of B, and asks for it again and again. For B it
+ * stands before n1. n0 dies at any time between two of the questions. */
+START_TEST(who_gives_away_holds_up_nobody)
+{
+        dw_three(&w, LINES " " B "=n2,n0,n1");
+        dw_lines(&w, 0, LINES);
+        if (_i % 2 == 0)
+                exclude(2, true, A "=n0,n1 " B "=n0,n1");
+        else
+                shake(2, true);
+        dw_run(&w, 2000 + 100 * (uint64_t)(_i / 2));
+        dw_kill(&w, 0);
+        dw_run(&w, 2000);
+        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        ck_assert_int_eq(dw_owner(&w, B, 1), 1);
+        ck_assert_uint_lt(w.silent_ms[0], 400);
+        ck_assert_uint_eq(w.silent_ms[1], 0);
+}
+END_TEST
+
+/* The same for an heir that has just started, and asks before its first use. */
+START_TEST(nor_its_own_heir)
+{
+        dw_three(&w, A "=n0,n1");
+        dw_kill(&w, 1);
+        shake(0, true);
+        dw_start(&w, 1);
+        dw_run(&w, 2000);
+        expect_smoothly_at(1);
+}
+END_TEST
+
+/* It answers on the LAN before it has answered a ping, and is gone again. */
+START_TEST(who_returns_for_a_moment_is_not_waited_for_long)
+{
+        dw_three(&w, LINES);
+        w.nodes[0].ring = w.nodes[0].lan = 2;
+        dw_run(&w, 700);
+        w.nodes[0].lan = 1;
+        dw_run(&w, 1200);
+        ck_assert_int_eq(dw_owner(&w, A, 1), 0);
+        dw_kill(&w, 0);
+        dw_measure(&w);
+        dw_run(&w, 2000);
+        ck_assert_int_eq(dw_owner(&w, A, 1), 1);
+        ck_assert_uint_lt(w.silent_ms[0], 600);
+}
+END_TEST
+
+/* Gossip has been cut for a while, and then the owner stands still. */
+START_TEST(an_old_hold_lasts_a_second)
+{
+        dw_three(&w, LINES);
+        w.nodes[0].ring = 2;
+        dw_run(&w, 3000);
+        dw_stop(&w, 0, true);
+        dw_run(&w, 750);
+        ck_assert(!dw_answers(&w, 1, A));
+        dw_run(&w, 300);
+        ck_assert(dw_answers(&w, 1, A));
+}
+END_TEST
+
+/* Each has heard that the other one is excluded, and takes it from n0. */
+START_TEST(two_heirs_agree_within_a_second)
+{
+        dw_three(&w, LINES);
+        dw_lines(&w, 1, A "=n1");
+        dw_run(&w, 100 * (uint64_t)_i);
+        dw_lines(&w, 2, A "=n2");
+        dw_lines(&w, 0, N0_EXCLUDED);
+        dw_run(&w, 10000);
+        ck_assert_int_gt(dw_owner(&w, A, 1), 0);
+        ck_assert_uint_lt(w.double_ms[0], 1000);
+}
+END_TEST
+
+static const char *const orders[] = { "012", "021", "102", "120", "201", "210" };
+
+/* Node @i hears of the cluster as it is at one moment: who is excluded, and which of some more addresses there are. */
+static void hears_anything(size_t i, struct rng *rng)
+{
+        char lines[256] = "", *at = lines;
+        uint64_t out = rng_below(rng, 6);
+
+        for (size_t k = 0; k < ARRAY_LEN(orders); k++) {
+                const char *before = "=";
+
+                if (k > 0 && rng_below(rng, 3) == 0)
+                        continue;
+                at += sprintf(at, "%s10.0.0.%zu", k > 0 ? " " : "", k + 1);
+                for (const char *node = orders[k]; *node; node++)
+                        if ((uint64_t)(*node - '0') != out) {
+                                at += sprintf(at, "%sn%c", before, *node);
+                                before = ",";
+                        }
+        }
+        exclude(i, out == i, lines);
+}
+
+/* An API server that comes and goes leaves each node with the cluster of another moment. Then the owner of A dies. */
+START_TEST(whatever_each_has_heard)
+{
+        struct rng rng = { (uint64_t)_i };
+        int owner;
+
+        dw_three(&w, LINES);
+        for (unsigned n = 0; n < 8; n++) {
+                size_t i = rng_below(&rng, 3);
+
+                if (rng_below(&rng, 4) == 0)
+                        shake(i, !w.nodes[i].shaky);
+                else
+                        hears_anything(i, &rng);
+                dw_run(&w, rng_below(&rng, 3000));
+        }
+        dw_run(&w, 2000);
+        owner = dw_owner(&w, A, 1);
+        ck_assert_int_ge(owner, 0);
+        dw_kill(&w, (size_t)owner);
+        dw_measure(&w);
+        dw_run(&w, 8000);
+        if (w.nodes[(owner + 1) % 3].out && w.nodes[(owner + 2) % 3].out)
+                ck_assert_int_eq(dw_owner(&w, A, 1), -1);
+        else
+                ck_assert_uint_lt(w.silent_ms[0], 800);
+}
+END_TEST
+
 int main(void)
 {
         Suite *s = suite_create("duty_links");
@@ -152,6 +283,12 @@ int main(void)
         tcase_add_loop_test(t, who_is_out_is_passed_over, 0, 2);
         tcase_add_test(t, who_thinks_it_is_out_is_not_waited_for);
         tcase_add_test(t, where_all_think_so_it_is_kept);
+        tcase_add_loop_test(t, who_gives_away_holds_up_nobody, 0, 8);
+        tcase_add_test(t, nor_its_own_heir);
+        tcase_add_test(t, who_returns_for_a_moment_is_not_waited_for_long);
+        tcase_add_test(t, an_old_hold_lasts_a_second);
+        tcase_add_loop_test(t, two_heirs_agree_within_a_second, 0, 4);
+        tcase_add_loop_test(t, whatever_each_has_heard, 0, 100);
         suite_add_tcase(s, t);
         return unit_main(s);
 }
