@@ -43,28 +43,15 @@ bool trim_is_due(struct trim *t, uint64_t resident)
         return t->given;
 }
 
-bool trim_has_crept(struct trim *t, uint64_t resident)
-{
-        bool crept = t->least > 0 && resident >= t->least + TRIM_CREPT;
-
-        if (crept)
-                t->least = 0;
-        else if (t->least == 0 || resident < t->least)
-                t->least = resident;
-        return crept;
-}
-
 static void on_timer(uv_timer_t *timer)
 {
         struct trim *t = timer->data;
-        uint64_t resident = procstat_resident();
-        bool crept = trim_has_crept(t, resident);
 
-        if (trim_is_due(t, resident)) {
+        if (trim_is_due(t, procstat_resident())) {
                 if (t->before)
                         t->before(t->ctx);
                 trim_now();
-        } else if (crept) {
+        } else { /* work that comes and goes touches one free page after the other: 700 KiB in an hour of churn */
                 (void)malloc_trim(0);
         }
 }

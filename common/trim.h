@@ -12,25 +12,21 @@
 #define TRIM_EVERY_MS 10000
 #define TRIM_GROWN    (1u << 20) /* bytes above what was needed after the last time ... */
 #define TRIM_QUIET    (128u << 10) /* ... when it grows by less than that any more */
-#define TRIM_CREPT    (64u << 10) /* bytes more than the least since the last time: for the heap alone */
 
 struct trim {
         uv_timer_t timer;
         uint64_t needed; /* bytes that were resident a while after the last time */
         uint64_t seen; /* at the last look */
-        uint64_t least; /* since the heap was last given back; 0: no look yet */
         void (*before)(void *ctx);
         void *ctx;
         bool given; /* nothing is known yet of what came back */
 };
 
-/* Looks every TRIM_EVERY_MS, and keeps no loop alive. @before gives back what the program keeps for busy times; NULL: nothing.
- * After trim_close() the loop must run once more. */
+/* Gives back the free heap every TRIM_EVERY_MS, all else when trim_is_due(), and keeps no loop alive. @before gives back what
+ * the program keeps for busy times; NULL: nothing. After trim_close() the loop must run once more. */
 void trim_start(struct trim *t, uv_loop_t *loop, void (*before)(void *ctx), void *ctx);
 void trim_close(struct trim *t);
 
 bool trim_is_due(
         struct trim *t, uint64_t resident); /* to be asked each time; 0 bytes: unknown, and so never */
-/* Work that comes and goes touches one free page of the heap after the other: 700 KiB in an hour of churn, never TRIM_GROWN. */
-bool trim_has_crept(struct trim *t, uint64_t resident);
 void trim_now(void);

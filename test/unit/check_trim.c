@@ -25,25 +25,6 @@ START_TEST(what_grew_is_given_back)
 }
 END_TEST
 
-START_TEST(the_heap_is_given_back_when_it_has_crept)
-{
-        static const struct {
-                uint64_t kib;
-                bool crept;
-        } looks[] = {
-                { 7000, false }, /* the first look */
-                { 7040, false }, { 7064, true }, /* small steps add up */
-                { 7100, false }, /* what is left counts from now on */
-                { 7000, false }, { 7064, true }, /* from the least */
-                { 7000, false }, { 0, false }, /* unknown */
-        };
-        struct trim t = { .given = false };
-
-        for (size_t i = 0; i < ARRAY_LEN(looks); i++)
-                ck_assert_msg(trim_has_crept(&t, looks[i].kib << 10) == looks[i].crept, "look %zu", i);
-}
-END_TEST
-
 /* Much more than the code that comes back at once. */
 static const unsigned char many[8 * M] = { [0] = 7, [sizeof(many) - 1] = 9 };
 
@@ -92,7 +73,6 @@ int main(void)
         TCase *t = tcase_create("trim");
 
         tcase_add_test(t, what_grew_is_given_back);
-        tcase_add_test(t, the_heap_is_given_back_when_it_has_crept);
         tcase_add_test(t, what_a_file_has_need_not_be_held);
         tcase_add_test(t, by_the_loop);
         suite_add_tcase(s, t);
