@@ -198,8 +198,7 @@ class Soaked:
     late: dict[str, Used] = field(default_factory=dict)
     written: collections.Counter[tuple[str, str]] = field(default_factory=collections.Counter)  # calm part, by verb and resource
     calm_s: float = 0
-    before: list[str] = field(default_factory=list)  # what was done before and during the longest silence
-    logged: list[str] = field(default_factory=list)  # by the speakers, in that time
+    stories: list[str] = field(default_factory=list)  # see story()
 
     def worst(self, what: str) -> float:
         return max(a[what] for a in self.lan.values())
@@ -207,7 +206,7 @@ class Soaked:
     def __str__(self) -> str:
         return "\n".join([f"done: {dict(self.done)}", *(
             f"{ip}: silent for {a['longest_silence_ms']:.0f} ms, two for {a['longest_double_ms']:.0f} ms" for ip, a in self.lan.items()),
-            f"from the begin of the longest one: {', '.join(self.before)}", *self.logged,
+            *self.stories,
             *(f"{pod}: {self.early.get(pod)} -> {now}" for pod, now in self.late.items()),
             f"{sum(self.written.values())} writes for {self.calm} things done in {self.calm_s:.0f} s: {dict(self.written)}"])
 
@@ -269,24 +268,28 @@ def prepare(cluster: Cluster) -> None:
             cluster.ask(ip, 80)
 
 
-def around(churn: Churn, watched_since: float, of: dict[str, Any]) -> list[str]:
-    """What was done half a minute before the silence and during it, in seconds from its begin."""
-    at = watched_since + of["longest_silence_at_ms"] / 1000
-    return [f"{name} from {begun - at:.1f} to {ended - at:.1f} s" for name, begun, ended in churn.done
-            if ended > at - 30 and begun < at + of["longest_silence_ms"] / 1000]
-
-
-def logged(cluster: Cluster, watched_since: float, of: dict[str, Any]) -> list[str]:
-    """What the speakers that still run said in that time, but not of other addresses."""
-    at = time.time() - time.monotonic() + watched_since + of["longest_silence_at_ms"] / 1000
+def logged(cluster: Cluster, address: str, begin: float, seconds: float) -> list[str]:
+    """What the speakers that still run said around that time, but not of other addresses."""
+    at = time.time() - time.monotonic() + begin
     found = []
     for pod in cluster.program_pods("speaker"):
         for line in cluster.kubectl("logs", "-n", NAMESPACE, pod["metadata"]["name"], "--timestamps", check=False).splitlines():
             stamp, _, text = line.partition(" ")
             since = datetime.fromisoformat(re.sub(r"(\.\d{3})\d*", r"\1", stamp).replace("Z", "+00:00")).timestamp() - at
-            if -15 < since < of["longest_silence_ms"] / 1000 + 1 and (f'"{of["address"]}"' in text or '"ip":' not in text):
+            if -15 < since < seconds + 1 and (f'"{address}"' in text or '"ip":' not in text):
                 found.append((since, pod["spec"]["nodeName"], text))
     return [f"{since:.2f} s, {node}: {text}" for since, node, text in sorted(found)]
+
+
+def story(churn: Churn, watched_since: float, lan: dict[str, Any], what: str, bound_ms: float) -> list[str]:
+    """Of the longest silence, or the longest double: what was done half a minute before and during it, in seconds from its begin.
+    Past the bound, what was logged too."""
+    of = max(lan.values(), key=lambda a: a[f"longest_{what}_ms"])
+    at, seconds = watched_since + of[f"longest_{what}_at_ms"] / 1000, of[f"longest_{what}_ms"] / 1000
+    done = [f"{name} from {begun - at:.1f} to {ended - at:.1f} s" for name, begun, ended in churn.done
+            if ended > at - 30 and begun < at + seconds]
+    return [f"around the longest {what}, of {of['address']}: {', '.join(done)}",
+            *(logged(churn.cluster, of["address"], at, seconds) if seconds * 1000 > bound_ms else [])]
 
 
 def soak(cluster: Cluster, seed: int, rough_s: float, calm_s: float) -> Soaked:
@@ -306,6 +309,7 @@ def soak(cluster: Cluster, seed: int, rough_s: float, calm_s: float) -> Soaked:
         if churn.level == "debug":  # a line for each answer: the kubelet would soon have dropped those that explain a silence
             churn.upgrade()
         settled(cluster)
+        churn.rng.seed(f"calm {seed}")  # the same, however much a machine got done in the rough part
         go_on(WARM_S, False)
         said.early, since, calm_from, said.calm = used_at_least(cluster), cluster.audit.mark(), time.monotonic(), -len(churn.done)
         go_on(calm_s - WARM_S, False)
@@ -318,10 +322,8 @@ def soak(cluster: Cluster, seed: int, rough_s: float, calm_s: float) -> Soaked:
         raise
     finally:
         said.lan = watch.end()
-    worst = max(said.lan.values(), key=lambda a: a["longest_silence_ms"])
-    said.before = around(churn, begun, worst)
-    if worst["longest_silence_ms"] > MEASURED.silent_ms:
-        said.logged = logged(cluster, begun, worst)
+    said.stories = (story(churn, begun, said.lan, "silence", MEASURED.silent_ms)
+                    + story(churn, begun, said.lan, "double", MEASURED.double_ms))
     said.done, said.ended = collections.Counter(name for name, _, _ in churn.done), addresses(cluster)
     assert said.early.keys() == said.late.keys(), f"programs ended or moved in the calm part: {said.early} {said.late}"
     at_rest(cluster)

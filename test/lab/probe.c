@@ -47,8 +47,8 @@ struct target {
         uint8_t got_mac[6];
         uint64_t double_first, double_last;
         bool two; /* this question has answers of two MACs */
-        uint64_t two_since,
-                two_longest; /* ns; time over which every question had two, or none, and not one */
+        /* ns; time over which every question had two, or none, and not one: since when, the longest, and its start */
+        uint64_t two_since, two_longest, two_longest_at;
         struct {
                 uint64_t at;
                 uint8_t mac[6];
@@ -244,8 +244,10 @@ static void heard(struct target *t, const uint8_t *mac, bool unsolicited, uint64
                 t->double_last = at;
                 if (!t->two_since)
                         t->two_since = t->asked_at;
-                if (at - t->two_since > t->two_longest)
+                if (at - t->two_since > t->two_longest) {
                         t->two_longest = at - t->two_since;
+                        t->two_longest_at = t->two_since;
+                }
         }
 }
 
@@ -332,12 +334,13 @@ static void print_targets(uint64_t rounds, uint64_t longest_pause)
 
                 printf("%s\n  {\"address\": \"%s\", \"asked\": %lu, \"answered\": %lu, \"doubled\": %lu, "
                        "\"double_ms\": %.3f, \"longest_double_ms\": %.3f, \"first_ms\": %.3f, \"last_ms\": %.3f, \"longest_silence_ms\": %.3f, "
-                       "\"longest_silence_at_ms\": %.3f, \"unsolicited\": %lu, \"events\": [",
+                       "\"longest_silence_at_ms\": %.3f, \"longest_double_at_ms\": %.3f, \"unsolicited\": %lu, \"events\": [",
                         i ? "," : "", t->addr.text, t->asked, t->answered, t->doubled,
                         ms(t->double_last - t->double_first), ms(t->two_longest),
                         t->first_at ? ms(t->first_at - begun) : -1.0,
                         t->last_at ? ms(t->last_at - begun) : -1.0, ms(t->longest),
-                        t->longest_at ? ms(t->longest_at - begun) : 0.0, t->unsolicited);
+                        t->longest_at ? ms(t->longest_at - begun) : 0.0,
+                        t->two_longest_at ? ms(t->two_longest_at - begun) : 0.0, t->unsolicited);
                 for (size_t e = 0; e < t->n_events; e++) {
                         printf("%s{\"ms\": %.3f, \"unsolicited\": %s, \"mac\": ", e ? ", " : "",
                                 ms(t->events[e].at - begun), t->events[e].unsolicited ? "true" : "false");
