@@ -17,6 +17,9 @@
 #define PMAX_OURS     5
 #define PCUR_OURS     2
 #define PICK_SEQ_BITS 0x3fffffff /* numbers start anywhere: who did not hear the ping cannot ack it */
+/* In a ring so small each member passes news on 4 or 8 times (swim_queue_limit()), much of that with pings of the watch, to the
+ * same one. Up to one change in ten would reach somebody only with a push/pull, half a minute later. */
+#define TELL_ALL_MAX 99
 
 /* ---- timers ---- */
 
@@ -184,6 +187,16 @@ struct swim *swim_free(struct swim *s)
 
 /* ---- orders ---- */
 
+static void tell(struct swim *s, const struct swim_node *to)
+{
+        struct gossip_msg m = swim_self_msg(s);
+        struct swim_addr at;
+
+        if (!s->leaving && to && to != s->self && !swim_is_gone(to) &&
+                swim_addr_of(&at, (struct gossip_bytes){ to->addr, to->n_addr }, to->port))
+                swim_send(s, &at, &m, false);
+}
+
 int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms)
 {
         int err;
@@ -199,22 +212,16 @@ int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms
         s->incarnation++;
         if (!s->leaving)
                 swim_self_changed(s);
+        for (size_t i = 0; i < s->n_nodes && s->n_nodes <= TELL_ALL_MAX; i++)
+                tell(s, s->nodes[i]);
         return 0;
 }
 
 void swim_tell(struct swim *s, const char *const *names, size_t n, uint64_t now_ms)
 {
-        struct gossip_msg m = swim_self_msg(s);
-        struct swim_addr at;
-
         s->now_ms = MAX(s->now_ms, now_ms);
-        for (size_t i = 0; i < n && !s->leaving; i++) {
-                struct swim_node *to = swim_node_find(s, names[i], strlen(names[i]));
-
-                if (to && to != s->self && !swim_is_gone(to) &&
-                        swim_addr_of(&at, (struct gossip_bytes){ to->addr, to->n_addr }, to->port))
-                        swim_send(s, &at, &m, false);
-        }
+        for (size_t i = 0; i < n; i++)
+                tell(s, swim_node_find(s, names[i], strlen(names[i])));
 }
 
 void swim_sync(struct swim *s, const char *name, uint64_t now_ms)

@@ -107,7 +107,7 @@ uint64_t swim_deadline(const struct swim *s); /* monotonic ms; UINT64_MAX: never
 
 /* ---- orders ---- */
 
-/* Our meta from now on; told to everybody when it differs. 0, -E2BIG, -ENOMEM. */
+/* Our meta from now on; told to everybody when it differs, in a small ring to each at once. 0, -E2BIG, -ENOMEM. */
 int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms) MUST_CHECK;
 /* Tells these members (by name; unknown ones and the gone are left out) what we say of ourselves, now and beside the rounds of
  * gossip, which bring it to everybody: a hand-over does not wait for a round. */

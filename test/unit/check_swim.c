@@ -375,6 +375,26 @@ START_TEST(meta_of_ours)
 }
 END_TEST
 
+START_TEST(a_small_ring_is_told_at_once)
+{
+        static const struct {
+                unsigned members, told;
+        } cases[] = { { 3, 2 }, { 99, 98 }, { 100, 0 } };
+
+        for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+                CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
+
+                box_ring(b, cases[i].members);
+                box_clear(b);
+                for (int again = 0; again < 2; again++)
+                        ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
+                ck_assert_uint_eq(b->n_datagrams, cases[i].told);
+                for (unsigned k = 1; k <= cases[i].told; k++)
+                        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n0", (int)k), 1);
+        }
+}
+END_TEST
+
 START_TEST(some_are_told_at_once)
 {
         static const char *const names[] = { "n1", "n9", "n0", "n3", "n2" };
@@ -383,8 +403,8 @@ START_TEST(some_are_told_at_once)
         box_ring(b, 4);
         box_dead(b, 3, 1, 1);
         box_run(b, 3000);
-        box_clear(b);
         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
+        box_clear(b);
         swim_tell(b->s, names, ARRAY_LEN(names), b->now_ms);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n0", 1), 1);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n0", 2), 1);
@@ -798,6 +818,7 @@ int main(void)
         tcase_add_test(r, dead_ones_are_forgotten);
         tcase_add_test(r, meta_of_others);
         tcase_add_test(r, meta_of_ours);
+        tcase_add_test(r, a_small_ring_is_told_at_once);
         tcase_add_test(r, some_are_told_at_once);
         tcase_add_test(r, leave);
         tcase_add_test(r, leave_alone);
