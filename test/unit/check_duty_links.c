@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* duty among nodes whose links have flapped, and whom the API tells at different times. */
+#include "common/buf.h"
 #include "common/rng.h"
 #include "speaker/duty.h"
 #include "test/lib/dutyworld.h"
@@ -223,7 +224,7 @@ static const char *const orders[] = { "012", "021", "102", "120", "201", "210" }
 /* Node @i hears of the cluster as it is at one moment: who is excluded, and which of some more addresses there are. */
 static void hears_anything(size_t i, struct rng *rng)
 {
-        char lines[256] = "", *at = lines;
+        CLEANUP(buf_fini) struct buf lines = BUF_INIT;
         uint64_t out = rng_below(rng, 6);
 
         for (size_t k = 0; k < ARRAY_LEN(orders); k++) {
@@ -231,14 +232,14 @@ static void hears_anything(size_t i, struct rng *rng)
 
                 if (k > 0 && rng_below(rng, 3) == 0)
                         continue;
-                at += sprintf(at, "%s10.0.0.%zu", k > 0 ? " " : "", k + 1);
+                buf_addf(&lines, "%s10.0.0.%zu", k > 0 ? " " : "", k + 1);
                 for (const char *node = orders[k]; *node; node++)
                         if ((uint64_t)(*node - '0') != out) {
-                                at += sprintf(at, "%sn%c", before, *node);
+                                buf_addf(&lines, "%sn%c", before, *node);
                                 before = ",";
                         }
         }
-        exclude(i, out == i, lines);
+        exclude(i, out == i, buf_str(&lines));
 }
 
 /* An API server that comes and goes leaves each node with the cluster of another moment. Then the owner of A dies. */
