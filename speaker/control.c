@@ -256,6 +256,12 @@ static void feed_all_again(struct control *c)
                 no_memory(c);
 }
 
+static void learn_servers(struct control *c, const struct slice_servers *s)
+{
+        if (s)
+                kube_behind(c->kube, s->ips, s->n, s->port);
+}
+
 static void on_object(void *ctx, const struct object *old, const struct object *now)
 {
         struct feed *f = ctx;
@@ -268,6 +274,8 @@ static void on_object(void *ctx, const struct object *old, const struct object *
                 mistakes_say(f->source == POOLS ? MISTAKES_POOLS : MISTAKES_ADS, old, now);
                 c->config_dirty = true;
         }
+        if (f->source == SLICES && now)
+                learn_servers(c, slice_of(now)->servers);
         if (feed(c, f->source, old, now) < 0) {
                 c->refeed = true;
                 no_memory(c);

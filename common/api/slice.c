@@ -35,6 +35,31 @@ static bool starts_node(const struct place *p, size_t i)
         return i == 0 || strcmp(p[i - 1].node, p[i].node) != 0;
 }
 
+static const struct slice_servers *servers_of(struct object *o, const cJSON *json, const cJSON *endpoints)
+{
+        const cJSON *ports = NULL, *item;
+        struct slice_servers *s;
+        int64_t port = 0;
+
+        if (strcmp(json_str_at(json, "metadata.name", ""), "kubernetes") != 0 ||
+                strcmp(json_str_at(json, "metadata.namespace", ""), "default") != 0 ||
+                json_arr(json, "ports", &ports) < 0 || json_int(ports->child, "port", &port) < 0 ||
+                port < 1 || port > UINT16_MAX)
+                return NULL;
+        s = arena_calloc(o->arena, 1, sizeof(*s) + (size_t)cJSON_GetArraySize(endpoints) * sizeof(*s->ips));
+        if (!s)
+                return NULL;
+        s->port = (uint16_t)port;
+        cJSON_ArrayForEach (item, endpoints) {
+                const cJSON *addresses = NULL;
+
+                if (json_arr(item, "addresses", &addresses) == 0 && cJSON_IsString(addresses->child) &&
+                        is_usable(item))
+                        s->n += ip_parse(&s->ips[s->n], addresses->child->valuestring) == 0;
+        }
+        return s;
+}
+
 static int fill(struct object *o, const cJSON *json)
 {
         struct slice *s = (struct slice *)o;
@@ -45,6 +70,7 @@ static int fill(struct object *o, const cJSON *json)
         s->service = object_text(o->arena, labels, SERVICE_NAME_LABEL);
         if (json_arr(json, "endpoints", &list) < 0 || cJSON_GetArraySize(list) == 0)
                 return 0;
+        s->servers = servers_of(o, json, list);
         places = calloc((size_t)cJSON_GetArraySize(list), sizeof(*places));
         if (!places)
                 return -ENOMEM;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* slice - discovery.k8s.io/v1 EndpointSlice, reduced to what an election asks: where are usable endpoints?
- * Pure. Addresses are not kept, only counts by node, and of the metadata no uid, labels or annotations, so that
- * 10,000 slices stay small. */
+ * Pure. Addresses are not kept (but for those of the API servers), only counts by node, and of the metadata no uid, labels or
+ * annotations, so that 10,000 slices stay small. */
 #include "common/api/object.h"
 
 struct slice_node {
@@ -11,11 +11,18 @@ struct slice_node {
         uint32_t not_usable;
 };
 
+struct slice_servers { /* the usable endpoints of the slice default/kubernetes, which API servers write themselves */
+        uint16_t port;
+        size_t n;
+        struct ip ips[];
+};
+
 struct slice {
         struct object meta;
         const char *service; /* label kubernetes.io/service-name, "" when absent */
         struct slice_node *nodes; /* sorted by node, each once */
         size_t n_nodes;
+        const struct slice_servers *servers; /* NULL: another slice, or no endpoint or port */
 };
 
 int slice_decode(struct object **ret, const cJSON *json) MUST_CHECK;

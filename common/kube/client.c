@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The life of a request: waiting -> running -> ended, each state a list; a 401 may take the way back once (parked).
- * kube_send() and kube_cancel() only move it between lists and start the kick timer; everything else happens in
+ * So may one that the Service has refused (kube_behind()). kube_send() and kube_cancel() only move it between lists and start the kick timer; everything else happens in
  * on_kick(), in a turn of the loop of its own. So callers may send, cancel and close from inside any callback, also from
  * on_data, which runs inside curl, where curl itself could not be called. on_done comes from on_kick() alone.
  *
@@ -14,6 +14,7 @@
 
 #include "common/kube/curl_uv.h"
 #include "common/kube/exchange.h"
+#include "common/log.h"
 #include "common/timer.h"
 
 #define SILENCE_MS   5000
@@ -53,6 +54,11 @@ struct kube {
         bool reachable;
         TAILQ_HEAD(, kube_wait) waits; /* for it to turn true */
 
+        struct ip behind[KUBE_BEHIND_MAX];
+        size_t n_behind, turn;
+        uint16_t behind_port;
+        bool direct_said;
+
         bool closing, shut;
         unsigned n_open; /* handles and modules to close */
         void (*closed)(void *ctx);
@@ -74,6 +80,11 @@ void client_heard(struct kube *k, bool http)
         if (http && !k->reachable && !TAILQ_EMPTY(&k->waits))
                 kick(k);
         k->reachable |= http;
+        if (!http || k->server.direct[0] == '\0' || k->direct_said)
+                return;
+        k->direct_said = true;
+        log_info("the Service of the API server refuses connections, so the server is asked directly",
+                F_STR("server", k->conf.server), F_STR("address", k->server.direct));
 }
 
 static void tell_waits(struct kube *k)
@@ -226,6 +237,47 @@ static void start_waiting(struct kube *k)
                 start(r);
 }
 
+/* ---- past the Service ---- */
+
+static void go_direct(struct kube *k)
+{
+        const struct ip *ip = &k->behind[k->turn++ % k->n_behind];
+        char text[IP_TEXT_MAX];
+
+        (void)snprintf(k->server.direct, sizeof(k->server.direct), ip->family == IP_V6 ? "[%s]:%u" : "%s:%u",
+                ip_format(ip, text), (unsigned)k->behind_port);
+        k->direct_said = false;
+}
+
+static void go_by_service(struct kube *k)
+{
+        k->server.direct[0] = '\0';
+}
+
+/* Of a transfer that has ended. True: nothing of it was sent, and there is another way. */
+static bool divert(struct kube_request *r, CURLcode code)
+{
+        struct kube *k = r->k;
+
+        if (r->direct && code != CURLE_OK && code != CURLE_WRITE_ERROR) /* that one is of our own making */
+                go_by_service(k);
+        if (r->direct || code != CURLE_COULDNT_CONNECT || k->n_behind == 0 || r->diverted || r->cancelled)
+                return false;
+        if (k->server.direct[0] == '\0')
+                go_direct(k);
+        r->diverted = true;
+        return true;
+}
+
+void kube_behind(struct kube *k, const struct ip *ips, size_t n, uint16_t port)
+{
+        if (!k->conf.is_service || n == 0)
+                return;
+        k->n_behind = MIN(n, ARRAY_LEN(k->behind));
+        memcpy(k->behind, ips, k->n_behind * sizeof(*ips));
+        k->behind_port = port;
+}
+
 /* ---- liveness ---- */
 
 /* When to look next: to ask after silence, or to judge the silence after asking. */
@@ -287,6 +339,7 @@ static void drop_connections(struct kube *k, int code, const char *words)
         while ((r = TAILQ_FIRST(&k->running)))
                 end_with(r, code, words);
         curl_uv_reset(k->cu);
+        go_by_service(k);
         k->reachable = false;
 }
 
@@ -333,6 +386,10 @@ static void on_transfer_done(void *ctx, CURL *easy, CURLcode code)
         if (curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&r) != CURLE_OK || !r)
                 return;
         exchange_finish(r, code);
+        if (divert(r, code)) {
+                move(r, EXCHANGE_WAITING);
+                return;
+        }
         if (r->code < 0 && r->code != -ECANCELED && !r->opened && !r->cancelled)
                 k->reachable = false;
         if (r->code == 0 && r->status == 401 && !r->retried && creds_has_files(k->creds)) {

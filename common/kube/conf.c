@@ -34,9 +34,12 @@ int kube_conf_in_cluster(
         CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
         CLEANUP(freep) char *ns_file = join(dir, "namespace"), *probe = NULL;
         struct buf server = BUF_INIT;
+        /* kubelet sets this one, too; who points the other at a proxy of their own leaves it as it is. */
+        const char *service = getenv("KUBERNETES_PORT_443_TCP_ADDR");
         struct file_stamp stamp;
         int r;
 
+        c.is_service = service && strcmp(service, host) == 0;
         buf_addf(&server, strchr(host, ':') ? "https://[%s]:%s" : "https://%s:%s", host, port);
         c.server = buf_take(&server);
         buf_fini(&server);

@@ -16,6 +16,7 @@ struct kube_conf { /* every string is owned; NULL when not given */
                 *exec_path; /* a program that has the credentials, as JSON, and the kubeconfig: execrun.h */
         char *as; /* whom it asks as instead: headers, one a line */
         char *proxy_url; /* NULL: what HTTPS_PROXY, HTTP_PROXY and NO_PROXY say, as in client-go */
+        bool is_service; /* server is the cluster IP of the Service default/kubernetes */
         bool insecure; /* no check of the server's certificate: only if the kubeconfig says so */
 };
 

@@ -34,8 +34,9 @@ static void drop_handle(struct kube_request *r)
         if (r->easy)
                 curl_easy_cleanup(r->easy);
         curl_slist_free_all(r->headers);
+        curl_slist_free_all(r->connect_to);
         r->easy = NULL;
-        r->headers = NULL;
+        r->headers = r->connect_to = NULL;
 }
 
 struct kube_request *exchange_free(struct kube_request *r)
@@ -329,6 +330,18 @@ static bool build_target(struct kube_request *r, const struct exchange_server *s
                 curl_easy_setopt(r->easy, CURLOPT_WRITEDATA, r) == CURLE_OK;
 }
 
+static bool build_way(struct kube_request *r, const struct exchange_server *s)
+{
+        char to[sizeof(s->direct) + 2];
+
+        r->direct = s->direct[0] != '\0';
+        if (!r->direct)
+                return curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, s->connect_to) == CURLE_OK;
+        (void)snprintf(to, sizeof(to), "::%s", s->direct); /* instead of any host and port */
+        r->connect_to = curl_slist_append(NULL, to);
+        return r->connect_to && curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, r->connect_to) == CURLE_OK;
+}
+
 /* One HTTP/2 connection for all: each transfer waits to see whether the one being made can be shared (without TLS it
  * cannot, and curl would learn that only from the first answer). Small buffers:
  * answers are streamed. quick_exit: a resolver thread that hangs is left behind, not joined on the loop. */
@@ -347,8 +360,6 @@ static bool build_transport(CURL *h, const struct exchange_server *s)
                 curl_easy_setopt(h, CURLOPT_HEADERFUNCTION, on_header) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_body) == CURLE_OK;
 
-        if (ok && s->connect_to)
-                ok = curl_easy_setopt(h, CURLOPT_CONNECT_TO, s->connect_to) == CURLE_OK;
         if (ok && s->proxy)
                 ok = curl_easy_setopt(h, CURLOPT_PROXY, s->proxy) == CURLE_OK;
         return ok;
@@ -368,6 +379,7 @@ static CURL *handle_new(const struct exchange_server *s)
 static bool is_cleared(CURL *h)
 {
         return curl_easy_setopt(h, CURLOPT_HTTPHEADER, NULL) == CURLE_OK &&
+                curl_easy_setopt(h, CURLOPT_CONNECT_TO, NULL) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_POSTFIELDS, NULL) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)-1) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_ERRORBUFFER, NULL) == CURLE_OK &&
@@ -399,7 +411,7 @@ int exchange_build(struct kube_request *r, struct exchange_server *s)
         r->easy = s->n_idle > 0 ? s->idle[--s->n_idle] : handle_new(s);
         if (!r->easy)
                 return -ENOMEM;
-        if (build_target(r, s) && build_headers(r, s))
+        if (build_target(r, s) && build_way(r, s) && build_headers(r, s))
                 return 0;
         drop_handle(r);
         return -ENOMEM;

@@ -24,6 +24,8 @@ struct kube_request {
         bool cancelled;
         bool probe; /* the client's own; not counted, not queued */
         bool retried; /* was sent again with a new token */
+        bool diverted; /* was sent again past the Service */
+        bool direct; /* was last sent to exchange_server.direct */
         bool opened; /* headers of a 2xx answer have come (streams) */
         bool too_big;
         uint64_t token_gen; /* the token it was sent with */
@@ -32,7 +34,7 @@ struct kube_request {
         CURL *easy; /* while running */
         struct exchange_server *server; /* of easy */
         unsigned handle_gen; /* exchange_server.gen when easy was made */
-        struct curl_slist *headers;
+        struct curl_slist *headers, *connect_to;
         struct buf body; /* of the answer */
         int status;
         unsigned retry_after_s;
@@ -52,6 +54,7 @@ struct exchange_server { /* what each request needs to know of the server; built
         struct curl_slist *connect_to; /* "name:port:host:port" when the TLS name is another; else NULL */
         char *host_header; /* with connect_to */
         char *host; /* "host:port" */
+        char direct[IP_TEXT_MAX + 8]; /* "address:port" to connect to instead, from now on; "": none */
         char *user_agent;
         const char *proxy; /* "": none; NULL: what the environment says */
         bool is_tls;

@@ -11,6 +11,7 @@
 
 #include "common/base.h"
 #include "common/err.h"
+#include "common/ip.h"
 #include "common/kube/conf.h"
 #include "common/kube/path.h"
 #include "common/metrics.h"
@@ -39,6 +40,12 @@ void kube_rest(
         struct kube *k); /* a busy time is over: frees what was kept for the next request of many at a time */
 /* Whether news and answers that come in quick succession may wait for 40 ms, to be read together, which costs less. Not at first. */
 void kube_gather(struct kube *k, bool yes);
+/* The API servers behind the Service default/kubernetes; the first KUBE_BEHIND_MAX are kept, and none at all leaves those of
+ * before. A server that is stopped takes itself out of that Service, and kube-proxy refuses connections until it has heard of
+ * its return: after restarts in a row, for up to a minute. So where conf.is_service, what is refused is sent to one of these,
+ * in turn, and all else too until that connection fails. Its certificate is checked as before. */
+#define KUBE_BEHIND_MAX 8
+void kube_behind(struct kube *k, const struct ip *ips, size_t n, uint16_t port);
 const char *kube_server(const struct kube *k);
 uv_loop_t *kube_loop(const struct kube *k);
 struct metrics *kube_metrics(const struct kube *k); /* as given; may be NULL */

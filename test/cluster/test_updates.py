@@ -13,7 +13,7 @@ from test.cluster.cluster import CORE, Cluster
 from test.cluster.test_install import KINDS
 from test.cluster.traffic import Felt, traffic
 from test.lab.election import winner
-from test.lab.failover import answering, owner
+from test.lab.failover import EXCLUDE, answering, owner, wait_moved
 from test.lab.lab import NAMESPACE, Node
 from test.lab.metallb import Ring
 from test.lab.process import Not
@@ -249,6 +249,31 @@ def test_a_node_dies_and_comes_back(used: Cluster, ip: str) -> None:
     rollout(used)
     used.wait_for("it announces again", lambda: answering(used, ip) == [node.mac] or Not(answering(used, ip)), 90)
     one_answers(used, ip)
+
+
+def test_kube_proxy_is_late_to_hear_that_the_api_server_is_back(used: Cluster, ip: str) -> None:
+    """A server that is stopped takes itself out of its Service, to which connections are refused from then on."""
+    node = elected_answers(used, ip)
+    proxies = [m.kube_proxy for m in used.machines.values() if m.kube_proxy]
+    used.apiserver.stop()
+    for p in proxies:
+        p.pause()
+    try:
+        used.apiserver.start()
+        used.wait_api()
+        (service,) = used.api.get(f"{CORE}/default/services/kubernetes")["spec"]["clusterIPs"]
+        for m in used.machines.values():
+            assert m.run("curl", "-sk", "-m5", "-o", "/dev/null", "-w", "%{exitcode}", f"https://{service}/livez", check=False) == "7"
+        used.api.patch(node.path(), {"metadata": {"labels": {EXCLUDE: ""}}})
+        wait_moved(used, ip, node)
+        for pod in used.program_pods("speaker"):
+            used.wait_for("it says so", lambda pod=pod: "the server is asked directly" in (
+                said := used.kubectl("logs", "-n", NAMESPACE, pod["metadata"]["name"], check=False)) or Not(said[-1000:]), 30, 0.5)
+    finally:
+        for p in proxies:
+            p.resume()
+        used.api.patch(node.path(), {"metadata": {"labels": {EXCLUDE: None}}})
+    elected_answers(used, ip)
 
 
 def test_the_key_of_the_ring_is_changed(used: Cluster, ip: str) -> None:

@@ -74,6 +74,8 @@ static void walk_slice(const struct object *o)
         for (size_t i = 0; i < s->n_nodes; i++)
                 require(s->nodes[i].usable + s->nodes[i].not_usable > 0 &&
                         (i == 0 || strcmp(s->nodes[i - 1].node, s->nodes[i].node) < 0));
+        for (size_t i = 0; s->servers && i < s->servers->n; i++)
+                require(s->servers->port > 0 && ip_bits(&s->servers->ips[i]) > 0);
 }
 
 static void walk_node(const struct object *o)

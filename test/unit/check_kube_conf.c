@@ -241,6 +241,7 @@ static void setup(void)
         (void)unsetenv("KUBECONFIG");
         (void)unsetenv("KUBERNETES_SERVICE_HOST");
         (void)unsetenv("KUBERNETES_SERVICE_PORT");
+        (void)unsetenv("KUBERNETES_PORT_443_TCP_ADDR");
         ck_assert_int_eq(setenv("HOME", dir, 1), 0);
 }
 
@@ -345,6 +346,14 @@ START_TEST(a_pod_knows_its_server)
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "fd96::1", "6443", &e), 0);
         ck_assert_str_eq(conf.server, "https://[fd96::1]:6443");
         ck_assert_str_eq(conf.ns, "metallb-system");
+        ck_assert(!conf.is_service);
+        kube_conf_fini(&conf);
+        ck_assert_int_eq(setenv("KUBERNETES_PORT_443_TCP_ADDR", "10.96.0.1", 1), 0);
+        ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "10.96.0.1", "443", &e), 0);
+        ck_assert(conf.is_service);
+        kube_conf_fini(&conf);
+        ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "localhost", "7445", &e), 0);
+        ck_assert(!conf.is_service);
         kube_conf_fini(&conf);
 }
 END_TEST
