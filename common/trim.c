@@ -47,13 +47,12 @@ static void on_timer(uv_timer_t *timer)
 {
         struct trim *t = timer->data;
 
-        if (trim_is_due(t, procstat_resident())) {
-                if (t->before)
-                        t->before(t->ctx);
+        if (t->before)
+                t->before(t->ctx);
+        if (trim_is_due(t, procstat_resident()))
                 trim_now();
-        } else { /* work that comes and goes touches one free page after the other: 700 KiB in an hour of churn */
+        else /* work that comes and goes touches one free page after the other: 700 KiB in an hour of churn */
                 (void)malloc_trim(0);
-        }
 }
 
 void trim_start(struct trim *t, uv_loop_t *loop, void (*before)(void *ctx), void *ctx)

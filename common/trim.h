@@ -22,8 +22,8 @@ struct trim {
         bool given; /* nothing is known yet of what came back */
 };
 
-/* Gives back the free heap every TRIM_EVERY_MS, all else when trim_is_due(), and keeps no loop alive. @before gives back what
- * the program keeps for busy times; NULL: nothing. After trim_close() the loop must run once more. */
+/* Gives back the free heap every TRIM_EVERY_MS, all else when trim_is_due(), and keeps no loop alive. @before is called each time,
+ * and frees what the program keeps for busy times; NULL: nothing. After trim_close() the loop must run once more. */
 void trim_start(struct trim *t, uv_loop_t *loop, void (*before)(void *ctx), void *ctx);
 void trim_close(struct trim *t);
 

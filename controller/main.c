@@ -331,7 +331,7 @@ static void on_stop(void *ctx, int number)
 
 /* ---- the start ---- */
 
-static void on_quiet(void *ctx)
+static void on_trim(void *ctx)
 {
         struct controller *c = ctx;
 
@@ -342,7 +342,7 @@ static void on_quiet(void *ctx)
 static int signals_open(struct controller *c)
 {
         (void)uv_timer_init(&c->loop, &c->timer); /* never fails */
-        trim_start(&c->trim, &c->loop, on_quiet, c);
+        trim_start(&c->trim, &c->loop, on_trim, c);
         return stop_start(&c->stop, &c->loop, on_stop, c);
 }
 

@@ -346,7 +346,7 @@ static int open_control(struct speaker *s)
         return control_new(&s->control, &conf);
 }
 
-static void on_quiet(void *ctx)
+static void on_trim(void *ctx)
 {
         struct speaker *s = ctx;
 
@@ -360,7 +360,7 @@ static int open_all(struct speaker *s, struct err *e)
 
         (void)uv_timer_init(&s->loop, &s->leave); /* never fails */
         (void)uv_timer_init(&s->loop, &s->rekey);
-        trim_start(&s->trim, &s->loop, on_quiet, s);
+        trim_start(&s->trim, &s->loop, on_trim, s);
         if (r == 0)
                 r = open_wire(s, e);
         if (r == 0)

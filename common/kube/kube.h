@@ -36,8 +36,8 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
 /* Cancels everything (each request completes once with -ECANCELED), then calls @closed once; after it @k is
  * gone. Asynchronous. Call informer_close() and events_close() of all that use @k first; nobody need wait for them. */
 void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx);
-void kube_rest(
-        struct kube *k); /* a busy time is over: frees what was kept for the next request of many at a time */
+/* For every few seconds: frees what was kept for the next request of many at a time, 40 KiB for each of up to 16. */
+void kube_rest(struct kube *k);
 /* Whether news and answers that come in quick succession may wait for 40 ms, to be read together, which costs less. Not at first. */
 void kube_gather(struct kube *k, bool yes);
 /* The API servers behind the Service default/kubernetes; the first KUBE_BEHIND_MAX are kept, and none at all leaves those of

@@ -51,16 +51,31 @@ START_TEST(what_a_file_has_need_not_be_held)
 }
 END_TEST
 
-/* Again and again, beside what a program does. */
+static void count(void *ctx)
+{
+        ++*(unsigned *)ctx;
+}
+
+static void nothing(uv_timer_t *t UNUSED)
+{
+}
+
+/* Again and again, beside what a program does, and though nothing has grown. */
 START_TEST(by_the_loop)
 {
+        unsigned n = 0;
+        uv_timer_t work;
         struct trim t;
         uv_loop_t loop;
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        trim_start(&t, &loop, NULL, NULL);
+        trim_start(&t, &loop, count, &n);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_NOWAIT), 0); /* it keeps nobody alive */
-        ck_assert_uint_eq(uv_timer_get_repeat(&t.timer), TRIM_EVERY_MS);
+        ck_assert_int_eq(uv_timer_init(&loop, &work), 0);
+        ck_assert_int_eq(uv_timer_start(&work, nothing, 5 * TRIM_EVERY_MS + TRIM_EVERY_MS / 2, 0), 0);
+        ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
+        ck_assert_uint_eq(n, 5);
+        uv_close((uv_handle_t *)&work, NULL);
         trim_close(&t);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
@@ -76,5 +91,5 @@ int main(void)
         tcase_add_test(t, what_a_file_has_need_not_be_held);
         tcase_add_test(t, by_the_loop);
         suite_add_tcase(s, t);
-        return unit_main(s);
+        return unit_main_virtual(s);
 }
