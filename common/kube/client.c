@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The life of a request: waiting -> running -> ended, each state a list; a 401 may take the way back once (parked).
- * So may one that the Service has refused (kube_behind()). kube_send() and kube_cancel() only move it between lists and start the kick timer; everything else happens in
+/* The life of a request: waiting -> running -> ended, each state a list; a 401 may take the way back once (parked),
+ * and so may one that the Service has refused (kube_behind()).
+ * kube_send() and kube_cancel() only move it between lists and start the kick timer; everything else happens in
  * on_kick(), in a turn of the loop of its own. So callers may send, cancel and close from inside any callback, also from
  * on_data, which runs inside curl, where curl itself could not be called. on_done comes from on_kick() alone.
  *
