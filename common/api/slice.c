@@ -39,6 +39,7 @@ static const struct slice_servers *servers_of(struct object *o, const cJSON *jso
 {
         const cJSON *ports = NULL, *item;
         struct slice_servers *s;
+        struct ip *ips;
         int64_t port = 0;
 
         if (strcmp(json_str_at(json, "metadata.name", ""), "kubernetes") != 0 ||
@@ -46,10 +47,11 @@ static const struct slice_servers *servers_of(struct object *o, const cJSON *jso
                 json_arr(json, "ports", &ports) < 0 || json_int(ports->child, "port", &port) < 0 ||
                 port < 1 || port > UINT16_MAX)
                 return NULL;
-        s = arena_calloc(o->arena, 1, sizeof(*s) + (size_t)cJSON_GetArraySize(endpoints) * sizeof(*s->ips));
-        if (!s)
+        s = arena_calloc(o->arena, 1, sizeof(*s));
+        ips = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(endpoints), sizeof(*ips));
+        if (!s || !ips)
                 return NULL;
-        s->port = (uint16_t)port;
+        *s = (struct slice_servers){ .ips = ips, .port = (uint16_t)port };
         cJSON_ArrayForEach (item, endpoints) {
                 const cJSON *addresses = NULL;
 

@@ -12,9 +12,9 @@ struct slice_node {
 };
 
 struct slice_servers { /* the usable endpoints of the slice default/kubernetes, which API servers write themselves */
-        uint16_t port;
+        struct ip *ips;
         size_t n;
-        struct ip ips[];
+        uint16_t port;
 };
 
 struct slice {
