@@ -668,6 +668,12 @@ static void part_closed(void *ctx)
                 closed(closed_ctx);
 }
 
+static int drop_each_ref(void *ctx, const struct object *o)
+{
+        drop_ref(ctx, o);
+        return 0;
+}
+
 static void on_state(void *ctx, bool ok, int code, const char *words)
 {
         struct announcer *a = ctx;
@@ -679,6 +685,8 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
                 right_doubted(&a->right);
         a->is_missing |= code == ERR_MISSING || right_refused(&a->right, now(a));
         a->open_ms = now(a) + (a->is_missing ? DENIED_MS : SOON_MS);
+        /* An incomplete list may have delivered objects. Closing the informer frees them without a delete event. */
+        (void)informer_each(a->inf, drop_each_ref, a);
         informer_close(TAKE(a->inf), part_closed, a);
         if (a->is_missing && !was_missing) {
                 log_warn("servicel2statuses cannot be listed: services get no condition " ANNOUNCED_CONDITION,

@@ -46,7 +46,8 @@ struct informer_conf { /* copied; strings too */
 };
 
 int informer_new(struct informer **ret, struct kube *k, const struct informer_conf *conf) MUST_CHECK;
-/* Frees the store; @closed once, after which nothing is touched. Asynchronous. */
+/* Asynchronous: calls @closed once, and touches nothing afterwards. Frees the stored objects without calling on_change(), so
+ * the owner must drop its pointers to them, including those from a list that never completed. */
 void informer_close(struct informer *inf, void (*closed)(void *ctx), void *ctx);
 
 bool informer_is_synced(const struct informer *inf);

@@ -270,6 +270,12 @@ static void list(struct fakecluster *f, struct fake_conn *c, int fault, const st
                 buf_adds(&out, text);
                 first = false;
         }
+        if (fault == FAKECLUSTER_TRUNCATE) {
+                fake_begin(c, 200, "Content-Type: application/json\r\n");
+                fake_chunk(c, buf_str(&out));
+                fake_hang_up(c);
+                return;
+        }
         buf_adds(&out, "]}");
         answer(f, c, fault, 200, buf_str(&out));
 }
@@ -464,7 +470,7 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
         fault = f->fault ? f->fault(f->fault_ctx, &q) : FAKECLUSTER_NONE;
         if (fault > 0) {
                 answer_status(f, c, FAKECLUSTER_NONE, fault);
-        } else if (fault == FAKECLUSTER_DENY || fault <= FAKECLUSTER_POLICY) {
+        } else if (fault == FAKECLUSTER_DENY || (fault <= FAKECLUSTER_POLICY && fault >= FAKECLUSTER_SPEC)) {
                 answer_denied(f, c, fault);
         } else if (fault == FAKECLUSTER_CUT) {
                 fake_reset(c);

@@ -21,6 +21,7 @@ enum fakecluster_fault {
         FAKECLUSTER_INVALID = -7, /* 422 in the same words: of one that names no reason */
         FAKECLUSTER_SPEC =
                 -8, /* 422: the definition, made stricter since, does not allow the object's own spec */
+        FAKECLUSTER_TRUNCATE = -9, /* for a list: send its objects, then hang up before the list ends */
 };
 
 struct fakecluster_request {

@@ -658,6 +658,35 @@ START_TEST(closes_at_any_time)
 }
 END_TEST
 
+static bool has_no_faults_left(void *ctx)
+{
+        return ((const struct scene *)ctx)->faults_left == 0;
+}
+
+/* The first ServiceL2Status list breaks off after one object, and the retry gets 403 or 404. The controller then closes
+ * the informer, which frees that object, so the object must not be used or counted afterwards. */
+START_TEST(objects_of_a_truncated_list_are_dropped_with_the_informer)
+{
+        struct scene s;
+
+        begin(&s);
+        put_node(&s, "n1", "True");
+        put_l2(&s, "l2-a", "n1");
+        s.resource = "servicel2statuses";
+        s.fault = FAKECLUSTER_TRUNCATE;
+        s.faults_left = 1;
+        scene_open(&s);
+        ck_assert(fake_run_until(&s.loop, has_no_faults_left, &s));
+        s.fault = _i == 0 ? 403 : 404;
+        s.faults_left = 1;
+        ck_assert(fake_run_until(&s.loop, has_no_faults_left, &s));
+        fakecluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
+        fake_run_for(&s.loop, 70000);
+        wait_for(&s, NO_AD);
+        scene_fini(&s);
+}
+END_TEST
+
 static Suite *suite(void)
 {
         Suite *s = suite_create("announcer");
@@ -683,6 +712,7 @@ static Suite *suite(void)
         tcase_add_test(tc, silence_costs_little);
         tcase_add_test(tc, many_judgements_take_turns);
         tcase_add_test(tc, closes_at_any_time);
+        tcase_add_loop_test(tc, objects_of_a_truncated_list_are_dropped_with_the_informer, 0, 2);
         suite_add_tcase(s, tc);
         return s;
 }
