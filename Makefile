@@ -2,7 +2,7 @@
 # One non-recursive Makefile. `make help` lists what there is to ask for.
 #
 # VARIANT picks how things are compiled: release (default), debug, asan (ASan+UBSan), tsan, cov, fuzz (clang's
-# libFuzzer). Release programs land in build/, the others in build/<variant>/. BUILD moves the whole build folder.
+# libFuzzer), compare. Release programs land in build/, the others in build/<variant>/. BUILD moves the whole build folder.
 
 VARIANT ?= release
 BUILD   ?= build
@@ -42,6 +42,8 @@ WARN    := -Wall -Wextra -Werror -Wshadow -Wpointer-arith -Wcast-qual -Wstrict-p
            -Wwrite-strings -Wvla -Wformat=2 -Wundef -Wimplicit-fallthrough -Wnull-dereference \
            $(if $(CLANG),-Wno-gnu-zero-variadic-macro-arguments,-Wjump-misses-init -Wlogical-op -Wduplicated-cond)
 OPT_release := -O2 -g -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection
+# For test/codehash.py: optimized code that does not depend on file names, line numbers or assertions.
+OPT_compare := -O2 -DNDEBUG -D__FILE__=0 -D__LINE__=0 -Wno-builtin-macro-redefined -w
 OPT_debug   := -Og -g3
 # What nobody has set is no zero under ASan, as it mostly is by chance: pointers and counts of it go wrong at once. gcc 11
 # (Ubuntu 22.04) does not know how.
@@ -52,7 +54,7 @@ OPT_tsan    := -O1 -g -fsanitize=thread
 OPT_cov     := -O0 -g --coverage
 OPT_fuzz    := -O1 -g -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all
 ifeq ($(OPT_$(VARIANT)),)
-$(error VARIANT is one of release debug asan tsan cov fuzz, not "$(VARIANT)")
+$(error VARIANT is one of release debug asan tsan cov fuzz compare, not "$(VARIANT)")
 endif
 # The folder's name is kept out of the objects, so that ccache knows them in any clone.
 CCALL   := -std=gnu17 -D_GNU_SOURCE $(TIME64) -I. $(PKGCF) $(OPT_$(VARIANT)) $(WARN) -fPIE -DVERSION='"$(VERSION)"' \
