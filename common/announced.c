@@ -9,8 +9,8 @@
 
 #include "common/api/l2adv.h"
 #include "common/api/pool.h"
+#include "common/base/fnv.h"
 #include "common/explain/judge.h"
-#include "common/fnv.h"
 
 #define STATE_PREFIX "speaker-"
 

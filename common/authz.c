@@ -9,8 +9,8 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/log.h"
 
 /* A question lives until its request completes, which the client guarantees; who asked, or the whole struct authz, may

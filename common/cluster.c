@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "common/table.h"
+#include "common/base/table.h"
 
 #define FORMER_MS 10000
 #define FORMER_MAX \

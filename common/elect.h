@@ -10,8 +10,8 @@
  *
  * The result is one record for events, status, metrics, logs and the command-line tool. It does not depend on
  * the order of nodes, claims or advertisements, and removing a node that is not chosen does not move it. */
-#include "common/base.h"
-#include "common/err.h"
+#include "common/base/base.h"
+#include "common/base/err.h"
 
 /* Why an address, or one Service's part in it, is or is not announced. */
 enum elect_reason {

@@ -4,8 +4,8 @@
  *
  * Strict where leniency lets two readers disagree: lines end in CRLF, no folded fields, no blank before a colon, one
  * Host, one length, never a length beside a transfer coding. Upgrade and unknown fields are ignored. */
-#include "common/buf.h"
-#include "common/err.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
 
 #define HTTP_HEAD_MAX 8192 /* bytes of request line and fields that a server should take */
 

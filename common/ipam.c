@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/fnv.h"
+#include "common/base/fnv.h"
 #include "common/ipam_int.h"
 
 int ipam_new(struct ipam **ret, const struct ipam_conf *conf)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/ipam_int.h"
 
 static void add_ranges(struct buf *b, const struct ip_range *v, size_t n)

@@ -13,8 +13,8 @@
 #include <endian.h>
 #include <string.h>
 
+#include "common/base/tree.h"
 #include "common/ipam.h"
-#include "common/tree.h"
 
 struct ipam_svc;
 struct ipam_pool;

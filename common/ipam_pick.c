@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/fnv.h"
+#include "common/base/fnv.h"
 #include "common/ipam_int.h"
 
 struct pick {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* label - a name as the value of a label, which takes at most 63 bytes where names may have 253. Pure. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define LABEL_VALUE_MAX 64 /* with the terminator */
 

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 #define MAX_FIELDS 24 /* of the caller's */
 #define N_OWN      4 /* caller, level, msg, ts */

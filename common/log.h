@@ -9,7 +9,7 @@
  * valid JSON. The four fields above are never left out, nor more than 24 others kept.
  * Shells and mains log, once, where the thing is handled; libraries and pure files never do.
  * Stable keys: service pool ip node interface peer error event op reason. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define LOG_LINE_MAX 4096 /* PIPE_BUF: lines of several threads never mix */
 
@@ -31,7 +31,7 @@ struct log_field {
 #define F_UINT(k, x) ((struct log_field){ (k), LOG_UINT, { .u = (x) } })
 #define F_BOOL(k, x) ((struct log_field){ (k), LOG_BOOL, { .b = (x) } })
 #define F_JSON(k, x) ((struct log_field){ (k), LOG_JSON, { .str = (x) } })
-#define F_ERR(code)  F_STR("error", err_name(code)) /* needs common/err.h */
+#define F_ERR(code)  F_STR("error", err_name(code)) /* needs common/base/err.h */
 
 /* "all" and "debug", "info", "warn", "error", "none": 0, or -EINVAL for any other text. */
 int log_set_level(const char *name) MUST_CHECK;

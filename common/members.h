@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* members - which nodes have a living speaker: what an election asks of whoever knows. Pure. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct members {
         /* True when a living speaker is known on @node. NULL: nobody knows, so every Node of the API counts,

@@ -4,8 +4,8 @@
  *
  * Handles are stable until removed. Updates of one series are atomic, so the wire thread may count while another
  * thread prints; creating and removing series takes a lock inside and is for slow paths. */
-#include "common/base.h"
-#include "common/buf.h"
+#include "common/base/base.h"
+#include "common/base/buf.h"
 
 struct metrics;
 struct family;

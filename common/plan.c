@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/fnv.h"
+#include "common/base/fnv.h"
 
 #define OLD_PREFIX "metallb.universe.tf/"
 #define TEXT_MAX   1024

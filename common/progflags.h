@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* progflags - what the flag tables of both programs have in common: how to be reached, and how to reach the API. Pure. */
-#include "common/flags.h"
+#include "common/base/flags.h"
 
 /* The rows; the struct @T has fields of these names. @where: on which address the health port listens. */
 #define PROGFLAGS(T, where) \

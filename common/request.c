@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 #define FROM_POOL_SUFFIX "ip-allocated-from-pool"
 #define SHOWN_MAX        64 /* bytes of foreign text that are repeated in words */

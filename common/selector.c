@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
 
 #define NAME_MAX_LEN      63 /* of a label's name and of its value */
 #define SUBDOMAIN_MAX_LEN 253 /* of the prefix of a label key */

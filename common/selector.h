@@ -6,8 +6,8 @@
  * Exists, DoesNotExist. A list of selectors is ORed by its users. */
 #include <cjson/cJSON.h>
 
-#include "common/arena.h"
-#include "common/err.h"
+#include "common/base/arena.h"
+#include "common/base/err.h"
 
 struct kv {
         const char *key, *value;

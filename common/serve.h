@@ -10,8 +10,8 @@
  * Process-wide side effect: SIGPIPE is ignored. */
 #include <uv.h>
 
-#include "common/buf.h"
-#include "common/err.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
 #include "common/metrics.h"
 
 struct serve;

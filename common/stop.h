@@ -4,7 +4,7 @@
  * reach it by themselves. */
 #include <uv.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct stop {
         uv_signal_t v[3];

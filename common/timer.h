@@ -4,7 +4,7 @@
  * timer's callback in the same turn: one that starts itself so keeps the loop from everything else. */
 #include <uv.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 /* Starting fails only for a handle that is being closed. */
 static inline void timer_soon(uv_timer_t *t, uv_timer_cb cb)

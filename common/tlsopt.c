@@ -7,7 +7,7 @@
 
 #include <openssl/tls1.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 static const struct {
         const char *name;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* tlsopt - MetalLB's TLS flags (Go names and numbers) in OpenSSL's terms. Pure. */
-#include "common/err.h"
+#include "common/base/err.h"
 
 struct tlsopt { /* fits the fields of struct serve_tls */
         int min_version; /* TLS1_3_VERSION, ... */

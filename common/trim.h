@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define TRIM_EVERY_MS 10000
 #define TRIM_GROWN    (1u << 20) /* bytes above what was needed after the last time ... */

@@ -11,7 +11,7 @@
  *
  * Life of a review: admit_new(), then admit_needs() says which kinds must be known, then admit_answer() once. */
 #include "common/api/object.h"
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 #define ADMIT_BODY_MAX  ((size_t)7 * 1024 * 1024) /* controller-runtime's limit */
 #define ADMIT_NODES_MAX 200000u /* JSON values in a review: bounds the memory that its tree takes */

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
-#include "common/fnv.h"
+#include "common/base/buf.h"
+#include "common/base/fnv.h"
+#include "common/base/tree.h"
 #include "common/log.h"
-#include "common/tree.h"
 #include "controller/keeper.h"
 #include "controller/patch.h"
 

@@ -12,12 +12,12 @@
 
 #include "common/api/misc.h"
 #include "common/api/slice.h"
-#include "common/buf.h"
-#include "common/fnv.h"
+#include "common/base/buf.h"
+#include "common/base/fnv.h"
+#include "common/base/tree.h"
 #include "common/kube/judge.h"
 #include "common/log.h"
 #include "common/timer.h"
-#include "common/tree.h"
 #include "controller/look.h"
 #include "controller/speakers.h"
 

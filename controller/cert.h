@@ -5,8 +5,8 @@
  * Of the shape that MetalLB's rotator makes, so that either takes over the other's Secret: a CA "O=metallb, CN=cert" and a
  * leaf with a DNS name, both RSA 2048, PKCS#1 keys. A new CA is put in front of the one it replaces, and the whole text
  * is what clients must trust: while some still see the old bundle or the old leaf, both are good. */
-#include "common/base.h"
-#include "common/err.h"
+#include "common/base/base.h"
+#include "common/base/err.h"
 
 struct cert_set { /* PEM, owned; NULL: absent */
         char *ca_crt; /* the CA first, then the one it replaced, if that is still good */

@@ -5,7 +5,7 @@
  * Every patch names the resourceVersion it was made from and no field but ours: of two writers the second gets a conflict,
  * and what charts and people keep in these objects stays theirs. */
 #include "common/api/object.h"
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "controller/cert.h"
 
 struct certobj_secret { /* core/v1 Secret */

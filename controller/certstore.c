@@ -10,8 +10,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/backoff.h"
-#include "common/buf.h"
+#include "common/base/backoff.h"
+#include "common/base/buf.h"
 #include "common/kube/informer.h"
 #include "common/kube/right.h"
 #include "common/log.h"

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "common/fnv.h"
+#include "common/base/fnv.h"
 
 #define FLIPS_FREE   3 /* rewrites of the same content that cost nothing */
 #define CHANGES_FREE 30 /* the same for other writes, in CALM_MS */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
 
 #define GROUP     "metallb.io/"
 #define NODES_MAX 1000000u /* JSON values: a list of peers may be long */

@@ -5,8 +5,8 @@
  * The two share names and types of most fields. What only v1beta2 has travels in CONVERT_ANNOTATION when an object is shown
  * as v1beta1 (API servers let a conversion change annotations, and no other metadata), and comes back from there:
  * writing with either version loses nothing. */
-#include "common/buf.h"
-#include "common/err.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
 
 #define CONVERT_ANNOTATION "metallb.io/bgppeer-v1beta2"
 #define CONVERT_PATH       "/convert"

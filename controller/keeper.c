@@ -6,13 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/tree.h"
 #include "common/kube/event.h"
 #include "common/kube/right.h"
 #include "common/log.h"
 #include "common/timer.h"
-#include "common/tree.h"
 #include "controller/patch.h"
 
 #define SETTLE_MS     200 /* several changes at once make one write */

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/kube/right.h"
 #include "common/log.h"
 #include "common/timer.h"

@@ -10,8 +10,8 @@
  * A process that finds its own identity at its first look (a container that was restarted) takes the lease at once. A
  * second living process with the same identity makes the first one lose it, instead of the two renewing in turns: a
  * term is known by its acquireTime. */
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
 
 #define LEASE_IDENTITY_MAX 256 /* with terminator; longer ones are cut */
 #define LEASE_TIME_MAX     32 /* MicroTime text with terminator */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* options - the controller's flags and environment: those of MetalLB 0.14 to 0.16 and a few of our own. Pure. */
-#include "common/flags.h"
+#include "common/base/flags.h"
 
 enum webhook_mode { WEBHOOK_ENABLED, WEBHOOK_DISABLED, WEBHOOK_ONLY };
 

@@ -8,8 +8,8 @@
  * status is a JSON merge patch (RFC 7396), where a list is always replaced as a whole. */
 #include "common/announced.h"
 #include "common/api/l2adv.h"
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/plan.h"
 
 enum patch_wish { PATCH_KEEP, PATCH_REMOVE, PATCH_SET };

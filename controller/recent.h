@@ -2,7 +2,7 @@
 #pragma once
 /* recent - the last few watch events, whole. Caches keep only some fields of an object; who must send all of it back, and has just
  * been told of it, need not read it again. Pure. */
-#include "common/json.h"
+#include "common/base/json.h"
 
 #define RECENT_EVENTS 64
 #define RECENT_BYTES  8192 /* of one; larger ones are not kept */

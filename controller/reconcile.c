@@ -11,7 +11,7 @@
 
 #include "common/api/misc.h"
 #include "common/api/node.h"
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/ipam.h"
 #include "common/kube/informer.h"
 #include "common/log.h"

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/log.h"
 
 struct said {

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/backoff.h"
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/backoff.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/kube/right.h"
 #include "common/log.h"
 #include "common/timer.h"

@@ -3,8 +3,8 @@
 /* services_int - what the files of services share; nobody else includes it. */
 #include <sys/queue.h>
 
-#include "common/backoff.h"
-#include "common/tree.h"
+#include "common/base/backoff.h"
+#include "common/base/tree.h"
 #include "controller/content.h"
 #include "controller/said.h"
 #include "controller/services.h"

@@ -2,7 +2,7 @@
 /* From the plan for a Service to its write, and what follows from the answer. */
 #include <errno.h>
 
-#include "common/fnv.h"
+#include "common/base/fnv.h"
 #include "common/kube/peek.h"
 #include "common/log.h"
 #include "controller/services_int.h"

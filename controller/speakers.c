@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "common/api/misc.h"
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/log.h"
 
 #define PAUSE_MS 500

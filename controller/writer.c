@@ -9,8 +9,8 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "common/backoff.h"
-#include "common/buf.h"
+#include "common/base/backoff.h"
+#include "common/base/buf.h"
 #include "common/kube/right.h"
 #include "common/log.h"
 #include "common/timer.h"

@@ -18,8 +18,8 @@
  * seconds' worth at most, of which half is kept for frames at home. So in t seconds there are never more than
  * rate_s * (t + ANNOUNCE_SAVED_S) frames, whatever flaps. Memory is two small records an address and two a port, never one a
  * pair. */
-#include "common/ip.h"
-#include "common/rng.h"
+#include "common/base/ip.h"
+#include "common/base/rng.h"
 
 #define ANNOUNCE_ROUNDS  5
 #define ANNOUNCE_GAP_MS  1100

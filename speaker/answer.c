@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <time.h>
 
+#include "common/base/mac.h"
 #include "common/log.h"
-#include "common/mac.h"
 #include "speaker/arp.h"
 #include "speaker/engine_impl.h"
 #include "speaker/ndp.h"

@@ -10,8 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/mac.h"
 #include "common/log.h"
-#include "common/mac.h"
 #include "common/timer.h"
 
 #define AGAIN_MS 60000 /* after a write that failed */

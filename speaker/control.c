@@ -13,11 +13,11 @@
 #include <string.h>
 
 #include "common/api/nodereport.h"
+#include "common/base/mac.h"
 #include "common/kube/confstate.h"
 #include "common/kube/informer.h"
 #include "common/kube/ownpod.h"
 #include "common/log.h"
-#include "common/mac.h"
 #include "common/timer.h"
 #include "speaker/boot.h"
 #include "speaker/dutyreport.h"

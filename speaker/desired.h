@@ -3,7 +3,7 @@
 /* desired - which addresses are announced, and by which nodes in which order. The control loop builds a set and gives it to the
  * wire loop, which knows at any moment who of the nodes lives (duty.h). A set is whole, or partial: then it has only what is
  * different from the sets before it, and the wire loop carries that over to the whole one that it has. Pure. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 #include "speaker/line.h"
 
 struct desired_vip {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* duty_int - what the files of duty share; nobody else includes it. Pure. */
-#include "common/table.h"
+#include "common/base/table.h"
 #include "speaker/duty.h"
 
 #define NEVER UINT64_MAX

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/mac.h"
 #include "common/log.h"
-#include "common/mac.h"
 
 void dutyreport_init(struct dutyreport *r, const char *node, struct metrics *reg)
 {

@@ -12,7 +12,7 @@
  * an own subnet that holds the address, then the one with the lowest interface index. */
 #include <uv.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/metrics.h"
 #include "speaker/duty.h"
 #include "speaker/exclude.h"

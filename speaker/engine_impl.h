@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* engine_impl - what engine.c, ports.c (what is there) and answer.c (what is said) share. Nobody else includes it. */
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "common/timer.h"
 #include "speaker/announce.h"
 #include "speaker/duty.h"

@@ -3,7 +3,7 @@
 /* eth - Ethernet header fields and MAC addresses, as bytes. Pure. */
 #include <string.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define ETH_HEADER    14 /* destination, source, type */
 #define ETH_FRAME_MIN 60 /* IEEE 802.3 minimum without the check sequence; shorter frames are padded */

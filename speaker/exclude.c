@@ -10,8 +10,8 @@
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
-#include "common/buf.h"
-#include "common/yaml.h"
+#include "common/base/buf.h"
+#include "common/base/yaml.h"
 
 #define KEY      "announcedInterfacesToExclude"
 #define TEXT_MAX (EXCLUDE_PATTERN_MAX * 3) /* of a pattern and what is put into it */

@@ -8,7 +8,7 @@
  *     than 64 KiB when compiled.
  * No pattern makes PCRE2 try one thing twice, so none takes long. One that needs more memory for a name than there is
  * (groups repeated hundreds of times, look-arounds within each other) counts as matching: the interface is left alone. */
-#include "common/err.h"
+#include "common/base/err.h"
 
 #define EXCLUDE_PATTERN_MAX 512 /* bytes */
 #define EXCLUDE_COUNT_MAX   256 /* patterns */

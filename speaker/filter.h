@@ -13,7 +13,7 @@
  * VLAN that has no interface here looks (its tag is gone by then), which must not be answered on the parent. */
 #include <linux/filter.h>
 
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 /* The kernel charges a program against net.core.optmem_max, 20 KB on older ones: about 600 instructions. */
 #define FILTER_MAX 560

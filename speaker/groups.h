@@ -9,7 +9,7 @@
  * pool. Only the newest wish counts. */
 #include <uv.h>
 
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 #define GROUPS_MAX        16384 /* memberships; what is beyond is counted as failed */
 #define GROUPS_SOCKET_MAX 300 /* of one socket */

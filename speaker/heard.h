@@ -4,7 +4,7 @@
  *
  * A frame can do two things: ask for an address, and claim one for its sender (an ARP request does both). Whether
  * the address is ours to answer for, and on that interface, is decided elsewhere. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 enum heard_verdict {
         HEARD_OK,

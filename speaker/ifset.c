@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/table.h"
+#include "common/base/table.h"
 
 struct ifset {
         UT_hash_handle hh; /* by the names with their terminators, one behind the other */

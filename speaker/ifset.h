@@ -2,7 +2,7 @@
 #pragma once
 /* ifset - sets of interface names, each kept once however many addresses use it. Pure.
  * NULL stands for every interface. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct ifset; /* counted; equal sets of one table are one pointer */
 struct ifset_table {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/fnv.h"
+#include "common/base/fnv.h"
 #include "common/label.h"
 
 /* 64 bits tell apart what one node announces. */

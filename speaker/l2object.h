@@ -3,7 +3,7 @@
 /* l2object - a ServiceL2Status as its writer needs it: read back as little more than digests, since there may be thousands,
  * and the bodies that make and change it. Pure. */
 #include "common/api/object.h"
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 struct l2object { /* what is stored; labels and texts of the status are not kept */
         struct object meta;

@@ -14,14 +14,14 @@
 #include <sys/queue.h>
 #include <unistd.h>
 
-#include "common/backoff.h"
+#include "common/base/backoff.h"
+#include "common/base/tree.h"
 #include "common/kube/informer.h"
 #include "common/kube/judge.h"
 #include "common/kube/peek.h"
 #include "common/label.h"
 #include "common/log.h"
 #include "common/timer.h"
-#include "common/tree.h"
 #include "speaker/l2object.h"
 #include "speaker/l2sweep.h"
 

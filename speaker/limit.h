@@ -7,7 +7,7 @@
  * the table's row for a new sender is full, the one heard longest ago is forgotten. A flood with ever new addresses is
  * not slowed down by this: it also cannot push out a sender's bucket to that sender's harm, since a forgotten sender
  * starts with a full one. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct limit;
 

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/fnv.h"
-#include "common/table.h"
+#include "common/base/fnv.h"
+#include "common/base/table.h"
 
 struct kept_line {
         UT_hash_handle hh; /* the table's thread alone looks at it */

@@ -3,7 +3,7 @@
 /* line - which nodes may announce an address, first come first, each with the interfaces it may use. Pure.
  * Thousands of addresses have the same few lines, and those hardly ever change. So a line is never altered, kept once, counted,
  * and shared by both loops: who has an address's line of before and that of now knows by the pointers whether they differ. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define LINE_PLACES 6 /* nodes kept of one line: more do not die before the next election */
 

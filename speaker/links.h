@@ -4,7 +4,7 @@
  * kernel says that messages were lost, another dump. */
 #include <uv.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "speaker/linktab.h"
 
 struct links;

@@ -4,7 +4,7 @@
  *
  * The kernel's messages are read with bounds like anybody's. A dump is folded in between linktab_mark() and
  * linktab_sweep(): what the dump did not mention is gone. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 #define LINK_NAME_MAX  16 /* IFNAMSIZ */
 #define LINK_ADDRS_MAX 256 /* kept for one interface; more are ignored */

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/fnv.h"
+#include "common/base/fnv.h"
 
 enum { FLAG_WITHHOLD = 1, FLAG_LEAVING = 2, FLAG_TRUNCATED = 4, FLAG_OUT = 8 };
 enum { LINK_UP = 1, LINK_SHAKY = 2 };

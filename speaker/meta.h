@@ -6,7 +6,7 @@
  * A MetalLB speaker has no meta: nothing is known of its interfaces, and it counts as able. Reading never fails: what is
  * no meta of ours is nobody's. Layout: "mlbC", version 1, flags, number of links; a link: flags, MAC, length and bytes of
  * its name, number of subnets; a subnet: family (4 or 6), prefix length, the bytes of the prefix. Unknown flags are passed over. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 #define META_MAX 512
 

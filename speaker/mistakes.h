@@ -2,7 +2,7 @@
 #pragma once
 /* mistakes - what is wrong in IPAddressPools and L2Advertisements, in words: one object's error hurts only that object,
  * and this says which they are. */
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/kube/informer.h"
 
 enum mistakes_kind { MISTAKES_POOLS, MISTAKES_ADS };

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* options - the speaker's flags and environment: those of MetalLB 0.14 to 0.16 and a few of our own. Pure. */
-#include "common/flags.h"
-#include "common/ip.h"
+#include "common/base/flags.h"
+#include "common/base/ip.h"
 
 struct speaker_options { /* strings are borrowed from argv and the environment, never NULL */
         /* MetalLB's */

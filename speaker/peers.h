@@ -2,7 +2,7 @@
 #pragma once
 /* peers - where the other speakers are: the addresses of the Pods that a label selector finds in our namespace, kept true by
  * a watch, or by a list every five minutes where the role has no more. On the control loop. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 #include "common/kube/kube.h"
 
 struct peers;

@@ -13,7 +13,7 @@
  * away, since only the kernel can tell a frame of another VLAN from an untagged one. */
 #include <uv.h>
 
-#include "common/ip.h"
+#include "common/base/ip.h"
 #include "speaker/filter.h"
 
 struct responder;

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 #define FORMAT     "metallb-speaker-starts 1 %u %" PRIu64 "\n"
 #define FORMAT_IN  "metallb-speaker-starts 1 %9u %" SCNu64 "%c"

@@ -7,7 +7,7 @@
  *     metallb-speaker-starts 1 3 1735689600   version of the format, starts in a row, when the last one was (UTC)
  *
  * A file that is missing, broken or cannot be written means what no file means: the usual delay. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define RINGLIVES_REST_S 600 /* after so long without another start all is forgotten */
 #define RINGLIVES_MAX_MS 300000u

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* ringneigh - which MAC has which address on our LANs, as the kernel has learned it: MetalLB's members do not tell theirs. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 typedef void (*ringneigh_cb)(void *ctx, const struct ip *ip, const uint8_t mac[static 6]);
 

@@ -12,9 +12,9 @@
  *     end 2 7b3e01c4                          addresses, CRC-32 (IEEE 802.3) of everything before this word
  *
  * Whoever reads it takes it for foreign bytes: it is used whole or not at all. */
-#include "common/arena.h"
-#include "common/buf.h"
-#include "common/ip.h"
+#include "common/base/arena.h"
+#include "common/base/buf.h"
+#include "common/base/ip.h"
 
 #define SAVED_BYTES_MAX (4u << 20) /* about 60,000 addresses; a larger file is neither written nor read */
 

@@ -8,7 +8,7 @@
  * forgotten when either interface changes, and when SEGMENT_MISSES of our announcements in a row, over at least
  * SEGMENT_GRACE_MS, were not heard any more (somebody changed a cable or a VLAN behind a switch). An interface stacked
  * on another (macvlan) shares its LAN by construction. Sharing is transitive. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define SEGMENT_MISSES   3
 #define SEGMENT_GRACE_MS 2000

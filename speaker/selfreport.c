@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "common/api/nodereport.h"
+#include "common/base/rng.h"
 #include "common/log.h"
-#include "common/rng.h"
 #include "speaker/links.h"
 #include "speaker/strictarp.h"
 

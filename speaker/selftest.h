@@ -6,7 +6,7 @@
  * Addresses are visited one after the other, all of them in about every_ms, at most SELFTEST_PER_S a second. A question is
  * repeated twice when nobody answers. What is wrong counts when a second test, a few seconds later, says the same of
  * the same owner; such an address is asked for more often until all is well. All times are monotonic milliseconds. */
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "speaker/desired.h"
 
 #define SELFTEST_PER_S  50

@@ -4,7 +4,7 @@
  *
  * A kernel answers on every interface for what any of its interfaces has, unless net.ipv4.conf.*.arp_ignore forbids it. kube-proxy
  * in mode ipvs puts the addresses of all Services on kube-ipvs0 of each node, and forbids it only with strictARP. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 #define STRICTARP_MAX 64 /* addresses that are looked at: kube-ipvs0 has all or none */
 

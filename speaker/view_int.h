@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* view_int - what the files of view share among themselves; nobody else includes it. Pure. */
+#include "common/base/table.h"
 #include "common/claim.h"
-#include "common/table.h"
 #include "speaker/ifset.h"
 #include "speaker/view.h"
 

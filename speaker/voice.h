@@ -5,7 +5,7 @@
  * That something is wrong with an interface is believed after VOICE_HOLD_MS: a flap is no news. Where interfaces are on the
  * subnet of an address, they alone count: a container network that works carries no client's question. One that is gone counts
  * for VOICE_GONE_MS more: it may come again, or has been replaced. One with a new name takes its subnets along. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 #define VOICE_HOLD_MS 3000
 #define VOICE_GONE_MS 300000

@@ -8,7 +8,7 @@
  * delay one answer here. */
 #include <uv.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/metrics.h"
 #include "speaker/duty.h"
 #include "speaker/gossip/gossip.h"

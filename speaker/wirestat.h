@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* wirestat - what the wire thread counts. Pure. Names without "_total" and the label ip are MetalLB's. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 #include "common/metrics.h"
 #include "speaker/heard.h"
 

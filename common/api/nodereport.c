@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/json.h"
-#include "common/mac.h"
+#include "common/base/json.h"
+#include "common/base/mac.h"
 
 #define TAIL 64 /* bytes kept free for closing brackets, keys of empty lists and "cut" */
 

@@ -12,9 +12,9 @@
  *
  * Times are seconds since 1970. What is false, zero, empty or unknown is left out; without a ring, so is "ring". Where the
  * whole does not fit, entries are left out from the end of each list, and "cut" says so. */
-#include "common/arena.h"
-#include "common/buf.h"
-#include "common/ip.h"
+#include "common/base/arena.h"
+#include "common/base/buf.h"
+#include "common/base/ip.h"
 
 #define NODEREPORT_ANNOTATION "metallb.io/node-report"
 #define NODEREPORT_MAX        32768 /* bytes of the text */

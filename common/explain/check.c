@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/yaml.h"
+#include "common/base/yaml.h"
 
 void check_row(struct check *c, enum mark mark, const char *what, const char *fmt, ...)
 {

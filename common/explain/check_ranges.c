@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/yaml.h"
 #include "common/explain/check.h"
 #include "common/explain/links.h"
-#include "common/yaml.h"
 
 #define ROWS_MAX 5 /* of one pool; there may be thousands of ranges */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* doc - answers for programs: JSON written member by member, then shown as JSON or YAML for people to read too. Pure. */
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/explain/answers.h"
 
 struct doc {

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
+#include "common/base/yaml.h"
 #include "common/explain/gather.h"
 #include "common/explain/misread.h"
 #include "common/explain/schema.h"
 #include "common/explain/whole.h"
-#include "common/yaml.h"
 
 static int read_all(struct buf *ret, const char *path, struct err *e)
 {

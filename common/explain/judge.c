@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
+#include "common/base/mac.h"
 #include "common/explain/home.h"
 #include "common/explain/links.h"
 #include "common/explain/whole.h"
 #include "common/explain/writer.h"
-#include "common/mac.h"
 
 #define NAMES_MAX 6 /* of a list of names */
 

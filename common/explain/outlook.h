@@ -7,10 +7,10 @@
 #include "common/api/nodereport.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
+#include "common/base/table.h"
 #include "common/claim.h"
 #include "common/explain/programs.h"
 #include "common/plan.h"
-#include "common/table.h"
 
 struct outlook_claim { /* one address of one Service */
         struct ip ip;

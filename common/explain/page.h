@@ -2,8 +2,8 @@
 #pragma once
 /* page - what people see: aligned columns and, on a terminal, colours. Pure.
  * Foreign text is made harmless: control characters become '?', so that no object can steer a terminal. */
-#include "common/arena.h"
-#include "common/buf.h"
+#include "common/base/arena.h"
+#include "common/base/buf.h"
 
 enum tint { TINT_NONE, TINT_GOOD, TINT_WARN, TINT_BAD, TINT_DIM, TINT_BOLD };
 

@@ -2,7 +2,7 @@
 #pragma once
 /* rights - what the roles of the two programs must allow, and what is missing without it. Pure. Secrets and the Deployment are left
  * out: what they are called depends on the installation. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct right {
         const char *who; /* "controller" or "speaker" */

@@ -12,7 +12,7 @@
 #include "common/api/service.h"
 #include "common/api/slice.h"
 #include "common/api/told.h"
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/explain/writer.h"
 
 /* ---- facts ---- */

@@ -8,10 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
+#include "common/base/yaml.h"
 #include "common/kube/file.h"
 #include "common/kube/kubeconfig.h"
-#include "common/yaml.h"
 
 #define IN_CLUSTER_DIR "/var/run/secrets/kubernetes.io/serviceaccount"
 #define FILES_MAX      16 /* in one $KUBECONFIG */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* conf - where the API server is and who we are. */
-#include "common/base.h"
-#include "common/err.h"
+#include "common/base/base.h"
+#include "common/base/err.h"
 
 struct kube_conf { /* every string is owned; NULL when not given */
         char *server; /* "https://10.96.0.1:443", no trailing slash */

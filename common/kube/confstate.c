@@ -17,8 +17,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/backoff.h"
-#include "common/buf.h"
+#include "common/base/backoff.h"
+#include "common/base/buf.h"
 #include "common/kube/informer.h"
 #include "common/kube/judge.h"
 #include "common/label.h"

@@ -7,7 +7,7 @@
 #include <curl/curl.h>
 #include <uv.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct curl_uv;
 

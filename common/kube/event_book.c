@@ -11,9 +11,9 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "common/fnv.h"
-#include "common/json.h"
-#include "common/tree.h"
+#include "common/base/fnv.h"
+#include "common/base/json.h"
+#include "common/base/tree.h"
 
 #define FORGET_MS      (10 * 60 * 1000u)
 #define REPEAT_MS      (60 * 1000u)

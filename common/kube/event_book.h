@@ -8,7 +8,7 @@
  * minutes (remembered for EVENT_BOOK_OBJECTS of them); all writes share a bucket of 100 a second. Up to EVENT_BOOK_MAX
  * entries wait to be written, so that one for each of many objects is not lost; of those that were, the EVENT_BOOK_KEPT
  * said last are kept, to count them when they are said again. */
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 #define EVENT_BOOK_MAX     65536 /* all entries; a few hundred bytes each */
 #define EVENT_BOOK_KEPT    4096

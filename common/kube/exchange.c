@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
 
 struct kube_request *exchange_new(struct kube *k, const struct kube_call *call)
 {

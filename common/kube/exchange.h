@@ -5,7 +5,7 @@
 #include <curl/curl.h>
 #include <sys/queue.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/kube/creds.h"
 #include "common/kube/kube.h"
 

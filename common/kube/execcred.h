@@ -2,9 +2,9 @@
 #pragma once
 /* execcred - credentials from a program that a kubeconfig names (client.authentication.k8s.io/v1, "exec" of a user): cloud
  * providers and OIDC log people in that way. Pure: what the program is told, and what it answers. */
-#include "common/arena.h"
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/arena.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/kube/conf.h"
 
 enum execcred_input {

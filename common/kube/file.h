@@ -4,8 +4,8 @@
  * worker threads, never on the loop. */
 #include <sys/stat.h>
 
-#include "common/base.h"
-#include "common/err.h"
+#include "common/base/base.h"
+#include "common/base/err.h"
 
 #define FILE_TEXT_MAX (1u << 20)
 

@@ -26,9 +26,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/backoff.h"
-#include "common/buf.h"
-#include "common/fnv.h"
+#include "common/base/backoff.h"
+#include "common/base/buf.h"
+#include "common/base/fnv.h"
 #include "common/kube/judge.h"
 #include "common/kube/peek.h"
 #include "common/kube/store.h"

@@ -9,9 +9,9 @@
 #include <sys/queue.h>
 #include <uv.h>
 
-#include "common/base.h"
-#include "common/err.h"
-#include "common/ip.h"
+#include "common/base/base.h"
+#include "common/base/err.h"
+#include "common/base/ip.h"
 #include "common/kube/conf.h"
 #include "common/kube/path.h"
 #include "common/metrics.h"

@@ -2,7 +2,7 @@
 #pragma once
 /* kubeconfig - picks server, trust and identity out of kubeconfig files. Programs that have the credentials (exec) are left to
  * execcred.h; auth-provider is refused with words. Pure: the files come in as parsed trees. */
-#include "common/json.h"
+#include "common/base/json.h"
 #include "common/kube/conf.h"
 
 struct kubeconfig_file {

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/backoff.h"
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/backoff.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/kube/judge.h"
 #include "common/log.h"
 

@@ -2,7 +2,7 @@
 #pragma once
 /* peek - reads the names of an object from the first bytes of its JSON, when the whole is too big to parse, or not needed. Pure.
  * Best effort on foreign bytes: what is not found, or would not fit, is "". */
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct peek {
         char type[16]; /* a watch event's "type"; "" for a bare object */

@@ -9,7 +9,7 @@
  * on end: a server that was just started knows the roles by then. */
 #include <stdint.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct right { /* of one verb on one resource; zeroed at first */
         uint64_t for_ms; /* refused so long */

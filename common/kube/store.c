@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/table.h"
+#include "common/base/table.h"
 
 #define SLOTS_MIN 16u
 

@@ -7,8 +7,8 @@
  * matter, except that metadata after items is seen late. Watch mode: each top-level object is handed out (watch events
  * are separated by newlines, but nothing relies on it). Only one object is ever buffered. Inside an object only strings
  * and brackets are followed: its text is for json_parse() to judge. Foreign bytes: every error is sticky. */
-#include "common/base.h"
-#include "common/err.h"
+#include "common/base/base.h"
+#include "common/base/err.h"
 
 struct stream;
 

@@ -2,7 +2,7 @@
 #pragma once
 /* dialect - which peers may know another key than the one we send under, or only its newer form (keyring.h): those that last sent
  * like that. Pure. A small table of fixed size: whom it has lost is spoken to in the usual way until it sends again. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 #define DIALECT_SLOTS 2048
 

@@ -2,7 +2,7 @@
 #pragma once
 /* envelope - AES-GCM as memberlist wraps it: version, nonce, ciphertext, tag. Pure (OpenSSL only computes). Version 1 is
  * written; version 0, whose plaintext is padded to 16 bytes, is read too. */
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "speaker/gossip/keyring.h"
 
 #define ENVELOPE_NONCE    12

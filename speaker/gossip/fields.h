@@ -4,8 +4,8 @@
  *
  * Parsing is msgpack-c's own state machine with callbacks that keep pointers into the given bytes: nothing is allocated,
  * whatever lengths are claimed. Writing is its packer with the raw types of the old spec and Go's widths for signed numbers. */
-#include "common/base.h"
-#include "common/buf.h"
+#include "common/base/base.h"
+#include "common/base/buf.h"
 #include "speaker/gossip/msg.h"
 
 #define FIELDS_VALUES_MAX 1024 /* values in one struct, nested ones too; memberlist sends at most 20 */

@@ -7,7 +7,7 @@
  * connection; members as in swim.h; what datagrams and streams unfold to as in packet.h. */
 #include <uv.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 #include "common/metrics.h"
 #include "speaker/gossip/packet.h"
 #include "speaker/gossip/swim.h"

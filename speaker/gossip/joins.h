@@ -3,7 +3,7 @@
 /* joins - which addresses are dialled, and when: those of a list that no living member has. Who does not answer is dialled on, at
  * an even pace and for ever, so that a network that was in two for hours is one ring as soon as it is whole. Who answers and stays
  * out (another key, say) is dialled with growing pauses. Pure. */
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "speaker/gossip/swim.h"
 
 #define JOINS_LOOK_MS      1000 /* how often it is checked whether a member is still one */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* keyring - the keys of a ring: one sends, all are tried on what arrives. Pure. Keys never appear in words or logs. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define KEYRING_MAX 8
 

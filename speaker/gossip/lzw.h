@@ -2,8 +2,8 @@
 #pragma once
 /* lzw - the compression of a ring, as Go's compress/lzw does it: bits from the least significant on, eight-bit literals, codes
  * of 9 to 12 bits, clear code 256, end code 257. Pure. */
-#include "common/base.h"
-#include "common/buf.h"
+#include "common/base/base.h"
+#include "common/base/buf.h"
 
 /* Appends the same bytes that Go's encoder gives. 0 or -ENOMEM. */
 int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n) MUST_CHECK;

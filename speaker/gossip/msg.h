@@ -9,9 +9,9 @@
  *
  * Decoding copies and allocates nothing: pointers in a message lie in the given bytes. Every length is checked before
  * use. What a message says of meta, names and addresses has any length: the state machine judges that. */
-#include "common/base.h"
-#include "common/buf.h"
-#include "common/err.h"
+#include "common/base/base.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
 
 #define GOSSIP_META_MAX   512
 #define GOSSIP_VSN_LEN    6

@@ -8,7 +8,7 @@
 
 #include <openssl/crypto.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 #define FILE_MAX 65536
 

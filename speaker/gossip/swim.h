@@ -10,10 +10,10 @@
  * What it is given is the plain inside of a datagram (after label, decryption, CRC, decompression: packet.h) and the
  * plain inside of a stream. What it gives out is the same. Callbacks run inside the call that causes them; they must not
  * call back into the core, except for its const functions. */
-#include "common/base.h"
-#include "common/buf.h"
-#include "common/ip.h"
-#include "common/rng.h"
+#include "common/base/base.h"
+#include "common/base/buf.h"
+#include "common/base/ip.h"
+#include "common/base/rng.h"
 #include "speaker/gossip/msg.h"
 #include "speaker/gossip/tuning.h"
 

@@ -5,8 +5,8 @@
  * swim.c: birth, time, orders, questions. swim_node.c: the table of members. swim_rules.c: what a message does to it.
  * swim_input.c: from datagrams and push/pulls to rules. swim_send.c: from rules to datagrams. swim_probe.c: pings in
  * flight and the probe loop. swim_watch.c: the close watch. */
-#include "common/table.h"
-#include "common/tree.h"
+#include "common/base/table.h"
+#include "common/base/tree.h"
 #include "speaker/gossip/swim.h"
 #include "speaker/gossip/swim_queue.h"
 #include "speaker/gossip/swim_suspicion.h"

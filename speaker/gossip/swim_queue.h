@@ -6,8 +6,8 @@
  * the longest that fits, the newest first among equals. What was sent @limit times is forgotten. Source: memberlist's
  * TransmitLimitedQueue. Beyond it: urgent messages (those about ourselves: a late refutation is a false death) go first
  * and are never dropped, and the queue has a cap; beyond it the most often sent goes. */
-#include "common/base.h"
-#include "common/tree.h"
+#include "common/base/base.h"
+#include "common/base/tree.h"
 
 struct swim_item {
         struct tree_node node;

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
 
 const struct tuning tuning_lan = {
         .tcp_timeout = 10000,

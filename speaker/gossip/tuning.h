@@ -2,8 +2,8 @@
 #pragma once
 /* tuning - the times and counts a ring lives by: memberlist's LAN and WAN profiles, and MetalLB's file that overrides them
  * (/etc/metallb/memberlist/config.json, Go duration strings). Pure. */
-#include "common/base.h"
-#include "common/err.h"
+#include "common/base/base.h"
+#include "common/base/err.h"
 
 struct tuning { /* times in milliseconds; names as in memberlist's Config */
         uint32_t tcp_timeout, push_pull_interval, probe_interval, probe_timeout, gossip_interval,

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/yaml.h"
 #include "common/kube/execcred.h"
 #include "common/kube/kubeconfig.h"
-#include "common/yaml.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

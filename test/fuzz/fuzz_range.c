@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
+#include "common/base/rng.h"
 #include "common/kube/peek.h"
 #include "common/kube/stream.h"
-#include "common/rng.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/elect.h"
 #include "common/log.h"
 #include "speaker/gossip/gossip.h"

@@ -5,7 +5,7 @@
 #include <openssl/ssl.h>
 #include <uv.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 struct client {
         uv_loop_t *loop;

@@ -8,7 +8,7 @@
  * that takes 36 minutes), and a second of starving for a processor is a few hundredths.
  *
  * Not for tests that wait for another loop, for a process or for the kernel's own timers. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 enum { CLOCK_SLOWER = 32 };
 

@@ -4,8 +4,8 @@
  * reset, garbage. It knows nothing of Kubernetes; the real API server is exercised by test/lab. */
 #include <uv.h>
 
-#include "common/base.h"
-#include "common/buf.h"
+#include "common/base/base.h"
+#include "common/base/buf.h"
 
 /* What an API server says, in JSON, to a user who lacks a right. */
 #define FAKE_NO_RIGHT "things is forbidden: User \\\"u\\\" cannot do that"

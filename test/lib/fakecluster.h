@@ -6,7 +6,7 @@
 #include <cjson/cJSON.h>
 #include <uv.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct fakecluster;
 

@@ -7,7 +7,7 @@
 #include <cjson/cJSON.h>
 #include <uv.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define FAKEKUBE_DENY (-403) /* as a status: 403 in the words of an admission webhook */
 

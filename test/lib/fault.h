@@ -5,7 +5,7 @@
  * with fault_malloc() and friends. Per thread.
  *
  *     for (unsigned n = 0; ; n++) { fault_arm(n); r = x_new(&x); if (!fault_disarm()) break; assert(r == -ENOMEM); } */
-#include "common/base.h"
+#include "common/base/base.h"
 
 void fault_arm(unsigned n); /* n 0: the very next one */
 bool fault_disarm(void); /* true when an allocation was made to fail since fault_arm() */

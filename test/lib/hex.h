@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* hex - bytes of test vectors, written as hex digits. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 /* Returns the bytes in a block of exactly their number (ASan sees a byte read behind them); free it. Blanks are skipped;
  * other characters fail the test. */

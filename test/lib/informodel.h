@@ -2,8 +2,8 @@
 #pragma once
 /* informodel - a model API server with faults, and an owner that checks what an informer (common/kube/informer.h) tells it. */
 #include "common/api/misc.h"
+#include "common/base/rng.h"
 #include "common/kube/informer.h"
-#include "common/rng.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

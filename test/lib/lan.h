@@ -4,7 +4,7 @@
  * "there" (another host), which vanish with the process. Needs root: without it lan_new() fails the test. */
 #include <sys/types.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 /* Fails the test where it is not allowed; else true. */
 bool lan_new(void);

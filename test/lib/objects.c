@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
 
 struct object *object_from(object_decode_fn decode, const char *fmt, ...)
 {

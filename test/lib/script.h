@@ -8,7 +8,7 @@
  *   woken             lists who is reported      drain   plans them as a shell does, oldest first      step   plans one
  *   pools             counters                   stats   forget   restart   delay MS (first)
  *   shown KEY [IP...] still in its status        stuck KEY   that cannot be changed */
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct script {
         const char *name, *lines, *want;

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 static const object_decode_fn decoders[] = { service_decode, slice_decode, node_decode, pool_decode,
         l2adv_decode };

@@ -2,7 +2,7 @@
 #pragma once
 /* swimbox - one gossip core in a box: a virtual clock, and everything it sends or says is kept. Members are numbered:
  * number k is "n<k>" at 10.0.x.y:7946. Number 0 is the core itself. */
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "speaker/gossip/swim.h"
 
 #define BOX_KEEP 4096

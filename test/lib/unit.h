@@ -5,7 +5,7 @@
 #include <check.h>
 #include <stdio.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 int unit_main(Suite *s);
 int unit_main_virtual(Suite *s);

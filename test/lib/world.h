@@ -10,7 +10,7 @@
  *   nosvc KEY          tick MS           orphans MS (first: ipam_conf.orphan_ms)
  * Words of a line are separated by blanks; in pool ranges "_" stands for a blank. KEY without "/" is in namespace "d".
  * Mistakes fail the test. */
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/ipam.h"
 #include "common/plan.h"
 

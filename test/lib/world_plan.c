@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "test/lib/world.h"
 
 static void store_ingress(struct world_svc *s, const struct plan *p)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "test/sim/sim_int.h"
 
 struct owner { /* context of a core's callbacks */

@@ -8,8 +8,8 @@
 #include "common/api/misc.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
 #include "controller/admit.h"
 #include "test/lib/unit.h"
 

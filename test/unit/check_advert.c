@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "test/lib/objects.h"
 #include "test/lib/unit.h"
 

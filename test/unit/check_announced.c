@@ -10,7 +10,7 @@
 #include "common/api/misc.h"
 #include "common/api/node.h"
 #include "common/api/slice.h"
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "test/lib/fault.h"
 #include "test/lib/objects.h"
 #include "test/lib/unit.h"

@@ -6,8 +6,8 @@
 #include <time.h>
 
 #include "common/announced.h"
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
 #include "test/lib/scene.h"
 #include "test/lib/unit.h"
 

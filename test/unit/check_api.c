@@ -12,7 +12,7 @@
 #include "common/api/pool.h"
 #include "common/api/service.h"
 #include "common/api/slice.h"
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/log.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/backoff.h"
+#include "common/base/backoff.h"
 #include "test/lib/unit.h"
 
 static const struct {

@@ -9,12 +9,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/arena.h"
-#include "common/buf.h"
-#include "common/err.h"
-#include "common/json.h"
+#include "common/base/arena.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
+#include "common/base/json.h"
+#include "common/base/rng.h"
 #include "common/log.h"
-#include "common/rng.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/log.h"
 #include "controller/beside.h"
 #include "test/lib/fakeapi.h"

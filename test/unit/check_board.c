@@ -6,7 +6,7 @@
 #include <time.h>
 #include <uv.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/http.h"
 #include "controller/cert.h"
 #include "test/lib/unit.h"

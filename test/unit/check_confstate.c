@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
 #include "common/kube/confstate.h"
 #include "common/log.h"
 #include "test/lib/fakeapi.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "speaker/desired.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

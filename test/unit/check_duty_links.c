@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* duty among nodes whose links have flapped, and whom the API tells at different times. */
-#include "common/buf.h"
-#include "common/rng.h"
+#include "common/base/buf.h"
+#include "common/base/rng.h"
 #include "speaker/duty.h"
 #include "test/lib/dutyworld.h"
 #include "test/lib/unit.h"

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/rng.h"
 #include "common/elect.h"
-#include "common/rng.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

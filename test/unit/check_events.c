@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
 #include "common/kube/event.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fault.h"

@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "common/base/yaml.h"
 #include "common/explain/snapshot.h"
-#include "common/yaml.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/yaml.h"
+#include "common/base/yaml.h"
 #include "test/lib/unit.h"
 
 struct granted {

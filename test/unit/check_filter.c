@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "speaker/arp.h"
 #include "speaker/filter.h"
 #include "speaker/ndp.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/flags.h"
+#include "common/base/flags.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

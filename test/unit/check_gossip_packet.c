@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "speaker/gossip/envelope.h"
 #include "speaker/gossip/lzw.h"
 #include "speaker/gossip/packet.h"

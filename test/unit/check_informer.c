@@ -2,9 +2,9 @@
 /* Against a model of one collection of an API server: it keeps a log of changes, lists in pages, watches from any
  * version, and fails in a way chosen for each request. What the informer tells is checked change by change. */
 #include "common/api/misc.h"
+#include "common/base/rng.h"
 #include "common/kube/informer.h"
 #include "common/kube/judge.h"
-#include "common/rng.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fault.h"
 #include "test/lib/informodel.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The ends of an informer: closed at any time, from a callback, without memory. */
 #include "common/api/misc.h"
+#include "common/base/rng.h"
 #include "common/kube/informer.h"
-#include "common/rng.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fault.h"
 #include "test/lib/informodel.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/ip.h"
+#include "common/base/ip.h"
 #include "test/lib/unit.h"
 
 static const struct {

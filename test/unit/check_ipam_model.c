@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "test/lib/audit.h"
 #include "test/lib/model.h"
 #include "test/lib/unit.h"

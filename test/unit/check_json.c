@@ -6,7 +6,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "common/api/pool.h"
-#include "common/buf.h"
-#include "common/json.h"
+#include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
 #include "common/log.h"

@@ -6,11 +6,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/yaml.h"
 #include "common/kube/conf.h"
 #include "common/kube/file.h"
 #include "common/kube/kubeconfig.h"
 #include "common/kube/path.h"
-#include "common/yaml.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
 #include "common/log.h"
 #include "speaker/l2status.h"
 #include "test/lib/fakeapi.h"

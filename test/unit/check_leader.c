@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
 #include "common/log.h"
 #include "controller/leader.h"
 #include "controller/locks.h"

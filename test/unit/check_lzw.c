@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "speaker/gossip/lzw.h"
 #include "test/lib/fault.h"
 #include "test/lib/hex.h"

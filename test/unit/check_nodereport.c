@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/api/nodereport.h"
-#include "common/json.h"
+#include "common/base/json.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

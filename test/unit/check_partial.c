@@ -2,8 +2,8 @@
 /* Changes that go to the wire thread by themselves come to the same as whole sets. */
 #include <stdio.h>
 
-#include "common/buf.h"
-#include "common/rng.h"
+#include "common/base/buf.h"
+#include "common/base/rng.h"
 #include "test/lib/dutyworld.h"
 #include "test/lib/sets.h"
 #include "test/lib/story.h"

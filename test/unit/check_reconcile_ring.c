@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/json.h"
+#include "common/base/json.h"
 #include "test/lib/scene.h"
 #include "test/lib/unit.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "test/lib/fault.h"
 #include "test/lib/objects.h"
 #include "test/lib/unit.h"

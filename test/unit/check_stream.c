@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "common/kube/peek.h"
 #include "common/kube/stream.h"
 #include "test/lib/fault.h"

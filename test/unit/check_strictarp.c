@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <string.h>
 
-#include "common/buf.h"
+#include "common/base/buf.h"
 #include "speaker/strictarp.h"
 #include "test/lib/unit.h"
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "test/lib/fault.h"
 #include "test/lib/swimbox.h"
 #include "test/lib/unit.h"

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Every operation against a sorted array that shares no code with the tree, and the AVL shape after each. */
-#include "common/tree.h"
+#include "common/base/tree.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/rng.h"
+#include "common/base/rng.h"
 #include "test/lib/unit.h"
 
 /* An assertion of check's writes to a file: too slow for millions of them. */

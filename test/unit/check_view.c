@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
-#include "common/rng.h"
+#include "common/base/buf.h"
+#include "common/base/rng.h"
 #include "test/lib/fault.h"
 #include "test/lib/story.h"
 #include "test/lib/unit.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/fnv.h"
+#include "common/base/fnv.h"
 #include "speaker/voice.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

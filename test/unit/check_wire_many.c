@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/mac.h"
+#include "common/base/mac.h"
 #include "speaker/announce.h"
 #include "speaker/arp.h"
 #include "speaker/engine_impl.h"

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
-#include "common/yaml.h"
+#include "common/base/buf.h"
+#include "common/base/yaml.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

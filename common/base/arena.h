@@ -4,7 +4,7 @@
  *
  * Errors are sticky: after a failed allocation every call returns NULL (those that return a text: ""), and
  * arena_ok() is false, so that a decoder fills everything and tests once. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct arena;
 

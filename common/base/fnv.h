@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* fnv - FNV-1a, 64 bits: tells apart what one process compares with what it had before. Pure. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define FNV_BASIS ((uint64_t)14695981039346656037u) /* to begin with */
 

@@ -5,8 +5,8 @@
  * refused (-ERANGE), never rounded. Of a member that stands twice the first counts. */
 #include <cjson/cJSON.h>
 
-#include "common/base.h"
-#include "common/err.h"
+#include "common/base/base.h"
+#include "common/base/err.h"
 
 #define JSON_DEPTH_MAX 64 /* nesting that json_parse() accepts */
 

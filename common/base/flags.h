@@ -14,8 +14,8 @@
  * first argument that is no flag end the flags. The last of several wins. A value comes from the command line, else
  * from the environment (where it is set and not empty), else from the table. Integers may be written 0x1f, 0o17, 017 or
  * 0b11 as well. "-h", "--help" ask for the usage text. */
-#include "common/buf.h"
-#include "common/err.h"
+#include "common/base/buf.h"
+#include "common/base/err.h"
 
 enum flag_type { FLAG_TYPE_STRING, FLAG_TYPE_BOOL, FLAG_TYPE_INT };
 

@@ -3,7 +3,7 @@
 /* table - uthash the way this project uses it. Pure.
  * Running out of memory is not fatal: after HASH_ADD*, an element whose hh.tbl is NULL was not added. The hash is FNV-1a
  * with MurmurHash3's finalizer (uthash takes the low bits); uthash's own falls through in ways clang warns about. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 static inline UNUSED unsigned table_hash(const void *key, size_t len)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/buf.h"
+#include "common/base/buf.h"
 
 #include <stdarg.h>
 #include <stdio.h>

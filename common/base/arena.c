@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/arena.h"
+#include "common/base/arena.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 /* mac - a hardware address as text: "02:00:00:00:00:01". Pure. */
 #include <stdio.h>
 
-#include "common/base.h"
+#include "common/base/base.h"
 
 #define MAC_TEXT_MAX 18
 

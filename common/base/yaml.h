@@ -7,7 +7,7 @@
  * where they look so; dates stay strings. Keys are always strings. Anchors and aliases work within bounds.
  * Refused with words: merge keys (<<), other tags than those of the core schema, keys that are no scalars, a key
  * twice, NUL characters, .inf and .nan. */
-#include "common/json.h"
+#include "common/base/json.h"
 
 #define YAML_BYTES_MAX (1 << 20) /* of text */
 #define YAML_TREE_MAX  (16 << 20) /* of the tree with its aliases expanded; nesting: JSON_DEPTH_MAX */

@@ -4,7 +4,7 @@
  *
  * Errors are sticky: after a failed allocation or past @max every call does nothing and buf_ok() is
  * false, so that a builder writes everything and tests once. What was written before stays readable. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct buf {
         char *p; /* owned; NULL before the first append, else terminated */

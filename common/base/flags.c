@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/flags.h"
+#include "common/base/flags.h"
 
 #include <errno.h>
 #include <limits.h>

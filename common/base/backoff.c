@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/backoff.h"
+#include "common/base/backoff.h"
 
 #define RETRY_AFTER_MAX_S 300 /* no server may silence us for longer */
 

@@ -2,7 +2,7 @@
 /* libyaml gives events, this file builds the tree by recursive descent. The dangers of YAML are bounded here: depth, also
  * that of expanded aliases; the size of the tree, counted before it grows, so that ten nested aliases do not become
  * gigabytes; the number of anchors. */
-#include "common/yaml.h"
+#include "common/base/yaml.h"
 
 #include <errno.h>
 #include <math.h>

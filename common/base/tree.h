@@ -2,7 +2,7 @@
 #pragma once
 /* tree - an intrusive balanced tree (AVL): ordered, never allocates, so that unlinking cannot fail. Pure.
  * The node lives inside the element, is reached with container_of(), and must not move while it is linked. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct tree_node {
         struct tree_node *child[2];

@@ -3,14 +3,14 @@
  * not: nesting is bounded (it recurses), brackets and quotes are closed (CVE-2023-53154: before 1.7.18 it reads past the
  * end otherwise), no NUL byte hides what follows, and no \u0000 does: its strings end at the first NUL, so a name
  * "a\u0000b" would read as "a". The escape is turned into U+FFFD, which no valid name contains. */
-#include "common/json.h"
+#include "common/base/json.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/err.h"
+#include "common/base/err.h"
 
 #define INT_MAX_EXACT 9007199254740991.0 /* 2^53 - 1: beyond it neighbours share one double */
 

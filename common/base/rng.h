@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* rng - a small seeded generator (splitmix64), so that pure code can be replayed. Not for secrets. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 struct rng {
         uint64_t state;

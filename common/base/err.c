@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/err.h"
+#include "common/base/err.h"
 
 #include <stdarg.h>
 #include <stdio.h>

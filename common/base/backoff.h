@@ -4,7 +4,7 @@
  *
  * The pause doubles from @base_ms to @cap_ms, and each is drawn at random from its upper half ("equal jitter"), so
  * that many clients of one dead server do not come back in step, and none comes back at once. */
-#include "common/rng.h"
+#include "common/base/rng.h"
 
 struct backoff {
         uint32_t base_ms; /* at least 1 */

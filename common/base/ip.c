@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parsing is hand-written, and not inet_pton(): the answers must be those of Go's net and net/netip packages, which
  * read the same texts in MetalLB, kube-proxy and the API server, and they must not depend on the libc. */
-#include "common/ip.h"
+#include "common/base/ip.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -6,7 +6,7 @@
  * unchanged (on Linux they are -errno and a few below -3000), ours from -2000 down to -2099. A code of
  * ours is an answer that the caller must handle; the header of the function lists it.
  * Pure: formats into the caller's storage. */
-#include "common/base.h"
+#include "common/base/base.h"
 
 enum {
         ERR_MALFORMED = -2000, /* bytes or text that break their format */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tree - AVL: the heights of two siblings differ by at most one, kept as "balance" (right minus left) in the low bits
  * of the parent pointer. Pure. */
-#include "common/tree.h"
+#include "common/base/tree.h"
 
 #define BALANCE_BITS ((uintptr_t)3)
 
