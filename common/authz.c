@@ -11,7 +11,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 /* A question lives until its request completes, which the client guarantees; who asked, or the whole struct authz, may
  * be gone by then. So a question has up to two requests one after the other and is freed in one place, finish(). */

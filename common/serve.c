@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "common/serve_conn.h"
 
 /* The listener, the list of connections with its bounds, and the certificate files.

@@ -12,7 +12,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/err.h"
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 
 struct serve;
 struct serve_request; /* one open exchange */

@@ -5,7 +5,7 @@
 #include <sys/queue.h>
 
 #include "common/http.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "common/serve.h"
 #include "common/tlsctx.h"
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/authz.h"
-#include "common/procstat.h"
+#include "common/runtime/procstat.h"
 #include "common/serve.h"
 #include "common/tlsctx.h"
 

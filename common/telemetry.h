@@ -7,7 +7,7 @@
  * lists the one check. Not ready while there is no usable certificate for metrics; when one that was in use has expired or
  * was replaced by a wrong one, "ok, but" and the words. Metrics: 200; 401 without or with a wrong token, 403, 500 when the API server did not say. */
 #include "common/kube/kube.h"
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 #include "common/tlsopt.h"
 
 #define TELEMETRY_ANY_PORT (-1) /* in place of a port number; for tests */

@@ -8,7 +8,7 @@
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
 #include "common/base/tree.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "controller/keeper.h"
 #include "controller/patch.h"
 

@@ -16,8 +16,8 @@
 #include "common/base/fnv.h"
 #include "common/base/tree.h"
 #include "common/kube/judge.h"
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 #include "controller/look.h"
 #include "controller/speakers.h"
 

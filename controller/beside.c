@@ -7,7 +7,7 @@
 
 #include "common/api/misc.h"
 #include "common/kube/right.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "controller/look.h"
 
 #define AGAIN_MS  120000

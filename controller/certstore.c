@@ -14,8 +14,8 @@
 #include "common/base/buf.h"
 #include "common/kube/informer.h"
 #include "common/kube/right.h"
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 #include "controller/certobj.h"
 
 #define LOOK_S     3600 /* the longest time between two looks at the clock */

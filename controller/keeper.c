@@ -11,8 +11,8 @@
 #include "common/base/tree.h"
 #include "common/kube/event.h"
 #include "common/kube/right.h"
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 #include "controller/patch.h"
 
 #define SETTLE_MS     200 /* several changes at once make one write */

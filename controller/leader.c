@@ -10,8 +10,8 @@
 
 #include "common/base/buf.h"
 #include "common/kube/right.h"
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 #include "controller/locks.h"
 
 #define READ_MS 3000

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "common/base/buf.h"
-#include "common/timer.h"
+#include "common/runtime/timer.h"
 
 struct seen {
         struct look *l;

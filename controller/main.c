@@ -14,10 +14,10 @@
 
 #include "common/explain/explain.h"
 #include "common/kube/ownpod.h"
-#include "common/log.h"
-#include "common/stop.h"
+#include "common/runtime/log.h"
+#include "common/runtime/memtrim.h"
+#include "common/runtime/signals.h"
 #include "common/telemetry.h"
-#include "common/trim.h"
 #include "controller/beside.h"
 #include "controller/inert.h"
 #include "controller/leader.h"

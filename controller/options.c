@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "common/progflags.h"
+#include "common/runtime/progflags.h"
 
 #define CERT_LIFE_MIN_MS 10000 /* keys take a moment to make, and clients one to trust them */
 #define DURATION_MAX_MS  (366ULL * 24 * 3600 * 1000)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 struct said {
         struct arena *arena; /* holds this too */

@@ -13,8 +13,8 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/kube/right.h"
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 
 #define KEY_BYTES 16
 #define KEY_TEXT  22 /* base64 of 16 bytes without the two padding characters */

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 
 #define TURN_PLANS   64 /* plans in one turn of the loop */
 #define FLOOD_PLANS  64 /* in a second */

@@ -4,7 +4,7 @@
 
 #include "common/base/fnv.h"
 #include "common/kube/peek.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "controller/services_int.h"
 
 #define ECHO_MS       30000 /* for our write to come back by the watch; then the Service is looked at anyway */

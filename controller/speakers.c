@@ -7,7 +7,7 @@
 
 #include "common/api/misc.h"
 #include "common/base/buf.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 #define PAUSE_MS 500
 #define RETRY_MS \

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* tally - the figures of what is done for Services. Pure. */
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 
 #define TALLY_WORDS 16
 

@@ -16,7 +16,7 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "common/serve.h"
 #include "controller/certstore.h"
 #include "controller/convert.h"

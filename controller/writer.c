@@ -12,8 +12,8 @@
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/kube/right.h"
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 #include "controller/patch.h"
 #include "controller/recent.h"
 

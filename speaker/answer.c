@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "common/base/mac.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/arp.h"
 #include "speaker/engine_impl.h"
 #include "speaker/ndp.h"

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "common/base/mac.h"
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 
 #define AGAIN_MS 60000 /* after a write that failed */
 #define BYTES_MS 100 /* a long file is written less often: by a millisecond for so many bytes */

@@ -9,7 +9,7 @@
  * would be a lie; that is logged once, and tried again. On the control loop; the calls are in the order of a life. */
 #include <uv.h>
 
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 #include "speaker/saved.h"
 #include "speaker/view.h"
 #include "speaker/wire.h"

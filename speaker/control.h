@@ -10,7 +10,7 @@
 
 #include "common/kube/kube.h"
 #include "common/members.h"
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 #include "speaker/desired.h"
 #include "speaker/wire.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/mac.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 void dutyreport_init(struct dutyreport *r, const char *node, struct metrics *reg)
 {

@@ -3,7 +3,7 @@
 /* dutyreport - tells users what the wire thread decided by itself (duty.h): log lines, events on the Services that hold the
  * address, metrics of take-overs. */
 #include "common/kube/event.h"
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 #include "speaker/duty.h"
 #include "speaker/selftest.h"
 #include "speaker/view.h"

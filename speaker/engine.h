@@ -13,7 +13,7 @@
 #include <uv.h>
 
 #include "common/base/err.h"
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 #include "speaker/duty.h"
 #include "speaker/exclude.h"
 #include "speaker/wire.h"

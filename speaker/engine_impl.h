@@ -2,7 +2,7 @@
 #pragma once
 /* engine_impl - what engine.c, ports.c (what is there) and answer.c (what is said) share. Nobody else includes it. */
 #include "common/base/rng.h"
-#include "common/timer.h"
+#include "common/runtime/timer.h"
 #include "speaker/announce.h"
 #include "speaker/duty.h"
 #include "speaker/engine.h"

@@ -20,8 +20,8 @@
 #include "common/kube/judge.h"
 #include "common/kube/peek.h"
 #include "common/label.h"
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 #include "speaker/l2object.h"
 #include "speaker/l2sweep.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/advert.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 #define LINES_MAX 64
 #define SAID_MAX  1024 /* advertisements looked at */

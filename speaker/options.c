@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/progflags.h"
+#include "common/runtime/progflags.h"
 
 #define REFRESH_MAX_S 86400
 

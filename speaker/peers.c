@@ -7,7 +7,7 @@
 
 #include "common/api/misc.h"
 #include "common/kube/informer.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 #define GATHER_MS 20 /* changes that come together are told together */
 #define RETRY_MS  30000 /* a right that is given is noticed by then */

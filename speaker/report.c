@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 #define PROTOCOL "layer2"
 

@@ -3,7 +3,7 @@
 /* report - says what changed for a Service on this node: log lines, events, the gauge of announced addresses. Once for
  * each change; at rest it says nothing. */
 #include "common/kube/event.h"
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 #include "speaker/view.h"
 
 struct report {

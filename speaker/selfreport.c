@@ -14,7 +14,7 @@
 
 #include "common/api/nodereport.h"
 #include "common/base/rng.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/links.h"
 #include "speaker/strictarp.h"
 

@@ -9,7 +9,7 @@
 #include <uv.h>
 
 #include "common/base/err.h"
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 #include "speaker/duty.h"
 #include "speaker/gossip/gossip.h"
 #include "speaker/selftest.h"

@@ -81,7 +81,7 @@ def check_banned() -> list[str]:
 
 
 def check_timers() -> list[str]:
-    """Our loops look at their sockets between two runs of a timer; see common/timer.h. Requests to the API begin at once."""
+    """Our loops look at their sockets between two runs of a timer; see common/runtime/timer.h. Requests to the API begin at once."""
     bad = []
     for p in sources(".c"):
         if rel(p).startswith("test/") or rel(p) == "common/kube/client.c":

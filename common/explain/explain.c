@@ -16,7 +16,7 @@
 #include "common/explain/programs.h"
 #include "common/explain/whole.h"
 #include "common/kube/execrun.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 #define IN_POD     "/var/run/secrets/kubernetes.io/"
 #define WATCH_S    2

@@ -15,8 +15,8 @@
 
 #include "common/kube/curl_uv.h"
 #include "common/kube/exchange.h"
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 
 #define SILENCE_MS   5000
 #define GRACE_MS     100 /* lets the loop read once more: we may have been the one who slept */

@@ -22,7 +22,7 @@
 #include "common/kube/informer.h"
 #include "common/kube/judge.h"
 #include "common/label.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 #define GROUP        "metallb.io"
 #define VERSION_NAME "v1beta1"

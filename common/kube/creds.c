@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/kube/file.h"
-#include "common/timer.h"
+#include "common/runtime/timer.h"
 
 #define LOOK_MS 1000 /* at most one look a second, and none while nothing is asked of the server */
 

@@ -18,7 +18,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/timer.h"
+#include "common/runtime/timer.h"
 
 /* A peer that vanished is noticed in about 14 s although nothing is sent: a probe after 5 s of silence, then two more
  * 3 s apart. Unacknowledged data fails after 10 s (RFC 5482; Linux: it also bounds the keepalives). */

@@ -11,8 +11,8 @@
 
 #include "common/kube/event_book.h"
 #include "common/kube/judge.h"
-#include "common/log.h"
-#include "common/timer.h"
+#include "common/runtime/log.h"
+#include "common/runtime/timer.h"
 
 #define SAY_MS 60000
 #define HOLD_MS \

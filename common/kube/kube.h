@@ -14,7 +14,7 @@
 #include "common/base/ip.h"
 #include "common/kube/conf.h"
 #include "common/kube/path.h"
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 
 /* ---- the client ---- */
 

@@ -10,7 +10,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/kube/judge.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 struct ownpod {
         struct kube *kube;

@@ -7,7 +7,7 @@
 
 #include <openssl/rand.h>
 
-#include "common/timer.h"
+#include "common/runtime/timer.h"
 #include "speaker/gossip/envelope.h"
 #include "speaker/gossip/gossip_int.h"
 

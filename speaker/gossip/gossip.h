@@ -8,7 +8,7 @@
 #include <uv.h>
 
 #include "common/base/err.h"
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 #include "speaker/gossip/packet.h"
 #include "speaker/gossip/swim.h"
 

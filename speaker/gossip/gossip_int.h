@@ -2,7 +2,7 @@
 #pragma once
 /* gossip_int - what the files of gossip share: the object, and who calls whom. gossip.c owns the core, its timer and the
  * queue of events; gossip_udp.c the datagrams; gossip_tcp.c the connections; gossip_stat.c counters and words. */
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/gossip/dialect.h"
 #include "speaker/gossip/gossip.h"
 #include "speaker/gossip/joins.h"

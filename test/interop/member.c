@@ -8,7 +8,7 @@
 
 #include "common/base/buf.h"
 #include "common/elect.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/gossip/gossip.h"
 
 #define MEMBERS_MAX 4096

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "common/tlsctx.h"
 
 /* In callbacks: check's own assertions allocate, which would use up injected failures. */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "test/lib/unit.h"
 
 static int fault(void *ctx, const struct fakecluster_request *q)

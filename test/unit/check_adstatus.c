@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "test/lib/scene.h"
 #include "test/lib/unit.h"
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

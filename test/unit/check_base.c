@@ -14,7 +14,7 @@
 #include "common/base/err.h"
 #include "common/base/json.h"
 #include "common/base/rng.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "controller/beside.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"

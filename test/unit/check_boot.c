@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/boot.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fault.h"

@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "controller/cert.h"
 #include "controller/webhook.h"
 #include "test/lib/fakeapi.h"

@@ -7,7 +7,7 @@
 
 #include "common/base/json.h"
 #include "common/kube/confstate.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakekube.h"
 #include "test/lib/fault.h"

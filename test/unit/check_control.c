@@ -10,7 +10,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/control.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakekube.h"

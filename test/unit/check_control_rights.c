@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/control.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakekube.h"

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/gossip/gossip_int.h"
 #include "speaker/gossip/lzw.h"
 #include "test/lib/fault.h"

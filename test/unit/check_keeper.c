@@ -13,7 +13,7 @@
 #include "common/base/json.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"
 #include "test/lib/unit.h"

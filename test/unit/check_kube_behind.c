@@ -4,7 +4,7 @@
 #include <poll.h>
 
 #include "common/api/slice.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "test/lib/kubeworld.h"
 
 /* The fake is the API server, on 127.0.0.1. Its Service has a port on which nobody listens yet. */

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/l2status.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakekube.h"

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/json.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "controller/leader.h"
 #include "controller/locks.h"
 #include "controller/secret.h"

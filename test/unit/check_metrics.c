@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"
 #include "test/lib/unit.h"

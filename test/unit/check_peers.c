@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakekube.h"
 #include "test/lib/unit.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "test/lib/scene.h"
 #include "test/lib/unit.h"
 

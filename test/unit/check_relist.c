@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/arp.h"
 #include "speaker/control.h"
 #include "test/lib/fakeapi.h"

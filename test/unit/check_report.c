@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/report.h"
 #include "test/lib/story.h"
 #include "test/lib/unit.h"

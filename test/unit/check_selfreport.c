@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "common/api/nodereport.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/selfreport.h"
 #include "test/lib/fakekube.h"
 #include "test/lib/fault.h"

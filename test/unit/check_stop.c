@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/stop.h"
+#include "common/runtime/signals.h"
 
 #include <signal.h>
 

@@ -11,8 +11,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/log.h"
-#include "common/procstat.h"
+#include "common/runtime/log.h"
+#include "common/runtime/procstat.h"
 #include "common/tlsctx.h"
 #include "test/lib/client.h"
 #include "test/lib/fault.h"

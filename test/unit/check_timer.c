@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <unistd.h>
 
-#include "common/timer.h"
+#include "common/runtime/timer.h"
 #include "test/lib/unit.h"
 
 struct world {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/trim.h"
+#include "common/runtime/memtrim.h"
 
-#include "common/procstat.h"
+#include "common/runtime/procstat.h"
 #include "test/lib/unit.h"
 
 #define M (1u << 20)

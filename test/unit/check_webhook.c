@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "common/kube/event.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "controller/certobj.h"
 #include "controller/inert.h"
 #include "test/lib/client.h"

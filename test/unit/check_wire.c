@@ -13,7 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/arp.h"
 #include "speaker/engine.h"
 #include "test/lib/fault.h"

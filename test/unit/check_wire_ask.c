@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "speaker/arp.h"
 #include "speaker/ndp.h"
 #include "test/lib/clock.h"

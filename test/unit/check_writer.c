@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "common/log.h"
+#include "common/runtime/log.h"
 #include "controller/writer.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* procstat - the process_* metrics that every Prometheus client library offers, from /proc. */
-#include "common/metrics.h"
+#include "common/runtime/metrics.h"
 
 struct procstat { /* series that could not be made stay NULL and are left out */
         struct series *resident, *virtual, *open_fds, *max_fds, *cpu, *start;

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/trim.h"
+#include "common/runtime/memtrim.h"
 
 #include <link.h>
 #include <malloc.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "common/procstat.h"
+#include "common/runtime/procstat.h"
 
 static int drop(struct dl_phdr_info *info, size_t size UNUSED, void *ctx UNUSED)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "common/progflags.h"
+#include "common/runtime/progflags.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/log.h"
+#include "common/runtime/log.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/procstat.h"
+#include "common/runtime/procstat.h"
 
 #include <dirent.h>
 #include <fcntl.h>
