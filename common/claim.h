@@ -2,8 +2,8 @@
 #pragma once
 /* claim - what one Service brings to the elections of its addresses: which it claims, where it has endpoints, which
  * advertisements serve it. Pure. Shared by the speaker and by whoever explains what speakers do. */
+#include "common/api/endpointslice.h"
 #include "common/api/service.h"
-#include "common/api/slice.h"
 #include "common/cluster.h"
 
 /* The addresses of the status without repetition, in its order, into @ips with room for s->n_ingress. ELECT_ANNOUNCED, or

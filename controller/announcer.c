@@ -10,8 +10,8 @@
 #include <sys/queue.h>
 #include <time.h>
 
+#include "common/api/endpointslice.h"
 #include "common/api/misc.h"
-#include "common/api/slice.h"
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
 #include "common/base/tree.h"

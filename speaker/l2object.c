@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/label.h"
 #include "common/base/fnv.h"
-#include "common/label.h"
 
 /* 64 bits tell apart what one node announces. */
 uint64_t l2object_identity(const char *node, const char *service_ns, const char *service_name)

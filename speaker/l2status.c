@@ -14,12 +14,12 @@
 #include <sys/queue.h>
 #include <unistd.h>
 
+#include "common/api/label.h"
 #include "common/base/backoff.h"
 #include "common/base/tree.h"
 #include "common/kube/informer.h"
 #include "common/kube/judge.h"
 #include "common/kube/peek.h"
-#include "common/label.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "speaker/l2object.h"

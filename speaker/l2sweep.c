@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/label.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/kube/stream.h"
-#include "common/label.h"
 #include "speaker/l2object.h"
 
 #define OBJECT_MAX ((size_t)1 << 20)

@@ -10,11 +10,11 @@
  * An advertisement with an error is left out; of a pool with an error those ranges count that could be read, and for
  * each Service what the controller says it gave it from there.
  * An address in several pools belongs to the oldest of them (then to the first by name). */
+#include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "common/api/slice.h"
 #include "common/elect.h"
 #include "common/members.h"
 #include "speaker/desired.h"

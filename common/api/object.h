@@ -6,10 +6,10 @@
  * once. Decoders are total: what the API server can store never fails to decode for its content; a field of an
  * unexpected type reads as absent. The only failures are ERR_MALFORMED (no metadata.name) and -ENOMEM.
  * A mistake in the content (a range that does not parse) is kept in the object as words, for its owner. */
+#include "common/api/selector.h"
 #include "common/base/arena.h"
 #include "common/base/ip.h"
 #include "common/base/json.h"
-#include "common/selector.h"
 
 struct object { /* first member of every decoded kind */
         struct arena *arena; /* owns this object and all it points to */

@@ -5,13 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/endpointslice.h"
+#include "common/api/event.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "common/api/slice.h"
-#include "common/api/told.h"
 #include "common/base/buf.h"
 #include "common/explain/writer.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/advert.h"
-#include "common/api/told.h"
+#include "common/api/event.h"
 #include "common/explain/doc.h"
 
 #define SERVICES_MAX 25 /* lines, unless all are asked for */

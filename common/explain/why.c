@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/announced.h"
-#include "common/api/told.h"
+#include "common/api/event.h"
 #include "common/explain/answers.h"
 #include "common/plan.h"
 

@@ -17,11 +17,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/api/label.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/kube/informer.h"
 #include "common/kube/judge.h"
-#include "common/label.h"
 #include "common/runtime/log.h"
 
 #define GROUP        "metallb.io"

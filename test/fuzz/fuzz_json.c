@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "common/api/slice.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,11 +2,11 @@
 #pragma once
 /* story - tells a view (speaker/view.h) what happens in a cluster, in short lines, and collects what it says. This node is
  * n1. Every failure ends the test. */
+#include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "common/api/slice.h"
 #include "speaker/view.h"
 
 #define STORY_OBJECTS_MAX 400

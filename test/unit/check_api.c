@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "common/api/slice.h"
 #include "common/base/buf.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

@@ -3,7 +3,7 @@
 #include <arpa/inet.h>
 #include <poll.h>
 
-#include "common/api/slice.h"
+#include "common/api/endpointslice.h"
 #include "common/runtime/log.h"
 #include "test/lib/kubeworld.h"
 

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "common/label.h"
+#include "common/api/label.h"
 #include "speaker/l2object.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/selector.h"
 #include "common/base/json.h"
-#include "common/selector.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/api/told.h"
+#include "common/api/event.h"
 
 #include <string.h>
 

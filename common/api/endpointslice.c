@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/api/slice.h"
+#include "common/api/endpointslice.h"
 
 #include <errno.h>
 #include <stdlib.h>

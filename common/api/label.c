@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/label.h"
+#include "common/api/label.h"
 
 #include <openssl/evp.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 /* A selector becomes a list of requirements: matchLabels first, in the order of their keys, each as In with one value, then
  * matchExpressions as written. Every requirement has a text of its own; equality of anything is equality of texts,
  * which is safe because keys and values are checked to be label keys and values, so they hold no separator. */
-#include "common/selector.h"
+#include "common/api/selector.h"
 
 #include <errno.h>
 #include <stdlib.h>
