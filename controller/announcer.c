@@ -15,10 +15,10 @@
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
 #include "common/base/tree.h"
-#include "common/kube/judge.h"
+#include "common/kube/denied.h"
+#include "common/kube/list_once.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
-#include "controller/look.h"
 #include "controller/speakers.h"
 
 #define SILENCE_MS 1500

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "common/api/misc.h"
-#include "common/kube/right.h"
+#include "common/kube/list_once.h"
+#include "common/kube/permission.h"
 #include "common/runtime/log.h"
-#include "controller/look.h"
 
 #define AGAIN_MS  120000
 #define DENIED_MS (60 * 60 * 1000u) /* the role may not look at Pods, which seldom changes */

@@ -13,7 +13,7 @@
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/kube/informer.h"
-#include "common/kube/right.h"
+#include "common/kube/permission.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/certobj.h"

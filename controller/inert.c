@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/api/misc.h"
-#include "controller/look.h"
+#include "common/kube/list_once.h"
 
 #define AGAIN_MS 600000
 #define LOOK_MS  30000

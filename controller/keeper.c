@@ -10,7 +10,7 @@
 #include "common/base/json.h"
 #include "common/base/tree.h"
 #include "common/kube/event.h"
-#include "common/kube/right.h"
+#include "common/kube/permission.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/patch.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/kube/right.h"
+#include "common/kube/permission.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/locks.h"

@@ -11,9 +11,9 @@
  *    Lease counts.
  *  - Who is refused the Lease leads by the record: at once where there is one, since then nobody leads by the Lease; after some
  *    seconds where there is neither a record nor that word; else only when the right is known to be missing
- *    (common/kube/right.h). By then every Lease that was held has run out.
+ *    (common/kube/permission.h). By then every Lease that was held has run out.
  * Who goes by the record, or by nothing, asks for the Lease again every minute, and goes by that as soon as it may. */
-#include "common/kube/right.h"
+#include "common/kube/permission.h"
 #include "controller/lease.h"
 
 #define LOCKS_LEASE      "metallb-controller"

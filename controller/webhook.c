@@ -16,11 +16,11 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
+#include "common/kube/list_once.h"
 #include "common/runtime/log.h"
 #include "common/serve.h"
 #include "controller/certstore.h"
 #include "controller/convert.h"
-#include "controller/look.h"
 
 #define CONNECTIONS 128
 #define BODIES_MAX  ((size_t)16 << 20) /* of all requests that are being read */

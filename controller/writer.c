@@ -11,7 +11,7 @@
 
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
-#include "common/kube/right.h"
+#include "common/kube/permission.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "controller/patch.h"

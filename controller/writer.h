@@ -7,7 +7,7 @@
  * their precondition they cannot be carried out twice. No answer at all, 429 and 503 hold everything back for a
  * while; other failures only that one job. Where a PATCH is refused (403) the object is read and PUT back instead. If
  * that works, the next seconds' jobs do the same, with one warning for each resource; once the right is known to be missing
- * (common/kube/right.h), PATCH is tried every ten minutes.
+ * (common/kube/permission.h), PATCH is tried every ten minutes.
  * Nothing is sent while conf.may_send() says no (not the leader, or not long enough). */
 #include "common/kube/kube.h"
 

@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "common/kube/curl_uv.h"
-#include "common/kube/exchange.h"
+#include "common/kube/request.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 

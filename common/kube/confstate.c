@@ -20,8 +20,8 @@
 #include "common/api/label.h"
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
+#include "common/kube/denied.h"
 #include "common/kube/informer.h"
-#include "common/kube/judge.h"
 #include "common/runtime/log.h"
 
 #define GROUP        "metallb.io"

@@ -9,8 +9,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/kube/event_book.h"
-#include "common/kube/judge.h"
+#include "common/kube/denied.h"
+#include "common/kube/event_correlator.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 

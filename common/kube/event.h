@@ -6,7 +6,7 @@
  * a minute (PATCH of count and lastTimestamp), never repeated. At most 100 new events a second and 25 per object per
  * five minutes are sent; others wait. What is dropped by a limit or given up is counted, and logged once a minute. While
  * the server does not answer everything waits. Needs create and patch on events. */
-#include "common/kube/event_book.h"
+#include "common/kube/event_correlator.h"
 #include "common/kube/kube.h"
 
 struct events;

@@ -29,7 +29,7 @@
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/base/fnv.h"
-#include "common/kube/judge.h"
+#include "common/kube/denied.h"
 #include "common/kube/peek.h"
 #include "common/kube/store.h"
 #include "common/kube/stream.h"

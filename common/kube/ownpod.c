@@ -9,7 +9,7 @@
 #include "common/base/backoff.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/kube/judge.h"
+#include "common/kube/denied.h"
 #include "common/runtime/log.h"
 
 struct ownpod {

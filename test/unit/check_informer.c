@@ -3,8 +3,8 @@
  * version, and fails in a way chosen for each request. What the informer tells is checked change by change. */
 #include "common/api/misc.h"
 #include "common/base/rng.h"
+#include "common/kube/denied.h"
 #include "common/kube/informer.h"
-#include "common/kube/judge.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fault.h"
 #include "test/lib/informodel.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/kube/right.h"
+#include "common/kube/permission.h"
 #include "test/lib/unit.h"
 
 /* What is heard of a right, second by second: r refused while other things are granted, g granted, a refused like all

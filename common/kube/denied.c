@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/kube/judge.h"
+#include "common/kube/denied.h"
 
 #include <errno.h>
 

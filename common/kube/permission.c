@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "common/kube/right.h"
+#include "common/kube/permission.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 /* An entry is always in the table, and in at most one list: "fresh" (first write, in the order said), "later" (by due time:
  * repeats and retries) or "kept" (nothing to write; oldest first, for forgetting). While a write is under way it is in
  * none. Thousands are kept, so these have only a digest of their texts: who says them again brings them. Pure. */
-#include "common/kube/event_book.h"
+#include "common/kube/event_correlator.h"
 
 #include <errno.h>
 #include <inttypes.h>

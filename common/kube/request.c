@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/kube/exchange.h"
+#include "common/kube/request.h"
 
 #include <errno.h>
 #include <stdio.h>

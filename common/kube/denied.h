@@ -2,7 +2,7 @@
 #pragma once
 /* judge - what a refusal by the API server is about: a right of ours, this moment, or one object. */
 #include "common/kube/kube.h"
-#include "common/kube/right.h"
+#include "common/kube/permission.h"
 
 /* How a request that needs @right ended. Returns @code, but -EAGAIN for a refusal (ERR_DENIED) that may pass. Credentials
  * that are not accepted (ERR_STRANGER) say nothing of it. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Informers that are closed as soon as they have listed: paging, decoding and retries are theirs. */
-#include "controller/look.h"
+#include "common/kube/list_once.h"
 
 #include <errno.h>
 #include <stdlib.h>
