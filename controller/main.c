@@ -13,11 +13,11 @@
 #include <unistd.h>
 
 #include "common/explain/explain.h"
+#include "common/http/telemetry.h"
 #include "common/kube/ownpod.h"
 #include "common/runtime/log.h"
 #include "common/runtime/memtrim.h"
 #include "common/runtime/signals.h"
-#include "common/telemetry.h"
 #include "controller/beside.h"
 #include "controller/inert.h"
 #include "controller/leader.h"

@@ -16,9 +16,9 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
+#include "common/http/server.h"
 #include "common/kube/list_once.h"
 #include "common/runtime/log.h"
-#include "common/serve.h"
 #include "controller/certstore.h"
 #include "controller/convert.h"
 

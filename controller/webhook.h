@@ -7,8 +7,8 @@
  * whoever leads, or listed when a question needs it. After a change of a pool the next question about pools waits a moment
  * for the watch to bring it, so that what was just admitted counts. Bounded: 128 connections, 7 MiB a body, few questions
  * that wait. */
+#include "common/http/tlsopt.h"
 #include "common/kube/informer.h"
-#include "common/tlsopt.h"
 #include "controller/admit.h"
 
 struct webhook;

@@ -15,10 +15,10 @@
 
 #include <openssl/crypto.h>
 
+#include "common/http/telemetry.h"
 #include "common/runtime/log.h"
 #include "common/runtime/memtrim.h"
 #include "common/runtime/signals.h"
-#include "common/telemetry.h"
 #include "speaker/control.h"
 #include "speaker/gossip/ringfiles.h"
 #include "speaker/options.h"

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/tlsctx.h"
+#include "common/http/tlsctx.h"
 #include "controller/certobj.h"
 
 #define NOW 1800000000

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "common/http/tlsctx.h"
 #include "common/runtime/log.h"
-#include "common/tlsctx.h"
 
 /* In callbacks: check's own assertions allocate, which would use up injected failures. */
 static void require(bool what)

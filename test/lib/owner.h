@@ -2,7 +2,7 @@
 #pragma once
 /* owner - the owner of a server under test. It answers a request with what was asked, "METHOD /path?query [token] body";
  * "/big" with OWNER_BIG letters, "/taken" with the same by serve_reply_take(), "/later" when told, "/never" not at all. */
-#include "common/serve.h"
+#include "common/http/server.h"
 #include "test/lib/client.h"
 
 #define OWNER_BIG ((size_t)1024 * 1024)

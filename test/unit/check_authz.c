@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The API server is a table of answers, the clock a number. */
-#include "common/authz.h"
+#include "common/http/authz.h"
 
 #include <errno.h>
 #include <stdio.h>

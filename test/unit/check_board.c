@@ -7,7 +7,7 @@
 #include <uv.h>
 
 #include "common/base/buf.h"
-#include "common/http.h"
+#include "common/http/parser.h"
 #include "controller/cert.h"
 #include "test/lib/unit.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/http.h"
+#include "common/http/parser.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

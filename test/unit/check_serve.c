@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A server and its clients in one thread on real loopback sockets: requests, answers, bounds, addresses. */
-#include "common/serve.h"
+#include "common/http/server.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A server and its clients in one thread on real loopback sockets: TLS, certificates, closing, and curl. */
-#include "common/serve.h"
+#include "common/http/server.h"
 
 #include <curl/curl.h>
 #include <errno.h>

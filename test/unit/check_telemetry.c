@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/telemetry.h"
+#include "common/http/telemetry.h"
 
 #include <errno.h>
 #include <math.h>
@@ -11,9 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/http/tlsctx.h"
 #include "common/runtime/log.h"
 #include "common/runtime/procstat.h"
-#include "common/tlsctx.h"
 #include "test/lib/client.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/tlsopt.h"
+#include "common/http/tlsopt.h"
 
 #include <errno.h>
 #include <openssl/ssl.h>

@@ -4,10 +4,10 @@
 #include <openssl/ssl.h>
 #include <sys/queue.h>
 
-#include "common/http.h"
+#include "common/http/parser.h"
+#include "common/http/server.h"
+#include "common/http/tlsctx.h"
 #include "common/runtime/log.h"
-#include "common/serve.h"
-#include "common/tlsctx.h"
 
 enum serve_drop { DROP_EVICTED, DROP_REFUSED, DROP_TIMEOUT, DROP_TLS, DROP_MALFORMED, N_DROPS };
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* telemetry - what a program shows of itself: /healthz and /readyz to the kubelet by plain HTTP, /metrics to
- * Prometheus by HTTPS with a check of who asks (common/authz.h), or by plain HTTP without one.
+ * Prometheus by HTTPS with a check of who asks (common/http/authz.h), or by plain HTTP without one.
  *
  * Health: "/healthz", "/readyz", also "/healthz/healthz", "/readyz/readyz": 200 "ok", or 503 with the reason; "?verbose"
  * lists the one check. Not ready while there is no usable certificate for metrics; when one that was in use has expired or
  * was replaced by a wrong one, "ok, but" and the words. Metrics: 200; 401 without or with a wrong token, 403, 500 when the API server did not say. */
+#include "common/http/tlsopt.h"
 #include "common/kube/kube.h"
 #include "common/runtime/metrics.h"
-#include "common/tlsopt.h"
 
 #define TELEMETRY_ANY_PORT (-1) /* in place of a port number; for tests */
 

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/telemetry.h"
+#include "common/http/telemetry.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/authz.h"
+#include "common/http/authz.h"
+#include "common/http/server.h"
+#include "common/http/tlsctx.h"
 #include "common/runtime/procstat.h"
-#include "common/serve.h"
-#include "common/tlsctx.h"
 
 /* A request for /metrics is either answered at once or waits for authz with its question as user pointer; on_gone drops
  * the question, so that a verdict always finds its request. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/authz.h"
+#include "common/http/authz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/http.h"
+#include "common/http/parser.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* serve - a small HTTP(S) server for health, metrics and webhooks: HTTP/1.1 (common/http.h) and OpenSSL on the caller's
+/* serve - a small HTTP(S) server for health, metrics and webhooks: HTTP/1.1 (common/http/parser.h) and OpenSSL on the caller's
  * libuv loop.
  *
  * Bounded: connections (beyond the limit the oldest idle one goes, then the slowest reader; requests under way stay and

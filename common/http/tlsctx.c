@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/tlsctx.h"
+#include "common/http/tlsctx.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/serve_conn.h"
+#include "common/http/server_conn.h"
 
 #include <errno.h>
 #include <netinet/in.h>

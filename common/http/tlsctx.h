@@ -6,7 +6,7 @@
  * counts references). A source may be read by one worker thread while the owner keeps using it. */
 #include <openssl/ssl.h>
 
-#include "common/serve.h"
+#include "common/http/server.h"
 
 struct tlsctx_source; /* an immutable copy of a struct serve_tls; counted, but only on the owner's thread */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/serve.h"
+#include "common/http/server.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -10,8 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/http/server_conn.h"
 #include "common/runtime/log.h"
-#include "common/serve_conn.h"
 
 /* The listener, the list of connections with its bounds, and the certificate files.
  *
