@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/advert.h"
-#include "common/overlap.h"
+#include "common/ipam/overlap.h"
 #include "controller/admit_int.h"
 
 #define BIT(kind) (1u << (kind))

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/overlap.h"
+#include "common/ipam/overlap.h"
 #include "controller/admit_int.h"
 
 #define NAMES_MAX 4 /* in the warning; a warning may have 256 bytes */

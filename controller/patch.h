@@ -10,7 +10,7 @@
 #include "common/api/l2adv.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/plan.h"
+#include "common/ipam/plan.h"
 
 enum patch_wish { PATCH_KEEP, PATCH_REMOVE, PATCH_SET };
 

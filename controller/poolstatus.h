@@ -3,7 +3,7 @@
 /* poolstatus - keeps status and metrics of IPAddressPools true: counters, whether the pool can be used (condition
  * metallb.io/Valid), and whether anybody answers for its addresses (metallb.io/Advertised). How often it writes, and what
  * it does where the CRD is MetalLB's own: keeper.h. */
-#include "common/ipam.h"
+#include "common/ipam/ipam.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
 #include "controller/adstatus.h"

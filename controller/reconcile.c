@@ -12,7 +12,7 @@
 #include "common/api/misc.h"
 #include "common/api/node.h"
 #include "common/base/buf.h"
-#include "common/ipam.h"
+#include "common/ipam/ipam.h"
 #include "common/kube/informer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"

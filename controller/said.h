@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* said - the events of one plan, kept until its write went through: an address is announced to people once it is true. */
+#include "common/ipam/plan.h"
 #include "common/kube/event.h"
-#include "common/plan.h"
 
 struct said;
 

@@ -7,10 +7,10 @@
  * only while the writer has room, oldest first at the start, then as things happen; Services that wait for what was just
  * freed come before everything else. A Service that somebody else keeps changing back is written more and more
  * rarely, up to once a minute. While a flood of them comes and the writer keeps up, news are read together. */
-#include "common/ipam.h"
+#include "common/ipam/ipam.h"
+#include "common/ipam/plan.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
-#include "common/plan.h"
 #include "controller/patch.h"
 #include "controller/writer.h"
 

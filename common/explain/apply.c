@@ -10,7 +10,7 @@
 #include "common/advert.h"
 #include "common/api/l2adv.h"
 #include "common/explain/home.h"
-#include "common/overlap.h"
+#include "common/ipam/overlap.h"
 
 void apply_say(struct apply *x, const char *fmt, ...)
 {

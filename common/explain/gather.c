@@ -13,9 +13,9 @@
 #include "common/explain/home.h"
 #include "common/explain/programs.h"
 #include "common/explain/writer.h"
+#include "common/ipam/plan.h"
 #include "common/kube/kube.h"
 #include "common/kube/stream.h"
-#include "common/plan.h"
 
 #define WRITERS_MAX 8 /* Services that share one address */
 #define OBJECT_MAX  (2u << 20) /* bytes of one object's JSON */

@@ -10,7 +10,7 @@
 #include "common/base/table.h"
 #include "common/claim.h"
 #include "common/explain/programs.h"
-#include "common/plan.h"
+#include "common/ipam/plan.h"
 
 struct outlook_claim { /* one address of one Service */
         struct ip ip;

@@ -8,7 +8,7 @@
 #include "common/announced.h"
 #include "common/api/event.h"
 #include "common/explain/answers.h"
-#include "common/plan.h"
+#include "common/ipam/plan.h"
 
 #define EVENTS_MAX 8
 

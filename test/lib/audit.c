@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "test/lib/audit.h"
 
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 static void audit_hold(const struct ipam *m, const struct ipam_hold *h)
 {

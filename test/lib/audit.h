@@ -3,7 +3,7 @@
 /* audit - every structure of an ipam against every other: a mistake fails the test. Slow, for small pools. */
 #include <check.h>
 
-#include "common/ipam.h"
+#include "common/ipam/ipam.h"
 
 /* An assertion of libcheck writes to a file each time: too slow for millions of them. */
 #define MUST(x) \

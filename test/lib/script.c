@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/ipam.h"
+#include "common/ipam/ipam.h"
 #include "test/lib/audit.h"
 #include "test/lib/fault.h"
 #include "test/lib/objects.h"

@@ -11,8 +11,8 @@
  * Words of a line are separated by blanks; in pool ranges "_" stands for a blank. KEY without "/" is in namespace "d".
  * Mistakes fail the test. */
 #include "common/base/buf.h"
-#include "common/ipam.h"
-#include "common/plan.h"
+#include "common/ipam/ipam.h"
+#include "common/ipam/plan.h"
 
 #define WORLD_POOLS 96
 #define WORLD_SVCS  2048

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Refusals as sentences, which stand in conditions and events. */
-#include "common/ipam.h"
+#include "common/ipam/ipam.h"
 #include "test/lib/unit.h"
 
 #define ONE .ip = { IP_V4, { 10, 0, 0, 1 } }

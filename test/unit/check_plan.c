@@ -6,7 +6,7 @@
  *   replace KEY        somebody puts the object there anew, without our annotation
  *   stale / fresh      writes are not (are again) seen in the cache
  *   logs               show log facts too                          class C    --lb-class     pools   counters */
-#include "common/plan.h"
+#include "common/ipam/plan.h"
 
 #include <errno.h>
 #include <stdio.h>

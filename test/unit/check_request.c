@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/request.h"
+#include "common/ipam/request.h"
 
 #include <errno.h>
 #include <stdlib.h>

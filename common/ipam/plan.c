@@ -6,7 +6,7 @@
  *
  * Nobody is told the same thing twice: a refusal is said when it is not what the condition says already, and all
  * events of a plan are dropped when they are those of the plan before (ipam_mark() remembers a hash of them). */
-#include "common/plan.h"
+#include "common/ipam/plan.h"
 
 #include <errno.h>
 #include <stdarg.h>

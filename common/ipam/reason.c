@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 #define ITEM_MAX 900 /* holds the longest item: names of Kubernetes objects end at 253 bytes */
 

@@ -35,7 +35,7 @@
  * - Two pools must not overlap: the younger one (creation time, then name) is bad. A bad pool hands out nothing; what is
  *   held from it stays held. */
 #include "common/api/pool.h"
-#include "common/request.h"
+#include "common/ipam/request.h"
 
 struct ipam;
 struct buf;

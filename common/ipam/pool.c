@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 static int range_key_cmp(const void *key, struct tree_node *node)
 {

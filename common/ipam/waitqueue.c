@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 #define TELL_MAX \
         16 /* who are told of another Service in their way, after one event; the others with the next ones */

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/base/fnv.h"
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 struct pick {
         struct ipam *m;

@@ -6,7 +6,7 @@
  * and would leave those they have: then all of them move in one step, and nobody else can come between. */
 #include <string.h>
 
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 struct ring {
         struct ipam *m;

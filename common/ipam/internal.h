@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "common/base/tree.h"
-#include "common/ipam.h"
+#include "common/ipam/ipam.h"
 
 struct ipam_svc;
 struct ipam_pool;

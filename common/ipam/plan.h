@@ -9,7 +9,7 @@
  *   a Service, or labels of its namespace, changed or are gone: plan_service() or plan_gone() for it
  *   pools or nodes changed: ipam_set_pools(), ipam_set_nodes()
  *   after each of these: while ((key = ipam_woken())) plan_service(key) */
-#include "common/ipam.h"
+#include "common/ipam/ipam.h"
 
 #define PLAN_POOL_ANNOTATION     "metallb.io/ip-allocated-from-pool"
 #define PLAN_OLD_POOL_ANNOTATION "metallb.universe.tf/ip-allocated-from-pool" /* taken off */

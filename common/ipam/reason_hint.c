@@ -3,7 +3,7 @@
  * or which is a node's. Pure. */
 #include <string.h>
 
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 #define LOOK_MAX \
         1000 /* addresses under the same key, and as many under others, for one that may have been meant */

@@ -2,7 +2,7 @@
 /* What another program wrote into a status, and which one, in words. Pure. */
 #include <string.h>
 
-#include "common/plan.h"
+#include "common/ipam/plan.h"
 
 const char *plan_theirs(struct arena *a, const struct ipam *m, const char *key, const struct service *s)
 {

@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 struct span_key {
         uint32_t order;

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 struct ipam_former *former_new(const char *name, uint64_t until_ms)
 {

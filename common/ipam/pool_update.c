@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 struct next { /* one pool of the new world */
         const struct pool *in;

@@ -3,14 +3,14 @@
  *
  * Everything that changes a holding goes through svc_set(): it takes all the memory it may need first, and then edits
  * without a way to fail. */
-#include "common/ipam.h"
+#include "common/ipam/ipam.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/fnv.h"
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 int ipam_new(struct ipam **ret, const struct ipam_conf *conf)
 {

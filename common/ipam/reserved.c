@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 #define LOOK_MAX 1000 /* addresses, for one that is in the way */
 

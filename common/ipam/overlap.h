@@ -3,7 +3,7 @@
 /* overlap - may a pool be stored beside the others? Who has a range that two pools claim an allocator decides, so that there
  * is one rule. Pure. */
 #include "common/api/pool.h"
-#include "common/ipam.h"
+#include "common/ipam/ipam.h"
 
 struct overlap {
         const char *error; /* what would be wrong; NULL: nothing */

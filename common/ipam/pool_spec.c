@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/ipam_int.h"
+#include "common/ipam/internal.h"
 
 static void add_ranges(struct buf *b, const struct ip_range *v, size_t n)
 {

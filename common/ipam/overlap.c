@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/overlap.h"
+#include "common/ipam/overlap.h"
 
 #include <errno.h>
 #include <stdlib.h>
