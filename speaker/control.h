@@ -8,8 +8,8 @@
  * over at most every few tens of milliseconds. */
 #include <uv.h>
 
+#include "common/election/members.h"
 #include "common/kube/kube.h"
-#include "common/members.h"
 #include "common/runtime/metrics.h"
 #include "speaker/desired.h"
 #include "speaker/wire.h"

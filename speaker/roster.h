@@ -2,7 +2,7 @@
 #pragma once
 /* roster - on which nodes a living speaker is known, and what it tells of its links: the ring's members as the control loop
  * sees them. Pure. */
-#include "common/members.h"
+#include "common/election/members.h"
 #include "speaker/meta.h"
 #include "speaker/wire.h"
 

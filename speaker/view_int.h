@@ -2,7 +2,7 @@
 #pragma once
 /* view_int - what the files of view share among themselves; nobody else includes it. Pure. */
 #include "common/base/table.h"
-#include "common/claim.h"
+#include "common/election/claim.h"
 #include "speaker/ifset.h"
 #include "speaker/view.h"
 

@@ -8,7 +8,7 @@
 #include "common/api/pool.h"
 #include "common/api/service.h"
 #include "common/base/table.h"
-#include "common/claim.h"
+#include "common/election/claim.h"
 #include "common/explain/programs.h"
 #include "common/ipam/plan.h"
 

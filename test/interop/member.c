@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/elect.h"
+#include "common/election/elect.h"
 #include "common/runtime/log.h"
 #include "speaker/gossip/gossip.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "common/elect.h"
+#include "common/election/elect.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

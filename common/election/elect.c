@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* elect - Pure. One linear pass decides who is able, a second one hashes only those that can still win.
  * Digests are kept in the places, so that ranking everybody later hashes nobody twice. */
-#include "common/elect.h"
+#include "common/election/elect.h"
 
 #include <errno.h>
 #include <openssl/evp.h>

@@ -4,7 +4,7 @@
  * advertisements serve it. Pure. Shared by the speaker and by whoever explains what speakers do. */
 #include "common/api/endpointslice.h"
 #include "common/api/service.h"
-#include "common/cluster.h"
+#include "common/election/cluster.h"
 
 /* The addresses of the status without repetition, in its order, into @ips with room for s->n_ingress. ELECT_ANNOUNCED, or
  * why it claims none; @s may be NULL. */

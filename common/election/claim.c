@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/claim.h"
+#include "common/election/claim.h"
 
 enum elect_reason claim_addresses(
         const struct service *s, const char *lb_class, struct ip *ips, size_t *ret_n)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cluster - Pure. What a kubelet reports about its Node every few minutes, and the controller's counters in a
  * pool's status, are no change here: only labels, conditions and specs that an election reads are. */
-#include "common/cluster.h"
+#include "common/election/cluster.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -6,8 +6,8 @@
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"
-#include "common/elect.h"
-#include "common/members.h"
+#include "common/election/elect.h"
+#include "common/election/members.h"
 
 struct cluster_ad {
         struct elect_ad elect; /* first: what an election reads */
