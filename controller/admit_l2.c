@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/advert.h"
+#include "common/diagnose/l2adv.h"
 #include "common/ipam/overlap.h"
 #include "controller/admit_int.h"
 

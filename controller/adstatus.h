@@ -2,7 +2,7 @@
 #pragma once
 /* adstatus - says on each L2Advertisement whether it can be used (condition metallb.io/Valid) and whether all it says has
  * an effect (metallb.io/Effective), and tells which pools are advertised. What is wrong is logged once, too. */
-#include "common/advert.h"
+#include "common/diagnose/l2adv.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
 #include "controller/writer.h"

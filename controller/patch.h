@@ -6,10 +6,10 @@
  * and conditions from it together, replaces the ingress list as a whole (it has no merge key), merges conditions by
  * type, and refuses it with 409 when metadata.resourceVersion is stale. Custom resources know no strategic merge: a pool's
  * status is a JSON merge patch (RFC 7396), where a list is always replaced as a whole. */
-#include "common/announced.h"
 #include "common/api/l2adv.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/diagnose/condition.h"
 #include "common/ipam/plan.h"
 
 enum patch_wish { PATCH_KEEP, PATCH_REMOVE, PATCH_SET };

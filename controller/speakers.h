@@ -2,7 +2,7 @@
 #pragma once
 /* speakers - which speakers live, and what they hear on the LAN, as their ConfigurationStates and Pods say. Judged anew half a
  * second after any of those, or a Node, has changed. What may not be read is not known, and blames nobody. */
-#include "common/announced.h"
+#include "common/diagnose/condition.h"
 #include "common/kube/informer.h"
 
 struct speakers;

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/advert.h"
+#include "common/diagnose/l2adv.h"
 #include "common/runtime/log.h"
 
 #define LINES_MAX 64

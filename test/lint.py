@@ -27,7 +27,7 @@ IMPURE = re.compile(
     r'#include\s+(<uv\.h>|<curl/|<pcap|<sys/socket\.h>|<libwebsockets\.h>|<libmnl|"common/log\.h"|"common/kube/kube\.h")'
     r"|(?<![A-Za-z0-9_])(getenv|time|clock_gettime|gettimeofday|random|getrandom|uv_now|uv_hrtime)\s*\("
 )
-EXPLAINS = ("common/explain/", "common/announced.c", "cli/", "controller/main.c", "test/")  # who may include common/explain/
+EXPLAINS = ("common/explain/", "common/diagnose/condition.c", "cli/", "controller/main.c", "test/")  # who may include common/explain/
 ZERO_TIMER = re.compile(r"uv_timer_start\s*\([^;]*\b0,\s*0\s*\)")
 PURE_MARK = re.compile(r"\bPure[.:]")
 CALLS_WITH_EFFECT = re.compile(r"\bassert\s*\([^;]*(\+\+|--|[^=!<>]=[^=])")

@@ -3,7 +3,7 @@
 /* answers - the commands: each writes one page about an outlook. Pure.
  * All return one of enum answer, or a negative code with words. */
 #include "common/base/err.h"
-#include "common/explain/judge.h"
+#include "common/diagnose/service.h"
 #include "common/explain/page.h"
 #include "common/explain/rights.h"
 

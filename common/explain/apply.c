@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/advert.h"
 #include "common/api/l2adv.h"
-#include "common/explain/home.h"
+#include "common/diagnose/l2adv.h"
+#include "common/diagnose/namespace.h"
 #include "common/ipam/overlap.h"
 
 void apply_say(struct apply *x, const char *fmt, ...)

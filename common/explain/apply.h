@@ -2,8 +2,8 @@
 #pragma once
 /* apply - the pools and advertisements of a cluster once files were applied to them, or why they would be refused. Pure.
  * One object after the other, as kubectl does and as the webhooks judge: two pools may not overlap in between either. */
-#include "common/announced.h"
-#include "common/explain/snapshot.h"
+#include "common/diagnose/condition.h"
+#include "common/diagnose/snapshot.h"
 
 struct apply_note {
         const char *text;

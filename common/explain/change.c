@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/diagnose/completeness.h"
+#include "common/diagnose/link_rank.h"
 #include "common/explain/apply.h"
 #include "common/explain/doc.h"
-#include "common/explain/links.h"
-#include "common/explain/whole.h"
 
 enum what { RENUMBERED, RELEASED, GIVEN, SILENCED, ANNOUNCED, MOVED, WHATS };
 

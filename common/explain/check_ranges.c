@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "common/base/yaml.h"
+#include "common/diagnose/link_rank.h"
 #include "common/explain/check.h"
-#include "common/explain/links.h"
 
 #define ROWS_MAX 5 /* of one pool; there may be thousands of ranges */
 

@@ -10,11 +10,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/diagnose/completeness.h"
+#include "common/diagnose/namespace.h"
+#include "common/diagnose/pods.h"
 #include "common/explain/gather.h"
-#include "common/explain/home.h"
 #include "common/explain/options.h"
-#include "common/explain/programs.h"
-#include "common/explain/whole.h"
 #include "common/kube/execrun.h"
 #include "common/runtime/log.h"
 

@@ -10,9 +10,9 @@
 
 #include "common/api/misc.h"
 #include "common/api/service.h"
-#include "common/explain/home.h"
-#include "common/explain/programs.h"
-#include "common/explain/writer.h"
+#include "common/diagnose/foreign_lb.h"
+#include "common/diagnose/namespace.h"
+#include "common/diagnose/pods.h"
 #include "common/ipam/plan.h"
 #include "common/kube/kube.h"
 #include "common/kube/stream.h"

@@ -7,10 +7,10 @@
 
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
+#include "common/diagnose/completeness.h"
 #include "common/explain/gather.h"
 #include "common/explain/misread.h"
 #include "common/explain/schema.h"
-#include "common/explain/whole.h"
 
 static int read_all(struct buf *ret, const char *path, struct err *e)
 {

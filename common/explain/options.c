@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/explain/whole.h"
+#include "common/diagnose/completeness.h"
 
 #define FOR(c)  (1u << (c))
 #define FOR_ALL 0xffffffffu

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/diagnose/completeness.h"
 #include "common/explain/answers.h"
-#include "common/explain/whole.h"
 
 static void heads(struct grid *g, const char *const *names, size_t n)
 {

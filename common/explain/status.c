@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/advert.h"
 #include "common/api/event.h"
+#include "common/diagnose/l2adv.h"
 #include "common/explain/doc.h"
 
 #define SERVICES_MAX 25 /* lines, unless all are asked for */

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/announced.h"
 #include "common/api/event.h"
+#include "common/diagnose/condition.h"
 #include "common/explain/answers.h"
 #include "common/ipam/plan.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/advert.h"
+#include "common/diagnose/l2adv.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/announced.h"
+#include "common/diagnose/condition.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,9 +5,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/announced.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/diagnose/condition.h"
 #include "test/lib/scene.h"
 #include "test/lib/unit.h"
 

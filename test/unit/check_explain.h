@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/yaml.h"
-#include "common/explain/snapshot.h"
+#include "common/diagnose/snapshot.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/judge.h"
+#include "common/diagnose/service.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -8,10 +8,10 @@
 
 #include "common/base/buf.h"
 #include "common/base/mac.h"
-#include "common/explain/home.h"
-#include "common/explain/links.h"
-#include "common/explain/whole.h"
-#include "common/explain/writer.h"
+#include "common/diagnose/completeness.h"
+#include "common/diagnose/foreign_lb.h"
+#include "common/diagnose/link_rank.h"
+#include "common/diagnose/namespace.h"
 
 #define NAMES_MAX 6 /* of a list of names */
 

@@ -4,7 +4,7 @@
  * Speakers settle the same among themselves (speaker/duty.h): who has none of the interfaces that he may use is passed over,
  * and who is on the address's subnet goes before who is not. MetalLB's speakers know nothing of that: one of theirs that is first
  * has the address, and else none of them. */
-#include "common/explain/outlook.h"
+#include "common/diagnose/model.h"
 
 enum links {
         LINKS_FINE, /* or nothing is known of them */

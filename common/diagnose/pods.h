@@ -2,7 +2,7 @@
 #pragma once
 /* programs - the pods of controller and speakers: which they are, and what their flags and images tell. Pure. */
 #include "common/api/misc.h"
-#include "common/explain/snapshot.h"
+#include "common/diagnose/snapshot.h"
 
 bool pod_is_speaker(const struct pod *p);
 bool pod_is_controller(const struct pod *p);

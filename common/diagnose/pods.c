@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/programs.h"
+#include "common/diagnose/pods.h"
 
 #include <string.h>
 

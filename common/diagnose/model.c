@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/outlook.h"
+#include "common/diagnose/model.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/announced.h"
 #include "common/api/event.h"
-#include "common/explain/links.h"
+#include "common/diagnose/condition.h"
+#include "common/diagnose/link_rank.h"
 
 /* ---- what speakers say ---- */
 

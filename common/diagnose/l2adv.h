@@ -4,10 +4,10 @@
  *
  * Which pools it selects: l2adv_covers(). It selects the nodes that one of its node selectors matches; without any,
  * every node. */
-#include "common/announced.h"
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"
+#include "common/diagnose/condition.h"
 
 struct advert_world { /* lists by name; borrowed */
         const struct object **pools;

@@ -2,7 +2,7 @@
 #pragma once
 /* home - the namespace of the installation: found from who runs there, and what is elsewhere left out. Pure.
  * Pools and advertisements count only where the programs are; anybody may have left some in another namespace. */
-#include "common/explain/snapshot.h"
+#include "common/diagnose/snapshot.h"
 
 #define HOME_NAMESPACE "metallb-system" /* unless it is found or told */
 

@@ -8,8 +8,8 @@
 #include "common/api/pool.h"
 #include "common/api/service.h"
 #include "common/base/table.h"
+#include "common/diagnose/pods.h"
 #include "common/election/claim.h"
-#include "common/explain/programs.h"
 #include "common/ipam/plan.h"
 
 struct outlook_claim { /* one address of one Service */

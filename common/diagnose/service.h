@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* judge - what is the matter with one Service, worst first, in words for its owner. Pure. What `kubectl metallb why` says, and
- * the Service's condition metallb.io/Announced (common/announced.h).
+ * the Service's condition metallb.io/Announced (common/diagnose/condition.h).
  * Each cause is one row of what can be seen: an election's outcome, an allocation's refusal, or what speakers report. */
-#include "common/explain/outlook.h"
+#include "common/diagnose/model.h"
 
 enum level { LEVEL_GOOD, LEVEL_NOTE, LEVEL_WARN, LEVEL_BAD };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/announced.h"
+#include "common/diagnose/condition.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -10,7 +10,7 @@
 #include "common/api/l2adv.h"
 #include "common/api/pool.h"
 #include "common/base/fnv.h"
-#include "common/explain/judge.h"
+#include "common/diagnose/service.h"
 
 #define STATE_PREFIX "speaker-"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "common/advert.h"
+#include "common/diagnose/l2adv.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/links.h"
+#include "common/diagnose/link_rank.h"
 
 #include <errno.h>
 #include <string.h>

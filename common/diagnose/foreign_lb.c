@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/writer.h"
+#include "common/diagnose/foreign_lb.h"
 
 #include <errno.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 /* announced - the words of the Service condition metallb.io/Announced: who announces it, and if nobody does, or the LAN hears
  * somebody else, why. Pure.
  *
- * Which speakers live, and what is wrong, is what `kubectl metallb why` says in its first line: both ask common/explain/judge.h. */
+ * Which speakers live, and what is wrong, is what `kubectl metallb why` says in its first line: both ask common/diagnose/service.h. */
 #include "common/api/nodereport.h"
 #include "common/api/service.h"
 
@@ -79,7 +79,7 @@ struct announced_speakers { /* what speakers say of each other, of themselves an
 };
 /* From nodes, states and pods of @l. 0 or -ENOMEM. */
 int announced_ask(struct announced_speakers *ret, const struct announced_lists *l) MUST_CHECK;
-struct outlook; /* common/explain/outlook.h, for those who may include it */
+struct outlook; /* common/diagnose/model.h, for those who may include it */
 int announced_ask_outlook(struct announced_speakers *ret, struct outlook *w) MUST_CHECK;
 void announced_speakers_fini(struct announced_speakers *s); /* idempotent */
 const struct announced_node *announced_node(

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/whole.h"
+#include "common/diagnose/completeness.h"
 
 #include <string.h>
 
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "common/explain/home.h"
+#include "common/diagnose/namespace.h"
 
 #define FILE_MAX 48 /* of its name in words, for which there is little room */
 

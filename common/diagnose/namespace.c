@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/home.h"
+#include "common/diagnose/namespace.h"
 
 #include <string.h>
 
-#include "common/explain/programs.h"
+#include "common/diagnose/pods.h"
 
 static bool tells(enum snapshot_kind kind, const struct object *o)
 {

@@ -2,7 +2,7 @@
 #pragma once
 /* whole - whether files that somebody saved of a cluster hold what an answer needs. Pure.
  * `kubectl get ... > FILE` leaves a file also when it fails. */
-#include "common/explain/snapshot.h"
+#include "common/diagnose/snapshot.h"
 
 /* What saves a cluster; people put "> FILE" behind it. */
 #define WHOLE_SAVE \

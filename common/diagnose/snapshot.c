@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/snapshot.h"
+#include "common/diagnose/snapshot.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 #include "common/api/pool.h"
 #include "common/api/service.h"
 #include "common/base/buf.h"
-#include "common/explain/writer.h"
+#include "common/diagnose/foreign_lb.h"
 
 /* ---- facts ---- */
 

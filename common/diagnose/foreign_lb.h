@@ -2,7 +2,7 @@
 #pragma once
 /* writer - what another load balancer left in a Service's status, and who that was. Pure.
  * The API server notes who wrote which field (metadata.managedFields); where it is not there, what stands in the status tells. */
-#include "common/explain/outlook.h"
+#include "common/diagnose/model.h"
 
 /* A struct fact of a Service: its text is service_ingress_manager(), or "". */
 int writer_decode(struct object **ret, const cJSON *json) MUST_CHECK;
