@@ -130,22 +130,24 @@ define archive
 $(O)/$(1).a: $(filter $(O)/$(1)/%,$(LIBOBJ))
 	$(Q)mkdir -p $$(@D); rm -f $$@; $(AR) rcsD $$@ $$^
 endef
-$(foreach a,common $(PROGS),$(eval $(call archive,$(a))))
+$(foreach a,common $(ROOMS),$(eval $(call archive,$(a))))
 
 LINK = @mkdir -p $(@D); $(if $(V),,echo '  LD    $@')
 $(PROGS:%=$(BIN)/%): $(BIN)/%: $(O)/%/main.o $(O)/%.a
-$(BIN)/kubectl-metallb: $(O)/cli/main.o
+$(BIN)/controller: $(O)/cli.a
+$(BIN)/kubectl-metallb: $(O)/cli/main.o $(O)/cli.a
 $(BINS): $(O)/common.a $(O)/lean
 	$(LINK)
-	$(Q)$(CC) $(LDALL) -Wl,--gc-sections $(if $(STATIC),-Wl$(comma)-Map=$@.map) -o $@ $(filter-out %/lean $<,$^) $< $(LEANLIBS)
+	$(Q)$(CC) $(LDALL) -Wl,--gc-sections $(if $(STATIC),-Wl$(comma)-Map=$@.map) -o $@ $(filter %.o,$^) \
+		$(filter-out %/common.a,$(filter %.a,$^)) $(O)/common.a $(LEANLIBS)
 # Linked statically, the tests must fail allocations of ours and not of the libraries: so ours are wrapped beforehand.
 # On ARMv7 libc brings its own clock along with something else; that of test/lib/clock.c is the first, and counts.
-$(UNITS): $(BIN)/unit/%: $(O)/test/unit/%.o $(HELP) $(PROGS:%=$(O)/%.a) $(O)/common.a
+$(UNITS): $(BIN)/unit/%: $(O)/test/unit/%.o $(HELP) $(ROOMS:%=$(O)/%.a) $(O)/common.a
 	$(LINK)
 	$(Q)$(if $(STATIC),$(CC) -r $(WRAP) -o $@.o $^ && $(CC) $(LDALL) $(if $(ARM32),-z muldefs) -o $@ $@.o $(TLIBS) $(LEANLIBS) && rm $@.o, \
 		$(CC) $(LDALL) $(WRAP) -o $@ $^ $(TLIBS) $(LIBS))
 $(FUZZERS): $(BIN)/fuzz/%: $(O)/test/fuzz/%.o $(if $(filter fuzz,$(VARIANT)),,$(O)/test/fuzz/replay.o) \
-		$(PROGS:%=$(O)/%.a) $(O)/common.a
+		$(ROOMS:%=$(O)/%.a) $(O)/common.a
 	$(LINK)
 	$(Q)$(CC) $(LDALL) $(if $(filter fuzz,$(VARIANT)),-fsanitize=fuzzer) -o $@ $^ $(LIBS)
 $(SIM): $(SIMOBJ) $(O)/speaker.a $(O)/common.a

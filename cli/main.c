@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/explain/explain.h"
+#include "cli/cli.h"
 
 int main(int argc, char **argv)
 {

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/explain/explain.h"
+#include "cli/cli.h"
 #include "common/http/telemetry.h"
 #include "common/kube/ownpod.h"
 #include "common/runtime/log.h"

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "common/explain/answers.h"
+#include "cli/commands.h"
 #include "test/lib/fault.h"
 #include "test/unit/check_explain.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The preflight: rows that are wrong, and rows that must not be. */
-#include "common/explain/answers.h"
+#include "cli/commands.h"
 #include "test/unit/check_explain.h"
 
 #define VIP(env, args) \

@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/commands.h"
+#include "cli/fetch.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/model.h"
-#include "common/explain/answers.h"
-#include "common/explain/gather.h"
 #include "test/unit/check_explain.h"
 
 #define SAVE ": save the cluster with `kubectl get -A -o yaml svc,endpointslices,"

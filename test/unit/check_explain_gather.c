@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One look at a cluster: what is asked for, and what comes of it. The API server is another process, since a look blocks. */
-#include "common/explain/gather.h"
+#include "cli/fetch.h"
 
 #include <signal.h>
 #include <stdio.h>

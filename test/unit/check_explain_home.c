@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Where the installation is, and which pods are its programs. */
+#include "cli/commands.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
-#include "common/explain/answers.h"
 #include "test/unit/check_explain.h"
 
 #define IN(kind, ns, name) \

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The whole program on files: what it prints, and its exit code. */
-#include "common/explain/explain.h"
+#include "cli/cli.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -2,8 +2,8 @@
 /* What files would change in the small cluster, and what of them would be refused. */
 #include <errno.h>
 
+#include "cli/commands.h"
 #include "common/diagnose/namespace.h"
-#include "common/explain/answers.h"
 #include "test/lib/fault.h"
 #include "test/unit/check_explain.h"
 

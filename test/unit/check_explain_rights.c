@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What `check` asks about is what the manifests grant: no more, no less. */
-#include "common/explain/rights.h"
+#include "cli/check_rbac.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/schema.h"
 #include "common/base/yaml.h"
-#include "common/explain/schema.h"
 #include "test/lib/unit.h"
 
 #define OF(kind) "apiVersion: metallb.io/v1beta1\nkind: " kind "\nmetadata: {name: a}\n"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of speakers. */
-#include "common/explain/answers.h"
+#include "cli/commands.h"
 #include "test/unit/check_explain.h"
 
 #define RING(joined, alive, members) \

@@ -2,7 +2,7 @@
 /* The whole installation at one look. */
 #include <errno.h>
 
-#include "common/explain/answers.h"
+#include "cli/commands.h"
 #include "test/lib/fault.h"
 #include "test/unit/check_explain.h"
 

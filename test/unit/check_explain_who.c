@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Questions about one address. */
-#include "common/explain/answers.h"
+#include "cli/commands.h"
 #include "test/unit/check_explain.h"
 
 #define DUAL \

@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <string.h>
 
+#include "cli/encode.h"
+#include "cli/options.h"
+#include "cli/table.h"
 #include "common/base/yaml.h"
-#include "common/explain/doc.h"
-#include "common/explain/options.h"
-#include "common/explain/page.h"
 #include "test/lib/unit.h"
 
 #define WORDS_MAX 20

@@ -2,9 +2,9 @@
 #pragma once
 /* options - what a person typed: a command, its words and its flags, in any order; help and completion come from the same
  * tables. Pure. */
+#include "cli/commands.h"
 #include "common/base/buf.h"
 #include "common/base/err.h"
-#include "common/explain/answers.h"
 
 enum command {
         COMMAND_NONE,

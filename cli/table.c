@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/page.h"
+#include "cli/table.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/check.h"
+#include "cli/check.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/rights.h"
+#include "cli/check_rbac.h"
 
 #include <string.h>
 

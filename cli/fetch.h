@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* gather - fills a snapshot: from the API server, or from files. Blocks until it is done. */
-#include "common/explain/answers.h"
+#include "cli/commands.h"
 #include "common/kube/conf.h"
 
 #define GATHER_FILE_MAX ((size_t)512 << 20) /* bytes of one file; as YAML a tenth of it */

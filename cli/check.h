@@ -2,7 +2,7 @@
 #pragma once
 /* check - what in this cluster would keep layer 2 from working, one row a question: check.c, and check_ranges.c for what pools
  * overlap. Pure. What the API cannot show is said to be unknown, never guessed. */
-#include "common/explain/answers.h"
+#include "cli/commands.h"
 
 enum mark { MARK_OK, MARK_UNKNOWN, MARK_WARN, MARK_FAIL };
 

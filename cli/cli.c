@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/explain.h"
+#include "cli/cli.h"
 
 #include <errno.h>
 #include <malloc.h>
@@ -10,11 +10,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cli/fetch.h"
+#include "cli/options.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
-#include "common/explain/gather.h"
-#include "common/explain/options.h"
 #include "common/kube/execrun.h"
 #include "common/runtime/log.h"
 

@@ -2,10 +2,10 @@
 #pragma once
 /* answers - the commands: each writes one page about an outlook. Pure.
  * All return one of enum answer, or a negative code with words. */
+#include "cli/check_rbac.h"
+#include "cli/table.h"
 #include "common/base/err.h"
 #include "common/diagnose/service.h"
-#include "common/explain/page.h"
-#include "common/explain/rights.h"
 
 enum answer { /* exit codes */
         ANSWER_FINE = 0,

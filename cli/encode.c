@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/doc.h"
+#include "cli/encode.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* doc - answers for programs: JSON written member by member, then shown as JSON or YAML for people to read too. Pure. */
+#include "cli/commands.h"
 #include "common/base/buf.h"
-#include "common/explain/answers.h"
 
 struct doc {
         struct buf text; /* compact JSON */

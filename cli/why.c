@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/commands.h"
 #include "common/api/event.h"
 #include "common/diagnose/condition.h"
-#include "common/explain/answers.h"
 #include "common/ipam/plan.h"
 
 #define EVENTS_MAX 8

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "cli/commands.h"
 #include "common/diagnose/completeness.h"
-#include "common/explain/answers.h"
 
 static void heads(struct grid *g, const char *const *names, size_t n)
 {

@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/encode.h"
+#include "cli/plan_apply.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/link_rank.h"
-#include "common/explain/apply.h"
-#include "common/explain/doc.h"
 
 enum what { RENUMBERED, RELEASED, GIVEN, SILENCED, ANNOUNCED, MOVED, WHATS };
 

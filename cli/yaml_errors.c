@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/misread.h"
+#include "cli/yaml_errors.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 /* One look at the cluster, in rounds, each of requests at once over one connection: every list; the other Services, where the
  * one that is asked about lacks something that they may have; pods, once it is known where they are; rights. Where a user
  * may not list kinds of MetalLB in all namespaces, its own namespace is tried. */
-#include "common/explain/gather.h"
+#include "cli/fetch.h"
 
 #include <errno.h>
 #include <stdlib.h>

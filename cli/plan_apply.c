@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/apply.h"
+#include "cli/plan_apply.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/encode.h"
 #include "common/api/event.h"
 #include "common/diagnose/l2adv.h"
-#include "common/explain/doc.h"
 
 #define SERVICES_MAX 25 /* lines, unless all are asked for */
 #define PROBLEMS_MAX 25

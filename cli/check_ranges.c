@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/check.h"
 #include "common/base/yaml.h"
 #include "common/diagnose/link_rank.h"
-#include "common/explain/check.h"
 
 #define ROWS_MAX 5 /* of one pool; there may be thousands of ranges */
 

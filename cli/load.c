@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/fetch.h"
+#include "cli/schema.h"
+#include "cli/yaml_errors.h"
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
 #include "common/diagnose/completeness.h"
-#include "common/explain/gather.h"
-#include "common/explain/misread.h"
-#include "common/explain/schema.h"
 
 static int read_all(struct buf *ret, const char *path, struct err *e)
 {

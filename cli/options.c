@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/options.h"
+#include "cli/options.h"
 
 #include <errno.h>
 #include <stdlib.h>

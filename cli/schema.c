@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "common/explain/schema.h"
+#include "cli/schema.h"
 
 #include <errno.h>
 #include <math.h>
