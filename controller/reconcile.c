@@ -19,7 +19,7 @@
 #include "controller/adstatus.h"
 #include "controller/announcer.h"
 #include "controller/poolstatus.h"
-#include "controller/services.h"
+#include "controller/service/reconciler.h"
 #include "controller/writer.h"
 
 #define NODES_LIST_MS  60000 /* when they can be listed but not watched */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "controller/content.h"
+#include "controller/service/drift.h"
 
 #include "test/lib/objects.h"
 #include "test/lib/unit.h"

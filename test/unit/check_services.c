@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* When a Service is looked at, written and spoken of, before the whole controller shell. */
-#include "controller/services.h"
+#include "controller/service/reconciler.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -6,7 +6,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "controller/services.h"
+#include "controller/service/reconciler.h"
 #include "test/lib/scene.h"
 #include "test/lib/unit.h"
 

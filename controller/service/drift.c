@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "controller/content.h"
+#include "controller/service/drift.h"
 
 #include <string.h>
 

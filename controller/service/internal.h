@@ -5,10 +5,10 @@
 
 #include "common/base/backoff.h"
 #include "common/base/tree.h"
-#include "controller/content.h"
-#include "controller/said.h"
-#include "controller/services.h"
-#include "controller/tally.h"
+#include "controller/service/drift.h"
+#include "controller/service/metrics.h"
+#include "controller/service/pending_events.h"
+#include "controller/service/reconciler.h"
 
 enum state { IDLE, QUEUED, WRITING, WAITING };
 

@@ -5,7 +5,7 @@
 #include "common/base/fnv.h"
 #include "common/kube/peek.h"
 #include "common/runtime/log.h"
-#include "controller/services_int.h"
+#include "controller/service/internal.h"
 
 #define ECHO_MS       30000 /* for our write to come back by the watch; then the Service is looked at anyway */
 #define RIVAL_MS      2000 /* for the newer object after a conflict */

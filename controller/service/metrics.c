@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "controller/tally.h"
+#include "controller/service/metrics.h"
 
 #include <string.h>
 

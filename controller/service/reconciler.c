@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whose turn it is. What happens in a turn is in services_write.c. */
-#include "controller/services_int.h"
+#include "controller/service/internal.h"
 
 #include <errno.h>
 #include <stdlib.h>

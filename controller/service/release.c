@@ -3,7 +3,7 @@
  * it next waits for that. */
 #include <errno.h>
 
-#include "controller/services_int.h"
+#include "controller/service/internal.h"
 
 #define LEAVING_MS   10000 /* for somebody else's write, before it is said */
 #define SAY_AGAIN_MS 600000

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "controller/said.h"
+#include "controller/service/pending_events.h"
 
 #include <errno.h>
 #include <string.h>
