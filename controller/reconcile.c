@@ -16,11 +16,11 @@
 #include "common/kube/informer.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
-#include "controller/adstatus.h"
-#include "controller/announcer.h"
-#include "controller/poolstatus.h"
 #include "controller/service/reconciler.h"
-#include "controller/writer.h"
+#include "controller/status/announced.h"
+#include "controller/status/l2adv.h"
+#include "controller/status/pool.h"
+#include "controller/status/writer.h"
 
 #define NODES_LIST_MS  60000 /* when they can be listed but not watched */
 #define NODES_AGAIN_MS 600000 /* when they cannot be listed */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* content - what stands in a Service as one number, to see that somebody keeps changing it back. Pure. */
-#include "controller/patch.h"
+#include "controller/status/patch.h"
 
 /* Of what a plan would leave in the object, whatever is there now. */
 uint64_t content_of_plan(const struct plan *p, const struct patch_announced *w);

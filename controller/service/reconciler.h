@@ -11,8 +11,8 @@
 #include "common/ipam/plan.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
-#include "controller/patch.h"
-#include "controller/writer.h"
+#include "controller/status/patch.h"
+#include "controller/status/writer.h"
 
 struct services;
 

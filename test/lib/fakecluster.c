@@ -8,7 +8,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "controller/patch.h"
+#include "controller/status/patch.h"
 #include "test/lib/fakeapi.h"
 
 #define SEG_MAX 16

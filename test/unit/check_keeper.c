@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How often the status of an object is written, when its owner and when somebody else wants it so. */
-#include "controller/keeper.h"
+#include "controller/status/cr_sync.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "controller/patch.h"
+#include "controller/status/patch.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

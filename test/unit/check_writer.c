@@ -7,7 +7,7 @@
 
 #include "common/base/json.h"
 #include "common/runtime/log.h"
-#include "controller/writer.h"
+#include "controller/status/writer.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"
 #include "test/lib/unit.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "controller/adstatus.h"
+#include "controller/status/l2adv.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -9,8 +9,8 @@
 #include "common/base/fnv.h"
 #include "common/base/tree.h"
 #include "common/runtime/log.h"
-#include "controller/keeper.h"
-#include "controller/patch.h"
+#include "controller/status/cr_sync.h"
+#include "controller/status/patch.h"
 
 struct fault { /* what was said last about an advertisement, or about a pool that nobody advertises */
         struct tree_node node;

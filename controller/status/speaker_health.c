@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "controller/speakers.h"
+#include "controller/status/speaker_health.h"
 
 #include <errno.h>
 #include <stdlib.h>

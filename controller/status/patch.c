@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "controller/patch.h"
+#include "controller/status/patch.h"
 
 #include <errno.h>
 #include <inttypes.h>

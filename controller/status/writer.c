@@ -2,7 +2,7 @@
 /* A job is in one list at a time: ready (to be sent in order), flying (a request of it is open; it holds one of the
  * places), delayed (failed by itself, due later) or over (to be answered WRITER_CANCELED from the loop). One timer serves
  * the pause of all, the delays, the gate and the answers. Jobs end in finish() only. */
-#include "controller/writer.h"
+#include "controller/status/writer.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -14,8 +14,8 @@
 #include "common/kube/permission.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
-#include "controller/patch.h"
-#include "controller/recent.h"
+#include "controller/status/patch.h"
+#include "controller/status/watch_cache.h"
 
 #define GATE_MS      250 /* how often a closed gate is looked at */
 #define PATCH_AGAIN  (10 * 60 * 1000)

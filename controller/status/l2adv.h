@@ -5,7 +5,7 @@
 #include "common/diagnose/l2adv.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
-#include "controller/writer.h"
+#include "controller/status/writer.h"
 
 struct adstatus;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "controller/keeper.h"
+#include "controller/status/cr_sync.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 #include "common/kube/permission.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
-#include "controller/patch.h"
+#include "controller/status/patch.h"
 
 #define SETTLE_MS     200 /* several changes at once make one write */
 #define EVERY_MS      1000 /* between two writes of an object */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "controller/poolstatus.h"
+#include "controller/status/pool.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -8,8 +8,8 @@
 #include "common/base/buf.h"
 #include "common/base/tree.h"
 #include "common/runtime/log.h"
-#include "controller/keeper.h"
-#include "controller/patch.h"
+#include "controller/status/cr_sync.h"
+#include "controller/status/patch.h"
 
 enum gauge { TOTAL, TOTAL4, TOTAL6, USED, USED4, USED6, SERVICES, WITHHELD, N_GAUGES };
 

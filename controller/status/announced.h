@@ -10,7 +10,7 @@
  * reported, they are given a minute to start. Where the role or the API server has no ServiceL2Status, one log line says so, and
  * nothing is said of any Service. */
 #include "common/kube/informer.h"
-#include "controller/patch.h"
+#include "controller/status/patch.h"
 
 struct announcer;
 

@@ -2,7 +2,7 @@
 /* A record for each Service that has an address, or that some speaker says it announces. Those with an address and without
  * a speaker that lives are in the list of silent ones. When one of them is due, a look reads what is not in caches; then all
  * silent ones are judged, in as many turns of the loop as that takes. */
-#include "controller/announcer.h"
+#include "controller/status/announced.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -19,7 +19,7 @@
 #include "common/kube/list_once.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
-#include "controller/speakers.h"
+#include "controller/status/speaker_health.h"
 
 #define SILENCE_MS 1500
 #define PASSING_MS 2000 /* the same where somebody is elected and may be about to begin */

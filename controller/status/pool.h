@@ -6,8 +6,8 @@
 #include "common/ipam/ipam.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
-#include "controller/adstatus.h"
-#include "controller/writer.h"
+#include "controller/status/l2adv.h"
+#include "controller/status/writer.h"
 
 struct poolstatus;
 

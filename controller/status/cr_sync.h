@@ -10,7 +10,7 @@
  * minutes only what it knows is written. Where the role may not write, that is said once, and tried every ten minutes. What
  * is refused for one object, as by a policy, is tried every minute, and an event on the object says so. */
 #include "common/api/object.h"
-#include "controller/writer.h"
+#include "controller/status/writer.h"
 
 struct buf;
 struct events;

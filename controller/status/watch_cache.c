@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "controller/recent.h"
+#include "controller/status/watch_cache.h"
 
 #include <stdlib.h>
 #include <string.h>
