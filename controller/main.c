@@ -25,7 +25,7 @@
 #include "controller/options.h"
 #include "controller/reconcile.h"
 #include "controller/secret.h"
-#include "controller/webhook.h"
+#include "controller/webhook/server.h"
 
 #define DRAIN_MS   2000 /* for writes that are on their way */
 #define RELEASE_MS 1600 /* for giving up the lease, after that */

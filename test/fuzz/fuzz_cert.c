@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/http/tlsctx.h"
-#include "controller/certobj.h"
+#include "controller/webhook/cert_objects.h"
 
 #define NOW 1800000000
 

@@ -11,8 +11,8 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "controller/admit.h"
-#include "controller/convert.h"
+#include "controller/webhook/convert.h"
+#include "controller/webhook/validate.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reviews in, answers out: every rule of every kind. In the texts ' stands for ". */
-#include "controller/admit.h"
+#include "controller/webhook/validate.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -10,7 +10,7 @@
 #include "common/api/service.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "controller/admit.h"
+#include "controller/webhook/validate.h"
 #include "test/lib/unit.h"
 
 enum { ENTRIES = 16000, N = 5000 };

@@ -8,7 +8,7 @@
 
 #include "common/base/buf.h"
 #include "common/http/parser.h"
-#include "controller/cert.h"
+#include "controller/webhook/cert.h"
 #include "test/lib/unit.h"
 
 #define YEAR_2100 4102444800 /* 1 January, a Friday */

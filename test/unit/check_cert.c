@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Certificates made, judged, renewed; the openssl command as a second opinion; the objects they live in. */
-#include "controller/cert.h"
+#include "controller/webhook/cert.h"
 
 #include <check.h>
 #include <errno.h>
@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "controller/certobj.h"
+#include "controller/webhook/cert_objects.h"
 #include "test/lib/fault.h"
 #include "test/lib/objects.h"
 #include "test/lib/unit.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A webhook Secret that may not be read: for a moment, or for good. All else of certstore is in check_webhook.c. */
-#include "controller/certstore.h"
+#include "controller/webhook/cert_rotator.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "controller/cert.h"
-#include "controller/webhook.h"
+#include "controller/webhook/cert.h"
+#include "controller/webhook/server.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"
 #include "test/lib/unit.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* BGPPeer between its versions: what is lost on the way is a failure. In the texts ' stands for ". */
-#include "controller/convert.h"
+#include "controller/webhook/convert.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The webhook server with its certificates, its caches and its questions, against a fake cluster and real TLS clients. */
-#include "controller/webhook.h"
+#include "controller/webhook/server.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,8 +17,8 @@
 
 #include "common/kube/event.h"
 #include "common/runtime/log.h"
-#include "controller/certobj.h"
 #include "controller/inert.h"
+#include "controller/webhook/cert_objects.h"
 #include "test/lib/client.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reading a review, what holds for every kind, and writing the answer. Pure. */
-#include "controller/admit.h"
+#include "controller/webhook/validate.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "controller/admit_int.h"
+#include "controller/webhook/internal.h"
 
 #define REVIEW_VERSION "admission.k8s.io/v1"
 #define GROUP          "metallb.io"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* X.509 by OpenSSL 3. Its error queue is left empty. Pure but for the keys. */
-#include "controller/cert.h"
+#include "controller/webhook/cert.h"
 
 #include <errno.h>
 #include <openssl/crypto.h>

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "controller/admit_int.h"
+#include "controller/webhook/internal.h"
 
 #define COMMUNITY_PARTS 3
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Three informers, one write at a time, and a worker thread for new keys. Everything happens in turn(), which looks at what
  * is and does the next thing that is missing; watches, answers and the timer only call it. */
-#include "controller/certstore.h"
+#include "controller/webhook/cert_rotator.h"
 
 #include <errno.h>
 #include <openssl/crypto.h>
@@ -16,7 +16,7 @@
 #include "common/kube/permission.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
-#include "controller/certobj.h"
+#include "controller/webhook/cert_objects.h"
 
 #define LOOK_S     3600 /* the longest time between two looks at the clock */
 #define RETRY_CAP  30000

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A question lives from its request to its answer. Most are answered at once; one that needs what is not in a cache looks
  * it up first (look.h), and one about pools may wait for the cache to see what was admitted a moment ago. */
-#include "controller/webhook.h"
+#include "controller/webhook/server.h"
 
 #include <errno.h>
 #include <openssl/crypto.h>
@@ -19,8 +19,8 @@
 #include "common/http/server.h"
 #include "common/kube/list_once.h"
 #include "common/runtime/log.h"
-#include "controller/certstore.h"
-#include "controller/convert.h"
+#include "controller/webhook/cert_rotator.h"
+#include "controller/webhook/convert.h"
 
 #define CONNECTIONS 128
 #define BODIES_MAX  ((size_t)16 << 20) /* of all requests that are being read */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "controller/certobj.h"
+#include "controller/webhook/cert_objects.h"
 
 #include <errno.h>
 #include <openssl/crypto.h>

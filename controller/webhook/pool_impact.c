@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/ipam/overlap.h"
-#include "controller/admit_int.h"
+#include "controller/webhook/internal.h"
 
 #define NAMES_MAX 4 /* in the warning; a warning may have 256 bytes */
 

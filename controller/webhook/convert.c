@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes the parsed objects in place and prints them: what this file does not know it cannot lose. Pure. */
-#include "controller/convert.h"
+#include "controller/webhook/convert.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 
 #include "common/diagnose/l2adv.h"
 #include "common/ipam/overlap.h"
-#include "controller/admit_int.h"
+#include "controller/webhook/internal.h"
 
 #define BIT(kind) (1u << (kind))
 

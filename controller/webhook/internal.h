@@ -4,7 +4,7 @@
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/pool.h"
-#include "controller/admit.h"
+#include "controller/webhook/validate.h"
 
 #define ADMIT_WARNINGS_MAX 8
 #define ADMIT_WARNING_TEXT 256 /* the API server may cut longer ones */

@@ -9,7 +9,7 @@
  * that wait. */
 #include "common/http/tlsopt.h"
 #include "common/kube/informer.h"
-#include "controller/admit.h"
+#include "controller/webhook/validate.h"
 
 struct webhook;
 

@@ -6,7 +6,7 @@
  * and what charts and people keep in these objects stays theirs. */
 #include "common/api/object.h"
 #include "common/base/buf.h"
-#include "controller/cert.h"
+#include "controller/webhook/cert.h"
 
 struct certobj_secret { /* core/v1 Secret */
         struct object meta;
