@@ -9,8 +9,8 @@
 
 #include "common/base/json.h"
 #include "common/runtime/log.h"
-#include "controller/leader.h"
-#include "controller/locks.h"
+#include "controller/leader/elector.h"
+#include "controller/leader/lock.h"
 #include "controller/secret.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "controller/lease.h"
+#include "controller/leader/lease.h"
 #include "test/lib/unit.h"
 
 #define WALL_US 1763776000123456

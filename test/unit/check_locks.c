@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "controller/locks.h"
+#include "controller/leader/lock.h"
 #include "test/lib/unit.h"
 
 #define WALL_US 1763776000123456

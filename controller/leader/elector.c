@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One request at a time. Its answer goes into the locks, which say what comes next; the timer waits for that, or for the
  * moment our lease is over. */
-#include "controller/leader.h"
+#include "controller/leader/elector.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 #include "common/kube/permission.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
-#include "controller/locks.h"
+#include "controller/leader/lock.h"
 
 #define READ_MS 3000
 #define WRITE_MS \

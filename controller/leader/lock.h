@@ -14,7 +14,7 @@
  *    (common/kube/permission.h). By then every Lease that was held has run out.
  * Who goes by the record, or by nothing, asks for the Lease again every minute, and goes by that as soon as it may. */
 #include "common/kube/permission.h"
-#include "controller/lease.h"
+#include "controller/leader/lease.h"
 
 #define LOCKS_LEASE      "metallb-controller"
 #define LOCKS_STATE      "controller" /* the ConfigurationState */

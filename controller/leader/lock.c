@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "controller/locks.h"
+#include "controller/leader/lock.h"
 
 #include <errno.h>
 #include <stdio.h>

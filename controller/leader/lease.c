@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "controller/lease.h"
+#include "controller/leader/lease.h"
 
 #include <errno.h>
 #include <inttypes.h>
