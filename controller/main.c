@@ -18,13 +18,13 @@
 #include "common/runtime/log.h"
 #include "common/runtime/memtrim.h"
 #include "common/runtime/signals.h"
-#include "controller/beside.h"
-#include "controller/inert.h"
 #include "controller/leader/elector.h"
 #include "controller/leader/lock.h"
 #include "controller/options.h"
 #include "controller/reconcile.h"
-#include "controller/secret.h"
+#include "controller/tasks/bgp_unsupported.h"
+#include "controller/tasks/memberlist_secret.h"
+#include "controller/tasks/other_controllers.h"
 #include "controller/webhook/server.h"
 
 #define DRAIN_MS   2000 /* for writes that are on their way */

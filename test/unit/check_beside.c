@@ -5,7 +5,7 @@
 
 #include "common/base/buf.h"
 #include "common/runtime/log.h"
-#include "controller/beside.h"
+#include "controller/tasks/other_controllers.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"
 #include "test/lib/unit.h"

@@ -11,7 +11,7 @@
 #include "common/runtime/log.h"
 #include "controller/leader/elector.h"
 #include "controller/leader/lock.h"
-#include "controller/secret.h"
+#include "controller/tasks/memberlist_secret.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"
 #include "test/lib/unit.h"

@@ -17,7 +17,7 @@
 
 #include "common/kube/event.h"
 #include "common/runtime/log.h"
-#include "controller/inert.h"
+#include "controller/tasks/bgp_unsupported.h"
 #include "controller/webhook/cert_objects.h"
 #include "test/lib/client.h"
 #include "test/lib/fakeapi.h"

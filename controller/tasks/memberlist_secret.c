@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Three requests in a row: list by name, get the Deployment, create. A failure starts over after a pause. */
-#include "controller/secret.h"
+#include "controller/tasks/memberlist_secret.h"
 
 #include <errno.h>
 #include <openssl/crypto.h>

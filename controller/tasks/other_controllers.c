@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "controller/beside.h"
+#include "controller/tasks/other_controllers.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "controller/inert.h"
+#include "controller/tasks/bgp_unsupported.h"
 
 #include <errno.h>
 #include <stdlib.h>
