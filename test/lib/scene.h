@@ -2,7 +2,7 @@
 #pragma once
 /* scene - the controller's whole shell before a fakecluster: namespace "d" (label team: x), node n1 with 10.0.0.1, pools
  * in namespace "lb". */
-#include "controller/reconcile.h"
+#include "controller/manager.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakecluster.h"
 

@@ -2,7 +2,7 @@
 /* Changes of pools and nodes only leave a mark; they are taken in once for many, by the timer or before Services are planned.
  * Closing goes in three steps, because the later parts are used by the earlier: writer; services and pool status; informers
  * and timer. */
-#include "controller/reconcile.h"
+#include "controller/manager.h"
 
 #include <errno.h>
 #include <stdio.h>
