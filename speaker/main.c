@@ -20,7 +20,7 @@
 #include "common/runtime/memtrim.h"
 #include "common/runtime/signals.h"
 #include "speaker/control.h"
-#include "speaker/gossip/ringfiles.h"
+#include "speaker/memberlist/config_files.h"
 #include "speaker/options.h"
 #include "speaker/responder.h"
 #include "speaker/ringlives.h"

@@ -9,7 +9,7 @@
 #include <uv.h>
 
 #include "speaker/duty.h"
-#include "speaker/gossip/gossip.h"
+#include "speaker/memberlist/transport.h"
 #include "speaker/wire.h"
 
 struct ring;

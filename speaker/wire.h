@@ -11,7 +11,7 @@
 #include "common/base/err.h"
 #include "common/runtime/metrics.h"
 #include "speaker/duty.h"
-#include "speaker/gossip/gossip.h"
+#include "speaker/memberlist/transport.h"
 #include "speaker/selftest.h"
 #include "speaker/voice.h"
 

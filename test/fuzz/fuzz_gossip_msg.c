@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/gossip/msg.h"
+#include "speaker/memberlist/msg.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/gossip/packet.h"
+#include "speaker/memberlist/packet.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

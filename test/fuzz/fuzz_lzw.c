@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/gossip/lzw.h"
+#include "speaker/memberlist/lzw.h"
 
 #define LIMIT 100000
 

@@ -9,7 +9,7 @@
 #include "common/base/buf.h"
 #include "common/election/elect.h"
 #include "common/runtime/log.h"
-#include "speaker/gossip/gossip.h"
+#include "speaker/memberlist/transport.h"
 
 #define MEMBERS_MAX 4096
 

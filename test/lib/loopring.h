@@ -4,7 +4,7 @@
  * the pid). Timers are ten times faster than the LAN profile's. */
 #include <uv.h>
 
-#include "speaker/gossip/gossip.h"
+#include "speaker/memberlist/transport.h"
 
 #define LOOPRING_MAX  32
 #define LOOPRING_PORT 7946

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/gossip/packet.h"
+#include "speaker/memberlist/packet.h"
 #include "test/lib/fault.h"
 
 const char *box_name(unsigned k)

@@ -3,7 +3,7 @@
 /* swimbox - one gossip core in a box: a virtual clock, and everything it sends or says is kept. Members are numbered:
  * number k is "n<k>" at 10.0.x.y:7946. Number 0 is the core itself. */
 #include "common/base/buf.h"
-#include "speaker/gossip/swim.h"
+#include "speaker/memberlist/swim.h"
 
 #define BOX_KEEP 4096
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "speaker/duty_int.h"
-#include "speaker/gossip/swim_int.h"
+#include "speaker/memberlist/swim_internal.h"
 #include "test/sim/sim.h"
 
 enum {

@@ -5,8 +5,8 @@
  *
  * A layer may sit on every member (struct sim_layer): it hears the member's events, takes part in time, and sends frames
  * on the LAN, which has cuts of its own. Member k is "n<k>" at 10.x.y.z, number k + 1. */
-#include "speaker/gossip/joins.h"
-#include "speaker/gossip/swim.h"
+#include "speaker/memberlist/join.h"
+#include "speaker/memberlist/swim.h"
 
 #define SIM_WHEEL   4096 /* ms that a datagram may be under way, at most */
 #define SIM_CUTS    8

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "speaker/gossip/gossip_int.h"
-#include "speaker/gossip/lzw.h"
+#include "speaker/memberlist/lzw.h"
+#include "speaker/memberlist/transport_internal.h"
 #include "test/lib/fault.h"
 #include "test/lib/loopring.h"
 #include "test/lib/unit.h"

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/gossip/fields.h"
-#include "speaker/gossip/msg.h"
+#include "speaker/memberlist/msg.h"
+#include "speaker/memberlist/msgpack.h"
 #include "test/lib/fault.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"

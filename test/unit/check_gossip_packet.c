@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "speaker/gossip/envelope.h"
-#include "speaker/gossip/lzw.h"
-#include "speaker/gossip/packet.h"
+#include "speaker/memberlist/crypto.h"
+#include "speaker/memberlist/lzw.h"
+#include "speaker/memberlist/packet.h"
 #include "test/lib/fault.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"

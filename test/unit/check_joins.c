@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "speaker/gossip/joins.h"
-#include "speaker/gossip/ringfiles.h"
+#include "speaker/memberlist/config_files.h"
+#include "speaker/memberlist/join.h"
 #include "test/lib/fault.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"

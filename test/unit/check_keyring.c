@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "speaker/gossip/dialect.h"
-#include "speaker/gossip/packet.h"
+#include "speaker/memberlist/key_hints.h"
+#include "speaker/memberlist/packet.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"
 

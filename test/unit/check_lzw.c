@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "speaker/gossip/lzw.h"
+#include "speaker/memberlist/lzw.h"
 #include "test/lib/fault.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"

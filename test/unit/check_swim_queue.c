@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
-#include "speaker/gossip/swim_queue.h"
-#include "speaker/gossip/swim_suspicion.h"
+#include "speaker/memberlist/swim_queue.h"
+#include "speaker/memberlist/swim_suspicion.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "speaker/gossip/tuning.h"
+#include "speaker/memberlist/tuning.h"
 #include "test/lib/unit.h"
 
 /* As MetalLB's documentation shows it, all keys. */

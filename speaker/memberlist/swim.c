@@ -1,0 +1,323 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* swim - birth and end of a member, its time, what it is told to do and asked. Pure.
+ *
+ * All that is due lies in one tree of timers, inside the objects it is about, so that arming cannot fail. What would be held
+ * against another member fires late when this process was held up; its answer then lies unread in the socket. Such a timer
+ * is given a little more time, once. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "speaker/memberlist/swim_internal.h"
+
+#define MEMBERS_MAX   20000
+#define LATE_MS       20 /* a timer that fires so much later than asked: this process was held up */
+#define SPARE_MS      50 /* what is read first then */
+#define PMIN_OURS     1
+#define PMAX_OURS     5
+#define PCUR_OURS     2
+#define PICK_SEQ_BITS 0x3fffffff /* numbers start anywhere: who did not hear the ping cannot ack it */
+/* In a ring so small each member passes news on 4 or 8 times (swim_queue_limit()), much of that with pings of the watch, to the
+ * same one. Up to one change in ten would reach somebody only with a push/pull, half a minute later. */
+#define TELL_ALL_MAX 99
+
+/* ---- timers ---- */
+
+static struct swim_timer *timer_of(struct tree_node *node)
+{
+        return container_of(node, struct swim_timer, node);
+}
+
+static int timer_cmp(struct tree_node *a, struct tree_node *b)
+{
+        const struct swim_timer *x = timer_of(a), *y = timer_of(b);
+
+        if (x->at != y->at)
+                return x->at < y->at ? -1 : 1;
+        return x->seq == y->seq ? 0 : x->seq < y->seq ? -1 : 1;
+}
+
+void swim_disarm(struct swim *s, struct swim_timer *t)
+{
+        if (t->armed)
+                tree_remove(&s->timers, &t->node);
+        t->armed = false;
+}
+
+void swim_arm(struct swim *s, struct swim_timer *t, uint64_t at_ms)
+{
+        swim_disarm(s, t);
+        t->at = MAX(at_ms, s->now_ms);
+        t->seq = s->timer_seq++;
+        t->spared = false;
+        t->armed = true;
+        (void)tree_insert(&s->timers, &t->node, timer_cmp); /* seq is unique */
+}
+
+uint64_t swim_deadline(const struct swim *s)
+{
+        struct tree_node *first = tree_first(&s->timers);
+
+        return first ? timer_of(first)->at : UINT64_MAX;
+}
+
+static void fire(struct swim *s, struct swim_timer *t)
+{
+        switch ((enum swim_timer_kind)t->kind) {
+        case TIMER_PROBE: swim_probe_due(s); break;
+        case TIMER_GOSSIP: swim_gossip(s); break;
+        case TIMER_PUSH_PULL: swim_push_pull_due(s); break;
+        case TIMER_WATCH: swim_watch_due(s, container_of(t, struct swim_watched, timer)); break;
+        case TIMER_PING: swim_ping_due(s, container_of(t, struct swim_ping, timer)); break;
+        case TIMER_SUSPICION: swim_suspicion_expired(s, container_of(t, struct swim_accused, timer)); break;
+        }
+}
+
+void swim_tick(struct swim *s, uint64_t now_ms)
+{
+        struct tree_node *first;
+
+        s->now_ms = MAX(s->now_ms, now_ms);
+        while ((first = tree_first(&s->timers)) && timer_of(first)->at <= s->now_ms) {
+                struct swim_timer *t = timer_of(first);
+                uint64_t late = s->now_ms - t->at;
+
+                if (t->kind >= TIMER_VERDICTS && late > LATE_MS && !t->spared) {
+                        swim_arm(s, t,
+                                s->now_ms +
+                                        (t->kind == TIMER_SUSPICION ? s->tuning->probe_timeout : SPARE_MS));
+                        t->spared = true;
+                        continue;
+                }
+                swim_disarm(s, t);
+                fire(s, t);
+        }
+}
+
+/* ---- birth and end ---- */
+
+static bool conf_is_sane(const struct swim_conf *c)
+{
+        size_t n = c->name ? strlen(c->name) : 0;
+
+        return n > 0 && n <= SWIM_NAME_MAX && c->tuning && c->send && c->push_pull && c->stream_ping &&
+                c->event && c->at.port != 0 && (c->at.ip.family == IP_V4 || c->at.ip.family == IP_V6) &&
+                c->tuning->probe_interval > 0;
+}
+
+static int self_new(struct swim *s)
+{
+        const struct swim_addr *at = &s->conf.at;
+        const uint8_t *own = s->conf.delegate;
+        const uint8_t vsn[GOSSIP_VSN_LEN] = { PMIN_OURS, PMAX_OURS, PCUR_OURS, own[0], own[1], own[2] };
+
+        s->self = swim_node_new(s,
+                &(struct gossip_msg){ .node = { (const uint8_t *)s->conf.name, strlen(s->conf.name) },
+                        .addr = { at->ip.b, at->ip.family == IP_V4 ? 4 : 16 },
+                        .port = at->port });
+        if (!s->self)
+                return -ENOMEM;
+        memcpy(s->self->vsn, vsn, sizeof(vsn));
+        swim_node_set_state(s, s->self, SWIM_ALIVE);
+        s->incarnation = 1;
+        swim_self_changed(s);
+        return s->self->item ? 0 : -ENOMEM;
+}
+
+/* Members that start together do not act together. */
+static void start_beats(struct swim *s)
+{
+        const struct tuning *t = s->tuning;
+
+        s->probe_timer.kind = TIMER_PROBE;
+        s->gossip_timer.kind = TIMER_GOSSIP;
+        s->push_pull_timer.kind = TIMER_PUSH_PULL;
+        s->gossip_phase_ms = s->now_ms - MIN(s->now_ms, rng_below(&s->rng, t->gossip_interval));
+        swim_arm(s, &s->probe_timer, s->now_ms + rng_below(&s->rng, t->probe_interval));
+        if (t->push_pull_interval > 0)
+                swim_arm(s, &s->push_pull_timer,
+                        s->now_ms + t->push_pull_interval + rng_below(&s->rng, t->push_pull_interval));
+}
+
+int swim_new(struct swim **ret, const struct swim_conf *conf, uint64_t now_ms)
+{
+        CLEANUP(swim_freep) struct swim *s = NULL;
+        int err;
+
+        if (!conf_is_sane(conf))
+                return -EINVAL;
+        s = calloc(1, sizeof(*s));
+        if (!s)
+                return -ENOMEM;
+        s->conf = *conf;
+        if (s->conf.max_members == 0)
+                s->conf.max_members = MEMBERS_MAX;
+        s->tuning = conf->tuning;
+        s->now_ms = now_ms;
+        s->rng.state = conf->seed;
+        s->hash_seed = rng_next(&s->rng);
+        s->seq = (uint32_t)(rng_next(&s->rng) & PICK_SEQ_BITS);
+        s->queue.max = SWIM_QUEUE_MAX;
+        start_beats(s);
+        err = self_new(s);
+        if (err < 0)
+                return err;
+        s->conf.name = s->self->name;
+        *ret = TAKE(s);
+        return 0;
+}
+
+struct swim *swim_free(struct swim *s)
+{
+        if (!s)
+                return NULL;
+        swim_watch_fini(s);
+        for (size_t i = 0; i < SWIM_PINGS_SLOTS; i++)
+                while (s->pings[i])
+                        swim_ping_drop(s, s->pings[i]);
+        while (s->n_nodes > 0)
+                swim_node_drop(s, s->nodes[s->n_nodes - 1]);
+        swim_queue_fini(&s->queue);
+        buf_fini(&s->out);
+        buf_fini(&s->msg);
+        free(s->nodes);
+        free(s);
+        return NULL;
+}
+
+/* ---- orders ---- */
+
+static void tell(struct swim *s, const struct swim_node *to)
+{
+        struct gossip_msg m = swim_self_msg(s);
+        struct swim_addr at;
+
+        if (!s->leaving && to && to != s->self && !swim_is_gone(to) &&
+                swim_addr_of(&at, (struct gossip_bytes){ to->addr, to->n_addr }, to->port))
+                swim_send(s, &at, &m, false);
+}
+
+int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms)
+{
+        int err;
+
+        s->now_ms = MAX(s->now_ms, now_ms);
+        if (n > GOSSIP_META_MAX)
+                return -E2BIG;
+        if (n == s->self->n_meta && (n == 0 || memcmp(meta, s->self->meta, n) == 0))
+                return 0;
+        err = swim_node_set_meta(s->self, meta, n);
+        if (err < 0)
+                return err;
+        s->incarnation++;
+        if (!s->leaving)
+                swim_self_changed(s);
+        for (size_t i = 0; i < s->n_nodes && s->n_nodes <= TELL_ALL_MAX; i++)
+                tell(s, s->nodes[i]);
+        return 0;
+}
+
+void swim_tell(struct swim *s, const char *const *names, size_t n, uint64_t now_ms)
+{
+        s->now_ms = MAX(s->now_ms, now_ms);
+        for (size_t i = 0; i < n; i++)
+                tell(s, swim_node_find(s, names[i], strlen(names[i])));
+}
+
+void swim_sync(struct swim *s, const char *name, uint64_t now_ms)
+{
+        struct swim_node *with = swim_node_find(s, name, strlen(name));
+        struct swim_addr at;
+
+        s->now_ms = MAX(s->now_ms, now_ms);
+        if (with && with != s->self && !swim_is_gone(with) &&
+                swim_addr_of(&at, (struct gossip_bytes){ with->addr, with->n_addr }, with->port))
+                s->conf.push_pull(s->conf.ctx, &at, false);
+}
+
+void swim_leave(struct swim *s, uint64_t now_ms)
+{
+        s->now_ms = MAX(s->now_ms, now_ms);
+        if (s->leaving)
+                return;
+        s->leaving = true;
+        swim_dead(s,
+                &(struct gossip_msg){ .type = GOSSIP_DEAD,
+                        .incarnation = s->self->incarnation,
+                        .node = swim_name_of(s->self),
+                        .from = swim_name_of(s->self) });
+}
+
+bool swim_left(const struct swim *s)
+{
+        return s->leaving && (!s->self->item || s->n_nodes == s->n_gone);
+}
+
+void swim_stream_acked(struct swim *s, uint32_t seq, uint64_t now_ms)
+{
+        struct swim_ping *p = swim_ping_find(s, seq);
+
+        s->now_ms = MAX(s->now_ms, now_ms);
+        if (p && p->kind == PING_PROBE)
+                p->stream_ok = true;
+}
+
+/* ---- events and questions ---- */
+
+void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim_member *ret)
+{
+        *ret = (struct swim_member){
+                .name = n->name,
+                .status = (enum swim_status)n->state,
+                .incarnation = n->incarnation,
+                .meta = n->meta,
+                .n_meta = n->n_meta,
+                .self = n == s->self,
+        };
+        (void)swim_addr_of(
+                &ret->at, (struct gossip_bytes){ n->addr, n->n_addr }, n->port); /* it was, when taken in */
+        memcpy(ret->vsn, n->vsn, sizeof(ret->vsn));
+}
+
+void swim_emit(struct swim *s, enum swim_event_type type, const struct swim_node *n, unsigned n_missed,
+        const char *words)
+{
+        struct swim_member m;
+
+        swim_member_of(s, n, &m);
+        s->conf.event(s->conf.ctx,
+                &(struct swim_event){ .type = type, .member = &m, .n_missed = n_missed, .words = words });
+}
+
+size_t swim_count(const struct swim *s)
+{
+        return s->n_nodes;
+}
+
+bool swim_at(const struct swim *s, size_t i, struct swim_member *ret)
+{
+        if (i >= s->n_nodes)
+                return false;
+        swim_member_of(s, s->nodes[i], ret);
+        return true;
+}
+
+bool swim_find(const struct swim *s, const char *name, struct swim_member *ret)
+{
+        struct swim_node *n = swim_node_find(s, name, strlen(name));
+
+        if (n)
+                swim_member_of(s, n, ret);
+        return n != NULL;
+}
+
+void swim_count_all(const struct swim *s, struct swim_counts *ret)
+{
+        *ret = s->counts;
+        ret->dropped_broadcasts = s->queue.dropped;
+        ret->members = s->n_nodes;
+        ret->alive = s->n_nodes - s->n_gone;
+        ret->health = s->health;
+        ret->broadcasts = s->queue.order.n;
+        ret->watched = s->n_watched;
+}

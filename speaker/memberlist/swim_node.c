@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* swim_node - the table of members: by name, in the order of probing, and the gone ones by age. Pure.
+ * Names are hashed with a seed, so that a stranger cannot choose names that collide. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "speaker/memberlist/swim_internal.h"
+
+uint64_t swim_hash(const struct swim *s, const void *name, size_t n)
+{
+        const uint8_t *p = name;
+        struct rng mix = { s->hash_seed };
+
+        for (size_t i = 0; i < n; i++)
+                mix.state = (mix.state ^ p[i]) * UINT64_C(0x100000001b3);
+        return rng_next(&mix);
+}
+
+bool swim_is_gone(const struct swim_node *n)
+{
+        return n->state == SWIM_DEAD || n->state == SWIM_LEFT;
+}
+
+struct gossip_bytes swim_name_of(const struct swim_node *n)
+{
+        return (struct gossip_bytes){ (const uint8_t *)n->name, n->hh.keylen };
+}
+
+/* Go keeps IPv4 in four bytes, or mapped into sixteen. */
+bool swim_addr_of(struct swim_addr *ret, struct gossip_bytes addr, uint16_t port)
+{
+        static const uint8_t mapped[12] = { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff };
+        struct swim_addr a = { .port = port };
+
+        if (addr.n == 16 && memcmp(addr.p, mapped, sizeof(mapped)) == 0)
+                addr = (struct gossip_bytes){ addr.p + sizeof(mapped), 4 };
+        if (addr.n != 4 && addr.n != 16)
+                return false;
+        a.ip.family = addr.n == 4 ? IP_V4 : IP_V6;
+        memcpy(a.ip.b, addr.p, addr.n);
+        *ret = a;
+        return true;
+}
+
+struct swim_node *swim_node_find(const struct swim *s, const void *name, size_t n)
+{
+        struct swim_node *found = NULL;
+        unsigned hash;
+
+        if (n == 0 || n > SWIM_NAME_MAX)
+                return NULL;
+        hash = (unsigned)swim_hash(s, name, n);
+        HASH_FIND_BYHASHVALUE(hh, s->by_name, name, (unsigned)n, hash, found);
+        return found;
+}
+
+static void gone_link(struct swim *s, struct swim_node *n)
+{
+        n->older = s->gone_last;
+        n->newer = NULL;
+        if (s->gone_last)
+                s->gone_last->newer = n;
+        else
+                s->gone_first = n;
+        s->gone_last = n;
+        s->n_gone++;
+}
+
+static void gone_unlink(struct swim *s, struct swim_node *n)
+{
+        if (n->older)
+                n->older->newer = n->newer;
+        else
+                s->gone_first = n->newer;
+        if (n->newer)
+                n->newer->older = n->older;
+        else
+                s->gone_last = n->older;
+        n->older = n->newer = NULL;
+        s->n_gone--;
+}
+
+void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status state)
+{
+        bool was_gone = swim_is_gone(n), is_gone = state == SWIM_DEAD || state == SWIM_LEFT;
+
+        if (was_gone)
+                gone_unlink(s, n);
+        n->state = (uint8_t)state;
+        n->changed_ms = s->now_ms;
+        if (is_gone)
+                gone_link(s, n);
+}
+
+int swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len)
+{
+        uint8_t *copy = NULL;
+
+        if (len > 0) {
+                copy = malloc(len);
+                if (!copy)
+                        return -ENOMEM;
+                memcpy(copy, meta, len);
+        }
+        free(n->meta);
+        n->meta = copy;
+        n->n_meta = (uint32_t)len;
+        return 0;
+}
+
+void swim_node_set_addr(struct swim_node *n, struct gossip_bytes addr, uint16_t port)
+{
+        memset(n->addr, 0, sizeof(n->addr));
+        memcpy(n->addr, addr.p, addr.n);
+        n->n_addr = (uint8_t)addr.n;
+        n->port = port;
+}
+
+/* One more place in the table. Those that live are never pushed out, whatever names a stranger invents. */
+static bool make_room(struct swim *s)
+{
+        struct swim_node **bigger, *n = s->gone_first;
+
+        if (s->n_nodes >= s->conf.max_members) {
+                while (n && (n->refs > 0 || n == s->self))
+                        n = n->newer;
+                if (!n) {
+                        s->counts.refused_members++;
+                        return false;
+                }
+                swim_node_drop(s, n);
+        }
+        if (s->n_nodes < s->cap_nodes)
+                return true;
+        bigger = realloc(s->nodes, (s->cap_nodes * 2 + 8) * sizeof(struct swim_node *));
+        if (!bigger)
+                return false;
+        s->nodes = bigger;
+        s->cap_nodes = s->cap_nodes * 2 + 8;
+        return true;
+}
+
+static void swap_nodes(struct swim *s, size_t a, size_t b)
+{
+        struct swim_node *n = s->nodes[a];
+
+        s->nodes[a] = s->nodes[b];
+        s->nodes[b] = n;
+        s->nodes[a]->index = a;
+        s->nodes[b]->index = b;
+}
+
+struct swim_node *swim_node_new(struct swim *s, const struct gossip_msg *m)
+{
+        struct swim_node *n;
+        unsigned hash;
+
+        if (m->node.n == 0 || m->node.n > SWIM_NAME_MAX || memchr(m->node.p, 0, m->node.n) || !make_room(s))
+                return NULL;
+        n = calloc(1, sizeof(*n) + m->node.n + 1);
+        if (!n)
+                return NULL;
+        memcpy(n->name, m->node.p, m->node.n);
+        hash = (unsigned)swim_hash(s, n->name, m->node.n);
+        HASH_ADD_KEYPTR_BYHASHVALUE(hh, s->by_name, n->name, (unsigned)m->node.n, hash, n);
+        if (!n->hh.tbl) {
+                free(n);
+                return NULL;
+        }
+        swim_node_set_addr(n, m->addr, m->port);
+        n->index = s->n_nodes;
+        s->nodes[s->n_nodes++] = n;
+        swap_nodes(s, n->index, rng_below(&s->rng, s->n_nodes));
+        n->state = SWIM_DEAD;
+        n->changed_ms = s->now_ms;
+        gone_link(s, n);
+        return n;
+}
+
+void swim_node_drop(struct swim *s, struct swim_node *n)
+{
+        swim_watch_forget(s, n);
+        if (n->accused)
+                swim_disarm(s, &n->accused->timer);
+        free(n->accused);
+        swim_queue_drop(&s->queue, &n->item);
+        if (swim_is_gone(n))
+                gone_unlink(s, n);
+        HASH_DEL(s->by_name, n);
+        swap_nodes(s, n->index, s->n_nodes - 1);
+        s->n_nodes--;
+        free(n->meta);
+        free(n);
+}
+
+void swim_nodes_reap(struct swim *s)
+{
+        struct swim_node *n = s->gone_first, *next;
+
+        for (; n && s->now_ms - n->changed_ms > s->tuning->gossip_to_dead; n = next) {
+                next = n->newer;
+                if (n->refs == 0 && n != s->self)
+                        swim_node_drop(s, n);
+        }
+}
+
+void swim_nodes_shuffle(struct swim *s)
+{
+        for (size_t i = s->n_nodes; i > 1; i--)
+                swap_nodes(s, i - 1, rng_below(&s->rng, i));
+}
+
+#define PICK_ALL   64 /* up to so many, all are looked at: random draws would leave some out too often */
+#define PICK_DRAWS 300
+
+size_t swim_nodes_pick(struct swim *s, size_t k, bool (*fits)(const struct swim *, const struct swim_node *),
+        const struct swim_node *except, struct swim_node **ret)
+{
+        size_t n = 0, have = 0;
+
+        if (s->n_nodes <= PICK_ALL) {
+                struct swim_node *all[PICK_ALL];
+
+                for (size_t i = 0; i < s->n_nodes; i++)
+                        if (s->nodes[i] != s->self && s->nodes[i] != except && fits(s, s->nodes[i]))
+                                all[have++] = s->nodes[i];
+                for (; n < k && have > 0; n++) {
+                        size_t i = rng_below(&s->rng, have);
+
+                        ret[n] = all[i];
+                        all[i] = all[--have];
+                }
+                return n;
+        }
+        for (size_t draw = 0; draw < PICK_DRAWS && n < k; draw++) {
+                struct swim_node *c = s->nodes[rng_below(&s->rng, s->n_nodes)];
+                size_t i = 0;
+
+                while (i < n && ret[i] != c)
+                        i++;
+                if (i == n && c != s->self && c != except && fits(s, c))
+                        ret[n++] = c;
+        }
+        return n;
+}

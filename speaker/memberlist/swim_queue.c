@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* swim_queue - one tree ordered by (urgent, times sent, longest, newest). Pure. */
+#include "speaker/memberlist/swim_queue.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define RANK_PLAIN (UINT32_C(1) << 16) /* added to how often an item that is not urgent was sent */
+
+struct place {
+        uint32_t rank;
+        size_t n;
+        uint64_t id;
+};
+
+static struct swim_item *item_of(struct tree_node *node)
+{
+        return container_of(node, struct swim_item, node);
+}
+
+static int place_cmp(const void *key, struct tree_node *node)
+{
+        const struct place *p = key;
+        const struct swim_item *i = item_of(node);
+
+        if (p->rank != i->rank)
+                return p->rank < i->rank ? -1 : 1;
+        if (p->n != i->n)
+                return p->n > i->n ? -1 : 1;
+        return p->id == i->id ? 0 : p->id > i->id ? -1 : 1;
+}
+
+static int item_cmp(struct tree_node *a, struct tree_node *b)
+{
+        const struct swim_item *i = item_of(a);
+        const struct place p = { i->rank, i->n, i->id };
+
+        return place_cmp(&p, b);
+}
+
+void swim_queue_fini(struct swim_queue *q)
+{
+        struct tree_node *node;
+
+        while ((node = tree_pop_any(&q->order))) {
+                struct swim_item *i = item_of(node);
+
+                *i->slot = NULL;
+                free(i);
+        }
+}
+
+void swim_queue_drop(struct swim_queue *q, struct swim_item **slot)
+{
+        if (!*slot)
+                return;
+        tree_remove(&q->order, &(*slot)->node);
+        free(*slot);
+        *slot = NULL;
+}
+
+int swim_queue_add(struct swim_queue *q, struct swim_item **slot, bool urgent, const uint8_t *bytes, size_t n)
+{
+        struct swim_item *i = n > UINT16_MAX ? NULL : malloc(sizeof(*i) + n);
+        struct tree_node *last;
+
+        if (!i)
+                return -ENOMEM;
+        swim_queue_drop(q, slot);
+        while (q->max && q->order.n >= q->max && (last = tree_last(&q->order))) {
+                if (item_of(last)->rank < RANK_PLAIN)
+                        break;
+                swim_queue_drop(q, item_of(last)->slot);
+                q->dropped++;
+        }
+        i->slot = slot;
+        i->id = q->next_id++;
+        i->rank = urgent ? 0 : RANK_PLAIN;
+        i->n = (uint32_t)n;
+        memcpy(i->bytes, bytes, n);
+        (void)tree_insert(&q->order, &i->node, item_cmp); /* ids are unique */
+        *slot = i;
+        return 0;
+}
+
+size_t swim_queue_take(
+        struct swim_queue *q, size_t budget, size_t overhead, struct swim_item **ret, size_t max)
+{
+        struct place p = { 0, 0, UINT64_MAX };
+        size_t n = 0;
+
+        while (n < max && budget > overhead) {
+                struct tree_node *node;
+                struct swim_item *i;
+
+                p.n = budget - overhead;
+                node = tree_at_least(&q->order, &p, place_cmp);
+                if (!node)
+                        break;
+                i = item_of(node);
+                if (i->n > p.n) { /* nothing more fits from the tier before; look into this one */
+                        p.rank = i->rank;
+                        continue;
+                }
+                p.rank = i->rank;
+                tree_remove(&q->order, node);
+                budget -= overhead + i->n;
+                ret[n++] = i;
+        }
+        return n;
+}
+
+void swim_queue_sent(struct swim_queue *q, struct swim_item **items, size_t n, unsigned limit)
+{
+        for (size_t k = 0; k < n; k++) {
+                struct swim_item *i = items[k];
+
+                i->rank++;
+                if (i->rank % RANK_PLAIN >= MIN(limit, RANK_PLAIN - 1)) {
+                        *i->slot = NULL;
+                        free(i);
+                } else {
+                        (void)tree_insert(&q->order, &i->node, item_cmp);
+                }
+        }
+}
+
+unsigned swim_queue_limit(unsigned mult, size_t members)
+{
+        unsigned digits = 0;
+
+        for (size_t n = 1; n < members + 1; n *= 10) /* ceil(log10(members + 1)) */
+                digits++;
+        return mult * digits;
+}

@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* swim_send - messages into datagrams, with what else is to be told; the gossip round, the turn of a push/pull. Pure. */
+#include <errno.h>
+#include <string.h>
+
+#include "speaker/memberlist/swim_internal.h"
+
+#define COMPOUND_HEAD 2 /* type, count */
+#define COMPOUND_PART 2 /* length */
+#define VSN_PMAX      1
+#define PMAX_CRC      5
+
+struct gossip_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct gossip_bytes node)
+{
+        return (struct gossip_msg){
+                .type = GOSSIP_PING,
+                .seq = seq,
+                .node = node,
+                .source_addr = { s->self->addr, s->self->n_addr },
+                .source_port = s->self->port,
+                .source_node = swim_name_of(s->self),
+        };
+}
+
+struct gossip_msg swim_suspect_msg(const struct swim *s, struct gossip_bytes node, uint32_t incarnation)
+{
+        return (struct gossip_msg){ .type = GOSSIP_SUSPECT,
+                .incarnation = incarnation,
+                .node = node,
+                .from = swim_name_of(s->self) };
+}
+
+/* Begins a compound of @n messages in s->out; the lengths are filled in by compound_add(). */
+static void compound_begin(struct swim *s, size_t n)
+{
+        static const uint8_t none[COMPOUND_PART * SWIM_PARTS_MAX];
+
+        buf_reset(&s->out);
+        buf_addc(&s->out, GOSSIP_COMPOUND);
+        buf_addc(&s->out, (char)n);
+        buf_add(&s->out, none, COMPOUND_PART * n);
+}
+
+static void compound_add(struct swim *s, size_t at, const void *bytes, size_t n)
+{
+        buf_add(&s->out, bytes, n);
+        if (!buf_ok(&s->out))
+                return;
+        s->out.p[COMPOUND_HEAD + COMPOUND_PART * at] = (char)(n >> 8);
+        s->out.p[COMPOUND_HEAD + COMPOUND_PART * at + 1] = (char)n;
+}
+
+static void hand_over(struct swim *s, const struct swim_addr *to, const struct buf *b, bool crc)
+{
+        if (buf_ok(b) && b->len > 0)
+                s->conf.send(s->conf.ctx, to, (const uint8_t *)b->p, b->len, crc);
+}
+
+/* What is to be told, as many as fit into @budget, behind @first (may be NULL). */
+static bool send_told(
+        struct swim *s, const struct swim_addr *to, const struct buf *first, size_t budget, bool crc)
+{
+        struct swim_item *items[SWIM_PARTS_MAX];
+        size_t head = first ? 1 : 0;
+        size_t n = swim_queue_take(&s->queue, budget, COMPOUND_PART, items, SWIM_PARTS_MAX - head);
+
+        if (n + head == 0)
+                return false;
+        if (n + head == 1) {
+                buf_reset(&s->out);
+                if (first)
+                        buf_add(&s->out, first->p, first->len);
+                else
+                        buf_add(&s->out, items[0]->bytes, items[0]->n);
+        } else {
+                compound_begin(s, n + head);
+                if (first)
+                        compound_add(s, 0, first->p, first->len);
+                for (size_t i = 0; i < n; i++)
+                        compound_add(s, head + i, items[i]->bytes, items[i]->n);
+        }
+        hand_over(s, to, &s->out, crc);
+        swim_queue_sent(&s->queue, items, n, swim_queue_limit(s->tuning->retransmit_mult, s->n_nodes));
+        return true;
+}
+
+static size_t budget_of(const struct swim *s, size_t used)
+{
+        used += COMPOUND_HEAD + s->conf.label_and_crypt_overhead;
+        return s->tuning->udp_buffer > used ? s->tuning->udp_buffer - used : 0;
+}
+
+void swim_send(struct swim *s, const struct swim_addr *to, const struct gossip_msg *m, bool piggyback)
+{
+        buf_reset(&s->msg);
+        if (gossip_msg_put(&s->msg, m) < 0)
+                return;
+        if (piggyback)
+                (void)send_told(s, to, &s->msg, budget_of(s, s->msg.len), false);
+        else
+                hand_over(s, to, &s->msg, false);
+}
+
+void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct gossip_msg *a,
+        const struct gossip_msg *b, bool crc)
+{
+        const struct gossip_msg *both[] = { a, b };
+
+        compound_begin(s, ARRAY_LEN(both));
+        for (size_t i = 0; i < ARRAY_LEN(both); i++) {
+                buf_reset(&s->msg);
+                if (gossip_msg_put(&s->msg, both[i]) < 0)
+                        return;
+                compound_add(s, i, s->msg.p, s->msg.len);
+        }
+        hand_over(s, to, &s->out, crc);
+}
+
+/* The gossip round rests while there is nothing to tell; it wakes on its own beat. */
+static void gossip_wake(struct swim *s)
+{
+        uint64_t every = s->tuning->gossip_interval, since;
+
+        if (s->gossip_timer.armed || every == 0)
+                return;
+        since = s->now_ms - s->gossip_phase_ms;
+        swim_arm(s, &s->gossip_timer, s->gossip_phase_ms + (since / every + 1) * every);
+}
+
+void swim_broadcast(struct swim *s, struct swim_node *about, const struct gossip_msg *m)
+{
+        buf_reset(&s->msg);
+        if (gossip_msg_put(&s->msg, m) < 0 ||
+                swim_queue_add(
+                        &s->queue, &about->item, about == s->self, (const uint8_t *)s->msg.p, s->msg.len) < 0)
+                s->queue.dropped++;
+        gossip_wake(s);
+}
+
+struct gossip_msg swim_self_msg(const struct swim *s)
+{
+        const struct swim_node *n = s->self;
+
+        return (struct gossip_msg){ .type = GOSSIP_ALIVE,
+                .incarnation = n->incarnation,
+                .node = swim_name_of(n),
+                .addr = { n->addr, n->n_addr },
+                .port = n->port,
+                .meta = { n->meta, n->n_meta },
+                .vsn = { n->vsn, sizeof(n->vsn) } };
+}
+
+static bool hears_gossip(const struct swim *s, const struct swim_node *n)
+{
+        return n->state == SWIM_ALIVE || n->state == SWIM_SUSPECT ||
+                (n->state == SWIM_DEAD && s->now_ms - n->changed_ms <= s->tuning->gossip_to_dead);
+}
+
+bool swim_is_alive(const struct swim *s, const struct swim_node *n)
+{
+        (void)s; /* of the signature */
+        return n->state == SWIM_ALIVE;
+}
+
+#define ROUND_NODES_MAX 32
+
+void swim_gossip(struct swim *s)
+{
+        struct swim_node *to[ROUND_NODES_MAX];
+        size_t n;
+
+        if (s->queue.order.n == 0)
+                return;
+        n = swim_nodes_pick(s, MIN(s->tuning->gossip_nodes, ROUND_NODES_MAX), hears_gossip, NULL, to);
+        for (size_t i = 0; i < n; i++) {
+                struct swim_addr at;
+
+                if (swim_addr_of(&at, (struct gossip_bytes){ to[i]->addr, to[i]->n_addr }, to[i]->port) &&
+                        !send_told(s, &at, NULL, budget_of(s, 0), to[i]->vsn[VSN_PMAX] >= PMAX_CRC))
+                        break;
+        }
+        if (s->queue.order.n > 0)
+                gossip_wake(s);
+}
+
+/* 1 up to 32 members; one more for every doubling. */
+unsigned swim_push_pull_scale(size_t members)
+{
+        unsigned f = 1;
+
+        for (size_t n = 32; n < members; n *= 2)
+                f++;
+        return f;
+}
+
+void swim_push_pull_due(struct swim *s)
+{
+        struct swim_node *to;
+        struct swim_addr at;
+
+        swim_arm(s, &s->push_pull_timer,
+                s->now_ms + (uint64_t)s->tuning->push_pull_interval * swim_push_pull_scale(s->n_nodes));
+        if (swim_nodes_pick(s, 1, swim_is_alive, NULL, &to) == 1 &&
+                swim_addr_of(&at, (struct gossip_bytes){ to->addr, to->n_addr }, to->port))
+                s->conf.push_pull(s->conf.ctx, &at, false);
+}
