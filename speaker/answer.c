@@ -6,9 +6,9 @@
 
 #include "common/base/mac.h"
 #include "common/runtime/log.h"
-#include "speaker/arp.h"
 #include "speaker/engine_impl.h"
-#include "speaker/ndp.h"
+#include "speaker/net/arp.h"
+#include "speaker/net/ndp.h"
 
 #define FRAME_MAX MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)
 

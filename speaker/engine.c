@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "speaker/engine_impl.h"
-#include "speaker/eth.h"
+#include "speaker/net/eth.h"
 
 #define AGAIN_MS   1000
 #define SLOW_MS    10000

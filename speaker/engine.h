@@ -15,7 +15,7 @@
 #include "common/base/err.h"
 #include "common/runtime/metrics.h"
 #include "speaker/duty.h"
-#include "speaker/exclude.h"
+#include "speaker/net/exclude.h"
 #include "speaker/wire.h"
 
 struct engine;

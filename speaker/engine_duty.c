@@ -10,9 +10,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "speaker/arp.h"
 #include "speaker/engine_impl.h"
-#include "speaker/ndp.h"
+#include "speaker/net/arp.h"
+#include "speaker/net/ndp.h"
 
 #define OPENING_MS 1000
 #define LEAVE_MS   1200 /* handing over has a second */

@@ -21,8 +21,8 @@
 #include "common/runtime/signals.h"
 #include "speaker/control.h"
 #include "speaker/memberlist/config_files.h"
+#include "speaker/net/packet_socket.h"
 #include "speaker/options.h"
-#include "speaker/responder.h"
 #include "speaker/ringlives.h"
 
 #define DESCRIPTORS 65536

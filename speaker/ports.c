@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "speaker/engine_impl.h"
-#include "speaker/eth.h"
-#include "speaker/ndp.h"
+#include "speaker/net/eth.h"
+#include "speaker/net/ndp.h"
 
 #define MTU_MIN 1280 /* RFC 8200 section 5: an interface below it has no IPv6, and no groups */
 #define NEWS_MS 1000 /* within that a change of interfaces has been told */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/ringneigh.h"
+#include "speaker/net/neigh.h"
 
 #define WATCH_MS         100
 #define WATCH_TIMEOUT_MS 80

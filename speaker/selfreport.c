@@ -15,7 +15,7 @@
 #include "common/api/nodereport.h"
 #include "common/base/rng.h"
 #include "common/runtime/log.h"
-#include "speaker/links.h"
+#include "speaker/net/netlink.h"
 #include "speaker/strictarp.h"
 
 #define PAUSE_MS 2000

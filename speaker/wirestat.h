@@ -3,7 +3,7 @@
 /* wirestat - what the wire thread counts. Pure. Names without "_total" and the label ip are MetalLB's. */
 #include "common/base/ip.h"
 #include "common/runtime/metrics.h"
-#include "speaker/heard.h"
+#include "speaker/net/frame.h"
 
 enum wire_drop { /* why a frame that reached us was not answered; the first ones are enum heard_verdict */
         DROP_MALFORMED = HEARD_MALFORMED,

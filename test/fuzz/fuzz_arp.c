@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/arp.h"
+#include "speaker/net/arp.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/exclude.h"
+#include "speaker/net/exclude.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/ndp.h"
+#include "speaker/net/ndp.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

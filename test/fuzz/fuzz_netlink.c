@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/eth.h"
-#include "speaker/linktab.h"
+#include "speaker/net/eth.h"
+#include "speaker/net/linktab.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "speaker/arp.h"
-#include "speaker/ndp.h"
+#include "speaker/net/arp.h"
+#include "speaker/net/ndp.h"
 #include "test/lib/unit.h"
 
 const uint8_t bench_prober[6] = { 2, 0xff, 0, 0, 0, 1 };

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/announce.h"
+#include "speaker/net/announce.h"
 #include "test/sim/sim_int.h"
 
 /* As in speaker/ring.c and speaker/engine_duty.c. */

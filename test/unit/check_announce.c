@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/announce.h"
+#include "speaker/net/announce.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

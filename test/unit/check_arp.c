@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/arp.h"
+#include "speaker/net/arp.h"
 #include "test/lib/unit.h"
 
 static const uint8_t mine[6] = { 2, 0, 0, 0, 0, 1 };

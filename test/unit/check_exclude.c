@@ -6,7 +6,7 @@
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
-#include "speaker/exclude.h"
+#include "speaker/net/exclude.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "common/base/rng.h"
-#include "speaker/arp.h"
-#include "speaker/filter.h"
-#include "speaker/ndp.h"
+#include "speaker/net/arp.h"
+#include "speaker/net/bpf.h"
+#include "speaker/net/ndp.h"
 #include "test/lib/unit.h"
 
 #define MANY 3000

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "speaker/limit.h"
+#include "speaker/net/ratelimit.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

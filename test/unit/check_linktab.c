@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/linktab.h"
+#include "speaker/net/linktab.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

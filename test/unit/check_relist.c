@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "speaker/arp.h"
 #include "speaker/control.h"
+#include "speaker/net/arp.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/unit.h"
 #include "test/lib/wirebench.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/ringneigh.h"
+#include "speaker/net/neigh.h"
 
 #include <errno.h>
 #include <linux/neighbour.h>

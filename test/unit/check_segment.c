@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <errno.h>
 
-#include "speaker/segment.h"
+#include "speaker/net/segment.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "speaker/arp.h"
 #include "speaker/engine.h"
+#include "speaker/net/arp.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 #include "test/lib/wirebench.h"

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "speaker/arp.h"
-#include "speaker/ndp.h"
+#include "speaker/net/arp.h"
+#include "speaker/net/ndp.h"
 #include "test/lib/clock.h"
 #include "test/lib/unit.h"
 #include "test/lib/wirebench.h"

@@ -11,10 +11,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "speaker/announce.h"
-#include "speaker/arp.h"
-#include "speaker/links.h"
-#include "speaker/responder.h"
+#include "speaker/net/announce.h"
+#include "speaker/net/arp.h"
+#include "speaker/net/netlink.h"
+#include "speaker/net/packet_socket.h"
 #include "test/lib/unit.h"
 #include "test/lib/wirebench.h"
 

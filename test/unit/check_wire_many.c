@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "common/base/mac.h"
-#include "speaker/announce.h"
-#include "speaker/arp.h"
 #include "speaker/engine_impl.h"
+#include "speaker/net/announce.h"
+#include "speaker/net/arp.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 #include "test/lib/wirebench.h"

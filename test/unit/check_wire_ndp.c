@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "speaker/ndp.h"
+#include "speaker/net/ndp.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 #include "test/lib/wirebench.h"

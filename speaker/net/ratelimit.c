@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "speaker/limit.h"
+#include "speaker/net/ratelimit.h"
 
 #include <errno.h>
 #include <stdlib.h>

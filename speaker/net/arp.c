@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "speaker/arp.h"
+#include "speaker/net/arp.h"
 
 #define ARP_LEN 42 /* Ethernet header and the 28 bytes of ARP */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "speaker/ndp.h"
+#include "speaker/net/ndp.h"
 
 #define IP6       ETH_HEADER /* offsets into the frame */
 #define ICMP6     (IP6 + 40)

@@ -11,8 +11,8 @@
  *     follow RFC 9131 make an entry from it before the first packet arrives.
  * The source is the announced address itself, as a kernel that owned it would choose: it needs no link-local address on
  * the interface, and tools that look only for an answer from the target (ndisc6) find it. */
-#include "speaker/eth.h"
-#include "speaker/heard.h"
+#include "speaker/net/eth.h"
+#include "speaker/net/frame.h"
 
 #define NDP_FRAME_LEN 86 /* every frame we send: an advertisement with one option */
 #define NDP_SEEN_MAX  512 /* a longer solicitation is not looked at: its options cannot concern us */

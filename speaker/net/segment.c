@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. Pairs are few (a node has a handful of LAN interfaces), so a plain list and a small walk do. */
-#include "speaker/segment.h"
+#include "speaker/net/segment.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -14,7 +14,7 @@
 #include <uv.h>
 
 #include "common/base/ip.h"
-#include "speaker/filter.h"
+#include "speaker/net/bpf.h"
 
 struct responder;
 

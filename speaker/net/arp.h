@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* arp - Ethernet frames with ARP for IPv4 inside (RFC 826, RFC 5227): parse, judge, build. Pure. */
-#include "speaker/eth.h"
-#include "speaker/heard.h"
+#include "speaker/net/eth.h"
+#include "speaker/net/frame.h"
 
 #define ARP_FRAME_LEN ETH_FRAME_MIN /* every frame we send: 42 bytes and zeros up to the Ethernet minimum */
 

@@ -4,7 +4,7 @@
  * between. Each address and each port has two jobs side by side: the first for the pairs at home, so that these wait for no other
  * ones, and the second for the rest, and for refreshes of all. A burst is walked in parts: at home a first word and the other form,
  * then each further round. Jobs wait in a heap until they are due, and then in one of some queues, by what matters more. */
-#include "speaker/announce.h"
+#include "speaker/net/announce.h"
 
 #include <errno.h>
 #include <stdlib.h>

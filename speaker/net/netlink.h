@@ -5,7 +5,7 @@
 #include <uv.h>
 
 #include "common/base/err.h"
-#include "speaker/linktab.h"
+#include "speaker/net/linktab.h"
 
 struct links;
 

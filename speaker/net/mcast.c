@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The lists and sockets below "pool" belong to the worker while `busy`, to the loop otherwise. A wish that comes in
  * between waits in `next`, where a newer one replaces it. */
-#include "speaker/groups.h"
+#include "speaker/net/mcast.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. PCRE2 finds a match in two ways; this is its automaton, which never tries anything twice, as RE2 never does. */
-#include "speaker/exclude.h"
+#include "speaker/net/exclude.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 /* One life: OPENING (pool) -> OPEN -> SHUTTING (poll handle closes) -> CLOSING (pool) -> WAITING (timer) -> OPENING.
  * A failure to open goes straight to WAITING. responder_close() may come in every state: it only sets the flag, and the
  * step under way ends in finish() instead of the next one. */
-#include "speaker/responder.h"
+#include "speaker/net/packet_socket.h"
 
 #include <errno.h>
 #include <linux/if_packet.h>
@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #include "common/base/err.h"
-#include "speaker/eth.h"
-#include "speaker/ndp.h"
+#include "speaker/net/eth.h"
+#include "speaker/net/ndp.h"
 
 #define BATCH      64 /* frames read before others get their turn */
 #define BATCH_MAX  32 /* sockets opened or closed side by side */

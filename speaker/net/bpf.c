@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. Jumps of classic BPF reach 255 instructions, so a search is laid out depth first: each inner node skips its left
  * half, each leaf ends the program or leaves the search by an unconditional jump, which reaches anywhere. */
-#include "speaker/filter.h"
+#include "speaker/net/bpf.h"
 
 #include <assert.h>
 #include <linux/if_packet.h>
 #include <string.h>
 
-#include "speaker/eth.h"
+#include "speaker/net/eth.h"
 
 #define ACCEPT 0xffff /* bytes to keep: all, the ring's frame size cuts */
 

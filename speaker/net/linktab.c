@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "speaker/linktab.h"
+#include "speaker/net/linktab.h"
 
 #include <errno.h>
 #include <linux/if.h>
@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/eth.h"
+#include "speaker/net/eth.h"
 
 struct linktab {
         struct link **v; /* by index; each owned */

@@ -3,7 +3,7 @@
  * falls between them. Old entries stay usable while it runs and are swept at its end. A dump that failed or was
  * disturbed is asked for again after a pause. Where messages were lost, since we were too slow (ENOBUFS), the interfaces are
  * read again before anybody else gets his turn: nothing may be said with the MAC that one had before. */
-#include "speaker/links.h"
+#include "speaker/net/netlink.h"
 
 #include <errno.h>
 #include <linux/rtnetlink.h>
