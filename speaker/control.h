@@ -11,7 +11,7 @@
 #include "common/election/members.h"
 #include "common/kube/kube.h"
 #include "common/runtime/metrics.h"
-#include "speaker/desired.h"
+#include "speaker/failover/desired.h"
 #include "speaker/wire.h"
 
 struct control;

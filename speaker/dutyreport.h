@@ -4,8 +4,8 @@
  * address, metrics of take-overs. */
 #include "common/kube/event.h"
 #include "common/runtime/metrics.h"
-#include "speaker/duty.h"
-#include "speaker/selftest.h"
+#include "speaker/failover/failover.h"
+#include "speaker/failover/selftest.h"
 #include "speaker/view.h"
 
 struct dutyreport {

@@ -14,7 +14,7 @@
 
 #include "common/base/err.h"
 #include "common/runtime/metrics.h"
-#include "speaker/duty.h"
+#include "speaker/failover/failover.h"
 #include "speaker/net/exclude.h"
 #include "speaker/wire.h"
 

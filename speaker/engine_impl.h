@@ -3,8 +3,9 @@
 /* engine_impl - what engine.c, ports.c (what is there) and answer.c (what is said) share. Nobody else includes it. */
 #include "common/base/rng.h"
 #include "common/runtime/timer.h"
-#include "speaker/duty.h"
 #include "speaker/engine.h"
+#include "speaker/failover/failover.h"
+#include "speaker/failover/selftest.h"
 #include "speaker/net/announce.h"
 #include "speaker/net/mcast.h"
 #include "speaker/net/netlink.h"
@@ -12,7 +13,6 @@
 #include "speaker/net/ratelimit.h"
 #include "speaker/net/segment.h"
 #include "speaker/ring.h"
-#include "speaker/selftest.h"
 #include "speaker/wirestat.h"
 
 enum { V4, V6, FAMILIES }; /* index of everything that exists once a family */

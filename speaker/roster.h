@@ -3,7 +3,7 @@
 /* roster - on which nodes a living speaker is known, and what it tells of its links: the ring's members as the control loop
  * sees them. Pure. */
 #include "common/election/members.h"
-#include "speaker/meta.h"
+#include "speaker/failover/node_meta.h"
 #include "speaker/wire.h"
 
 struct roster {

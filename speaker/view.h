@@ -17,8 +17,8 @@
 #include "common/api/service.h"
 #include "common/election/elect.h"
 #include "common/election/members.h"
-#include "speaker/desired.h"
-#include "speaker/meta.h"
+#include "speaker/failover/desired.h"
+#include "speaker/failover/node_meta.h"
 #include "speaker/voice.h"
 
 struct view;

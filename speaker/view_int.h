@@ -3,7 +3,7 @@
 /* view_int - what the files of view share among themselves; nobody else includes it. Pure. */
 #include "common/base/table.h"
 #include "common/election/claim.h"
-#include "speaker/ifset.h"
+#include "speaker/failover/ifset.h"
 #include "speaker/view.h"
 
 #define UNCOUNTED ELECT_N_REASONS

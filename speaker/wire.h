@@ -10,9 +10,9 @@
 
 #include "common/base/err.h"
 #include "common/runtime/metrics.h"
-#include "speaker/duty.h"
+#include "speaker/failover/failover.h"
+#include "speaker/failover/selftest.h"
 #include "speaker/memberlist/transport.h"
-#include "speaker/selftest.h"
 #include "speaker/voice.h"
 
 struct wire;

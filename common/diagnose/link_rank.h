@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* links - which candidates of an election have a link for the address, by what their speakers report. Pure.
- * Speakers settle the same among themselves (speaker/duty.h): who has none of the interfaces that he may use is passed over,
+ * Speakers settle the same among themselves (speaker/failover/failover.h): who has none of the interfaces that he may use is passed over,
  * and who is on the address's subnet goes before who is not. MetalLB's speakers know nothing of that: one of theirs that is first
  * has the address, and else none of them. */
 #include "common/diagnose/model.h"

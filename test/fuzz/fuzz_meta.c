@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/meta.h"
+#include "speaker/failover/node_meta.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

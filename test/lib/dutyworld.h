@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* dutyworld - a few nodes that run speaker/duty.h on a LAN and in a ring, both imagined, under a clock of its own. It pings
+/* dutyworld - a few nodes that run speaker/failover/failover.h on a LAN and in a ring, both imagined, under a clock of its own. It pings
  * whom a node watches, tells the ring what died after five seconds, delivers questions, answers and announcements a
  * millisecond later, and measures for each address how long nobody and how long two on one LAN would have answered.
  *
  * A foreign node is one of MetalLB's: it tells nothing of itself, and answers for what it is the first living one in line for,
  * from some time after it could know until some time after it could know better; when it leaves, until its process ends. It
  * hears nobody. That two of them answer is not measured. */
-#include "speaker/duty.h"
+#include "speaker/failover/failover.h"
 
 #define DW_NODES 8
 #define DW_VIPS  64

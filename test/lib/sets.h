@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* sets - whole and partial sets of addresses (speaker/desired.h), for tests that play one of the speaker's two loops. */
-#include "speaker/duty.h"
+/* sets - whole and partial sets of addresses (speaker/failover/desired.h), for tests that play one of the speaker's two loops. */
+#include "speaker/failover/failover.h"
 
 struct desired *sets_between(const struct desired *was, const struct desired *is); /* a partial one */
 /* Takes @d into *have, as the wire thread does; @duty, unless NULL, is told. */

@@ -3,7 +3,7 @@
  * not notice would prove nothing. */
 #include <string.h>
 
-#include "speaker/duty_int.h"
+#include "speaker/failover/internal.h"
 #include "speaker/memberlist/swim_internal.h"
 #include "test/sim/sim.h"
 

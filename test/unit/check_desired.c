@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "speaker/desired.h"
+#include "speaker/failover/desired.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

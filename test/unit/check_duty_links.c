@@ -2,7 +2,7 @@
 /* duty among nodes whose links have flapped, and whom the API tells at different times. */
 #include "common/base/buf.h"
 #include "common/base/rng.h"
-#include "speaker/duty.h"
+#include "speaker/failover/failover.h"
 #include "test/lib/dutyworld.h"
 #include "test/lib/unit.h"
 

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "speaker/duty.h"
+#include "speaker/failover/failover.h"
 #include "test/lib/dutyworld.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/duty.h"
+#include "speaker/failover/failover.h"
 #include "test/lib/dutyworld.h"
 #include "test/lib/unit.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* duty, and hosts that are no nodes at addresses that are ours. */
-#include "speaker/duty.h"
+#include "speaker/failover/failover.h"
 #include "test/lib/dutyworld.h"
 #include "test/lib/unit.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <uv.h>
 
-#include "speaker/line.h"
+#include "speaker/failover/candidate_list.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/meta.h"
+#include "speaker/failover/node_meta.h"
 #include "speaker/roster.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

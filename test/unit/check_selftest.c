@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/selftest.h"
+#include "speaker/failover/selftest.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

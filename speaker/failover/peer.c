@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/duty_int.h"
+#include "speaker/failover/internal.h"
 
 struct node *node_find(const struct duty *d, const char *name)
 {

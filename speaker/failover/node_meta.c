@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. Reading counts first and then fills, so that everything lies in one block. */
-#include "speaker/meta.h"
+#include "speaker/failover/node_meta.h"
 
 #include <stdlib.h>
 #include <string.h>

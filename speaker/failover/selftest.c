@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "speaker/selftest.h"
+#include "speaker/failover/selftest.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/ifset.h"
+#include "speaker/failover/ifset.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 /* Pure. Input only marks work (a question that was answered excepted); duty_tick() decides, so that everything one wake-up
  * of the loop brought is decided together. Looking at one address costs a few comparisons, and all of them are looked at
  * when a node changed or a whole set came. */
-#include "speaker/duty_int.h"
+#include "speaker/failover/internal.h"
 
 #include <errno.h>
 #include <stdlib.h>

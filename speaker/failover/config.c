@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/duty_int.h"
+#include "speaker/failover/internal.h"
 
 #define MEMO 64 /* lines whose nodes were looked up, remembered */
 

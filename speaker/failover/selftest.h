@@ -7,7 +7,7 @@
  * repeated twice when nobody answers. What is wrong counts when a second test, a few seconds later, says the same of
  * the same owner; such an address is asked for more often until all is well. All times are monotonic milliseconds. */
 #include "common/base/rng.h"
-#include "speaker/desired.h"
+#include "speaker/failover/desired.h"
 
 #define SELFTEST_PER_S  50
 #define SELFTEST_WRONG  64 /* addresses that are wrong and remembered; more are only counted */

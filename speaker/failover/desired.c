@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. A hash index lies beside the array: it finds duplicates while the set is built and answers the wire thread, for
  * every frame, after sealing. */
-#include "speaker/desired.h"
+#include "speaker/failover/desired.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/fnv.h"
-#include "speaker/ifset.h"
+#include "speaker/failover/ifset.h"
 
 struct set {
         struct desired pub; /* what the header shows; first, so that both are at one address */

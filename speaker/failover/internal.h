@@ -2,7 +2,7 @@
 #pragma once
 /* duty_int - what the files of duty share; nobody else includes it. Pure. */
 #include "common/base/table.h"
-#include "speaker/duty.h"
+#include "speaker/failover/failover.h"
 
 #define NEVER UINT64_MAX
 

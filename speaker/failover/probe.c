@@ -5,7 +5,7 @@
  * a few of its addresses stand for all. */
 #include <string.h>
 
-#include "speaker/duty_int.h"
+#include "speaker/failover/internal.h"
 
 #define AGAIN_MS       UINT64_C(5)
 #define AGAIN_MAX_MS   UINT64_C(250)

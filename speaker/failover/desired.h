@@ -4,7 +4,7 @@
  * wire loop, which knows at any moment who of the nodes lives (duty.h). A set is whole, or partial: then it has only what is
  * different from the sets before it, and the wire loop carries that over to the whole one that it has. Pure. */
 #include "common/base/ip.h"
-#include "speaker/line.h"
+#include "speaker/failover/candidate_list.h"
 
 struct desired_vip {
         struct ip ip;

@@ -22,8 +22,8 @@
  * the other. So at any time one node answers, and no rule needs the API to be reachable.
  *
  * All times are monotonic milliseconds. Callbacks run inside the call that causes them and must not call back. */
-#include "speaker/desired.h"
-#include "speaker/meta.h"
+#include "speaker/failover/desired.h"
+#include "speaker/failover/node_meta.h"
 
 #define DUTY_ASKS         5 /* questions before silence counts ... */
 #define DUTY_ASK_GAP_MS   25

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A table has a reference to each of its lines. One that nobody else has is let go when the table has grown by a quarter:
  * only its own thread can make more references to such a line, so that none can come meanwhile. */
-#include "speaker/line.h"
+#include "speaker/failover/candidate_list.h"
 
 #include <errno.h>
 #include <stdatomic.h>

@@ -2,7 +2,7 @@
 /* What duty is asked: by the responder, the ring, and whoever reports. Pure. */
 #include <string.h>
 
-#include "speaker/duty_int.h"
+#include "speaker/failover/internal.h"
 
 enum duty_state duty_state(const struct duty *d, size_t vip)
 {
