@@ -10,9 +10,9 @@
 #include <uv.h>
 
 #include "common/runtime/metrics.h"
+#include "speaker/dataplane/thread.h"
 #include "speaker/saved.h"
 #include "speaker/view.h"
-#include "speaker/wire.h"
 
 #define BOOT_WAIT_MS 2000
 #define BOOT_SAVE_MS 2000

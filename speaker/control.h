@@ -11,8 +11,8 @@
 #include "common/election/members.h"
 #include "common/kube/kube.h"
 #include "common/runtime/metrics.h"
+#include "speaker/dataplane/thread.h"
 #include "speaker/failover/desired.h"
-#include "speaker/wire.h"
 
 struct control;
 

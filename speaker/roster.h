@@ -3,8 +3,8 @@
 /* roster - on which nodes a living speaker is known, and what it tells of its links: the ring's members as the control loop
  * sees them. Pure. */
 #include "common/election/members.h"
+#include "speaker/dataplane/thread.h"
 #include "speaker/failover/node_meta.h"
-#include "speaker/wire.h"
 
 struct roster {
         char **names; /* of the living, sorted; owned */

@@ -8,7 +8,7 @@
  * with the ring, so that the API server gets about ten texts a second, however many nodes there are. */
 #include <uv.h>
 
-#include "speaker/wire.h"
+#include "speaker/dataplane/thread.h"
 
 struct selfreport;
 

@@ -8,7 +8,7 @@
 #include "speaker/net/announce.h"
 #include "test/sim/sim_int.h"
 
-/* As in speaker/ring.c and speaker/engine_duty.c. */
+/* As in speaker/dataplane/membership.c and speaker/dataplane/failover_io.c. */
 #define WATCH_MS         100
 #define WATCH_TIMEOUT_MS 80
 #define WATCH_PER_S      200
@@ -176,7 +176,7 @@ static void on_event(void *layer, const struct swim_event *ev)
         m->soon = true;
 }
 
-/* Before each frame and each decision, as in speaker/engine_duty.c. */
+/* Before each frame and each decision, as in speaker/dataplane/failover_io.c. */
 static void check_stall(struct duties_member *m, uint64_t now_ms)
 {
         if (now_ms - m->alive_ms < STALL_MS)

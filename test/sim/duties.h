@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
 /* duties - the take-over core (speaker/failover/failover.h) of every member of a simulated ring, joined to it by the rules of
- * speaker/ring.c and engine_duty.c, and the LAN on which they ask, answer and announce. The same addresses and lines for all, but
+ * speaker/dataplane/membership.c and engine_duty.c, and the LAN on which they ask, answer and announce. The same addresses and lines for all, but
  * that one node may announce nothing for a while (`out`), of which each member hears when the API tells it. */
 #include "speaker/failover/failover.h"
 #include "test/sim/sim.h"

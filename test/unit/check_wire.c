@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "speaker/engine.h"
+#include "speaker/dataplane/engine.h"
 #include "speaker/net/arp.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

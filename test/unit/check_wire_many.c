@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/mac.h"
-#include "speaker/engine_impl.h"
+#include "speaker/dataplane/internal.h"
 #include "speaker/net/announce.h"
 #include "speaker/net/arp.h"
 #include "test/lib/fault.h"

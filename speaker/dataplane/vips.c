@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/engine_impl.h"
+#include "speaker/dataplane/internal.h"
 
 /* ---- filters ---- */
 

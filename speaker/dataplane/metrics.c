@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "speaker/wirestat.h"
+#include "speaker/dataplane/metrics.h"
 
 static const char *const by_ip[] = { "ip", NULL };
 static const char *const by_reason[] = { "protocol", "reason", NULL };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/ring.h"
+#include "speaker/dataplane/membership.h"
 
 #include <errno.h>
 #include <stdio.h>

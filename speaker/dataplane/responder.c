@@ -6,7 +6,7 @@
 
 #include "common/base/mac.h"
 #include "common/runtime/log.h"
-#include "speaker/engine_impl.h"
+#include "speaker/dataplane/internal.h"
 #include "speaker/net/arp.h"
 #include "speaker/net/ndp.h"
 

@@ -3,7 +3,9 @@
 /* engine_impl - what engine.c, ports.c (what is there) and answer.c (what is said) share. Nobody else includes it. */
 #include "common/base/rng.h"
 #include "common/runtime/timer.h"
-#include "speaker/engine.h"
+#include "speaker/dataplane/engine.h"
+#include "speaker/dataplane/membership.h"
+#include "speaker/dataplane/metrics.h"
 #include "speaker/failover/failover.h"
 #include "speaker/failover/selftest.h"
 #include "speaker/net/announce.h"
@@ -12,8 +14,6 @@
 #include "speaker/net/packet_socket.h"
 #include "speaker/net/ratelimit.h"
 #include "speaker/net/segment.h"
-#include "speaker/ring.h"
-#include "speaker/wirestat.h"
 
 enum { V4, V6, FAMILIES }; /* index of everything that exists once a family */
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The timers, start and end. What fails for want of memory is tried again a second later. */
-#include "speaker/engine.h"
+#include "speaker/dataplane/engine.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/engine_impl.h"
+#include "speaker/dataplane/internal.h"
 #include "speaker/net/eth.h"
 
 #define AGAIN_MS   1000

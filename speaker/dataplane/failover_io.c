@@ -10,7 +10,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "speaker/engine_impl.h"
+#include "speaker/dataplane/internal.h"
 #include "speaker/net/arp.h"
 #include "speaker/net/ndp.h"
 

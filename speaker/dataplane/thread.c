@@ -5,7 +5,7 @@
  *
  * Closing: the flag `stop` goes over, the engine closes, the wire loop runs dry, the thread's last act is to say `done`;
  * then the control loop joins it, which is immediate, and closes its own handles. */
-#include "speaker/wire.h"
+#include "speaker/dataplane/thread.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,7 +19,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "speaker/engine.h"
+#include "speaker/dataplane/engine.h"
 
 #define EVENTS_MAX    64 /* waiting for the control loop; more are dropped: warnings repeat */
 #define WORDS_MAX     192

@@ -8,9 +8,9 @@
  * after 10 minutes of rest. Meanwhile it is shaky (meta.h): it is heard, and better than none. */
 #include <uv.h>
 
+#include "speaker/dataplane/thread.h"
 #include "speaker/failover/failover.h"
 #include "speaker/memberlist/transport.h"
-#include "speaker/wire.h"
 
 struct ring;
 

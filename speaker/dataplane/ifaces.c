@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/engine_impl.h"
+#include "speaker/dataplane/internal.h"
 #include "speaker/net/eth.h"
 #include "speaker/net/ndp.h"
 

@@ -14,9 +14,9 @@
 
 #include "common/base/err.h"
 #include "common/runtime/metrics.h"
+#include "speaker/dataplane/thread.h"
 #include "speaker/failover/failover.h"
 #include "speaker/net/exclude.h"
-#include "speaker/wire.h"
 
 struct engine;
 

@@ -4,7 +4,7 @@
  * speakers do not take it for a question of take-over, since those are asked only about owners that miss pings. */
 #include <string.h>
 
-#include "speaker/engine_impl.h"
+#include "speaker/dataplane/internal.h"
 
 static void on_tests(uv_timer_t *t);
 
