@@ -12,7 +12,7 @@
 #include "common/runtime/metrics.h"
 #include "speaker/dataplane/thread.h"
 #include "speaker/saved.h"
-#include "speaker/view.h"
+#include "speaker/view/view.h"
 
 #define BOOT_WAIT_MS 2000
 #define BOOT_SAVE_MS 2000

@@ -27,7 +27,7 @@
 #include "speaker/report.h"
 #include "speaker/roster.h"
 #include "speaker/selfreport.h"
-#include "speaker/view.h"
+#include "speaker/view/view.h"
 
 #define TURN_BUDGET  25000 /* candidate nodes looked at in one turn: about ten milliseconds */
 #define NO_MEMORY_MS 1000

@@ -6,7 +6,7 @@
 #include "common/runtime/metrics.h"
 #include "speaker/failover/failover.h"
 #include "speaker/failover/selftest.h"
-#include "speaker/view.h"
+#include "speaker/view/view.h"
 
 struct dutyreport {
         const char *node; /* borrowed */

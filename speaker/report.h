@@ -4,7 +4,7 @@
  * each change; at rest it says nothing. */
 #include "common/kube/event.h"
 #include "common/runtime/metrics.h"
-#include "speaker/view.h"
+#include "speaker/view/view.h"
 
 struct report {
         const char *node; /* borrowed */

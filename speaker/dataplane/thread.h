@@ -13,7 +13,7 @@
 #include "speaker/failover/failover.h"
 #include "speaker/failover/selftest.h"
 #include "speaker/memberlist/transport.h"
-#include "speaker/voice.h"
+#include "speaker/view/link_health.h"
 
 struct wire;
 

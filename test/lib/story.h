@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* story - tells a view (speaker/view.h) what happens in a cluster, in short lines, and collects what it says. This node is
+/* story - tells a view (speaker/view/view.h) what happens in a cluster, in short lines, and collects what it says. This node is
  * n1. Every failure ends the test. */
 #include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "speaker/view.h"
+#include "speaker/view/view.h"
 
 #define STORY_OBJECTS_MAX 400
 

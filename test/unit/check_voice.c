@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/fnv.h"
-#include "speaker/voice.h"
+#include "speaker/view/link_health.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/view_int.h"
+#include "speaker/view/internal.h"
 
 /* All claims on @p into the scratch. MetalLB hashes the first address of a Service for all of its addresses; of
  * several Services the smallest such address is taken, by all speakers alike. */

@@ -4,7 +4,7 @@
 #include "common/base/table.h"
 #include "common/election/claim.h"
 #include "speaker/failover/ifset.h"
-#include "speaker/view.h"
+#include "speaker/view/view.h"
 
 #define UNCOUNTED ELECT_N_REASONS
 

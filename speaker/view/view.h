@@ -19,7 +19,7 @@
 #include "common/election/members.h"
 #include "speaker/failover/desired.h"
 #include "speaker/failover/node_meta.h"
-#include "speaker/voice.h"
+#include "speaker/view/link_health.h"
 
 struct view;
 

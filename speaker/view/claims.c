@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* view_claim - step 1 of view: which addresses does a Service claim, and has it endpoints. Pure. */
-#include "speaker/view_int.h"
+#include "speaker/view/internal.h"
 
 #include <errno.h>
 #include <stdlib.h>

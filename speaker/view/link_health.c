@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An interface that lost its carrier, or is gone, keeps the subnets that it had: systems take its addresses away a little
  * later, and whoever asks for an address still does so there. */
-#include "speaker/voice.h"
+#include "speaker/view/link_health.h"
 
 #include <errno.h>
 #include <stdlib.h>

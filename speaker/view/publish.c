@@ -5,7 +5,7 @@
  * changed, all go over, and the wire thread lets go of what only the old ones needed: memory, nodes, ranges in its filters. */
 #include <errno.h>
 
-#include "speaker/view_int.h"
+#include "speaker/view/internal.h"
 
 #define SHARE 16 /* one in so many */
 

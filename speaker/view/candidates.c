@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/view_int.h"
+#include "speaker/view/internal.h"
 
 #define BY_ORDER (LINE_PLACES / 2)
 

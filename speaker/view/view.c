@@ -3,7 +3,7 @@
  * (2) addresses: who announces them; (3) Services again: what is different for them, said to the caller.
  * A change of nodes, pools or advertisements marks all addresses. Lists are intrusive, so that marking never needs
  * memory; a step that runs out of memory leaves its item on its list. */
-#include "speaker/view_int.h"
+#include "speaker/view/internal.h"
 
 #include <errno.h>
 #include <stdlib.h>
