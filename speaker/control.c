@@ -20,13 +20,13 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 #include "speaker/boot.h"
-#include "speaker/dutyreport.h"
-#include "speaker/l2status.h"
 #include "speaker/mistakes.h"
 #include "speaker/peers.h"
-#include "speaker/report.h"
 #include "speaker/roster.h"
-#include "speaker/selfreport.h"
+#include "speaker/status/failover_events.h"
+#include "speaker/status/l2status.h"
+#include "speaker/status/node_report.h"
+#include "speaker/status/service_events.h"
 #include "speaker/view/view.h"
 
 #define TURN_BUDGET  25000 /* candidate nodes looked at in one turn: about ten milliseconds */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/api/label.h"
-#include "speaker/l2object.h"
+#include "speaker/status/l2object.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

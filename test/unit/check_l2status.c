@@ -8,7 +8,7 @@
 
 #include "common/base/json.h"
 #include "common/runtime/log.h"
-#include "speaker/l2status.h"
+#include "speaker/status/l2status.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakekube.h"
 #include "test/lib/fault.h"

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "speaker/report.h"
+#include "speaker/status/service_events.h"
 #include "test/lib/story.h"
 #include "test/lib/unit.h"
 

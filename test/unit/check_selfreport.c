@@ -7,7 +7,7 @@
 
 #include "common/api/nodereport.h"
 #include "common/runtime/log.h"
-#include "speaker/selfreport.h"
+#include "speaker/status/node_report.h"
 #include "test/lib/fakekube.h"
 #include "test/lib/fault.h"
 #include "test/lib/lan.h"

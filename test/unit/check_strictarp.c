@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "speaker/strictarp.h"
+#include "speaker/status/strictarp.h"
 #include "test/lib/unit.h"
 
 static const struct {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Each kind of event brings one part of the report as a whole, and each part has its own arena, so that the next event
  * replaces it. */
-#include "speaker/selfreport.h"
+#include "speaker/status/node_report.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +16,7 @@
 #include "common/base/rng.h"
 #include "common/runtime/log.h"
 #include "speaker/net/netlink.h"
-#include "speaker/strictarp.h"
+#include "speaker/status/strictarp.h"
 
 #define PAUSE_MS 2000
 #define LOOK_MS  30000 /* the kernel does not tell when arp_ignore changes */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/l2object.h"
+#include "speaker/status/l2object.h"
 
 #include <errno.h>
 #include <stdlib.h>

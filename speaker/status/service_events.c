@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/report.h"
+#include "speaker/status/service_events.h"
 
 #include <stdio.h>
 #include <string.h>

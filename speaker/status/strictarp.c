@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/strictarp.h"
+#include "speaker/status/strictarp.h"
 
 #include <stdio.h>
 #include <string.h>

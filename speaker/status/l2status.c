@@ -6,7 +6,7 @@
  *
  * After a write the entry waits until the watch brings the version the server answered with (or ECHO_MS passed), so
  * that an older copy is not mended again. A failed write puts the entry back and pauses all of them. */
-#include "speaker/l2status.h"
+#include "speaker/status/l2status.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -22,8 +22,8 @@
 #include "common/kube/peek.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
-#include "speaker/l2object.h"
-#include "speaker/l2sweep.h"
+#include "speaker/status/l2object.h"
+#include "speaker/status/l2sweep.h"
 
 #define RESOURCE  "servicel2statuses"
 #define IN_FLIGHT 8

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/l2sweep.h"
+#include "speaker/status/l2sweep.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/kube/stream.h"
-#include "speaker/l2object.h"
+#include "speaker/status/l2object.h"
 
 #define OBJECT_MAX ((size_t)1 << 20)
 

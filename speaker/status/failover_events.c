@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/dutyreport.h"
+#include "speaker/status/failover_events.h"
 
 #include <stdio.h>
 #include <stdlib.h>
