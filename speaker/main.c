@@ -19,11 +19,11 @@
 #include "common/runtime/log.h"
 #include "common/runtime/memtrim.h"
 #include "common/runtime/signals.h"
-#include "speaker/control.h"
+#include "speaker/control/loop.h"
+#include "speaker/control/restart_count.h"
 #include "speaker/memberlist/config_files.h"
 #include "speaker/net/packet_socket.h"
 #include "speaker/options.h"
-#include "speaker/ringlives.h"
 
 #define DESCRIPTORS 65536
 #define MMAP_BYTES  (128 << 10)

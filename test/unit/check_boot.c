@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "speaker/boot.h"
+#include "speaker/control/warm_start.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"

@@ -11,7 +11,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/runtime/log.h"
-#include "speaker/control.h"
+#include "speaker/control/loop.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakekube.h"
 #include "test/lib/fault.h"

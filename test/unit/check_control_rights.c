@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "speaker/control.h"
+#include "speaker/control/loop.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/fakekube.h"
 #include "test/lib/unit.h"

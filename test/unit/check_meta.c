@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "speaker/control/members.h"
 #include "speaker/failover/node_meta.h"
-#include "speaker/roster.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Where the other speakers are, as far as the role lets us see it. */
-#include "speaker/peers.h"
+#include "speaker/control/peers.h"
 
 #include <stdio.h>
 #include <stdlib.h>

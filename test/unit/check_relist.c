@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "speaker/control.h"
+#include "speaker/control/loop.h"
 #include "speaker/net/arp.h"
 #include "test/lib/fakeapi.h"
 #include "test/lib/unit.h"

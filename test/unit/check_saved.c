@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "speaker/saved.h"
+#include "speaker/control/state_file.h"
 #include "test/lib/fault.h"
 #include "test/lib/unit.h"
 

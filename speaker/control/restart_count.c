@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/ringlives.h"
+#include "speaker/control/restart_count.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/mistakes.h"
+#include "speaker/control/config_errors.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. The checksum is looked at first: what a crash, a full disk or a bad one left behind does not reach the parser
  * proper, which still believes nothing. */
-#include "speaker/saved.h"
+#include "speaker/control/state_file.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pure. */
-#include "speaker/roster.h"
+#include "speaker/control/members.h"
 
 #include <errno.h>
 #include <stdlib.h>

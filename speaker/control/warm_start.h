@@ -10,8 +10,8 @@
 #include <uv.h>
 
 #include "common/runtime/metrics.h"
+#include "speaker/control/state_file.h"
 #include "speaker/dataplane/thread.h"
-#include "speaker/saved.h"
 #include "speaker/view/view.h"
 
 #define BOOT_WAIT_MS 2000

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "speaker/peers.h"
+#include "speaker/control/peers.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
  *
  * No memory for a change: the view lacks that object, so a second later every object is fed again, which is free for those
  * it has. No memory for a decision: it stays marked and is tried again. */
-#include "speaker/control.h"
+#include "speaker/control/loop.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -19,10 +19,10 @@
 #include "common/kube/ownpod.h"
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
-#include "speaker/boot.h"
-#include "speaker/mistakes.h"
-#include "speaker/peers.h"
-#include "speaker/roster.h"
+#include "speaker/control/config_errors.h"
+#include "speaker/control/members.h"
+#include "speaker/control/peers.h"
+#include "speaker/control/warm_start.h"
 #include "speaker/status/failover_events.h"
 #include "speaker/status/l2status.h"
 #include "speaker/status/node_report.h"

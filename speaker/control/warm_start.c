@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One timer: first it waits for the API, later for the next write. Writing belongs to the pool while `busy`; a change
  * that comes meanwhile is written afterwards. */
-#include "speaker/boot.h"
+#include "speaker/control/warm_start.h"
 
 #include <errno.h>
 #include <fcntl.h>
