@@ -73,7 +73,7 @@ SIMWRAP := swim_self_msg swim_ack swim_queue_limit swim_watch_missed swim_watch_
 LABTOOLS := $(patsubst test/lab/%.c,$(BIN)/lab/%,$(wildcard test/lab/*.c))
 CLUSTER := $(patsubst test/cluster/%.c,$(BIN)/cluster/%,$(wildcard test/cluster/*.c))
 INTEROP := $(patsubst test/interop/%.c,$(BIN)/interop/%,$(wildcard test/interop/*.c))
-HELP    := $(patsubst %.c,$(O)/%.o,$(wildcard test/lib/*.c))
+HELP    := $(patsubst %.c,$(O)/%.o,$(wildcard test/lib/*.c test/lib/*/*.c))
 WRAP    := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=strndup,--wrap=EVP_PKEY_Q_keygen
 
 # The interpreter that the tests are run with; test/deps makes it.
@@ -173,4 +173,4 @@ $(O)/flags: FORCE
 $(O)/lean: FORCE
 	@mkdir -p $(@D); echo '$(LEANLIBS)' | cmp -s - $@ || echo '$(LEANLIBS)' >$@
 
--include $(patsubst %.c,$(O)/%.d,$(SRC) $(wildcard test/unit/*.c test/lib/*.c test/fuzz/*.c test/lab/*.c test/interop/*.c test/sim/*.c))
+-include $(patsubst %.c,$(O)/%.d,$(SRC) $(wildcard test/unit/*.c test/lib/*.c test/lib/*/*.c test/fuzz/*.c test/lab/*.c test/interop/*.c test/sim/*.c))

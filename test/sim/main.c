@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "test/sim/duties.h"
+#include "test/sim/failover.h"
 
 static int usage(void)
 {

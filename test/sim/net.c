@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "test/sim/sim_int.h"
+#include "test/sim/internal.h"
 
 void *sim_alloc(size_t n, size_t size)
 {

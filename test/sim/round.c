@@ -16,7 +16,7 @@
 #include <string.h>
 
 #include "speaker/memberlist/swim_suspicion.h"
-#include "test/sim/sim_int.h"
+#include "test/sim/internal.h"
 
 enum fault { CRASH, LEAVE, PAUSE, CUT, ISOLATE, LOSS, META, ACCUSE, N_FAULTS };
 

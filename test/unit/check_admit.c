@@ -12,8 +12,8 @@
 #include "common/api/node.h"
 #include "common/api/pool.h"
 #include "common/api/service.h"
-#include "test/lib/fault.h"
-#include "test/lib/objects.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
 #define NS     "metallb-system"

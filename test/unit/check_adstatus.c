@@ -6,7 +6,7 @@
 
 #include "common/base/json.h"
 #include "common/runtime/log.h"
-#include "test/lib/scene.h"
+#include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
 static int generation; /* a number for each edit */

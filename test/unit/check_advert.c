@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "test/lib/objects.h"
+#include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
 /* The stage: pools "a" (tier: gold), "b" (tier: iron), "c"; nodes n1 (rack: 1), n2. */

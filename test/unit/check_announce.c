@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "speaker/net/announce.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define LOG_MAX 200000

@@ -11,8 +11,8 @@
 #include "common/api/misc.h"
 #include "common/api/node.h"
 #include "common/base/buf.h"
-#include "test/lib/fault.h"
-#include "test/lib/objects.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
 #define N_MAX 8

@@ -8,7 +8,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/diagnose/condition.h"
-#include "test/lib/scene.h"
+#include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
 static const cJSON *service(const struct scene *s)

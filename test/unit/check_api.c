@@ -13,7 +13,7 @@
 #include "common/api/pool.h"
 #include "common/api/service.h"
 #include "common/base/buf.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define META(more) "\"metadata\":{\"name\":\"x\"" more "}"

@@ -9,7 +9,7 @@
 
 #include "common/base/buf.h"
 #include "common/runtime/log.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define TOKEN_PATH  "/apis/authentication.k8s.io/v1/tokenreviews"

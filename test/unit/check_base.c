@@ -15,7 +15,7 @@
 #include "common/base/json.h"
 #include "common/base/rng.h"
 #include "common/runtime/log.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 /* ---- base ---- */

@@ -6,8 +6,8 @@
 #include "common/base/buf.h"
 #include "common/runtime/log.h"
 #include "controller/tasks/other_controllers.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakecluster.h"
+#include "test/lib/kube/fake_cluster.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
 struct rig {

@@ -10,8 +10,8 @@
 
 #include "common/runtime/log.h"
 #include "speaker/control/warm_start.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
 struct rig {

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "controller/webhook/cert_objects.h"
-#include "test/lib/fault.h"
-#include "test/lib/objects.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
 #define DNS  "metallb-webhook-service.metallb-system.svc"

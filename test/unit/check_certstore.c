@@ -11,8 +11,8 @@
 #include "common/runtime/log.h"
 #include "controller/webhook/cert.h"
 #include "controller/webhook/server.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakecluster.h"
+#include "test/lib/kube/fake_cluster.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
 struct rig {

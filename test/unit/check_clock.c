@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the tests of loops stand on: test/lib/clock.c, and the turns of test/lib/fakeapi.c. */
+/* What the tests of loops stand on: test/lib/clock.c, and the turns of test/lib/kube/fake_http.c. */
 #include "test/lib/clock.h"
 
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include <time.h>
 #include <uv.h>
 
-#include "test/lib/fakeapi.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
 enum { LONG_MS = 2000000 }; /* libcheck counts the time of a test in 32 bits */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "controller/service/drift.h"
 
-#include "test/lib/objects.h"
+#include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
 static uint64_t owner(const char *meta, const char *spec, const char *status, const char *announced)

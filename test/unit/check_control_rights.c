@@ -6,8 +6,8 @@
 
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakekube.h"
+#include "test/lib/kube/fake_http.h"
+#include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
 
 static void on_post(void *ctx UNUSED, struct desired *d)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static char *quoted(const char *text)

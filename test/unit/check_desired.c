@@ -6,7 +6,7 @@
 
 #include "common/base/rng.h"
 #include "speaker/failover/desired.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static struct ip ip_of(const char *text)

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "speaker/failover/failover.h"
-#include "test/lib/dutyworld.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/speaker/failover_fixture.h"
 #include "test/lib/unit.h"
 
 #define A     "10.0.0.1"

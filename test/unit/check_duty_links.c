@@ -3,7 +3,7 @@
 #include "common/base/buf.h"
 #include "common/base/rng.h"
 #include "speaker/failover/failover.h"
-#include "test/lib/dutyworld.h"
+#include "test/lib/speaker/failover_fixture.h"
 #include "test/lib/unit.h"
 
 #define A           "10.0.0.1"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "speaker/failover/failover.h"
-#include "test/lib/dutyworld.h"
+#include "test/lib/speaker/failover_fixture.h"
 #include "test/lib/unit.h"
 
 #define A "10.0.0.1"

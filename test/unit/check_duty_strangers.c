@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* duty, and hosts that are no nodes at addresses that are ours. */
 #include "speaker/failover/failover.h"
-#include "test/lib/dutyworld.h"
+#include "test/lib/speaker/failover_fixture.h"
 #include "test/lib/unit.h"
 
 #define A "10.0.0.1"

@@ -6,7 +6,7 @@
 
 #include "common/base/rng.h"
 #include "common/election/elect.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define MAX_NODES 70 /* more than one word of bitmap */

@@ -7,8 +7,8 @@
 
 #include "common/base/json.h"
 #include "common/kube/event.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
 #define WALL 1700000000000000000u /* 2023-11-14T22:13:20Z */

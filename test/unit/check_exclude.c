@@ -7,7 +7,7 @@
 #include <pcre2.h>
 
 #include "speaker/net/exclude.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 /* Pattern as Go reads it, a name it matches and one that it does not (NULL: matches everything, or nothing). Checked

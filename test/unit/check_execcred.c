@@ -9,7 +9,7 @@
 
 #include "common/kube/execcred.h"
 #include "common/kube/execrun.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define V1  "client.authentication.k8s.io/v1"

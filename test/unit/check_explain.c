@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/commands.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/unit/check_explain.h"
 
 #define ONE               "let one of the two serve it (loadBalancerClass)"

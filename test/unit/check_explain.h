@@ -7,7 +7,7 @@
 
 #include "common/base/yaml.h"
 #include "common/diagnose/snapshot.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define META(name) "metadata: {name: " name "}\n"

@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "test/lib/fakeapi.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/unit/check_explain.h"
 
 #define URL_MAX 64

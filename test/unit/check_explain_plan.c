@@ -4,7 +4,7 @@
 
 #include "cli/commands.h"
 #include "common/diagnose/namespace.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/unit/check_explain.h"
 
 #define ELSEWHERE(name) \

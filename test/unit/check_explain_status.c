@@ -3,7 +3,7 @@
 #include <errno.h>
 
 #include "cli/commands.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/unit/check_explain.h"
 
 #define OTHER(name, ip) SERVICE(name, ip, ", loadBalancerClass: x/y")

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/flags.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 struct options {

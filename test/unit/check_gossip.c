@@ -12,8 +12,8 @@
 #include "common/runtime/log.h"
 #include "speaker/memberlist/lzw.h"
 #include "speaker/memberlist/transport_internal.h"
-#include "test/lib/fault.h"
-#include "test/lib/loopring.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/speaker/loopback_members.h"
 #include "test/lib/unit.h"
 
 static struct keyring one_key(char c)

@@ -6,7 +6,7 @@
 
 #include "speaker/memberlist/msg.h"
 #include "speaker/memberlist/msgpack.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"
 

@@ -9,7 +9,7 @@
 #include "speaker/memberlist/crypto.h"
 #include "speaker/memberlist/lzw.h"
 #include "speaker/memberlist/packet.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/http/parser.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define H "Host: x\r\n"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What Services ask for, share, wait for and are told. */
-#include "test/lib/script.h"
+#include "test/lib/ipam/script.h"
 #include "test/lib/unit.h"
 
 /* clang-format off */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Pools that change while addresses are held, and addresses that are withheld. */
-#include "test/lib/script.h"
+#include "test/lib/ipam/script.h"
 #include "test/lib/unit.h"
 
 /* clang-format off */

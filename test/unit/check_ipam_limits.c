@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "test/lib/audit.h"
-#include "test/lib/fault.h"
-#include "test/lib/objects.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/ipam/audit.h"
+#include "test/lib/ipam/fixture.h"
+#include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
-#include "test/lib/world.h"
 
 /* ---- the n-th allocation fails ---- */
 

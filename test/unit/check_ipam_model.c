@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Random operations on pools, Services, nodes and leaders; after each, a naive model (test/lib/model.h) says whether what
+/* Random operations on pools, Services, nodes and leaders; after each, a naive model (test/lib/ipam/model.h) says whether what
  * the product did is allowed:
  *   once        no address twice, unless the Services may share it
  *   valid       every address comes from a pool that may give it
@@ -17,10 +17,10 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "test/lib/audit.h"
-#include "test/lib/model.h"
+#include "test/lib/ipam/audit.h"
+#include "test/lib/ipam/fixture.h"
+#include "test/lib/ipam/model.h"
 #include "test/lib/unit.h"
-#include "test/lib/world.h"
 
 #define LOG_LINES 24
 

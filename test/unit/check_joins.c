@@ -10,7 +10,7 @@
 
 #include "speaker/memberlist/config_files.h"
 #include "speaker/memberlist/join.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/json.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define STR16(x) x x x x x x x x x x x x x x x x

@@ -14,8 +14,8 @@
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
 #include "common/runtime/log.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakecluster.h"
+#include "test/lib/kube/fake_cluster.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
 struct world {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "common/kube/kube.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fault.h"
-#include "test/lib/kubeworld.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/client_fixture.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 #include <curl/curl.h>
 #include <errno.h>

@@ -5,7 +5,7 @@
 
 #include "common/api/endpointslice.h"
 #include "common/runtime/log.h"
-#include "test/lib/kubeworld.h"
+#include "test/lib/kube/client_fixture.h"
 
 /* The fake is the API server, on 127.0.0.1. Its Service has a port on which nobody listens yet. */
 struct scene {

@@ -11,7 +11,7 @@
 #include "common/kube/file.h"
 #include "common/kube/kubeconfig.h"
 #include "common/kube/path.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 /* ---- base64 (RFC 4648 section 10, and what files contain) ---- */

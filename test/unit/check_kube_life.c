@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The client over time: a frozen server, tokens that change, and every way to end. */
 #include "common/kube/kube.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fault.h"
-#include "test/lib/kubeworld.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/client_fixture.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 #include <curl/curl.h>
 #include <errno.h>

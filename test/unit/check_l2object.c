@@ -4,7 +4,7 @@
 
 #include "common/api/label.h"
 #include "speaker/status/l2object.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const struct l2object *decode(struct object **o, const char *json)

@@ -9,9 +9,9 @@
 #include "common/base/json.h"
 #include "common/runtime/log.h"
 #include "speaker/status/l2status.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakekube.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/fake_http.h"
+#include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
 
 #define STATES "/apis/metallb.io/v1beta1/namespaces/lb/servicel2statuses"

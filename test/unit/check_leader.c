@@ -12,8 +12,8 @@
 #include "controller/leader/elector.h"
 #include "controller/leader/lock.h"
 #include "controller/tasks/memberlist_secret.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakecluster.h"
+#include "test/lib/kube/fake_cluster.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
 struct scene {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "speaker/net/ratelimit.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const uint8_t flood[6] = { 2, 0, 0, 0, 0, 1 };

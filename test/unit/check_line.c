@@ -8,7 +8,7 @@
 #include <uv.h>
 
 #include "speaker/failover/candidate_list.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 /* "n1 n2:eth0,eth1": in @known if that is given. */

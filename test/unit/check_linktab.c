@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "speaker/net/linktab.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define UP (IFF_UP | IFF_RUNNING | IFF_BROADCAST | IFF_MULTICAST)

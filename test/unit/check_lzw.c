@@ -7,7 +7,7 @@
 
 #include "common/base/rng.h"
 #include "speaker/memberlist/lzw.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/hex.h"
 #include "test/lib/unit.h"
 

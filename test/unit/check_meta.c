@@ -5,7 +5,7 @@
 
 #include "speaker/control/members.h"
 #include "speaker/failover/node_meta.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const struct ip_prefix subnets[] = {

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/runtime/metrics.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const char *const one[] = { "pool", NULL };

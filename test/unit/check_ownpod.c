@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakecluster.h"
+#include "test/lib/kube/fake_cluster.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
 struct world {

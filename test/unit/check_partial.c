@@ -4,9 +4,9 @@
 
 #include "common/base/buf.h"
 #include "common/base/rng.h"
-#include "test/lib/dutyworld.h"
-#include "test/lib/sets.h"
-#include "test/lib/story.h"
+#include "test/lib/speaker/desired_sets.h"
+#include "test/lib/speaker/failover_fixture.h"
+#include "test/lib/speaker/view_script.h"
 #include "test/lib/unit.h"
 
 #define SERVICES 150

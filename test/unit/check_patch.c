@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "controller/status/patch.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define NOW_S    1763776000

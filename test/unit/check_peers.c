@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakekube.h"
+#include "test/lib/kube/fake_http.h"
+#include "test/lib/kube/fake_kube.h"
 #include "test/lib/unit.h"
 
 #define PODS    "/api/v1/namespaces/lb/pods"

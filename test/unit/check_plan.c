@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Scripts and the transcripts they must give. Beyond test/lib/world.h:
+/* Scripts and the transcripts they must give. Beyond test/lib/ipam/fixture.h:
  *   plan KEY...   one after another, what they write is stored     drain   plan whoever the ipam reports
  *   restart [N]   a new allocator, claims, then plans all, in an order that depends on N; "quiet" ones are not shown
  *   status KEY JSON    somebody else writes the ingress list       wipe KEY   ... or empties status and annotation
@@ -13,11 +13,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "test/lib/audit.h"
-#include "test/lib/fault.h"
-#include "test/lib/objects.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/ipam/audit.h"
+#include "test/lib/ipam/fixture.h"
+#include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
-#include "test/lib/world.h"
 
 static const char *full_key(char out[static 128], const char *name)
 {

@@ -8,7 +8,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/runtime/log.h"
-#include "test/lib/scene.h"
+#include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
 static unsigned n_assigned(const struct scene *s)

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "common/runtime/log.h"
-#include "test/lib/scene.h"
+#include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
 static bool has_ip(void *ctx)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "test/lib/scene.h"
+#include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
 enum { N_MAX = 6 };

@@ -12,9 +12,9 @@
 #include "common/runtime/log.h"
 #include "speaker/control/loop.h"
 #include "speaker/net/arp.h"
-#include "test/lib/fakeapi.h"
+#include "test/lib/kube/fake_http.h"
+#include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
-#include "test/lib/wirebench.h"
 
 #define SERVICES  5000 /* and as many slices */
 #define GAP_US    2000

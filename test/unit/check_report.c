@@ -8,7 +8,7 @@
 
 #include "common/runtime/log.h"
 #include "speaker/status/service_events.h"
-#include "test/lib/story.h"
+#include "test/lib/speaker/view_script.h"
 #include "test/lib/unit.h"
 
 static const struct {

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "test/lib/fault.h"
-#include "test/lib/objects.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
 #define V4         "'clusterIP':'10.96.0.1','clusterIPs':['10.96.0.1']"

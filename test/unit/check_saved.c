@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "speaker/control/state_file.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static struct ip ip_of(const char *text)

@@ -2,7 +2,7 @@
 #include <errno.h>
 
 #include "speaker/net/segment.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static struct segment *segments(void)

@@ -6,7 +6,7 @@
 
 #include "common/api/selector.h"
 #include "common/base/json.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define STR10(x) x x x x x x x x x x

@@ -8,9 +8,9 @@
 #include "common/api/nodereport.h"
 #include "common/runtime/log.h"
 #include "speaker/status/node_report.h"
-#include "test/lib/fakekube.h"
-#include "test/lib/fault.h"
-#include "test/lib/lan.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/fake_kube.h"
+#include "test/lib/speaker/lan.h"
 #include "test/lib/unit.h"
 
 struct rig {

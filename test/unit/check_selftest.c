@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "speaker/failover/selftest.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define EVERY_MS 60000

@@ -9,8 +9,8 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
-#include "test/lib/client.h"
-#include "test/lib/owner.h"
+#include "test/lib/http_handler.h"
+#include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
 
 /* ---- what is asked and answered ---- */

@@ -11,9 +11,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "test/lib/client.h"
-#include "test/lib/fault.h"
-#include "test/lib/owner.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/http_handler.h"
+#include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
 
 /* ---- TLS ---- */

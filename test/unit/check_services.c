@@ -7,7 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "test/lib/scene.h"
+#include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
 #define FOR_TEAM_Y \

@@ -7,7 +7,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "controller/service/reconciler.h"
-#include "test/lib/scene.h"
+#include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
 static const char *words_of(const struct scene *s, const char *name)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/kube/store.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static struct object *make(const char *ns, const char *name, const char *rv)

@@ -6,7 +6,7 @@
 #include "common/base/buf.h"
 #include "common/kube/peek.h"
 #include "common/kube/stream.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 struct seen {

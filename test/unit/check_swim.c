@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "test/lib/fault.h"
-#include "test/lib/swimbox.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/speaker/swim_fixture.h"
 #include "test/lib/unit.h"
 
 #define NO_EVENT 99

@@ -2,7 +2,7 @@
 /* Probes, pings for others, health, gossip rounds, the beat of push/pulls. */
 #include <string.h>
 
-#include "test/lib/swimbox.h"
+#include "test/lib/speaker/swim_fixture.h"
 #include "test/lib/unit.h"
 
 /* Runs until the core pings somebody; clears first. */

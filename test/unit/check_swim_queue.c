@@ -5,7 +5,7 @@
 
 #include "speaker/memberlist/swim_queue.h"
 #include "speaker/memberlist/swim_suspicion.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const struct {

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "test/lib/fault.h"
-#include "test/lib/swimbox.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/speaker/swim_fixture.h"
 #include "test/lib/unit.h"
 
 #define EVERY   100

@@ -14,8 +14,8 @@
 #include "common/http/tlsctx.h"
 #include "common/runtime/log.h"
 #include "common/runtime/procstat.h"
-#include "test/lib/client.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
 
 #define GET(path)         "GET " path " HTTP/1.1\r\nHost: x\r\n\r\n"

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <openssl/ssl.h>
 
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define E128 "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"

@@ -8,8 +8,8 @@
 
 #include "common/base/buf.h"
 #include "common/base/rng.h"
-#include "test/lib/fault.h"
-#include "test/lib/story.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/speaker/view_script.h"
 #include "test/lib/unit.h"
 
 /* Lines that start with ">" are what must have been said since the last such line. */

@@ -5,7 +5,7 @@
 
 #include "common/base/fnv.h"
 #include "speaker/view/link_health.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 #define HOLD VOICE_HOLD_MS

@@ -19,10 +19,10 @@
 #include "common/runtime/log.h"
 #include "controller/tasks/bgp_unsupported.h"
 #include "controller/webhook/cert_objects.h"
-#include "test/lib/client.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakecluster.h"
 #include "test/lib/keys.h"
+#include "test/lib/kube/fake_cluster.h"
+#include "test/lib/kube/fake_http.h"
+#include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
 
 #define NS    "lb"

@@ -16,9 +16,9 @@
 #include "common/runtime/log.h"
 #include "speaker/dataplane/engine.h"
 #include "speaker/net/arp.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
-#include "test/lib/wirebench.h"
 
 #define A0 0x000a /* how the MAC of a0 ends, of a1, ... */
 #define A1 0x010a

@@ -10,8 +10,8 @@
 #include "speaker/net/arp.h"
 #include "speaker/net/ndp.h"
 #include "test/lib/clock.h"
+#include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
-#include "test/lib/wirebench.h"
 
 #define A0 0x000a
 

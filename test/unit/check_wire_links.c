@@ -15,8 +15,8 @@
 #include "speaker/net/arp.h"
 #include "speaker/net/netlink.h"
 #include "speaker/net/packet_socket.h"
+#include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
-#include "test/lib/wirebench.h"
 
 #define A0 0x000a
 #define A1 0x010a

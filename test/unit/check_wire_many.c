@@ -10,9 +10,9 @@
 #include "speaker/dataplane/internal.h"
 #include "speaker/net/announce.h"
 #include "speaker/net/arp.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
-#include "test/lib/wirebench.h"
 
 #define MANY  1000
 #define SLICE 80 /* frames in one turn of the loop, at the most */

@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "speaker/net/ndp.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
-#include "test/lib/wirebench.h"
 
 #define A0 0x000a
 

@@ -8,8 +8,8 @@
 #include "common/base/json.h"
 #include "common/runtime/log.h"
 #include "controller/status/writer.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakecluster.h"
+#include "test/lib/kube/fake_cluster.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
 #define JOBS 40

@@ -7,7 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/yaml.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static const struct {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/audit.h"
+#include "test/lib/ipam/audit.h"
 
 #include "common/ipam/internal.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/fakekube.h"
+#include "test/lib/kube/fake_kube.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/kube/kube.h"
-#include "test/lib/fakeapi.h"
+#include "test/lib/kube/fake_http.h"
 
 #define WATCHES_MAX 64
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/story.h"
+#include "test/lib/speaker/view_script.h"
 
 #include <check.h>
 #include <errno.h>

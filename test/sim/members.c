@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "test/sim/sim_int.h"
+#include "test/sim/internal.h"
 
 struct owner { /* context of a core's callbacks */
         struct sim *s;

@@ -3,8 +3,8 @@
 /* scene - the controller's whole shell before a fakecluster: namespace "d" (label team: x), node n1 with 10.0.0.1, pools
  * in namespace "lb". */
 #include "controller/manager.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fakecluster.h"
+#include "test/lib/kube/fake_cluster.h"
+#include "test/lib/kube/fake_http.h"
 
 struct scene {
         uv_loop_t loop;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/scene.h"
+#include "test/lib/kube/controller_fixture.h"
 
 #include <stdio.h>
 #include <stdlib.h>

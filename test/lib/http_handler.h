@@ -3,7 +3,7 @@
 /* owner - the owner of a server under test. It answers a request with what was asked, "METHOD /path?query [token] body";
  * "/big" with OWNER_BIG letters, "/taken" with the same by serve_reply_take(), "/later" when told, "/never" not at all. */
 #include "common/http/server.h"
-#include "test/lib/client.h"
+#include "test/lib/tcp_client.h"
 
 #define OWNER_BIG ((size_t)1024 * 1024)
 #define GET(path) "GET " path " HTTP/1.1\r\nHost: x\r\n\r\n"

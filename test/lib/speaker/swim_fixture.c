@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/swimbox.h"
+#include "test/lib/speaker/swim_fixture.h"
 
 #include <check.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "speaker/memberlist/packet.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 
 const char *box_name(unsigned k)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/sets.h"
+#include "test/lib/speaker/desired_sets.h"
 
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
 static bool is_same(const struct desired_vip *a, const struct desired_vip *b)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/model.h"
+#include "test/lib/ipam/model.h"
 
 #include <stdio.h>
 #include <string.h>

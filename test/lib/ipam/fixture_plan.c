@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/rng.h"
-#include "test/lib/world.h"
+#include "test/lib/ipam/fixture.h"
 
 static void store_ingress(struct world_svc *s, const struct plan *p)
 {

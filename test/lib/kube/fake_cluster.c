@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/fakecluster.h"
+#include "test/lib/kube/fake_cluster.h"
 
 #include <check.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "controller/status/patch.h"
-#include "test/lib/fakeapi.h"
+#include "test/lib/kube/fake_http.h"
 
 #define SEG_MAX 16
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/loopring.h"
+#include "test/lib/speaker/loopback_members.h"
 
 #include <check.h>
 #include <stdio.h>
@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "test/lib/fakeapi.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/fake_http.h"
 
 void loopring_init(struct loopring *r)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/client.h"
+#include "test/lib/tcp_client.h"
 
 #include <check.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/wirebench.h"
+#include "test/lib/speaker/dataplane_fixture.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/script.h"
+#include "test/lib/ipam/script.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -9,11 +9,11 @@
 #include <time.h>
 
 #include "common/ipam/ipam.h"
-#include "test/lib/audit.h"
-#include "test/lib/fault.h"
-#include "test/lib/objects.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/ipam/audit.h"
+#include "test/lib/ipam/fixture.h"
+#include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
-#include "test/lib/world.h"
 
 static void read_request(struct request *q, struct arena *a, struct world *w, const char *key)
 {

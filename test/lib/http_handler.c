@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/owner.h"
+#include "test/lib/http_handler.h"
 
 #include <check.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/lan.h"
+#include "test/lib/speaker/lan.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

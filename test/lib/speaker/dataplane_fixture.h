@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* wirebench - the wire thread on a LAN (test/lib/lan.h) with a prober on the other side: start, own, ask, wait. */
+/* wirebench - the wire thread on a LAN (test/lib/speaker/lan.h) with a prober on the other side: start, own, ask, wait. */
 #include "speaker/dataplane/engine.h"
 #include "speaker/dataplane/thread.h"
-#include "test/lib/lan.h"
+#include "test/lib/speaker/lan.h"
 
 #define BENCH_WAIT_MS 20000 /* a safety limit; what is waited for takes milliseconds */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/world.h"
+#include "test/lib/ipam/fixture.h"
 
 #include <check.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/api/misc.h"
-#include "test/lib/objects.h"
+#include "test/lib/kube/objects.h"
 
 void world_init(struct world *w, uint64_t reuse_delay_ms)
 {

@@ -2,8 +2,8 @@
 #pragma once
 /* kubeworld - a client and a fake server for the tests of common/kube/kube.h. */
 #include "common/kube/kube.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 #include <curl/curl.h>
 #include <errno.h>

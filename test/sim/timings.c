@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "test/sim/duties.h"
-#include "test/sim/sim_int.h"
+#include "test/sim/failover.h"
+#include "test/sim/internal.h"
 
 enum what { DEATH, GOOD_BYE, WATCH, HEAL, SPLIT };
 

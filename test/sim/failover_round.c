@@ -14,8 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "test/sim/duties.h"
-#include "test/sim/sim_int.h"
+#include "test/sim/failover.h"
+#include "test/sim/internal.h"
 
 #define SETTLED_MS 45000 /* nothing of a fault is left after this */
 #define SILENT_MS  1000 /* one node is lost: missing it and asking the LAN */

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/dutyworld.h"
+#include "test/lib/speaker/failover_fixture.h"
 
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "test/lib/sets.h"
+#include "test/lib/speaker/desired_sets.h"
 
 #define PING_MS  100
 #define DEATH_MS 5000

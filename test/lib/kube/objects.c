@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/objects.h"
+#include "test/lib/kube/objects.h"
 
 #include <check.h>
 #include <stdarg.h>

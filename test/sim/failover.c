@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/sim/duties.h"
+#include "test/sim/failover.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "speaker/net/announce.h"
-#include "test/sim/sim_int.h"
+#include "test/sim/internal.h"
 
 /* As in speaker/dataplane/membership.c and speaker/dataplane/failover_io.c. */
 #define WATCH_MS         100

@@ -2,7 +2,7 @@
 #pragma once
 /* script - the allocator driven by short lines, and the transcript that it must give; after every line all structures are
  * audited against each other.
- * Beyond test/lib/world.h:
+ * Beyond test/lib/ipam/fixture.h:
  *   claim KEY IP...   alloc KEY   free KEY   show KEY   hold KEY, hold-not KEY (alloc, show nothing)   quit KEY (waits no more)
  *   set (the same pools again)   rename POOL NAME
  *   woken             lists who is reported      drain   plans them as a shell does, oldest first      step   plans one

@@ -4,8 +4,8 @@
 #include "common/api/misc.h"
 #include "common/base/rng.h"
 #include "common/kube/informer.h"
-#include "test/lib/fakeapi.h"
-#include "test/lib/fault.h"
+#include "test/lib/alloc_fault.h"
+#include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 #include <errno.h>
 #include <stdio.h>

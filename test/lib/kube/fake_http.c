@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "test/lib/fakeapi.h"
+#include "test/lib/kube/fake_http.h"
 
 #include <check.h>
 #include <signal.h>
@@ -9,8 +9,8 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "test/lib/alloc_fault.h"
 #include "test/lib/clock.h"
-#include "test/lib/fault.h"
 
 #define PATIENCE_MS 20000
 
