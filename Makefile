@@ -64,7 +64,8 @@ LDALL   := $(OPT_$(VARIANT)) $(if $(STATIC),-static$(if $(ARM32),,-pie),-pie) -W
 SRC     := $(wildcard common/*.c common/*/*.c $(ROOMS:%=%/*.c) $(ROOMS:%=%/*/*.c))
 LIBOBJ  := $(patsubst %.c,$(O)/%.o,$(filter-out $(ROOMS:%=%/main.c),$(SRC)))
 BINS    := $(PROGS:%=$(BIN)/%) $(BIN)/kubectl-metallb
-UNITS   := $(patsubst test/unit/%.c,$(BIN)/unit/%,$(sort $(wildcard test/unit/check_*.c)))
+UNITSRC := $(sort $(wildcard test/unit/check_*.c test/unit/*/check_*.c test/unit/*/*/check_*.c))
+UNITS   := $(patsubst %.c,$(BIN)/unit/%,$(notdir $(UNITSRC)))
 FUZZERS := $(patsubst test/fuzz/%.c,$(BIN)/fuzz/%,$(sort $(wildcard test/fuzz/fuzz_*.c)))
 SIM     := $(BIN)/sim
 SIMOBJ  := $(patsubst %.c,$(O)/%.o,$(wildcard test/sim/*.c))
@@ -142,7 +143,9 @@ $(BINS): $(O)/common.a $(O)/lean
 		$(filter-out %/common.a,$(filter %.a,$^)) $(O)/common.a $(LEANLIBS)
 # Linked statically, the tests must fail allocations of ours and not of the libraries: so ours are wrapped beforehand.
 # On ARMv7 libc brings its own clock along with something else; that of test/lib/clock.c is the first, and counts.
-$(UNITS): $(BIN)/unit/%: $(O)/test/unit/%.o $(HELP) $(ROOMS:%=$(O)/%.a) $(O)/common.a
+.SECONDEXPANSION:
+unit_object = $(patsubst %.c,$(O)/%.o,$(filter %/$(1).c,$(UNITSRC)))
+$(UNITS): $(BIN)/unit/%: $$(call unit_object,$$*) $(HELP) $(ROOMS:%=$(O)/%.a) $(O)/common.a
 	$(LINK)
 	$(Q)$(if $(STATIC),$(CC) -r $(WRAP) -o $@.o $^ && $(CC) $(LDALL) $(if $(ARM32),-z muldefs) -o $@ $@.o $(TLIBS) $(LEANLIBS) && rm $@.o, \
 		$(CC) $(LDALL) $(WRAP) -o $@ $^ $(TLIBS) $(LIBS))
@@ -173,4 +176,4 @@ $(O)/flags: FORCE
 $(O)/lean: FORCE
 	@mkdir -p $(@D); echo '$(LEANLIBS)' | cmp -s - $@ || echo '$(LEANLIBS)' >$@
 
--include $(patsubst %.c,$(O)/%.d,$(SRC) $(wildcard test/unit/*.c test/lib/*.c test/lib/*/*.c test/fuzz/*.c test/lab/*.c test/interop/*.c test/sim/*.c))
+-include $(patsubst %.c,$(O)/%.d,$(SRC) $(UNITSRC) $(wildcard test/lib/*.c test/lib/*/*.c test/fuzz/*.c test/lab/*.c test/interop/*.c test/sim/*.c))

@@ -27,11 +27,11 @@ UNIT_TIMEOUT_S = 300
 QEMU_TIMEOUT_S = 1800
 LATE_WORDS = re.compile(r"\bLate: not within ")  # test/lab/process.py
 # Wait for the machine's clock and for threads: not beside others that need the processors.
-TIMED = re.compile(r"check_(wire.*|relist|trim|base)$")
-LONGEST = ("check_webhook", "check_control", "check_gossip", "check_duty")  # begin first, so that none is left alone at the end
+TIMED = re.compile(r"check_(dataplane.*|relist|memtrim|base)$")
+LONGEST = ("check_webhook", "check_control", "check_memberlist_transport", "check_failover")  # started first, so that none runs alone at the end
 # Have a second thread, or give work to libuv's.
-THREADS = ("base", "boot", "kube", "line", "metrics", "relist", "serve_tls", "telemetry", "webhook", "wire", "wire_ask", "wire_links",
-           "wire_ndp")
+THREADS = ("base", "candidate_list", "dataplane", "dataplane_links", "dataplane_ndp", "dataplane_probe", "http_server_tls", "kube",
+           "metrics", "relist", "telemetry", "warm_start", "webhook")
 
 
 @dataclass(frozen=True)
@@ -92,7 +92,7 @@ def run_together(path: Path) -> list[Result]:
 
 
 def unit_stage(variant: str, cc: str = "gcc", only: tuple[str, ...] = ()) -> Iterator[Result]:
-    tests = sorted(p.stem for p in (ROOT / "test/unit").glob("check_*.c") if not only or p.stem.removeprefix("check_") in only)
+    tests = sorted(p.stem for p in (ROOT / "test/unit").rglob("check_*.c") if not only or p.stem.removeprefix("check_") in only)
     where = ROOT / "build" / ("" if variant == "release" else variant) / ("clang/unit" if "clang" in cc else "unit")
     built = make(f"VARIANT={variant}", f"CC={cc}", "-k", *(str((where / t).relative_to(ROOT)) for t in tests))
     if built.returncode != 0:

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The preflight: rows that are wrong, and rows that must not be. */
 #include "cli/commands.h"
-#include "test/unit/check_explain.h"
+#include "test/unit/cli/fixture.h"
 
 #define VIP(env, args) \
         "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: vip, namespace: kube-system}\n" \

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "test/unit/check_explain.h"
+#include "test/unit/cli/fixture.h"
 
 #define WORDS_MAX 16
 #define OUT_MAX   65536

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of speakers. */
 #include "cli/commands.h"
-#include "test/unit/check_explain.h"
+#include "test/unit/cli/fixture.h"
 
 #define RING(joined, alive, members) \
         "{\"v\":1,\"ring\":{\"joined\":" joined ",\"alive\":" alive ",\"dead\":0,\"members\":[" members "]}}"

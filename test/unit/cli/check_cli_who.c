@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Questions about one address. */
 #include "cli/commands.h"
-#include "test/unit/check_explain.h"
+#include "test/unit/cli/fixture.h"
 
 #define DUAL \
         "---\napiVersion: v1\nkind: Service\n" SHOP( \

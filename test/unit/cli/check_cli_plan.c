@@ -5,7 +5,7 @@
 #include "cli/commands.h"
 #include "common/diagnose/namespace.h"
 #include "test/lib/alloc_fault.h"
-#include "test/unit/check_explain.h"
+#include "test/unit/cli/fixture.h"
 
 #define ELSEWHERE(name) \
         "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: " name \

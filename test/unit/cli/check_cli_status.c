@@ -4,7 +4,7 @@
 
 #include "cli/commands.h"
 #include "test/lib/alloc_fault.h"
-#include "test/unit/check_explain.h"
+#include "test/unit/cli/fixture.h"
 
 #define OTHER(name, ip) SERVICE(name, ip, ", loadBalancerClass: x/y")
 #define HEARS(node, counts) \

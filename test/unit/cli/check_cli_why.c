@@ -5,7 +5,7 @@
 
 #include "cli/commands.h"
 #include "test/lib/alloc_fault.h"
-#include "test/unit/check_explain.h"
+#include "test/unit/cli/fixture.h"
 
 #define ONE               "let one of the two serve it (loadBalancerClass)"
 #define OFF               "turn it off (k3s server --disable servicelb)"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "test/lib/kube/fake_http.h"
-#include "test/unit/check_explain.h"
+#include "test/unit/cli/fixture.h"
 
 #define URL_MAX 64
 

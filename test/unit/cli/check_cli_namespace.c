@@ -3,7 +3,7 @@
 #include "cli/commands.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
-#include "test/unit/check_explain.h"
+#include "test/unit/cli/fixture.h"
 
 #define IN(kind, ns, name) \
         "---\napiVersion: metallb.io/v1beta1\nkind: " kind "\nmetadata: {name: " name ", namespace: " ns "}\n"

@@ -10,7 +10,7 @@
 #include "cli/fetch.h"
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/model.h"
-#include "test/unit/check_explain.h"
+#include "test/unit/cli/fixture.h"
 
 #define SAVE ": save the cluster with `kubectl get -A -o yaml svc,endpointslices,"
 
