@@ -11,9 +11,9 @@
 #include "common/base/err.h"
 #include "common/runtime/metrics.h"
 #include "speaker/failover/failover.h"
+#include "speaker/failover/link_state.h"
 #include "speaker/failover/selftest.h"
 #include "speaker/memberlist/transport.h"
-#include "speaker/view/link_health.h"
 
 struct wire;
 

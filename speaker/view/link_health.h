@@ -6,28 +6,10 @@
  * subnet of an address, they alone count: a container network that works carries no client's question. One that is gone counts
  * for VOICE_GONE_MS more: it may come again, or has been replaced. One with a new name takes its subnets along. */
 #include "common/base/ip.h"
+#include "speaker/failover/link_state.h"
 
 #define VOICE_HOLD_MS 3000
 #define VOICE_GONE_MS 300000
-
-enum voice { /* the worst first */
-        VOICE_NO_LINK, /* no such interface, or it is down */
-        VOICE_NO_CARRIER,
-        VOICE_NO_SOCKET, /* the packet socket that is needed cannot be had */
-        VOICE_UNKNOWN, /* the socket is on its way, or something is wrong for a moment: nothing new can be said */
-        VOICE_HEARD,
-};
-
-struct wire_link { /* one interface as the wire loop sees it; only those that are not excluded */
-        char name[16];
-        uint8_t mac[6];
-        unsigned index;
-        bool up; /* with carrier, and the sockets that are needed there can be had */
-        bool in_vrf; /* only for addresses whose advertisement names it */
-        enum voice arp, ndp;
-        const struct ip_prefix *subnets; /* addresses' prefixes on it */
-        size_t n_subnets;
-};
 
 struct voices { /* zero-initialised: nothing is told yet, and everything counts as heard */
         struct voices_link *links; /* behind those that are there some that are gone, the last to go first */

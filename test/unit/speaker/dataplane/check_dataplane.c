@@ -16,6 +16,7 @@
 #include "common/runtime/log.h"
 #include "speaker/dataplane/engine.h"
 #include "speaker/net/arp.h"
+#include "speaker/view/link_health.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
