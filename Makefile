@@ -23,7 +23,7 @@ PKGCF   := $(shell pkg-config --cflags $(PKGS) 2>/dev/null)
 LIBS    := -Wl,--as-needed $(shell pkg-config --libs $(PKGS) 2>/dev/null) -lm -lpthread
 # The programs themselves take libcurl and libpcap without what we never call, where test/deps could build them.
 ifndef LEAN
-LEAN    := $(shell test/deps --lean 2>/dev/null)
+LEAN    := $(wildcard $(shell packaging/minimal-libs-dir 2>/dev/null))
 endif
 LEANLIBS := $(if $(LEAN),-Wl$(comma)--as-needed $(LEAN)/lib/libcurl.a $(LEAN)/lib/libpcap.a -lnghttp2) $(LIBS)
 # STATIC=1, for the images: programs that need no file but themselves, and for ARMv7, where glibc has none, no static PIE.
@@ -34,7 +34,7 @@ LEANLIBS := $(LEAN)/lib/libcurl.a $(LEAN)/lib/libpcap.a $(LEAN)/lib/libcjson.a -
             -lpcre2-8 -lmsgpackc -lm -lpthread
 endif
 TLIBS   := $(shell pkg-config --libs check 2>/dev/null)
-# Where time_t would have 32 bits. test/leanlibs does the same; the packaged libraries are never handed one.
+# Where time_t would have 32 bits. packaging/minimal-libs does the same; the packaged libraries are never handed one.
 ARM32   := $(filter arm%,$(shell $(CC) -dumpmachine))
 TIME64  := $(if $(ARM32),-D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64)
 
@@ -108,9 +108,9 @@ manifests: deps ## writes manifests/metallb.yaml from the chart
 chart: ## build/metallb-VERSION.tgz, the chart as `helm install` takes it; needs no helm
 	$(Q)VERSION=$(VERSION) charts/pack $(BUILD)
 images: ## build/images/controller.tar and speaker.tar, by docker or buildah, each with what is linked into it (SPDX)
-	$(Q)VERSION=$(VERSION) test/images $(BUILD)/images
+	$(Q)VERSION=$(VERSION) packaging/images $(BUILD)/images
 boards: ## images for amd64, arm64 and ARMv7, three under one name in build/images/controller.oci.tar and speaker.oci.tar
-	$(Q)VERSION=$(VERSION) test/images --boards $(BUILD)/images
+	$(Q)VERSION=$(VERSION) packaging/images --boards $(BUILD)/images
 format: ## lets clang-format rewrite the C files
 	$(Q)clang-format-14 -i $$(git ls-files -co --exclude-standard '*.c' '*.h')
 unit: $(if $(T),$(T:%=$(BIN)/unit/%),$(UNITS)) ## unit tests of this VARIANT; T=check_ip builds and runs one

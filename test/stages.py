@@ -248,7 +248,7 @@ def soak_stage() -> Iterator[Result]:
 def board_units(board: boards.Board, tests: list[str]) -> Iterator[Result]:
     """Unit tests as they are compiled for another board than this one, run under qemu."""
     where = ROOT / "build/boards" / board.name
-    r = subprocess.run([ROOT / "test/images", "--units", board.name, where, *tests], cwd=ROOT, capture_output=True, text=True,
+    r = subprocess.run([ROOT / "packaging/images", "--units", board.name, where, *tests], cwd=ROOT, capture_output=True, text=True,
                        errors="replace")
     if r.returncode != 0:
         yield Result(f"build of unit tests for {board.name}", FAIL, r.stderr[-3000:])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Puts images of one program for several boards under one name: `python3 -m test.boards.oci OUT NAME TAR...`.
+"""Puts images of one program for several boards under one name: `python3 packaging/oci.py OUT NAME TAR...`.
 
 The tars are as `docker save` writes them, whatever built them; OUT is an OCI image layout as a tar, which containerd, podman, skopeo
 and buildah read. The same images give the same bytes.
