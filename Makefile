@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-# One non-recursive Makefile. `make help` lists what there is to ask for.
+# One non-recursive Makefile. `make help` lists the targets.
 #
-# VARIANT picks how things are compiled: release (default), debug, asan (ASan+UBSan), tsan, cov, fuzz (clang's
-# libFuzzer), compare. Release programs land in build/, the others in build/<variant>/. BUILD moves the whole build folder.
+# VARIANT selects the compiler options: release (default), debug, asan (ASan+UBSan), tsan, cov, fuzz (clang's
+# libFuzzer), compare. Release binaries go to build/, the others to build/<variant>/. BUILD sets the build directory.
 
 VARIANT ?= release
 BUILD   ?= build
 CC      := $(if $(filter fuzz,$(VARIANT)),clang-14,$(if $(filter default undefined,$(origin CC)),gcc,$(CC)))
 CCACHE  := $(shell command -v ccache 2>/dev/null)
 PROGS   := controller speaker
-ROOMS   := $(PROGS) cli
+APPS   := $(PROGS) cli
 Q       := $(if $(V),,@)
 CLANG   := $(findstring clang,$(CC))
 O       := $(BUILD)/obj/$(VARIANT)$(if $(CLANG),-clang)
@@ -21,20 +21,19 @@ MSGPACK := $(shell pkg-config --exists msgpack-c && echo msgpack-c || echo msgpa
 PKGS    := libcurl libcjson yaml-0.1 libuv openssl libpcap libpcre2-8 $(MSGPACK)
 PKGCF   := $(shell pkg-config --cflags $(PKGS) 2>/dev/null)
 LIBS    := -Wl,--as-needed $(shell pkg-config --libs $(PKGS) 2>/dev/null) -lm -lpthread
-# The programs themselves take libcurl and libpcap without what we never call, where test/deps could build them.
+# The programs link the minimal libcurl and libpcap of packaging/minimal-libs if those have been built.
 ifndef LEAN
 LEAN    := $(wildcard $(shell packaging/minimal-libs-dir 2>/dev/null))
 endif
 LEANLIBS := $(if $(LEAN),-Wl$(comma)--as-needed $(LEAN)/lib/libcurl.a $(LEAN)/lib/libpcap.a -lnghttp2) $(LIBS)
-# STATIC=1, for the images: programs that need no file but themselves, and for ARMv7, where glibc has none, no static PIE.
-# With PKG_CONFIG_PATH=$(LEAN)/lib/pkgconfig nothing
-# of the packaged libcurl, libpcap and cJSON need be there.
+# STATIC=1 links statically, for the images: as static PIE, except on ARMv7, where glibc does not support that.
+# With PKG_CONFIG_PATH=$(LEAN)/lib/pkgconfig the packaged libcurl, libpcap and cJSON are not needed.
 ifdef STATIC
 LEANLIBS := $(LEAN)/lib/libcurl.a $(LEAN)/lib/libpcap.a $(LEAN)/lib/libcjson.a -lnghttp2 -lssl -lcrypto -lyaml -luv_a \
             -lpcre2-8 -lmsgpackc -lm -lpthread
 endif
 TLIBS   := $(shell pkg-config --libs check 2>/dev/null)
-# Where time_t would have 32 bits. packaging/minimal-libs does the same; the packaged libraries are never handed one.
+# Use a 64-bit time_t on 32-bit ARM, as packaging/minimal-libs does. No time_t is passed to the packaged libraries.
 ARM32   := $(filter arm%,$(shell $(CC) -dumpmachine))
 TIME64  := $(if $(ARM32),-D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64)
 
@@ -45,8 +44,8 @@ OPT_release := -O2 -g -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash
 # For test/codehash.py: optimized code that does not depend on file names, line numbers or assertions.
 OPT_compare := -O2 -DNDEBUG -D__FILE__=0 -D__LINE__=0 -Wno-builtin-macro-redefined -w
 OPT_debug   := -Og -g3
-# What nobody has set is no zero under ASan, as it mostly is by chance: pointers and counts of it go wrong at once. gcc 11
-# (Ubuntu 22.04) does not know how.
+# Under ASan, fill uninitialized variables with a pattern. They are often zero by chance, which hides bugs. gcc 11 (Ubuntu 22.04)
+# lacks the option.
 UNSET   := -ftrivial-auto-var-init=pattern
 UNSET   := $(if $(filter asan,$(VARIANT)),$(shell $(CC) $(UNSET) -x c -c /dev/null -o /dev/null 2>/dev/null && echo $(UNSET)))
 OPT_asan    := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer $(UNSET)
@@ -56,13 +55,13 @@ OPT_fuzz    := -O1 -g -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-
 ifeq ($(OPT_$(VARIANT)),)
 $(error VARIANT is one of release debug asan tsan cov fuzz compare, not "$(VARIANT)")
 endif
-# The folder's name is kept out of the objects, so that ccache knows them in any clone.
+# Keep the checkout's path out of the objects, so that ccache hits in every clone.
 CCALL   := -std=gnu17 -D_GNU_SOURCE $(TIME64) -I. $(PKGCF) $(OPT_$(VARIANT)) $(WARN) -fPIE -DVERSION='"$(VERSION)"' \
            '-ffile-prefix-map=$(CURDIR)=.' $(CFLAGS)
 LDALL   := $(OPT_$(VARIANT)) $(if $(STATIC),-static$(if $(ARM32),,-pie),-pie) -Wl,-z,relro,-z,now $(LDFLAGS)
 
-SRC     := $(wildcard common/*.c common/*/*.c $(ROOMS:%=%/*.c) $(ROOMS:%=%/*/*.c))
-LIBOBJ  := $(patsubst %.c,$(O)/%.o,$(filter-out $(ROOMS:%=%/main.c),$(SRC)))
+SRC     := $(wildcard common/*.c common/*/*.c $(APPS:%=%/*.c) $(APPS:%=%/*/*.c))
+LIBOBJ  := $(patsubst %.c,$(O)/%.o,$(filter-out $(APPS:%=%/main.c),$(SRC)))
 BINS    := $(PROGS:%=$(BIN)/%) $(BIN)/kubectl-metallb
 UNITSRC := $(sort $(wildcard test/unit/check_*.c test/unit/*/check_*.c test/unit/*/*/check_*.c))
 UNITS   := $(patsubst %.c,$(BIN)/unit/%,$(notdir $(UNITSRC)))
@@ -77,52 +76,52 @@ INTEROP := $(patsubst test/interop/%.c,$(BIN)/interop/%,$(wildcard test/interop/
 HELP    := $(patsubst %.c,$(O)/%.o,$(wildcard test/lib/*.c test/lib/*/*.c))
 WRAP    := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=strdup,--wrap=strndup,--wrap=EVP_PKEY_Q_keygen
 
-# The interpreter that the tests are run with; test/deps makes it.
+# The Python interpreter for the tests, created by test/deps.
 PY      = $(shell test/deps --python)
 
 .PHONY: all deps deps-all demo test test-all unit replay fuzzers labtools sim fuzz bench lint format manifests chart images boards picture help clean FORCE
 .SECONDARY:
 all: $(BINS)
 
-deps: ## install packages and build the lab's tools (silent when all is there)
+deps: ## install the packages and build the tools that the tests need
 	$(Q)test/deps
-deps-all: ## the same for everything that test-all, bench and images need
+deps-all: ## the same for test-all, bench and images
 	$(Q)test/deps --all
-demo: deps ## the main job on real parts, told step by step; KEEP=1 leaves the cluster up
+demo: deps ## show IP assignment and failover on a real control plane; KEEP=1 leaves the cluster running
 	$(Q)$(MAKE) -s all labtools
 	$(Q)$(PY) -m test.lab.demo $(if $(KEEP),--keep)
-test: deps ## what a change must pass to land, in minutes: lint, unit tests under sanitizers, corpora, a lab
+test: deps ## run the tests that every change must pass: lint, unit tests under sanitizers, fuzz corpora, end-to-end tests
 	$(Q)$(PY) -m test.run
-test-all: deps-all ## everything, for hours; PART=failover runs one part (test/run.py lists them)
+test-all: deps-all ## run all tests, which takes hours; PART=failover runs one part (test/run.py lists them)
 	$(Q)$(PY) -m test.run $(or $(PART),all)
-bench: deps-all ## the figures of docs/figures.md and more, measured now; PART=soak for one bench
+bench: deps-all ## run the benchmarks of docs/figures.md; PART=soak runs one
 	$(Q)$(MAKE) -s all labtools
 	$(Q)$(PY) -m test.bench $(PART)
-picture: deps-all ## docs/dashboard.svg, from minutes of a real cluster
+picture: deps-all ## draw docs/dashboard.svg from the metrics of a test cluster
 	$(Q)$(MAKE) -s all labtools
 	$(Q)$(PY) -m test.lab.picture
-lint: ## format, warnings as errors with gcc and clang, banned functions, pure files, size budgets
+lint: ## check formatting, includes, names, types and compiler warnings
 	$(Q)$(PY) -m test.lint
-manifests: deps ## writes manifests/metallb.yaml from the chart
+manifests: deps ## generate manifests/metallb.yaml from the chart
 	$(Q)$(PY) manifests/generate
-chart: ## build/metallb-VERSION.tgz, the chart as `helm install` takes it; needs no helm
+chart: ## package the chart as build/metallb-VERSION.tgz; does not need helm
 	$(Q)VERSION=$(VERSION) charts/pack $(BUILD)
-images: ## build/images/controller.tar and speaker.tar, by docker or buildah, each with what is linked into it (SPDX)
+images: ## build controller.tar, speaker.tar and their SBOMs in build/images, with docker or buildah
 	$(Q)VERSION=$(VERSION) packaging/images $(BUILD)/images
-boards: ## images for amd64, arm64 and ARMv7, three under one name in build/images/controller.oci.tar and speaker.oci.tar
-	$(Q)VERSION=$(VERSION) packaging/images --boards $(BUILD)/images
-format: ## lets clang-format rewrite the C files
+boards: ## build multi-architecture images (amd64, arm64, ARMv7): controller.oci.tar and speaker.oci.tar in build/images
+	$(Q)VERSION=$(VERSION) packaging/images --platforms $(BUILD)/images
+format: ## format the C files with clang-format
 	$(Q)clang-format-14 -i $$(git ls-files -co --exclude-standard '*.c' '*.h')
-unit: $(if $(T),$(T:%=$(BIN)/unit/%),$(UNITS)) ## unit tests of this VARIANT; T=check_ip builds and runs one
+unit: $(if $(T),$(T:%=$(BIN)/unit/%),$(UNITS)) ## run the unit tests of this VARIANT; T=check_ip builds and runs one
 	$(Q)for t in $^; do $$t || exit 1; done
-replay: $(FUZZERS) ## the fuzz corpora through their targets (not VARIANT=fuzz)
+replay: $(FUZZERS) ## run the fuzz corpora through their targets (not VARIANT=fuzz)
 	$(Q)for f in $(FUZZERS); do echo "  $${f##*/}"; $$f test/corpus/$${f##*/fuzz_} || exit 1; done
 fuzzers: $(FUZZERS)
 labtools: $(LABTOOLS) $(CLUSTER) $(INTEROP)
-sim: $(SIM) ## the simulator of rings; build/sim --rounds 100
-fuzz: ## fuzz every target for FUZZ_SECONDS each (default 60); finds land in build/finds
+sim: $(SIM) ## build the memberlist and failover simulator; run it as build/sim --rounds 100
+fuzz: ## fuzz every target for FUZZ_SECONDS each (default 60); findings go to build/finds
 	$(Q)test/fuzz/run $(or $(FUZZ_SECONDS),60)
-help: ## this list
+help: ## print this list
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-9s %s\n", $$1, $$2}' Makefile
 clean:
 	rm -rf $(BUILD)
@@ -131,7 +130,7 @@ define archive
 $(O)/$(1).a: $(filter $(O)/$(1)/%,$(LIBOBJ))
 	$(Q)mkdir -p $$(@D); rm -f $$@; $(AR) rcsD $$@ $$^
 endef
-$(foreach a,common $(ROOMS),$(eval $(call archive,$(a))))
+$(foreach a,common $(APPS),$(eval $(call archive,$(a))))
 
 LINK = @mkdir -p $(@D); $(if $(V),,echo '  LD    $@')
 $(PROGS:%=$(BIN)/%): $(BIN)/%: $(O)/%/main.o $(O)/%.a
@@ -141,16 +140,16 @@ $(BINS): $(O)/common.a $(O)/lean
 	$(LINK)
 	$(Q)$(CC) $(LDALL) -Wl,--gc-sections $(if $(STATIC),-Wl$(comma)-Map=$@.map) -o $@ $(filter %.o,$^) \
 		$(filter-out %/common.a,$(filter %.a,$^)) $(O)/common.a $(LEANLIBS)
-# Linked statically, the tests must fail allocations of ours and not of the libraries: so ours are wrapped beforehand.
-# On ARMv7 libc brings its own clock along with something else; that of test/lib/clock.c is the first, and counts.
+# In a static link --wrap would also catch the libraries' allocations, so the project's objects are wrapped in a partial link first.
+# On ARMv7 libc's clock_gettime is pulled in with other symbols; -z muldefs lets the one in test/lib/clock.c win.
 .SECONDEXPANSION:
 unit_object = $(patsubst %.c,$(O)/%.o,$(filter %/$(1).c,$(UNITSRC)))
-$(UNITS): $(BIN)/unit/%: $$(call unit_object,$$*) $(HELP) $(ROOMS:%=$(O)/%.a) $(O)/common.a
+$(UNITS): $(BIN)/unit/%: $$(call unit_object,$$*) $(HELP) $(APPS:%=$(O)/%.a) $(O)/common.a
 	$(LINK)
 	$(Q)$(if $(STATIC),$(CC) -r $(WRAP) -o $@.o $^ && $(CC) $(LDALL) $(if $(ARM32),-z muldefs) -o $@ $@.o $(TLIBS) $(LEANLIBS) && rm $@.o, \
 		$(CC) $(LDALL) $(WRAP) -o $@ $^ $(TLIBS) $(LIBS))
 $(FUZZERS): $(BIN)/fuzz/%: $(O)/test/fuzz/%.o $(if $(filter fuzz,$(VARIANT)),,$(O)/test/fuzz/replay.o) \
-		$(ROOMS:%=$(O)/%.a) $(O)/common.a
+		$(APPS:%=$(O)/%.a) $(O)/common.a
 	$(LINK)
 	$(Q)$(CC) $(LDALL) $(if $(filter fuzz,$(VARIANT)),-fsanitize=fuzzer) -o $@ $^ $(LIBS)
 $(SIM): $(SIMOBJ) $(O)/speaker.a $(O)/common.a
@@ -159,7 +158,7 @@ $(SIM): $(SIMOBJ) $(O)/speaker.a $(O)/common.a
 $(LABTOOLS): $(BIN)/lab/%: $(O)/test/lab/%.o
 	$(LINK)
 	$(Q)$(CC) $(LDALL) -o $@ $^ $(LIBS)
-$(CLUSTER): $(BIN)/cluster/%: test/cluster/%.c # for an image that holds nothing else
+$(CLUSTER): $(BIN)/cluster/%: test/cluster/%.c # static, for an image without libraries
 	$(LINK)
 	$(Q)$(CC) -std=gnu17 -D_GNU_SOURCE -O2 $(WARN) -static -o $@ $<
 $(INTEROP): $(BIN)/interop/%: $(O)/test/interop/%.o $(O)/speaker.a $(O)/common.a
@@ -169,7 +168,7 @@ $(O)/%.o: %.c $(O)/flags
 	@mkdir -p $(@D); $(if $(V),,echo '  CC    $<')
 	$(Q)$(CCACHE) $(CC) $(CCALL) -MMD -MP -c -o $@ $<
 
-# A changed compiler or flag rebuilds everything; an unchanged one rebuilds nothing.
+# Record the compiler command line, so that changing it rebuilds everything.
 $(O)/flags: FORCE
 	@mkdir -p $(@D); echo '$(subst ','\'',$(CC) $(CCALL))' | cmp -s - $@ || echo '$(subst ','\'',$(CC) $(CCALL))' >$@
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Puts images of one program for several boards under one name: `python3 packaging/oci.py OUT NAME TAR...`.
+"""Combines single-platform images of one program into a multi-architecture image: `python3 packaging/oci.py OUT NAME TAR...`.
 
-The tars are as `docker save` writes them, whatever built them; OUT is an OCI image layout as a tar, which containerd, podman, skopeo
-and buildah read. The same images give the same bytes.
+Each TAR is in the format of `docker save`. OUT is a tar of an OCI image layout, which containerd, podman, skopeo and buildah read.
+The output is reproducible.
 """
 from __future__ import annotations
 
@@ -46,8 +46,8 @@ class Layout:
             (entry,) = json.loads(read("manifest.json"))
             config = read(entry["Config"])
             layers = [self.blob(LAYER, zipped(read(name))) for name in entry["Layers"]]
-        said = json.loads(config)
-        platform = {k: said[k] for k in ("architecture", "os", "variant") if said.get(k)}
+        parsed = json.loads(config)
+        platform = {k: parsed[k] for k in ("architecture", "os", "variant") if parsed.get(k)}
         return self.document(MANIFEST, {"config": self.blob(CONFIG, config), "layers": layers}, platform=platform)
 
     def write(self, path: Path) -> None:
@@ -64,7 +64,7 @@ def main(out: str, name: str, tars: list[str]) -> None:
     index["annotations"] = {"io.containerd.image.name": name, "org.opencontainers.image.ref.name": name.rpartition(":")[2]}
     layout.files["index.json"] = json.dumps({"schemaVersion": 2, "mediaType": INDEX, "manifests": [index]}, sort_keys=True).encode()
     layout.write(Path(out))
-    print(f"{out}: {name}, {len(tars)} boards, {Path(out).stat().st_size} bytes, {index['digest']}")
+    print(f"{out}: {name}, {len(tars)} platforms, {Path(out).stat().st_size} bytes, {index['digest']}")
 
 
 if __name__ == "__main__":
