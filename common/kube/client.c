@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The life of a request: waiting -> running -> ended, each state a list; a 401 may take the way back once (parked),
- * and so may one that the Service has refused (kube_behind()).
- * kube_send() and kube_cancel() only move it between lists and start the kick timer; everything else happens in
- * on_kick(), in a turn of the loop of its own. So callers may send, cancel and close from inside any callback, also from
- * on_data, which runs inside curl, where curl itself could not be called. on_done comes from on_kick() alone.
+/* Implements the request queue, timeouts and liveness detection of kube.h.
  *
- * Liveness: every byte from the server sets heard_ms. While anything runs and nothing was heard for 5 s, a GET /livez
- * goes out on the same connection; if another 5 s bring not one byte, the server is frozen or the path is dead although
- * TCP may look healthy. Then all that runs ends with -ETIMEDOUT and every connection is closed. */
+ * A request moves through the states waiting -> running -> ended, and each state has its own list. A request
+ * can return to waiting once after a 401 (by way of the awaiting_token list), and once after the Service
+ * refused the connection (see kube_set_fallback_servers()).
+ *
+ * kube_send() and kube_cancel() only move a request between lists and start the dispatch timer. All other
+ * work happens later, in on_dispatch(), which is also the only caller of on_done. Callers may therefore send,
+ * cancel and close from any callback. That includes on_data, which runs inside curl, where curl must not be
+ * re-entered.
+ *
+ * Liveness: every byte from the server updates last_activity_ms. If a request is running and nothing has
+ * arrived for 5 s, a GET /livez is sent on the same connection. If no byte arrives in another 5 s, the server
+ * is frozen or the network path is dead, even though TCP may look healthy. All running requests then fail
+ * with -ETIMEDOUT and all connections are closed. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,11 +24,14 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define SILENCE_MS   5000
-#define GRACE_MS     100 /* lets the loop read once more: we may have been the one who slept */
-#define STREAM_MS    60000 /* for the first headers of a stream */
-#define KICK_BATCH   256 /* answers told in one turn */
-#define PROBE_PATH   "/livez" /* this very path passes the queues in which a busy server lets all others wait */
+#define SILENCE_MS 5000
+/* Extra time for the loop to read once more before the server is declared dead, because this process may have
+ * been stalled instead of the server. */
+#define GRACE_MS   100
+#define STREAM_MS  60000 /* Default timeout for the response headers of a stream. */
+#define KICK_BATCH 256 /* Maximum number of on_done calls per loop iteration. */
+/* This exact path bypasses the queues in which an overloaded API server holds all other requests. */
+#define PROBE_PATH   "/livez"
 #define GATHER_MS    40
 #define N_DEFAULT    16
 #define QUEUE_MAX    20000
@@ -43,17 +52,18 @@ struct kube {
         uint64_t connections_told;
 
         struct exchange_list waiting, waiting_streams, running, parked, ended;
-        unsigned n_waiting; /* in the first of them */
-        unsigned n_in_flight; /* running and counted: neither streams nor the probe */
+        unsigned n_waiting; /* Length of the list `waiting`. */
+        unsigned n_in_flight; /* Number of running requests, not counting streams and the liveness probe. */
         uint64_t token_gen;
 
         uv_timer_t kick, clock;
-        uint64_t heard_ms; /* the last byte, or the start of the first request after a rest */
-        uint64_t probe_ms; /* the last probe was sent */
-        uint64_t grace_ms; /* the last verdict was put off */
-        struct kube_request *probe; /* from its start until its answer is told; NULL: none */
+        uint64_t heard_ms; /* Time of the last byte received, or of the first request after an idle period. */
+        uint64_t probe_ms; /* Time at which the last liveness probe was sent. */
+        uint64_t grace_ms; /* Start of the most recent LIVENESS_GRACE_MS period. */
+        /* The liveness probe, from its start until its on_done call; otherwise NULL. */
+        struct kube_request *probe;
         bool reachable;
-        TAILQ_HEAD(, kube_wait) waits; /* for it to turn true */
+        TAILQ_HEAD(, kube_wait) waits; /* Callers that are waiting for `reachable` to become true. */
 
         struct ip behind[KUBE_BEHIND_MAX];
         size_t n_behind, turn;
@@ -61,7 +71,7 @@ struct kube {
         bool direct_said;
 
         bool closing, shut;
-        unsigned n_open; /* handles and modules to close */
+        unsigned n_open; /* Number of handles and child modules that have not finished closing. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -71,7 +81,9 @@ static void on_clock(uv_timer_t *t);
 
 static void kick(struct kube *k)
 {
-        if (!k->shut) /* 0: on_kick() itself leaves what remains to the next turn */
+        /* A zero timeout is safe, because on_dispatch() defers any work it leaves to the next loop
+         * iteration. */
+        if (!k->shut)
                 (void)uv_timer_start(&k->kick, on_kick, 0, 0);
 }
 
@@ -94,11 +106,13 @@ static void tell_waits(struct kube *k)
 
         while (k->reachable && !k->closing && (w = TAILQ_FIRST(&k->waits))) {
                 kube_unwait(k, w);
-                w->on_reachable(w->ctx); /* may wait again: only once it is unreachable again */
+                /* The callback cannot make this loop endless: registering has no effect while the server is
+                 * reachable. */
+                w->on_reachable(w->ctx);
         }
 }
 
-/* ---- counting ---- */
+/* ---- metrics ---- */
 
 static void count_request(const struct kube_request *r)
 {
@@ -147,7 +161,7 @@ static int metrics_init(struct kube *k)
         return k->requests && k->rest_requests && k->probe_failures && k->connections ? 0 : -ENOMEM;
 }
 
-/* ---- moving requests between states ---- */
+/* ---- request state transitions ---- */
 
 static bool is_counted(const struct kube_request *r)
 {
@@ -203,7 +217,7 @@ static void end_with(struct kube_request *r, int code, const char *words)
         move(r, EXCHANGE_ENDED);
 }
 
-/* Gives one to curl; a failure is told like any other. */
+/* Hands a request to curl. A failure to start is reported through on_done like any other failure. */
 static void start(struct kube_request *r)
 {
         struct kube *k = r->k;
@@ -224,7 +238,7 @@ static void start(struct kube_request *r)
         r->deadline_ms = now + allowed;
         r->token_gen = k->token_gen;
         if (TAILQ_EMPTY(&k->running))
-                k->heard_ms = now; /* silence is counted from here */
+                k->heard_ms = now; /* The client was idle, so measure silence from now. */
         move(r, EXCHANGE_RUNNING);
 }
 
@@ -238,7 +252,7 @@ static void start_waiting(struct kube *k)
                 start(r);
 }
 
-/* ---- past the Service ---- */
+/* ---- fallback to direct API server addresses ---- */
 
 static void go_direct(struct kube *k)
 {
@@ -255,12 +269,15 @@ static void go_by_service(struct kube *k)
         k->server.direct[0] = '\0';
 }
 
-/* Of a transfer that has ended. True: nothing of it was sent, and there is another way. */
+/* Called when a transfer has ended. Returns true if the request should be resent to a fallback address: the
+ * connection to the Service failed, so nothing was sent, and a fallback address is known. If a transfer to a
+ * fallback address failed, switches back to the Service. */
 static bool divert(struct kube_request *r, CURLcode code)
 {
         struct kube *k = r->k;
 
-        if (r->direct && code != CURLE_OK && code != CURLE_WRITE_ERROR) /* that one is of our own making */
+        /* CURLE_WRITE_ERROR means that this client aborted the transfer, so the server is not at fault. */
+        if (r->direct && code != CURLE_OK && code != CURLE_WRITE_ERROR)
                 go_by_service(k);
         if (r->direct || code != CURLE_COULDNT_CONNECT || k->n_behind == 0 || r->diverted || r->cancelled)
                 return false;
@@ -279,9 +296,10 @@ void kube_behind(struct kube *k, const struct ip *ips, size_t n, uint16_t port)
         k->behind_port = port;
 }
 
-/* ---- liveness ---- */
+/* ---- liveness and timeouts ---- */
 
-/* When to look next: to ask after silence, or to judge the silence after asking. */
+/* Returns the time of the next liveness check, which either sends a probe or finds that the probe got no
+ * response. */
 static uint64_t liveness_due(const struct kube *k)
 {
         uint64_t since = MAX(k->heard_ms, k->probe_ms);
@@ -297,7 +315,7 @@ static void clock_arm(struct kube *k)
         uint64_t due;
 
         if (k->shut || TAILQ_EMPTY(&k->running)) {
-                (void)uv_timer_stop(&k->clock); /* never fails */
+                (void)uv_timer_stop(&k->clock); /* Cannot fail. */
                 return;
         }
         due = liveness_due(k);
@@ -310,7 +328,9 @@ static void on_probe_done(void *ctx, const struct kube_response *res UNUSED)
 {
         struct kube *k = ctx;
 
-        k->probe = NULL; /* any byte of it was a sign of life; its own failure proves nothing */
+        /* The result is ignored. Any byte of the response already counted as activity, and a failure of the
+         * probe alone does not prove that the server is dead. */
+        k->probe = NULL;
 }
 
 static void probe_start(struct kube *k)
@@ -325,14 +345,14 @@ static void probe_start(struct kube *k)
 
         k->probe_ms = uv_now(k->loop);
         if (!r)
-                return; /* asked again after the next silence */
+                return; /* Try again after the next period of silence. */
         r->probe = true;
         k->probe = r;
         enter(r, EXCHANGE_WAITING);
         start(r);
 }
 
-/* Everything that runs hangs on connections that are good for nothing any more. */
+/* Fails all running requests and closes all connections. Used when the connections are no longer usable. */
 static void drop_connections(struct kube *k, int code, const char *words)
 {
         struct kube_request *r;
@@ -377,7 +397,7 @@ static void on_clock(uv_timer_t *t)
         clock_arm(k);
 }
 
-/* ---- ends ---- */
+/* ---- request completion and shutdown ---- */
 
 static void on_transfer_done(void *ctx, CURL *easy, CURLcode code)
 {
@@ -394,7 +414,7 @@ static void on_transfer_done(void *ctx, CURL *easy, CURLcode code)
         if (r->code < 0 && r->code != -ECANCELED && !r->opened && !r->cancelled)
                 k->reachable = false;
         if (r->code == 0 && r->status == 401 && !r->retried && creds_has_files(k->creds)) {
-                r->retried = true; /* the token may have been replaced since */
+                r->retried = true; /* The token file may have been replaced since the request was sent. */
                 move(r, EXCHANGE_PARKED);
                 if (r->token_gen == k->token_gen)
                         creds_poke(k->creds, uv_now(k->loop), true);
@@ -471,8 +491,9 @@ static void on_kick(uv_timer_t *t)
 {
         struct kube *k = t->data;
         struct kube_request *r, *next;
-        bool closing =
-                k->closing; /* an owner that is told of an end may close us: then the next turn cancels the rest */
+        /* Read the flag once. An on_done callback below may close the client; in that case the next dispatch
+         * cancels the remaining requests. */
+        bool closing = k->closing;
 
         if (closing) {
                 cancel_all(&k->waiting);
@@ -504,7 +525,7 @@ static void on_kick(uv_timer_t *t)
         clock_arm(k);
 }
 
-/* ---- the interface ---- */
+/* ---- public functions ---- */
 
 static void limits_default(struct kube_limits *l)
 {
@@ -522,7 +543,8 @@ static void limits_default(struct kube_limits *l)
                 l->max_response = RESPONSE_MAX;
 }
 
-static struct kube *kube_discard(struct kube *k) /* before its handles are in the loop */
+/* Frees a client whose handles have not been added to the loop yet. */
+static struct kube *kube_discard(struct kube *k)
 {
         if (!k)
                 return NULL;
@@ -537,7 +559,8 @@ DEFINE_CLEANUP(struct kube, kube_discard);
 
 static void global_init(void)
 {
-        (void)curl_global_init(CURL_GLOBAL_DEFAULT); /* a failure shows again in curl_multi_init() */
+        /* A failure here is detected later, when curl_multi_init() fails. */
+        (void)curl_global_init(CURL_GLOBAL_DEFAULT);
 }
 
 int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
@@ -579,7 +602,7 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
                 return r;
         curl_uv_start(k->cu);
         creds_start(k->creds);
-        (void)uv_timer_init(loop, &k->kick); /* libuv: always 0 */
+        (void)uv_timer_init(loop, &k->kick); /* Cannot fail. */
         (void)uv_timer_init(loop, &k->clock);
         k->kick.data = k->clock.data = k;
         *ret = TAKE(k);
@@ -621,7 +644,7 @@ bool kube_grants(const struct kube *k)
         const struct kube_request *r;
 
         TAILQ_FOREACH(r, &k->running, link)
-        if (r->deadline_ms == UINT64_MAX) /* a stream that has begun; all others have one */
+        if (r->deadline_ms == UINT64_MAX) /* Only a stream with a 2xx response has no deadline. */
                 return true;
         return false;
 }
@@ -674,5 +697,7 @@ void kube_cancel(struct kube_request *r)
         if (r->state == EXCHANGE_WAITING || r->state == EXCHANGE_PARKED)
                 move(r, EXCHANGE_ENDED);
         else
-                kick(r->k); /* it may be inside curl right now */
+                /* The caller may be inside a curl callback, so leave the removal from curl to
+                 * on_dispatch(). */
+                kick(r->k);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Environment and files, read once at start. */
+/* Finds and reads the client configuration once at startup, from environment variables and files. */
 #include "common/kube/conf.h"
 
 #include <errno.h>
@@ -14,7 +14,7 @@
 #include "common/kube/kubeconfig.h"
 
 #define IN_CLUSTER_DIR "/var/run/secrets/kubernetes.io/serviceaccount"
-#define FILES_MAX      16 /* in one $KUBECONFIG */
+#define FILES_MAX      16 /* Maximum number of files used from $KUBECONFIG. */
 
 static char *join(const char *dir, const char *name)
 {
@@ -27,14 +27,17 @@ static char *join(const char *dir, const char *name)
         return p;
 }
 
-/* What kubelet gives every pod: environment and mounted files. @dir is an argument for tests. */
+/* Uses the environment and mounted files that the kubelet gives every Pod. @dir is a parameter so that tests
+ * can change it. */
 int kube_conf_in_cluster(
         struct kube_conf *ret, const char *dir, const char *host, const char *port, struct err *e)
 {
         CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
         CLEANUP(freep) char *ns_file = join(dir, "namespace"), *probe = NULL;
         struct buf server = BUF_INIT;
-        /* kubelet sets this one, too; who points the other at a proxy of their own leaves it as it is. */
+        /* The kubelet also sets this variable to the Service's cluster IP. Users who point
+         * KUBERNETES_SERVICE_HOST at their own proxy leave this variable unchanged, so comparing the two
+         * shows whether @host is the Service. */
         const char *service = getenv("KUBERNETES_PORT_443_TCP_ADDR");
         struct file_stamp stamp;
         int r;
@@ -53,7 +56,8 @@ int kube_conf_in_cluster(
         OPENSSL_cleanse(probe, strlen(probe));
         r = file_read(&c.ns, ns_file, &stamp, NULL);
         if (r == -ENOMEM)
-                return r; /* a missing file is fine: pods may be told their namespace otherwise */
+                /* Other errors are ignored, because a Pod can be given its namespace in other ways. */
+                return r;
         *ret = c;
         c = (struct kube_conf){ .server = NULL };
         return 0;
@@ -72,7 +76,8 @@ static int load_file(cJSON **ret, const char *path, struct err *e)
         return r < 0 ? err_wrap(e, r, "%s", path) : 0;
 }
 
-/* @list: with @must one file name, else any number with ":" between them, of which some may be missing. */
+/* If @is_required is true, @list is one file name and the file must exist. Otherwise @list is a
+ * colon-separated list of files, some of which may be missing. */
 static int load_files(struct kube_conf *ret, const char *list, bool must, const char *context, struct err *e)
 {
         CLEANUP(freep) char *copy = strdup(list);

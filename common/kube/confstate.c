@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* confstate - level-triggered: every event (the object changed, a new report, an answer, a timer) ends in step(), which
- * compares what is there with what should be and sends at most one request. After a write that worked it waits for
- * the version the server answered with to come by the watch (which may be faster than the answer), so that an old
- * copy is not mended twice.
+/* Implements confstate.h as a level-triggered reconciler. Every trigger (a change of the object, a new
+ * report, a response, a timer) leads to reconcile(), which compares the cached object with the desired state
+ * and sends at most one request. After a successful write, the reconciler waits until the watch delivers the
+ * resourceVersion from the response, so that a stale cached copy does not cause a second write. The watch
+ * event may arrive before the response.
  *
- * Failures: of the watch - the informer retries; of a write - a pause of 1 s doubling to 5 minutes. Both are said only
- * where they will not pass by themselves (the kind is not served, or not permitted), and once until it works again.
- * A write that worked, but is not to be seen in the object (some policy undoes it), is followed by the same pauses, which
- * end when something else is to be written. */
+ * The informer retries failed watches. A failed write is retried after 1 s, doubling up to 5 minutes. Both
+ * kinds of failure are logged only if they will not resolve by themselves (the CRD is missing or the request
+ * is not permitted), and only once until the access works again.
+ *
+ * A write that succeeds but has no effect on the object (for example, because an admission policy reverts it)
+ * is retried with the same backoff. That backoff ends early when the desired state changes. */
 #include "common/kube/confstate.h"
 
 #include <errno.h>
@@ -27,9 +30,10 @@
 #define GROUP        "metallb.io"
 #define VERSION_NAME "v1beta1"
 #define RESOURCE     "configurationstates"
-#define ECHO_MS      10000 /* for our own write to come back by the watch */
-#define ERRORS_MAX   30000 /* bytes; a condition's message may have 32,768 */
-#define PREFIX       "configuration error: "
+#define ECHO_MS      10000 /* How long to wait for the watch to deliver this process's own write. */
+/* Maximum size of the error text in bytes. A condition's message is limited to 32,768. */
+#define ERRORS_MAX 30000
+#define PREFIX     "configuration error: "
 
 enum phase { IDLE, SENT, ECHOING, PAUSING, UNDONE };
 enum need { NOTHING, CREATE, METADATA, STATUS };
@@ -37,35 +41,37 @@ enum need { NOTHING, CREATE, METADATA, STATUS };
 struct confstate {
         struct kube *kube;
         struct informer *informer;
-        char *ns, *name, *node; /* node NULL: the controller */
+        char *ns, *name, *node; /* `node` is NULL for the controller. */
         char *pod, *uid;
         bool reported, judges_nothing;
         enum confstate_result result;
-        const char *key; /* of the annotation; NULL: none */
+        const char *key; /* NULL if no annotation is to be set. */
         char *annotation;
-        char *message; /* of the condition, and the errorSummary; "" when all is well */
+        char *message; /* Desired condition message and errorSummary; "" if there is no error. */
         enum phase phase;
-        enum need
-                wrote; /* by the last write, while nothing else is to be there since; NOTHING: it failed, or all is right */
-        char echo[64]; /* the resourceVersion waited for */
+        /* Kind of the last write, used to detect that the write had no effect. ACTION_NONE if the write
+         * failed, the object is up to date, or the desired state has changed since. */
+        enum need wrote;
+        char echo[64]; /* resourceVersion of the last write, which the watch has to deliver. */
         struct kube_request *request;
         uv_timer_t timer;
         struct backoff backoff;
         struct rng rng;
-        struct right rights[STATUS + 1]; /* for each need */
-        bool said; /* that it does not work; until it does */
+        struct right rights[STATUS + 1]; /* Indexed by enum confstate_action. */
+        bool said; /* A failure has been logged; cleared when a write or the watch succeeds. */
         bool closing;
-        unsigned n_open; /* informer, timer, request */
+        unsigned n_open; /* References held by the informer, the timer and the request in flight. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-struct stored { /* the object as it is */
+struct stored { /* A decoded ConfigurationState, as cached by the informer. */
         struct object meta;
         const char *result, *summary;
         struct condition_list conditions;
         struct str_list owner_uids;
-        const char *owners; /* all as JSON, without the brackets; "" when there is none */
+        /* All ownerReferences as JSON, without the enclosing brackets; "" if there are none. */
+        const char *owners;
 };
 
 static int fill_owners(struct stored *s, const cJSON *list)
@@ -124,7 +130,7 @@ static const char *result_text(enum confstate_result r)
         return texts[r];
 }
 
-/* ---- what should be ---- */
+/* ---- desired state ---- */
 
 static bool label_is(const struct object *o, const char *key, const char *want)
 {
@@ -170,8 +176,9 @@ static bool status_is_right(const struct confstate *c, const struct stored *s)
                 strcmp(k->message, c->message) == 0;
 }
 
-/* @s NULL: there is no object yet. Other owners stay, since their Pods may live and would put themselves back; the garbage
- * collector takes out those that are gone. */
+/* Appends the desired labels, annotation and owners. @s is the existing object, or NULL if there is none yet.
+ * Other owners are kept, because their Pods may still be running and would add themselves again. The garbage
+ * collector removes owners that no longer exist. */
 static void add_metadata(struct buf *b, const struct confstate *c, const struct stored *s)
 {
         char node[LABEL_VALUE_MAX];
@@ -211,7 +218,8 @@ static void add_object(struct buf *b, const struct confstate *c)
         buf_adds(b, "}}");
 }
 
-/* The whole list of conditions: it is ours alone. A time is kept while the status stands. */
+/* Appends a status patch that replaces the whole list of conditions, which no other writer shares.
+ * lastTransitionTime is kept if the condition's status is unchanged. */
 static void add_status(struct buf *b, const struct confstate *c, const struct stored *s)
 {
         const struct condition *before = condition_get(&s->conditions, condition_type(c));
@@ -238,7 +246,7 @@ static void add_status(struct buf *b, const struct confstate *c, const struct st
         buf_adds(b, "]}}");
 }
 
-/* ---- one request at a time ---- */
+/* ---- reconciling, one request at a time ---- */
 
 static void step(struct confstate *c);
 
@@ -274,7 +282,7 @@ static void on_timer(uv_timer_t *t)
 static void pause_for(struct confstate *c, enum phase phase, uint64_t ms)
 {
         c->phase = phase;
-        (void)uv_timer_start(&c->timer, on_timer, ms, 0); /* cannot fail with a callback */
+        (void)uv_timer_start(&c->timer, on_timer, ms, 0); /* Cannot fail, because the callback is not NULL. */
 }
 
 static void complain(struct confstate *c, int code, const char *words)
@@ -286,7 +294,7 @@ static void complain(struct confstate *c, int code, const char *words)
                 F_STR("name", c->name), F_STR("reason", words), F_STR("mend", kube_mend(code)), F_ERR(code));
 }
 
-/* The version in the answer into c->echo, "" if it cannot be read. */
+/* Stores the response's resourceVersion in c->written_rv, or "" if the response cannot be parsed. */
 static void read_echo(struct confstate *c, const struct kube_response *res)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
@@ -398,7 +406,8 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         (void)old;
         if (c->closing || (c->phase != IDLE && c->phase != ECHOING))
                 return;
-        /* Not from here: the informer is in the middle of its change. */
+        /* Reconcile from the timer instead of directly, because the informer is still in the middle of its
+         * update. */
         if (c->phase == IDLE || !now || is_echo(c, now))
                 pause_for(c, ECHOING, 0);
 }
@@ -418,7 +427,7 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
                 complain(c, code, words);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle and setters ---- */
 
 static void on_informer_closed(void *ctx)
 {
@@ -430,7 +439,8 @@ static void on_timer_closed(uv_handle_t *h)
         one_less(container_of((uv_timer_t *)h, struct confstate, timer));
 }
 
-static struct confstate *confstate_free(struct confstate *c) /* before any handle is open */
+/* Only valid before any libuv handle has been opened. */
+static struct confstate *confstate_free(struct confstate *c)
 {
         if (!c)
                 return NULL;
@@ -488,7 +498,7 @@ int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstat
                         .ctx = c });
         if (r < 0)
                 return r;
-        (void)uv_timer_init(loop, &c->timer); /* never fails */
+        (void)uv_timer_init(loop, &c->timer); /* Cannot fail. */
         c->n_open = 2;
 
         *ret = TAKE(c);
@@ -508,7 +518,8 @@ void confstate_close(struct confstate *c, void (*closed)(void *ctx), void *ctx)
         uv_close((uv_handle_t *)&c->timer, on_timer_closed);
 }
 
-/* Something else is to be there now: this does not wait because what was to be there before was undone. */
+/* Reconciles after the desired state has changed. Ends the backoff for a reverted write, because that backoff
+ * concerned the previous desired state. */
 static void renew(struct confstate *c)
 {
         c->wrote = NOTHING;
@@ -521,7 +532,7 @@ void confstate_set_owner(struct confstate *c, const char *pod, const char *uid)
 {
         char *own_pod = strdup(pod), *own_uid = strdup(uid);
 
-        if (!own_pod || !own_uid) { /* goes on without an owner */
+        if (!own_pod || !own_uid) { /* Out of memory: continue without setting the owner. */
                 free(own_pod);
                 free(own_uid);
                 return;
@@ -539,14 +550,17 @@ void confstate_annotate(struct confstate *c, const char *key, const char *text)
         char *copy = is_same ? NULL : strdup(text);
 
         if (!copy)
-                return; /* if it is for want of memory, the next text will do */
+                /* The text is unchanged or memory ran out. In the latter case, a later call sets the
+                 * annotation. */
+                return;
         free(c->annotation);
         c->annotation = copy;
         c->key = key;
         renew(c);
 }
 
-/* "configuration error: ..." cut between two characters, or "". */
+/* Returns "configuration error: <errors>", truncated at a UTF-8 character boundary, or "" if the result is
+ * not CONFSTATE_INVALID. */
 static char *message_of(enum confstate_result result, const char *errors)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -569,7 +583,7 @@ void confstate_report(struct confstate *c, enum confstate_result result, const c
         char *message = message_of(result, errors ? errors : "");
 
         if (!message)
-                return; /* the next report will do */
+                return; /* Out of memory: a later report updates the status. */
         if (c->reported && c->result == result && strcmp(c->message, message) == 0) {
                 free(message);
                 return;

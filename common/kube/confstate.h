@@ -1,37 +1,52 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* confstate - writes one ConfigurationState object: what this program makes of the configuration it was given.
+/* confstate - maintains one ConfigurationState object, which shows whether this component's configuration is
+ * valid.
  *
- * The object is made at start and again whenever it is missing; labels, owner, condition and result are put
- * right when they differ, and nothing is written when they do not (lastTransitionTime moves only with the status).
- * One request at a time; failures back off up to 5 minutes and never disturb anything else. Where the kind is
- * not served or not permitted, a log line says so, once until it works again. Needs list, watch, create and patch on
- * configurationstates, and patch on configurationstates/status. */
+ * The object is created at startup and again whenever it is missing. Its labels, owner, condition and result
+ * are written only when they differ from the desired values, and lastTransitionTime changes only when the
+ * condition's status changes.
+ *
+ * Only one request is in flight at a time. Failures are retried with a backoff of up to 5 minutes and affect
+ * nothing else. If the CRD is not installed or RBAC denies access, that is logged once, and not again until
+ * the access has worked in between.
+ *
+ * Requires list, watch, create and patch on configurationstates, and patch on configurationstates/status. */
 #include "common/kube/kube.h"
 
 struct confstate;
 
 enum confstate_result { CONFSTATE_UNKNOWN, CONFSTATE_VALID, CONFSTATE_INVALID };
 
-struct confstate_conf { /* copied */
+struct confstate_conf { /* Copied by confstate_new(). */
         struct kube *kube;
-        const char *ns; /* namespace of the installation */
-        const char *node; /* NULL: the controller's object "controller"; else "speaker-<node>" */
-        bool judges_nothing; /* nothing will be reported: the result is Unknown unless somebody else has said one */
+        const char *ns; /* Namespace of the installation. */
+        /* Node name for a speaker, whose object is named "speaker-<node>". NULL for the controller, whose
+         * object is named "controller". */
+        const char *node;
+        /* True if the caller will never call confstate_report(). The result is then set to Unknown, unless
+         * another process has already set a result. */
+        bool judges_nothing;
 };
 
-/* The condition's type is configReconcilerValid for a speaker, poolReconcilerValid for the controller. 0 or a
- * negative code of informer_new(). */
+/* Starts maintaining the object. The condition type is configReconcilerValid for a speaker and
+ * poolReconcilerValid for the controller. Returns 0 or an error code of informer_new(). */
 int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstate_conf *conf) MUST_CHECK;
-void confstate_close(struct confstate *c, void (*closed)(void *ctx), void *ctx); /* before kube_close() */
+/* Call this before kube_close(). */
+void confstate_close(struct confstate *c, void (*closed)(void *ctx), void *ctx);
 
-/* Own Pod, which becomes an owner beside those that are there. Before this is called, owners are left as they are. */
+/* Adds this process's Pod to the object's ownerReferences and keeps existing owners. Until this is called,
+ * ownerReferences are not changed. */
 void confstate_set_owner(struct confstate *c, const char *pod, const char *uid);
 
-/* What the annotation @key of the object is to say, from now on. @key is static, one only; @text is copied. */
+/* Sets the desired value of the annotation @key. Only one key is supported, and @key must be a static string.
+ * @text is copied. */
 void confstate_annotate(struct confstate *c, const char *key, const char *text);
 
-/* What holds now. CONFSTATE_INVALID: @errors says what is wrong, one line a mistake; behind "configuration error: "
- * (and cut at 30,000 bytes) it becomes the errorSummary and the condition's message. CONFSTATE_UNKNOWN: no
- * condition. Before the first call the status is left as it is. Calling again with the same is free. */
+/* Sets the desired status. Until the first call, the status is left unchanged. Repeating a call with the same
+ * values causes no write.
+ *
+ * For CONFSTATE_INVALID, @errors lists one error per line. The text is truncated to 30,000 bytes, prefixed
+ * with "configuration error: ", and used as both errorSummary and the condition's message. CONFSTATE_UNKNOWN
+ * removes the condition. */
 void confstate_report(struct confstate *c, enum confstate_result result, const char *errors);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The worker thread owns struct look while it runs; the loop touches it only before uv_queue_work() and after. */
+/* Implements creds.h with libuv's thread pool. The worker thread owns struct creds_check while a check runs.
+ * The loop thread accesses that struct only before uv_queue_work() and after the work has completed. */
 #include "common/kube/creds.h"
 
 #include <errno.h>
@@ -10,19 +11,21 @@
 #include "common/kube/file.h"
 #include "common/runtime/timer.h"
 
-#define LOOK_MS 1000 /* at most one look a second, and none while nothing is asked of the server */
+/* Minimum time between routine checks. No checks run while the client sends no requests. */
+#define LOOK_MS 1000
 
 struct part {
-        char *path; /* NULL: not from a file */
-        char *text; /* NULL: not given */
+        char *path; /* NULL if the credential does not come from a file. */
+        char *text; /* NULL if the credential is not configured. */
         struct file_stamp stamp;
 };
 
 struct look {
         uv_work_t work;
-        const char *path[CREDS_PARTS]; /* borrowed from parts, which keep them for life */
+        const char *path[CREDS_PARTS]; /* Borrowed from creds.parts, where the paths never change. */
         struct file_stamp stamp[CREDS_PARTS];
-        char *text[CREDS_PARTS]; /* new texts; NULL: as before, or unreadable now */
+        /* New file contents; NULL if the file is unchanged or currently unreadable. */
+        char *text[CREDS_PARTS];
 };
 
 struct creds {
@@ -35,7 +38,8 @@ struct creds {
         void *ctx;
         void (*closed)(void *ctx);
         void *closed_ctx;
-        uv_timer_t defer; /* closed() must not come from inside creds_close() */
+        /* Defers callbacks to the event loop; in particular, `closed` must not run inside creds_close(). */
+        uv_timer_t defer;
 };
 
 static void look_start(struct creds *c);
@@ -106,7 +110,7 @@ int creds_new(struct creds **ret, uv_loop_t *loop, const struct kube_conf *conf,
 
 void creds_start(struct creds *c)
 {
-        (void)uv_timer_init(c->loop, &c->defer); /* libuv: always 0 */
+        (void)uv_timer_init(c->loop, &c->defer); /* Cannot fail. */
         c->defer.data = c;
 }
 
@@ -130,7 +134,7 @@ static void on_defer_closed(uv_handle_t *h)
         closed(ctx);
 }
 
-/* Worker thread. */
+/* Runs on the worker thread. Reads every file whose stamp has changed. */
 static void look_work(uv_work_t *work)
 {
         struct look *l = container_of(work, struct look, work);
@@ -141,7 +145,8 @@ static void look_work(uv_work_t *work)
                 if (!l->path[i] || file_stat(&now, l->path[i]) < 0 || file_stamp_equal(&now, &l->stamp[i]))
                         continue;
                 if (file_read(&l->text[i], l->path[i], &l->stamp[i], NULL) < 0)
-                        l->text[i] = NULL; /* being replaced, or no memory: the next look finds it */
+                        /* The file is being replaced or memory ran out; the next check tries again. */
+                        l->text[i] = NULL;
         }
 }
 
@@ -169,7 +174,7 @@ static void look_done(uv_work_t *work, int status UNUSED)
                 c->again = false;
                 look_start(c);
                 if (c->looking && !changed)
-                        return; /* the answer is the next one's */
+                        return; /* Let the check that has just started report the result. */
         }
         c->on_checked(c->ctx, changed);
 }

@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* curl says through two callbacks which sockets to watch and when to wake it; we do so with uv_poll_t and one timer.
+/* Implements curl_uv.h. curl uses two callbacks to say which sockets to watch and when to be woken up; this
+ * file serves them with one uv_poll_t per socket and one timer.
  *
- * What bites: libuv aborts when a descriptor is closed while it is polled, and curl closes descriptors on its own,
- * so the close-socket callback stops the poll first (a poll handle lives until libuv says it is closed, its
- * descriptor may go at once). The timer callback may run inside curl_multi_socket_action(), so it only arms.
- * While the multi handle is being destroyed curl may still ask for polls: they are refused.
+ * Pitfalls:
+ * - libuv aborts if a descriptor is closed while being polled, and curl closes descriptors on its own. The
+ *   close-socket callback therefore stops the poll first. The descriptor may then be closed immediately, but
+ *   the poll handle must stay allocated until libuv's close callback.
+ * - curl's timer callback can run inside curl_multi_socket_action(), so that callback only arms the libuv
+ *   timer.
+ * - curl may request polls while the multi handle is being destroyed. Those requests are ignored.
  *
- * With HTTP/2 curl looks at every open transfer whenever one of them gets something, and each time the caches are cold. So
- * what comes in quick succession is read together, after a pause that doubles for as long as that goes on. Where there are
- * several connections, as with HTTP/1.1, each has its turn then: one that always has something would starve the others. */
+ * Read batching: with HTTP/2, curl visits every open transfer whenever any transfer receives data, each time
+ * with cold CPU caches. Data that arrives in quick succession is therefore read in batches, after a delay
+ * that doubles for as long as the burst lasts. If there are several connections, as with HTTP/1.1, each is
+ * read in every batch; otherwise a busy connection would starve the others. */
 #include "common/kube/curl_uv.h"
 
 #include <errno.h>
@@ -20,33 +25,34 @@
 
 #include "common/runtime/timer.h"
 
-/* A peer that vanished is noticed in about 14 s although nothing is sent: a probe after 5 s of silence, then two more
- * 3 s apart. Unacknowledged data fails after 10 s (RFC 5482; Linux: it also bounds the keepalives). */
+/* TCP keepalive detects a vanished peer on an idle connection in about 14 s: one probe after 5 s of silence,
+ * then two more probes 3 s apart. Unacknowledged data fails the connection after 10 s (TCP user timeout, RFC
+ * 5482). On Linux, that timeout also limits the keepalives. */
 #define KEEP_IDLE_S     5
 #define KEEP_INTERVAL_S 3
 #define KEEP_COUNT      3
 #define USER_TIMEOUT_MS 10000
 
-#define REST_MS 50 /* after so long without anything the next is read at once */
+#define REST_MS 50 /* After this long without data, a burst is over and the next data is read immediately. */
 
 struct sock {
-        uv_poll_t poll; /* first closed, then freed */
+        uv_poll_t poll; /* Must finish closing before the struct is freed. */
         struct curl_uv *cu;
-        struct sock *next; /* in cu->socks while curl knows it */
+        struct sock *next; /* The socket is in cu->socks for as long as curl wants it polled. */
         curl_socket_t fd;
-        int events; /* wanted by curl */
-        uint64_t read_ms; /* see cu->read_ms */
+        int events; /* libuv events that curl is waiting for. */
+        uint64_t read_ms; /* Time at which this socket was last read. */
 };
 
 struct curl_uv {
         uv_loop_t *loop;
-        CURLM *multi; /* NULL: could not be made again yet */
+        CURLM *multi; /* NULL after a reset, until the next transfer creates a new multi handle. */
         uv_timer_t timer, pause;
-        uint32_t gather_ms; /* the longest pause; 0: none */
-        uint32_t gap_ms; /* the present one */
-        uint64_t read_ms; /* when something was read last */
-        struct sock *socks; /* being polled; few */
-        unsigned n_open; /* uv handles not yet closed */
+        uint32_t gather_ms; /* Upper limit for batch_ms; 0 disables read batching. */
+        uint32_t gap_ms; /* Current delay between reads. */
+        uint64_t read_ms; /* Time at which any socket was last read. */
+        struct sock *socks; /* List of the sockets being polled, normally very short. */
+        unsigned n_open; /* Number of libuv handles that have not finished closing. */
         bool closing, destroying, broken;
         uint64_t n_connections;
         void (*on_done)(void *ctx, CURL *easy, CURLcode code);
@@ -101,8 +107,8 @@ static void drain(struct curl_uv *cu)
 
                 if (msg->msg != CURLMSG_DONE)
                         continue;
-                (void)curl_multi_remove_handle(
-                        cu->multi, easy); /* @msg dies here; fails only for a foreign handle */
+                /* Invalidates @msg. Fails only for a handle that belongs to another multi handle. */
+                (void)curl_multi_remove_handle(cu->multi, easy);
                 cu->on_done(cu->ctx, easy, code);
         }
 }
@@ -121,12 +127,13 @@ static void act(struct curl_uv *cu, curl_socket_t fd, int events)
 static void on_pause(uv_timer_t *t);
 static void on_poll(uv_poll_t *poll, int status, int events);
 
-/* True: not now, but after the pause. */
+/* Returns true if reading from @s is postponed until the batch timer fires. */
 static bool gather(struct sock *s)
 {
         struct curl_uv *cu = s->cu;
         uint64_t now = uv_now(cu->loop);
-        bool joins = now == cu->read_ms && s->read_ms != now; /* another connection was read just now */
+        /* If another connection was read just now, this connection joins the same batch. */
+        bool joins = now == cu->read_ms && s->read_ms != now;
 
         if (cu->gather_ms == 0)
                 return false;
@@ -156,7 +163,7 @@ static void on_poll(uv_poll_t *poll, int status, int events)
                 flags |= CURL_CSELECT_IN;
         if (events & UV_WRITABLE)
                 flags |= CURL_CSELECT_OUT;
-        act(s->cu, s->fd, flags); /* may free @s in a later turn, not now */
+        act(s->cu, s->fd, flags); /* May close @s, but @s is only freed in a later loop iteration. */
 }
 
 static void on_pause(uv_timer_t *t)
@@ -178,7 +185,7 @@ static int on_curl_timer(CURLM *multi UNUSED, long timeout_ms, void *ctx)
         struct curl_uv *cu = ctx;
 
         if (timeout_ms < 0 || cu->closing)
-                (void)uv_timer_stop(&cu->timer); /* never fails */
+                (void)uv_timer_stop(&cu->timer); /* Cannot fail. */
         else if (uv_timer_start(&cu->timer, on_timer, (uint64_t)timeout_ms, 0) < 0)
                 cu->broken = true;
         return 0;
@@ -232,8 +239,9 @@ static int on_curl_socket(CURL *easy UNUSED, curl_socket_t fd, int what, void *c
         if (s)
                 s->events = events;
         if (!s || uv_poll_start(&s->poll, events, on_poll) < 0)
-                cu->broken =
-                        true; /* the owner looks, and starts afresh; -1 here would do it to all transfers at once */
+                /* The owner checks this flag and resets. Returning -1 instead would make curl abort all
+                 * transfers at once. */
+                cu->broken = true;
         return 0;
 }
 
@@ -246,7 +254,8 @@ static int on_close_socket(void *ctx, curl_socket_t fd)
         return close(fd);
 }
 
-/* Best effort: without these options a dead peer is still found by the owner's own probe. */
+/* Enables TCP keepalive and the user timeout. Errors are ignored, because the owner's liveness probe also
+ * detects a dead peer. */
 static int on_sockopt(void *ctx, curl_socket_t fd, curlsocktype purpose)
 {
         const int on = 1, idle = KEEP_IDLE_S, interval = KEEP_INTERVAL_S, count = KEEP_COUNT;
@@ -301,7 +310,7 @@ int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, void (*on_done)(void *ctx
 
 void curl_uv_start(struct curl_uv *cu)
 {
-        (void)uv_timer_init(cu->loop, &cu->timer); /* libuv: always 0 */
+        (void)uv_timer_init(cu->loop, &cu->timer); /* Cannot fail. */
         (void)uv_timer_init(cu->loop, &cu->pause);
         cu->timer.data = cu->pause.data = cu;
         cu->n_open = 2;
@@ -312,7 +321,7 @@ struct curl_uv *curl_uv_free(struct curl_uv *cu)
         if (!cu)
                 return NULL;
         if (cu->multi)
-                (void)curl_multi_cleanup(cu->multi); /* fails only for a bad handle */
+                (void)curl_multi_cleanup(cu->multi); /* Fails only for an invalid handle. */
         free(cu);
         return NULL;
 }
@@ -321,7 +330,7 @@ static void multi_destroy(struct curl_uv *cu)
 {
         cu->destroying = true;
         if (cu->multi)
-                (void)curl_multi_cleanup(cu->multi); /* its sockets go through on_close_socket() */
+                (void)curl_multi_cleanup(cu->multi); /* curl closes its sockets through on_close_socket(). */
         cu->multi = NULL;
         while (cu->socks)
                 sock_close(cu->socks);
@@ -366,8 +375,8 @@ int curl_uv_add(struct curl_uv *cu, CURL *easy)
 void curl_uv_remove(struct curl_uv *cu, CURL *easy)
 {
         if (cu->multi)
-                (void)curl_multi_remove_handle(
-                        cu->multi, easy); /* fails only for a handle that is not in it */
+                /* Fails only for a handle that is not in the multi handle. */
+                (void)curl_multi_remove_handle(cu->multi, easy);
 }
 
 void curl_uv_reset(struct curl_uv *cu)

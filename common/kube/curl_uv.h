@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* curl_uv - libcurl's multi interface on a libuv loop: sockets, timer, finished transfers. Nothing of HTTP in it.
+/* curl_uv - drives libcurl's multi interface from a libuv loop: polls the sockets, runs curl's timer and
+ * reports finished transfers. Contains no HTTP logic.
  *
- * Transfers are added and removed only outside of curl's callbacks (curl refuses it inside): callers queue and act
- * from a callback of the loop. */
+ * Transfers must not be added or removed from inside a curl callback, because curl rejects that. Callers
+ * queue such changes and apply them from an event loop callback. */
 #include <curl/curl.h>
 #include <uv.h>
 
@@ -11,28 +12,34 @@
 
 struct curl_uv;
 
-/* @on_done: a transfer ended, and was removed already; the handle is the caller's again. Called from the loop only.
- * It must not call curl_uv_reset() or curl_uv_close(). 0 or -ENOMEM. */
+/* @on_done is called from the event loop when a transfer has ended. The handle has then been removed from
+ * curl and belongs to the caller again. @on_done must not call curl_uv_reset() or curl_uv_close(). Returns 0
+ * or -ENOMEM. */
 int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, void (*on_done)(void *ctx, CURL *easy, CURLcode code),
         void *ctx) MUST_CHECK;
-/* Puts its timer into the loop: from now on it is closed, before that freed. */
+/* Adds the timers to the event loop. Release @cu with curl_uv_close() after this call, and with
+ * curl_uv_free() before. */
 void curl_uv_start(struct curl_uv *cu);
-struct curl_uv *curl_uv_free(struct curl_uv *cu); /* NULL is fine; returns NULL */
-/* Every transfer must have been removed. Asynchronous. */
+struct curl_uv *curl_uv_free(struct curl_uv *cu); /* Accepts NULL; returns NULL. */
+/* Closes asynchronously. All transfers must have been removed first. */
 void curl_uv_close(struct curl_uv *cu, void (*closed)(void *ctx), void *ctx);
 
-/* What comes in quick succession may wait for @ms, to be read together; 0, as at first: everything is read at once. */
+/* Lets data that arrives in quick succession wait for up to @ms, so that it is read in one batch. With 0, the
+ * default, all data is read immediately. */
 void curl_uv_gather(struct curl_uv *cu, uint32_t ms);
 
-/* Lets @easy use our sockets: call it on each handle before curl_uv_add(). False: no memory. */
+/* Installs this module's socket callbacks on @easy. Call this for each handle before curl_uv_add(). Returns
+ * false if out of memory. */
 bool curl_uv_prepare(struct curl_uv *cu, CURL *easy) MUST_CHECK;
-/* Starts a transfer. 0 or -ENOMEM. */
+/* Starts a transfer. Returns 0 or -ENOMEM. */
 int curl_uv_add(struct curl_uv *cu, CURL *easy) MUST_CHECK;
-/* Takes a running transfer back; on_done is not called for it. */
+/* Aborts a running transfer without calling on_done. */
 void curl_uv_remove(struct curl_uv *cu, CURL *easy);
-/* Closes every connection, so that the next transfer makes a new one. Every transfer must have been removed. */
+/* Closes all connections, so that the next transfer opens a new connection. All transfers must have been
+ * removed first. */
 void curl_uv_reset(struct curl_uv *cu);
-/* True when curl gave up as a whole (no memory for a poll handle): remove every transfer and reset. */
+/* True if the multi handle has failed as a whole, for example because a poll handle could not be allocated.
+ * The caller must then remove all transfers and call curl_uv_reset(). */
 bool curl_uv_broken(const struct curl_uv *cu);
-/* Connections tried so far: for metrics and tests. */
+/* Returns the number of connection attempts so far, for metrics and tests. */
 uint64_t curl_uv_connections(const struct curl_uv *cu);

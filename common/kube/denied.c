@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements denied.h by combining the denial history (permission.h) with the client's knowledge of whether
+ * other requests are currently authorized. */
 #include "common/kube/denied.h"
 
 #include <errno.h>

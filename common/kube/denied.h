@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* judge - what a refusal by the API server is about: a right of ours, this moment, or one object. */
+/* denied - classifies a 403 response as a missing RBAC permission, a transient denial, or the rejection of
+ * one object. */
 #include "common/kube/kube.h"
 #include "common/kube/permission.h"
 
-/* How a request that needs @right ended. Returns @code, but -EAGAIN for a refusal (ERR_DENIED) that may pass. Credentials
- * that are not accepted (ERR_STRANGER) say nothing of it. */
+/* Records in @permission the result @code of a request that needs this permission. Returns @code, except that
+ * ERR_DENIED becomes -EAGAIN while the denial may still be transient. An authentication failure
+ * (ERR_STRANGER) is no evidence about the permission. */
 int judge_code(struct kube *k, struct right *right, int code);
-/* The same for the answer to a write. What a webhook, a policy or a quota has against it is ERR_REJECTED. */
+/* Like denied_classify(), for the response to a write. A 403 from an admission webhook, an admission policy
+ * or a quota is returned as ERR_REJECTED. */
 int judge_write(struct kube *k, struct right *right, const struct kube_response *res);

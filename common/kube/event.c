@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The shell around event_book: a timer armed to its deadline, and at most a few writes under way. */
+/* Implements event.h as the I/O layer around event_correlator.h: one timer set to the correlator's deadline,
+ * and a few concurrent writes. */
 #include "common/kube/event.h"
 
 #include <errno.h>
@@ -15,15 +16,20 @@
 #include "common/runtime/timer.h"
 
 #define SAY_MS 60000
-#define HOLD_MS \
-        5000 /* while the server does not answer: how often it is tried, beside others of this client */
-#define BUNCH_MS 35 /* where the rate is what limits them, they go together: each wake-up costs */
+/* Retry interval while the API server is unreachable. A response to any other request of this client ends the
+ * wait early. */
+#define HOLD_MS 5000
+/* While the rate limit applies, writes are sent in batches this far apart, because each wake-up costs CPU
+ * time. */
+#define BUNCH_MS 35
 #define YIELD_MS 30000
-#define WRITES   4 /* at once; the rest of the client's places are for what matters more */
+/* Maximum number of concurrent writes. The client's other request slots are left for more important
+ * requests. */
+#define WRITES 4
 
 struct write {
         struct events *ev;
-        struct event_entry *entry; /* NULL: free */
+        struct event_entry *entry; /* The event being written; NULL if this slot is free. */
         struct kube_request *request;
 };
 
@@ -39,19 +45,19 @@ struct events {
         uv_timer_t timer;
         struct counters count;
         struct log_limit say;
-        struct right right; /* to write them */
+        struct right right; /* Denial history for writing Events. */
         uint64_t hold_until_ms, bunch_ms;
-        uint64_t yield_ms; /* the first events_yield() of those in a row */
+        uint64_t yield_ms; /* Time of the first events_defer() call in the current series of calls. */
         struct kube_wait wait;
         bool closing;
-        unsigned n_open; /* the timer and the writes under way */
+        unsigned n_open; /* References held by the timer and by each write in flight. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
 static void pump(struct events *ev);
 
-static struct events *discard(struct events *ev) /* when nothing of it is in the loop */
+static struct events *discard(struct events *ev) /* Only valid when no timer or request is open. */
 {
         if (!ev)
                 return NULL;
@@ -97,7 +103,7 @@ static void arm(struct events *ev)
         if (due != UINT64_MAX)
                 due = MAX(due, MAX(ev->hold_until_ms, ev->bunch_ms));
         if (due == UINT64_MAX || !has_place)
-                (void)uv_timer_stop(&ev->timer); /* never fails */
+                (void)uv_timer_stop(&ev->timer); /* Cannot fail. */
         else
                 timer_at(&ev->timer, on_timer, due);
 }
@@ -106,10 +112,13 @@ static enum event_outcome outcome_of(const struct events *ev, const struct event
 {
         switch (code) {
         case 0: return EVENT_WRITTEN;
-        case ERR_CONFLICT: /* a create whose answer was lost: it is there */
+        case ERR_CONFLICT:
+                /* A conflict on create means that an earlier attempt succeeded and its response was lost. */
                 return event_entry_exists(e) ? EVENT_RETRY : EVENT_WRITTEN;
         case ERR_MISSING:
-                return event_entry_exists(e) ? EVENT_GONE : EVENT_REFUSED; /* the Event, or the namespace */
+                /* A 404 on patch means that the Event has expired; on create, that the namespace does not
+                 * exist. */
+                return event_entry_exists(e) ? EVENT_GONE : EVENT_REFUSED;
         case ERR_DENIED:
         case ERR_REJECTED:
         case ERR_TOO_BIG: return EVENT_REFUSED;
@@ -118,7 +127,7 @@ static enum event_outcome outcome_of(const struct events *ev, const struct event
         }
 }
 
-/* Nothing is lost silently. */
+/* Counts a lost event and logs it, subject to a rate limit. */
 static void lost(struct events *ev, struct series *counter, const char *reason)
 {
         uint64_t more = 0;
@@ -245,7 +254,7 @@ int events_new(
                 return r;
         for (size_t i = 0; i < WRITES; i++)
                 ev->writes[i].ev = ev;
-        (void)uv_timer_init(kube_loop(k), &ev->timer); /* libuv: always 0 */
+        (void)uv_timer_init(kube_loop(k), &ev->timer); /* Cannot fail. */
         ev->timer.data = ev;
         ev->wait = (struct kube_wait){ .on_reachable = on_reachable, .ctx = ev };
         ev->n_open = 1;
@@ -267,7 +276,8 @@ static size_t under_way(const struct events *ev)
         return n;
 }
 
-/* Those under way are counted when they end. */
+/* Counts the queued events as failed and logs the loss. Writes in flight are included in the log line, but
+ * are counted when they complete. */
 static void lose_waiting(struct events *ev)
 {
         size_t waiting = event_book_waiting(ev->book), n = waiting + under_way(ev);
@@ -331,9 +341,10 @@ void events_say(struct events *ev, const struct event_object *on, enum event_typ
         if (ev->closing)
                 return;
         va_start(ap, fmt);
-        (void)vsnprintf(message, sizeof(message), fmt, ap); /* cut is fine: words for a human */
+        /* Truncation is acceptable, because the message is only read by people. */
+        (void)vsnprintf(message, sizeof(message), fmt, ap);
         va_end(ap);
-        (void)clock_gettime(CLOCK_REALTIME, &wall); /* cannot fail */
+        (void)clock_gettime(CLOCK_REALTIME, &wall); /* Cannot fail. */
         r = event_book_say(
                 ev->book, now_ms(ev), (uint64_t)wall.tv_sec * 1000000000u + (uint64_t)wall.tv_nsec, &text);
         if (r < 0)

@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* event - core/v1 Events on objects, said once.
+/* event - records core/v1 Events on objects, with deduplication and rate limiting, like client-go's
+ * EventRecorder.
  *
- * The same (object, reason, message) within 10 minutes of its last time is counted and written at most once more
- * a minute (PATCH of count and lastTimestamp), never repeated. At most 100 new events a second and 25 per object per
- * five minutes are sent; others wait. What is dropped by a limit or given up is counted, and logged once a minute. While
- * the server does not answer everything waits. Needs create and patch on events. */
+ * An event with the same object, reason and message as an event of the last 10 minutes does not create a new
+ * Event. Instead, count and lastTimestamp of the existing Event are patched, after the first few repeats at
+ * most once a minute. At most 100 events are written per second, and further events wait. Each object gets at
+ * most 25 new Events per five minutes.
+ *
+ * Events that are dropped by a limit or abandoned after errors are counted in a metric and logged at most
+ * once a minute. While the API server is unreachable, all events wait. Requires create and patch on
+ * events. */
 #include "common/kube/event_correlator.h"
 #include "common/kube/kube.h"
 
@@ -13,17 +18,21 @@ struct events;
 
 int events_new(struct events **ret, struct kube *k, const char *component, const char *host,
         struct metrics *reg) MUST_CHECK;
-/* What still waits is lost: counted, and logged in one line. */
+/* Closes the recorder. Events that are still pending are lost; they are counted and reported in one log
+ * line. */
 void events_close(struct events *ev, void (*closed)(void *ctx), void *ctx);
 
-/* Before closing: what waits is written as fast as the limit allows. */
+/* Writes all pending events as fast as the overall rate limit allows. Call this before shutting down. */
 void events_hurry(struct events *ev);
-/* Nothing waits, or the server does not answer: waiting any longer is of no use. */
+/* True if there is no point in delaying shutdown: either no event is pending or the API server is
+ * unreachable. */
 bool events_is_idle(const struct events *ev);
 
-/* Something more urgent keeps the server busy: nothing new is written for @ms. Ignored for a second after each 30 s of it. */
+/* Starts no event writes for the next @ms, to leave the API server to more urgent requests. After 30 s of
+ * continuous deferral, calls are ignored for one second so that events do not starve. */
 void events_yield(struct events *ev, unsigned ms);
 
-/* Fire and forget: a failed write is retried a few times, then counted. Copies all. */
+/* Records an event on @object and copies all arguments. The caller gets no result: a failed write is retried
+ * a few times and then counted as failed. */
 void events_say(struct events *ev, const struct event_object *on, enum event_type type, const char *reason,
         const char *fmt, ...) PRINTF_LIKE(5, 6);

@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An entry is always in the table, and in at most one list: "fresh" (first write, in the order said), "later" (by due time:
- * repeats and retries) or "kept" (nothing to write; oldest first, for forgetting). While a write is under way it is in
- * none. Thousands are kept, so these have only a digest of their texts: who says them again brings them. Pure. */
+/* Implements event_correlator.h. Every entry is in the tree `all` and in at most one list:
+ * - new_entries: waiting for the first write, in the order recorded
+ * - delayed: repeats and retries, sorted by due time
+ * - cached: nothing to write, oldest first for eviction
+ *
+ * An entry whose write is in flight is in no list. Thousands of entries can be cached, so cached entries keep
+ * only a hash of their strings; a caller that records a repeat supplies the strings again.
+ *
+ * Pure: no I/O, clock or logging. */
 #include "common/kube/event_correlator.h"
 
 #include <errno.h>
@@ -15,28 +21,31 @@
 #include "common/base/json.h"
 #include "common/base/tree.h"
 
-#define FORGET_MS      (10 * 60 * 1000u)
-#define REPEAT_MS      (60 * 1000u)
-#define TOGETHER_MS    1000 /* what is said again so soon is one write */
-#define WINDOW_MS      (5 * 60 * 1000u)
-#define WINDOW_EVENTS  25
-#define BURST          100 /* writes at once after a rest, and writes a second */
-#define TOKEN_MS       (1000 / BURST)
-#define RETRY_BASE_MS  1000
-#define RETRY_CAP_MS   32000
-#define RETRY_AFTER_S  300 /* no server may silence us for longer */
-#define NAME_MAX_BYTES 253 /* of a Kubernetes name (RFC 1123 subdomain) */
+#define FORGET_MS     (10 * 60 * 1000u)
+#define REPEAT_MS     (60 * 1000u)
+#define TOGETHER_MS   1000 /* Repeats within this time after a write are merged into one write. */
+#define WINDOW_MS     (5 * 60 * 1000u)
+#define WINDOW_EVENTS 25
+#define BURST         100 /* Size of the token bucket, and also the sustained number of writes per second. */
+#define TOKEN_MS      (1000 / BURST)
+#define RETRY_BASE_MS 1000
+#define RETRY_CAP_MS  32000
+/* Upper limit on Retry-After, so that a server cannot suppress events for longer. */
+#define RETRY_AFTER_S  300
+#define NAME_MAX_BYTES 253 /* Maximum length of a Kubernetes object name (RFC 1123 subdomain). */
 
 enum where { KEPT, FRESH, LATER, BUSY };
 
-struct digest { /* of texts: two that have the same one are the same */
+/* A tree node keyed by the hash of some strings. Equal hashes are assumed to mean equal strings. */
+struct digest {
         struct tree_node node;
         uint64_t value;
 };
 
-struct window { /* events of one object in the last five minutes; a fixed window, not a sliding one */
+/* Counts the new events of one object in a five-minute window. The window is fixed, not sliding. */
+struct window {
         struct digest object;
-        STAILQ_ENTRY(window) link; /* by start */
+        STAILQ_ENTRY(window) link; /* The list is ordered by start_ms. */
         uint64_t start_ms;
         unsigned n;
 };
@@ -45,16 +54,20 @@ enum text { KIND, NS, NAME, UID, API_VERSION, REASON, MESSAGE };
 
 struct event_entry {
         struct digest what;
-        char *texts; /* in the order of enum text, each with its end; NULL: KEPT */
+        /* NUL-terminated strings, concatenated in the order of enum event_field; NULL in state
+         * ENTRY_CACHED. */
+        char *texts;
         TAILQ_ENTRY(event_entry) link;
         uint64_t said_ms, written_ms, due_ms;
-        uint64_t paid_ms; /* until when, at REPEAT_MS a write (a leaky bucket as a meter) */
+        /* Leaky bucket that meters repeats: the time at which the bucket is empty again. Each write adds
+         * REPEAT_MS. */
+        uint64_t paid_ms;
         uint64_t first_ns, last_ns;
         unsigned count, count_written;
-        uint8_t where; /* enum where */
-        uint8_t type; /* enum event_type */
+        uint8_t where; /* An enum event_entry_state. */
+        uint8_t type; /* An enum event_type. */
         uint8_t tries;
-        bool exists; /* on the server */
+        bool exists; /* The Event exists on the server. */
 };
 
 TAILQ_HEAD(entry_list, event_entry);
@@ -64,11 +77,12 @@ struct event_book {
         struct tree all, windows;
         struct entry_list kept, fresh, later;
         unsigned n_kept;
-        size_t n_waiting; /* in fresh and later */
+        size_t n_waiting; /* Number of entries in new_entries and delayed. */
         struct window_list windows_by_start;
-        uint64_t tokens_ms; /* saved-up time: TOKEN_MS of it buys a write */
-        uint64_t filled_ms; /* when it was counted last */
-        uint64_t last_ns; /* the last name's time: names are unique */
+        uint64_t tokens_ms; /* Token bucket level, expressed as time. One write costs TOKEN_MS. */
+        uint64_t filled_ms; /* Time at which tokens_ms was last updated. */
+        /* Timestamp in the most recent Event name. Kept strictly increasing so that names are unique. */
+        uint64_t last_ns;
 };
 
 int event_book_new(struct event_book **ret)
@@ -162,7 +176,8 @@ static void fill_tokens(struct event_book *b, uint64_t now_ms)
         b->filled_ms = MAX(now_ms, b->filled_ms);
 }
 
-/* 0: one more event for this object; ERR_FULL; -ENOMEM. @key: its texts. */
+/* Counts one new event against the limit of the object that @key identifies. Returns 0, ERR_FULL if the limit
+ * is reached, or -ENOMEM. */
 static int window_take(struct event_book *b, uint64_t now_ms, const char *key, size_t len)
 {
         uint64_t object = fnv_bytes(FNV_BASIS, key, len);
@@ -183,12 +198,14 @@ static int window_take(struct event_book *b, uint64_t now_ms, const char *key, s
         w->object.value = object;
         w->start_ms = now_ms;
         w->n = 1;
-        (void)tree_insert(&b->windows, &w->object.node, digest_cmp); /* it was not there */
+        /* Cannot fail: the lookup above found nothing. */
+        (void)tree_insert(&b->windows, &w->object.node, digest_cmp);
         STAILQ_INSERT_TAIL(&b->windows_by_start, w, link);
         return 0;
 }
 
-/* Forgets what was not said for long. ERR_FULL: too many wait. */
+/* Evicts cached entries that have expired or whose space is needed. Returns ERR_FULL if too many entries are
+ * pending. */
 static int make_room(struct event_book *b, uint64_t now_ms)
 {
         struct event_entry *e;
@@ -199,7 +216,7 @@ static int make_room(struct event_book *b, uint64_t now_ms)
         return b->all.n < EVENT_BOOK_MAX ? 0 : ERR_FULL;
 }
 
-/* ---- saying ---- */
+/* ---- recording ---- */
 
 static void put_later(struct event_book *b, struct event_entry *e, uint64_t due_ms)
 {
@@ -216,7 +233,8 @@ static void put_later(struct event_book *b, struct event_entry *e, uint64_t due_
                 TAILQ_INSERT_HEAD(&b->later, e, link);
 }
 
-/* All that is said, the type behind the texts; as far as *ret_object_len it names the object. */
+/* Builds the deduplication key: all strings of the event, followed by the type. The first *ret_object_len
+ * bytes identify the object. */
 static void add_texts(struct buf *key, const struct event_text *t, size_t *ret_object_len)
 {
         const struct event_object *on = t->on;
@@ -287,7 +305,8 @@ static int say_new(struct event_book *b, uint64_t now_ms, uint64_t wall_ns, cons
                 return -ENOMEM;
         }
         e->what.value = digest;
-        (void)tree_insert(&b->all, &e->what.node, digest_cmp); /* it was not there */
+        /* Cannot fail: the caller has checked that the key is new. */
+        (void)tree_insert(&b->all, &e->what.node, digest_cmp);
         b->last_ns = MAX(wall_ns, b->last_ns + 1);
         e->first_ns = e->last_ns = b->last_ns;
         e->type = (uint8_t)t->type;
@@ -317,14 +336,14 @@ int event_book_say(struct event_book *b, uint64_t now_ms, uint64_t wall_ns, cons
         if (e && (e->where != KEPT || now_ms - e->said_ms < FORGET_MS))
                 return count_again(b, e, now_ms, wall_ns, &key);
         if (e)
-                entry_forget(b, e); /* long ago: a new story, with a count of its own */
+                entry_forget(b, e); /* The entry has expired, so start a new Event with its own count. */
         r = make_room(b, now_ms);
         if (r == 0)
                 r = window_take(b, now_ms, key.p, object_len);
         return r == 0 ? say_new(b, now_ms, wall_ns, t, &key, digest) : r;
 }
 
-/* ---- writing ---- */
+/* ---- scheduling writes ---- */
 
 uint64_t event_book_deadline(struct event_book *b, uint64_t now_ms)
 {
@@ -374,7 +393,8 @@ bool event_book_done(struct event_book *b, struct event_entry *e, uint64_t now_m
                 e->exists = true;
                 e->tries = 0;
                 pay(e, now_ms, 1);
-                if (e->count > e->count_written) /* said again while it was being written */
+                /* The event was recorded again while the write was in flight. */
+                if (e->count > e->count_written)
                         put_repeat(b, e);
                 else
                         keep(b, e);
@@ -390,7 +410,9 @@ bool event_book_done(struct event_book *b, struct event_entry *e, uint64_t now_m
                 break;
         case EVENT_REFUSED: break;
         }
-        e->tries = 0; /* given up; said again, it is tried again after a minute */
+        /* Abandon the write. If the event is recorded again, the next attempt is a minute from now at the
+         * earliest. */
+        e->tries = 0;
         e->paid_ms = 0;
         pay(e, now_ms, 1 + EVENT_REPEATS);
         keep(b, e);
@@ -415,7 +437,7 @@ void event_book_hurry(struct event_book *b, uint64_t now_ms)
         e->due_ms = MIN(e->due_ms, now_ms);
 }
 
-/* ---- the object ---- */
+/* ---- building the Event object ---- */
 
 bool event_entry_exists(const struct event_entry *e)
 {
@@ -438,7 +460,7 @@ void event_entry_name(const struct event_entry *e, struct buf *out)
         (void)snprintf(stamp, sizeof(stamp), ".%" PRIx64, e->first_ns);
         len = strnlen(name, NAME_MAX_BYTES - strlen(stamp));
         while (len > 0 && (name[len - 1] == '.' || name[len - 1] == '-'))
-                len--; /* a name that was cut must still end in a letter or digit before the dot */
+                len--; /* A truncated name must still have a letter or digit before the dot. */
         buf_add(out, name, len);
         buf_adds(out, stamp);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements execcred.h. Pure: no I/O, clock or logging. */
 #include "common/kube/execcred.h"
 
 #include <errno.h>
@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LIST_MAX 256 /* arguments, and entries of env */
+#define LIST_MAX 256 /* Maximum number of entries in args and in env. */
 
 static int complain(const struct kube_conf *conf, struct err *e, const char *what, const char *word)
 {
@@ -76,7 +76,7 @@ static int read_input(struct execcred *x, const cJSON *tree, const struct kube_c
         return complain(conf, e, "unknown interactiveMode ", mode);
 }
 
-/* As client-go: a path relative to the kubeconfig's folder, if it is one at all. */
+/* Resolves a relative command that contains a slash against the kubeconfig's directory, as client-go does. */
 static const char *command_of(struct arena *a, const char *command, const char *kubeconfig)
 {
         const char *slash = strrchr(kubeconfig, '/');
@@ -110,7 +110,8 @@ int execcred_read(struct execcred *ret, struct arena *a, const struct kube_conf 
                         command, version, versions[0]);
         x.command = command_of(a, command, conf->exec_path);
         x.hint = arena_dup(a, json_str_at(tree, "installHint", ""));
-        (void)json_bool(tree, "provideClusterInfo", &x.tell_cluster); /* absent: false */
+        /* Stays false if the field is absent. */
+        (void)json_bool(tree, "provideClusterInfo", &x.tell_cluster);
         r = read_args(&x, a, tree, conf, e);
         if (r == 0)
                 r = read_env(&x, a, tree, conf, e);
@@ -138,7 +139,8 @@ static void tell_ca(struct buf *out, struct arena *a, const char *ca)
 
         if (!text)
                 return;
-        (void)EVP_EncodeBlock((unsigned char *)text, (const unsigned char *)ca, (int)len); /* its length */
+        /* Returns the encoded length, which is not needed. */
+        (void)EVP_EncodeBlock((unsigned char *)text, (const unsigned char *)ca, (int)len);
         tell_text(out, "certificate-authority-data", text);
 }
 
@@ -167,7 +169,7 @@ static char *wiped(char *text)
         return NULL;
 }
 
-/* A text of the status; absent or empty: NULL. */
+/* Copies the string field @key of the status. Sets *ret to NULL if the field is absent or empty. */
 static int copy(char **ret, const cJSON *status, const char *key)
 {
         const char *text = json_str_at(status, key, "");

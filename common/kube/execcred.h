@@ -1,38 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* execcred - credentials from a program that a kubeconfig names (client.authentication.k8s.io/v1, "exec" of a user): cloud
- * providers and OIDC log people in that way. Pure: what the program is told, and what it answers. */
+/* execcred - the protocol of exec credential plugins (client.authentication.k8s.io/v1; `exec` of a kubeconfig
+ * user), which cloud providers and OIDC logins use. Builds the plugin's input and parses its output. Pure:
+ * execrun.h runs the plugin. */
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/kube/conf.h"
 
 enum execcred_input {
+        /* Whether the plugin may prompt the user on stdin. */
         EXECCRED_IF_TERMINAL,
         EXECCRED_NEVER,
         EXECCRED_ALWAYS
-}; /* may it ask the user on stdin? */
-
-struct execcred {
-        const char *version; /* apiVersion of request and answer */
-        const char *command; /* a path if it has a slash, else looked up in $PATH */
-        const char *const *args; /* with @command as the first, NULL-terminated */
-        const char *const *env; /* "NAME=VALUE", NULL-terminated; beside the own environment */
-        const char *hint; /* installHint, "" */
-        enum execcred_input input;
-        bool tell_cluster; /* provideClusterInfo */
 };
 
-/* The stanza that kubeconfig_pick() left in @conf. Everything lies in @a. 0, -EINVAL or -ENOTSUP with words, -ENOMEM. */
+struct execcred {
+        const char *version; /* apiVersion of the request and the response. */
+        const char *command; /* A path if it contains a slash; otherwise a name to look up in $PATH. */
+        const char *const *args; /* NULL-terminated argument list that starts with @command. */
+        /* NULL-terminated list of "NAME=VALUE" entries to add to this process's environment. */
+        const char *const *env;
+        const char *hint; /* "" if not configured. */
+        enum execcred_input input;
+        bool tell_cluster; /* Pass the cluster's connection details to the plugin. */
+};
+
+/* Parses the exec configuration that kubeconfig_resolve() stored in @conf. All results are allocated in @a.
+ * Returns 0, -EINVAL or -ENOTSUP with a message in @e, or -ENOMEM. */
 int execcred_read(
         struct execcred *ret, struct arena *a, const struct kube_conf *conf, struct err *e) MUST_CHECK;
 
-/* What stands in $KUBERNETES_EXEC_INFO. @ca: PEM of the roots of the API server, or NULL. @a is for the way there. Failures
- * are @out's and @a's. */
+/* Appends the value of $KUBERNETES_EXEC_INFO to @out. @ca is the API server's CA bundle in PEM format, or
+ * NULL. @a provides scratch memory. Allocation failures are recorded in @out and @a. */
 void execcred_tell(struct buf *out, struct arena *a, const struct execcred *x, const struct kube_conf *conf,
         const char *ca, bool is_interactive);
 
-/* The answer's token, or certificate and key, into @conf, in place of those before; *ret_until_s: when they end in
- * seconds since 1970, INT64_MAX: it does not say. 0; -EINVAL with words, and nothing is touched; -ENOMEM. */
+/* Parses the plugin's @response and replaces the token, client certificate and key in @conf. *ret_expiry_s
+ * receives the expiry as Unix time, or INT64_MAX if the response has none. Returns 0, -EINVAL with a message
+ * in @e, or -ENOMEM. On failure, @conf is unchanged. */
 int execcred_take(struct kube_conf *conf, int64_t *ret_until_s, const struct execcred *x, const char *answer,
         size_t len, struct err *e) MUST_CHECK;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements execrun.h with posix_spawnp() and a pipe for the plugin's stdout. */
 #include "common/kube/execrun.h"
 
 #include <errno.h>
@@ -31,7 +32,8 @@ static size_t name_len(const char *entry)
         return strcspn(entry, "=") + 1;
 }
 
-/* Ours first, then the own environment's others. In @a. */
+/* Builds the plugin's environment in @a: $KUBERNETES_EXEC_INFO and the configured variables, followed by the
+ * variables of this process that those do not override. */
 static char **environment(struct arena *a, const struct execcred *x, const char *info)
 {
         size_t n_own = 0, n_x = 0, n = 0;
@@ -55,7 +57,8 @@ static char **environment(struct arena *a, const struct execcred *x, const char 
                 if (!is_set)
                         env[n++] = environ[i];
         }
-        return (char **)(uintptr_t)env; /* posix_spawnp() does not write to it */
+        /* Dropping const is safe, because posix_spawnp() does not modify the array. */
+        return (char **)(uintptr_t)env;
 }
 
 static int start(pid_t *ret, const struct execcred *x, char **env, int out, bool is_interactive)
@@ -70,9 +73,10 @@ static int start(pid_t *ret, const struct execcred *x, char **env, int out, bool
         r = posix_spawnattr_init(&attr);
         if (r == 0) {
                 sigemptyset(&defaults);
-                sigaddset(&defaults, SIGPIPE); /* which we ignore */
-                (void)posix_spawnattr_setsigdefault(
-                        &attr, &defaults); /* this and the next never fail on glibc */
+                /* This process ignores SIGPIPE, and the plugin must not inherit that. */
+                sigaddset(&defaults, SIGPIPE);
+                /* This call and the next cannot fail with glibc. */
+                (void)posix_spawnattr_setsigdefault(&attr, &defaults);
                 (void)posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGDEF);
                 r = posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
                 if (r == 0 && !is_interactive)
@@ -89,11 +93,11 @@ static int64_t clock_ms(void)
 {
         struct timespec t;
 
-        (void)clock_gettime(CLOCK_MONOTONIC, &t); /* never fails */
+        (void)clock_gettime(CLOCK_MONOTONIC, &t); /* Cannot fail. */
         return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-/* All that it says. @until_ms INT64_MAX: for as long as it likes. */
+/* Reads the plugin's output until end of file. A @deadline_ms of INT64_MAX means no timeout. */
 static int listen_to(struct buf *ret, int in, int64_t until_ms)
 {
         for (;;) {
@@ -138,8 +142,9 @@ static int hear(struct buf *ret, const struct kube_conf *conf, const struct exec
         r = listen_to(ret, pipes[0], is_interactive ? INT64_MAX : clock_ms() + (int64_t)timeout_s * 1000);
         (void)close(pipes[0]);
         if (r < 0)
-                (void)kill(pid,
-                        SIGKILL); /* it may have ended meanwhile; it is not waited for yet, so the pid is its own */
+                /* The plugin may have exited already, but it has not been reaped, so the pid cannot belong to
+                 * another process. */
+                (void)kill(pid, SIGKILL);
         while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
                 ;
         if (r == -ETIMEDOUT)

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements file.h. Reads until end of file instead of trusting the size that fstat() reports. */
 #include "common/kube/file.h"
 
 #include <errno.h>
@@ -43,7 +44,8 @@ static int read_all(char **ret, int fd, struct file_stamp *ret_stamp)
                 return -EISDIR;
         if (st.st_size > FILE_TEXT_MAX)
                 return ERR_TOO_BIG;
-        cap = (size_t)st.st_size + 1; /* one more, to see that the end is the end */
+        /* One extra byte, so that end of file is detected without growing the buffer. */
+        cap = (size_t)st.st_size + 1;
         for (;;) {
                 char *grown = realloc(text, cap + 1);
                 ssize_t n;
@@ -81,6 +83,6 @@ int file_read(char **ret, const char *path, struct file_stamp *ret_stamp, struct
         if (fd < 0)
                 return err_set(e, -errno, "cannot read %s: %s", path, err_name(-errno));
         r = read_all(ret, fd, ret_stamp);
-        (void)close(fd); /* read only: nothing to lose */
+        (void)close(fd); /* The file was only read, so a failed close loses nothing. */
         return r < 0 ? err_set(e, r, "cannot read %s: %s", path, err_name(r)) : 0;
 }

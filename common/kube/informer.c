@@ -1,23 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Two phases, one request at a time. Listing: each object goes into the store as it is read; when the list is complete,
- * what it did not have is gone. Watching: from the last resourceVersion known; it ends often (its own time-out, a restart,
- * a cut) and simply goes on from there.
+/* Implements informer.h as two phases, with one request at a time.
  *
- * What sends us back to listing: 410 (the history we ask for is gone), as a status or as an ERROR event, refusals of
- * the version itself, and minutes without a watch while the server answers: a role may lack that right, and then lists every few
- * minutes must do. The store stays meanwhile; the new list says what changed. Every other failure retries the very request
- * that failed (the same page, the same version) after a pause.
+ * Listing: each object is put into the cache as it is read. When the list is complete, cached objects that
+ * were not in the list are deleted. Watching: the watch starts at the last known resourceVersion. Watches end
+ * often (timeout, server restart, broken connection) and then resume from that resourceVersion.
  *
- * No list may take us back in time, whichever of several API servers answers: an address that was given would be free again.
- * So the first one leaves resourceVersion unset and is as new as the store behind the server (a consistent read, from etcd, in
- * pages). Not 0, which may be answered with any old state: we know nothing yet, but a controller before us may have
- * given addresses a moment ago, and a speaker may have lost some.
- * Later ones, which all clients need at once when an API server was restarted, ask for what is not older than what we know.
- * The server has that in memory, but only for lists in one piece. It says 429 or 503 until it has read everything itself.
- * Where such a list fails by itself, the next is read from the store, in pages: the version may be too new for this server
- * (504, "Too large resource version") or refused, the whole may be too much for its time limit or a slow link, and half of
- * it may have shown us what is newer than the version we asked for. A 410 between pages starts over in one piece, so that no
- * token can expire again. */
+ * The informer relists in these cases, keeping the cache and reporting only the differences:
+ * - The server responds with 410, as a status or an ERROR event, because the requested history has been
+ *   compacted.
+ * - The server rejects the resourceVersion itself.
+ * - No watch has worked for minutes although the server responds. The role may lack the watch permission, and
+ *   a list every few minutes is then the only option.
+ *
+ * After any other failure, the same request (same page, same resourceVersion) is retried after a backoff.
+ *
+ * A list must never go back in time, whichever of several API servers responds, because an assigned IP would
+ * then look free again. The first list therefore leaves resourceVersion unset, which makes it a consistent,
+ * paginated read from etcd. resourceVersion=0 is not used, because it allows arbitrarily old data: a previous
+ * controller may have assigned IPs a moment ago, and a speaker may just have lost some.
+ *
+ * All clients relist at the same time after an API server restart, so relists use
+ * resourceVersionMatch=NotOlderThan with the last known resourceVersion. The server can serve that from its
+ * watch cache, but only without pagination, and responds with 429 or 503 until the watch cache is filled. If
+ * such a list fails for a reason of its own, the next attempt is again a paginated read from etcd. There are
+ * three such reasons: the resourceVersion is too new for this server (504, "Too large resource version") or
+ * is rejected; the unpaginated response is too big for the server's time limit or for a slow link; or a
+ * partial response has already delivered objects newer than the requested resourceVersion.
+ *
+ * A 410 between pages restarts the list without pagination, so that no continue token can expire again. */
 #include "common/kube/informer.h"
 
 #include <errno.h>
@@ -35,19 +45,22 @@
 #include "common/kube/stream.h"
 
 #define PAGE            500
-#define PAGES_MAX       20000 /* a server that never ends its list is stopped here */
+#define PAGES_MAX       20000 /* Stops a list that the server never ends. */
 #define OBJECT_MAX      ((size_t)2 << 20)
 #define CONTINUE_MAX    (16u * 1024)
 #define BACKOFF_BASE_MS 100
 #define BACKOFF_CAP_MS  4000
-#define WATCH_MIN_S     300 /* a watch is renewed after 5 to 10 minutes, as client-go does */
+#define WATCH_MIN_S     300 /* A watch is renewed after 5 to 10 minutes, as in client-go. */
 #define WATCH_SPREAD_S  300
-#define WATCH_GRACE_S   30 /* a watch that the server does not end by then is ended here */
-#define STALL_MS        15000
-#define QUIET_MS        90000 /* API servers send a bookmark a minute (defaultBookmarkFrequency), if any */
-#define LASTING_MS      1000 /* a watch that held this long was a good one */
-#define RELIST_MS       (5 * 60 * 1000) /* while watches are refused */
-#define BAD_MAX         256 /* remembered reports */
+/* If the server has not ended a watch this long after timeoutSeconds, the informer ends the watch. */
+#define WATCH_GRACE_S 30
+#define STALL_MS      15000
+/* API servers that send bookmarks do so once a minute (defaultBookmarkFrequency). */
+#define QUIET_MS   90000
+#define LASTING_MS 1000 /* A watch that lasted this long counts as successful and resets the backoff. */
+#define RELIST_MS  (5 * 60 * 1000) /* Relist interval while watches keep failing. */
+/* Number of reported bad objects that are remembered, to avoid duplicate reports. */
+#define BAD_MAX 256
 
 enum phase { LISTING, WATCHING };
 
@@ -58,45 +71,56 @@ struct counters {
 struct informer {
         struct kube *k;
         struct informer_conf conf;
-        char *path, *query, *resource; /* owned copies behind conf */
+        char *path, *query, *resource; /* Owned copies of the strings that conf points to. */
         struct store *store;
         enum phase phase;
-        struct kube_request *request; /* NULL: none under way */
-        struct stream *stream; /* of the request */
-        uv_timer_t timer; /* with a request: its guard; without: the pause before the next */
-        uint64_t watch_until_ms; /* of the watch under way */
-        uint64_t quiet_ms; /* so long it may be silent; doubles while it is */
-        uint64_t spread_ms; /* and that much longer: many clients began at once */
-        bool is_half; /* the last byte was in the middle of something */
-        int cut; /* the guard cancelled the request, and as what it counts: -ETIMEDOUT, or 1 for its usual end */
-        struct kube_wait wait; /* for the server to answer again */
+        struct kube_request *request; /* The request in flight, or NULL. */
+        struct stream *stream; /* Parser for the response to that request. */
+        /* The watchdog while a request is in flight; otherwise the delay before the next request. */
+        uv_timer_t timer;
+        uint64_t watch_until_ms; /* Time at which the informer ends the current watch. */
+        /* How long the watch may be silent. Doubles after each watch that stayed silent. */
+        uint64_t quiet_ms;
+        /* Random addition to idle_timeout_ms, because many clients start at the same time. */
+        uint64_t spread_ms;
+        bool is_half; /* The data received so far ends in the middle of a list or a watch event. */
+        /* Non-zero if the watchdog cancelled the request: -ETIMEDOUT for a stall, or 1 for a normal end of
+         * the watch. */
+        int cut;
+        struct kube_wait wait; /* Ends the backoff when the server is reachable again. */
         struct rng rng;
         struct backoff backoff;
 
-        char rv[128]; /* of what we know: the watch goes on there, no list may be older; "": only the store knows */
-        bool listed; /* and it is complete: watch */
-        char list_rv[128]; /* of the list's first page */
-        char *cont; /* the next page's token; NULL: the first page */
+        /* resourceVersion of the cache. The watch resumes here, and no list may be older. "" forces a
+         * consistent read from etcd. */
+        char rv[128];
+        bool listed; /* The list is complete, so the next request is a watch. */
+        char list_rv[128]; /* resourceVersion of the first page of the current list. */
+        char *cont; /* Token for the next page; NULL for the first page. */
         unsigned pages;
-        bool unpaged; /* after a 410 between pages */
-        bool nameless; /* this list has an object of unknown name: nothing can be called missing */
+        bool unpaged; /* List without pagination; set after a 410 between pages. */
+        /* The current list contains an unreadable object with an unknown name, so no cached object can be
+         * assumed deleted. */
+        bool nameless;
 
-        uint64_t true_ms; /* what is known was the whole truth then */
-        bool makeshift; /* lists stand for watches, which are refused */
-        uint64_t watch_ms; /* when the watch was answered */
-        bool watch_gave; /* it brought a change */
-        int watch_error; /* an ERROR event's code; 0: none */
+        uint64_t true_ms; /* Last time at which the cache was known to be up to date. */
+        bool makeshift; /* Watches are failing, and periodic lists take their place. */
+        uint64_t watch_ms; /* Time at which the server accepted the current watch; 0 until then. */
+        bool watch_gave; /* The current watch has delivered at least one change. */
+        int watch_error; /* Error code from an ERROR event of the current watch, or 0. */
         char watch_words[256];
 
         uint64_t bad_seen[BAD_MAX];
         unsigned n_bad_seen;
         struct informer_stats stats;
         struct counters count;
-        struct right right; /* to list and watch; see conf.is_patient */
+        struct right right; /* Denial history for list and watch; see conf.debounce_denials. */
         bool synced, told_failing;
-        int told_grade; /* see tell_state() */
+        /* Severity of the last failure passed to on_state(): 2 for denied or missing, 1 for -EAGAIN,
+         * otherwise 0. */
+        int told_grade;
         bool closing;
-        unsigned n_open; /* the timer, and the request */
+        unsigned n_open; /* References held by the timer and the request in flight. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -106,14 +130,16 @@ static void on_timer(uv_timer_t *t);
 static int on_data(void *ctx, const char *bytes, size_t len);
 static void on_done(void *ctx, const struct kube_response *res);
 
-/* ---- telling the owner: each call may close us ---- */
+/* ---- notifying the owner (any callback may close the informer) ---- */
 
 static void tell_state(struct informer *inf, bool ok, int code, const char *words)
 {
         int grade = code == ERR_DENIED || code == ERR_MISSING ? 2 : code == -EAGAIN;
 
         inf->stats.ok = ok;
-        /* Who waits for a list must know that there will be none; for others a server that has just started refuses in passing. */
+        /* While already failing, notify again only if the severity rises. An owner that waits for the first
+         * list must learn that none will come. After the first sync, only a confirmed denial is reported,
+         * because a server that has just started denies requests temporarily. */
         if (inf->told_failing == !ok &&
                 (grade <= inf->told_grade || (inf->synced && (grade < 2 || !inf->conf.is_patient))))
                 return;
@@ -132,7 +158,8 @@ static void tell_change(struct informer *inf, struct object *old, const struct o
         (void)object_free(old);
 }
 
-/* An object we cannot take in. Its old state stays, and a running list must not call it missing. */
+/* Handles an object that is too big or cannot be decoded. The previous version stays cached, and a list in
+ * progress must not treat the object as deleted. */
 static void bad(struct informer *inf, const char *ns, const char *name, const char *rv, const char *words)
 {
         uint64_t h = fnv_text(fnv_text(fnv_text(FNV_BASIS, ns), name), rv);
@@ -140,7 +167,8 @@ static void bad(struct informer *inf, const char *ns, const char *name, const ch
         if (name[0] == '\0')
                 inf->nameless = true;
         else
-                (void)store_mark(inf->store, ns, name); /* not known yet: nothing to keep */
+                /* If the object is not cached, there is nothing to preserve. */
+                (void)store_mark(inf->store, ns, name);
         for (unsigned i = 0; i < MIN(inf->n_bad_seen, (unsigned)BAD_MAX); i++)
                 if (inf->bad_seen[i] == h)
                         return;
@@ -151,7 +179,7 @@ static void bad(struct informer *inf, const char *ns, const char *name, const ch
                 inf->conf.on_bad(inf->conf.ctx, ns, name, words);
 }
 
-/* ---- objects ---- */
+/* ---- applying objects and events ---- */
 
 static int upsert(struct informer *inf, const cJSON *json)
 {
@@ -191,7 +219,7 @@ static void delete (struct informer *inf, const char *ns, const char *name)
                 tell_change(inf, old, NULL);
 }
 
-/* What on_data returns: the owner may have closed us from a callback. */
+/* Returns the result for on_data: @r, or -ECANCELED if the owner closed the informer from a callback. */
 static int verdict(const struct informer *inf, int r)
 {
         return inf->closing ? -ECANCELED : r;
@@ -221,7 +249,8 @@ static void keep_rv(struct informer *inf, const char *rv)
                 (void)snprintf(inf->rv, sizeof(inf->rv), "%s", rv);
 }
 
-/* An event that is too big, or no JSON: its first bytes usually name it. */
+/* Handles a watch event that is too big or is not valid JSON. The first bytes usually still identify the
+ * object. */
 static void on_unreadable_event(struct informer *inf, const char *bytes, size_t len, int why)
 {
         struct peek p;
@@ -235,12 +264,13 @@ static void on_unreadable_event(struct informer *inf, const char *bytes, size_t 
                 bad(inf, p.ns, p.name, p.rv, err_name(why));
 }
 
-/* The object of an ERROR event is a Status. 410 is the usual one: our version is too old. */
+/* Handles an ERROR event, whose object is a Status. The usual code is 410, meaning that the resourceVersion
+ * is too old. */
 static int on_error_event(struct informer *inf, const cJSON *status)
 {
         int64_t code = 0;
 
-        (void)json_int(status, "code", &code); /* absent: 0, an unknown error */
+        (void)json_int(status, "code", &code); /* If the field is absent, code stays 0, an unknown error. */
         (void)snprintf(inf->watch_words, sizeof(inf->watch_words), "%s",
                 json_str_at(status, "message", "the server ended the watch with an error"));
         if (code == 410 || strcmp(json_str_at(status, "reason", ""), "Expired") == 0)
@@ -257,7 +287,7 @@ static int on_event(struct informer *inf, const cJSON *event)
         int r = 0;
 
         if (json_obj(event, "object", &obj) < 0)
-                return 0; /* nothing we know; the next event may be */
+                return 0; /* Ignore an event without an object; later events may be valid. */
         if (strcmp(type, "ERROR") == 0)
                 return on_error_event(inf, obj);
         if (strcmp(type, "ADDED") == 0 || strcmp(type, "MODIFIED") == 0)
@@ -294,7 +324,7 @@ static int on_watched(void *ctx, const char *bytes, size_t len, bool cut)
         return verdict(inf, r);
 }
 
-/* ---- requests ---- */
+/* ---- sending requests ---- */
 
 static void closed_one(struct informer *inf)
 {
@@ -344,7 +374,8 @@ static void watch_url(struct informer *inf, struct buf *url)
                 buf_addf(url, "&%s", inf->conf.query);
 }
 
-/* Nothing counts as seen that only an earlier try had: it may be gone by now. */
+/* Starts a list at its first page. Objects seen only by an earlier attempt no longer count as seen, because
+ * they may have been deleted since. */
 static void begin_list(struct informer *inf)
 {
         inf->pages = 0;
@@ -390,8 +421,8 @@ static int send_request(struct informer *inf)
         return 0;
 }
 
-/* When the request under way is given up. Whether the connection lives, and whether an answer begins, is the client's
- * business; here is one stream that hangs while others do not. */
+/* Returns the time at which the current request is aborted. The client detects dead connections and responses
+ * that never begin. This watchdog covers a single stream that hangs while others still work. */
 static uint64_t guard_due(const struct informer *inf)
 {
         uint64_t last_ms = inf->stats.last_contact_ms;
@@ -409,8 +440,8 @@ static void guard(struct informer *inf)
 
         if (now < due) {
                 if (due != UINT64_MAX)
-                        (void)uv_timer_start(
-                                &inf->timer, on_timer, due - now, 0); /* fails only while closing */
+                        /* Fails only if the timer is closing. */
+                        (void)uv_timer_start(&inf->timer, on_timer, due - now, 0);
                 return;
         }
         inf->cut = inf->is_half ? -ETIMEDOUT : 1;
@@ -433,10 +464,10 @@ static void on_timer(uv_timer_t *t)
 
 static void retry_in(struct informer *inf, uint64_t ms)
 {
-        (void)uv_timer_start(&inf->timer, on_timer, ms, 0); /* fails only while closing */
+        (void)uv_timer_start(&inf->timer, on_timer, ms, 0); /* Fails only if the timer is closing. */
 }
 
-/* A list from its first page on. What is known stays. */
+/* Makes the next request a list from the first page. The cache is kept. */
 static void forget_list(struct informer *inf)
 {
         free(TAKE(inf->cont));
@@ -448,15 +479,16 @@ static void failed(struct informer *inf, int code, const char *words, unsigned r
         inf->stats.errors++;
         series_add(inf->count.errors, 1);
         retry_in(inf, backoff_next_after(&inf->backoff, &inf->rng, retry_after_s));
-        kube_wait(inf->k, &inf->wait); /* does nothing when the server answers others */
+        kube_wait(inf->k, &inf->wait); /* Has no effect while the server responds to other requests. */
         if (words[0] == '\0')
                 words = err_name(code);
         if (inf->conf.is_patient)
                 code = judge_code(inf->k, &inf->right, code);
-        tell_state(inf, false, code, words); /* last: may close us */
+        /* Must come last, because the callback may close the informer. */
+        tell_state(inf, false, code, words);
 }
 
-/* Something of this client was answered after an outage. */
+/* Called when any request of this client gets a response after an outage. */
 static void on_reachable(void *ctx)
 {
         struct informer *inf = ctx;
@@ -473,11 +505,12 @@ static void begin(struct informer *inf)
         kube_unwait(inf->k, &inf->wait);
         if (r == 0)
                 guard(inf);
-        else if (r != -ECANCELED) /* -ECANCELED: the client is closing, and so will our owner close us */
+        /* -ECANCELED means that the client is closing, so the owner is about to close this informer too. */
+        else if (r != -ECANCELED)
                 failed(inf, r, "", 0);
 }
 
-/* ---- the list ---- */
+/* ---- list ---- */
 
 static void list_complete(struct informer *inf)
 {
@@ -504,7 +537,8 @@ static void list_complete(struct informer *inf)
                 tell_state(inf, true, 0, "");
 }
 
-/* Reads the page's metadata: ERR_MALFORMED when it is not that of a list. */
+/* Reads the metadata of a finished page. Returns 1 if another page follows, 0 after the last page, or a
+ * negative code (ERR_MALFORMED if the metadata is not valid list metadata). */
 static int page_done(struct informer *inf)
 {
         CLEANUP(json_deletep) cJSON *json = NULL;
@@ -529,7 +563,9 @@ static int page_done(struct informer *inf)
         return inf->cont ? 1 : -ENOMEM;
 }
 
-/* The next try would fail in the same way, or take us back: what has come may be newer than the version asked for. */
+/* True if the next list must be a consistent read from etcd. Repeating the request would either fail in the
+ * same way or go back in time, because objects already received may be newer than the requested
+ * resourceVersion. */
 static bool only_store_helps(const struct informer *inf, int code, const struct kube_response *res)
 {
         return inf->is_half || code == ERR_GONE || code == ERR_REJECTED || res->status == 504 ||
@@ -545,7 +581,7 @@ static void list_ended(struct informer *inf, int code, const struct kube_respons
         if (inf->closing)
                 return;
         if (code >= 0) {
-                begin(inf); /* the next page, or the watch */
+                begin(inf); /* Request the next page, or start the watch. */
                 return;
         }
         if (only_store_helps(inf, code, res))
@@ -559,7 +595,7 @@ static void list_ended(struct informer *inf, int code, const struct kube_respons
         failed(inf, code, res->error, res->retry_after_s);
 }
 
-/* ---- the watch ---- */
+/* ---- watch ---- */
 
 static void watch_ended(struct informer *inf, int code, const struct kube_response *res)
 {
@@ -572,17 +608,20 @@ static void watch_ended(struct informer *inf, int code, const struct kube_respon
                 code = inf->watch_error;
                 words = inf->watch_words;
         }
-        if (code ==
-                0) { /* the usual end. A server that ends each watch at once is not asked in a tight loop. */
+        if (code == 0) {
+                /* The watch ended normally. Back off if it was short, to avoid a busy loop with a server that
+                 * ends every watch immediately. */
                 retry_in(inf, lasted >= LASTING_MS ? 0 : backoff_next(&inf->backoff, &inf->rng));
                 return;
         }
-        if (code == ERR_GONE) { /* part of normal life: no failure */
+        if (code == ERR_GONE) { /* A 410 is part of normal operation and is not reported as a failure. */
                 forget_list(inf);
                 retry_in(inf, backoff_next(&inf->backoff, &inf->rng));
                 return;
         }
-        /* The version, or the whole kind, may not be known there. If a new list does not help either, it is the watch. */
+        /* Relist if the server may not know the resourceVersion or the resource, or if watches have failed
+         * for RELIST_MS. If the watch still fails after that list, the watch itself is the problem, and only
+         * the periodic relist remains. */
         if (((code == ERR_REJECTED || code == ERR_MISSING) && !inf->makeshift) ||
                 (kube_reachable(inf->k) && uv_now(kube_loop(inf->k)) - inf->true_ms >= RELIST_MS)) {
                 forget_list(inf);
@@ -591,7 +630,7 @@ static void watch_ended(struct informer *inf, int code, const struct kube_respon
         failed(inf, code, words, res->retry_after_s);
 }
 
-/* ---- from the client ---- */
+/* ---- client callbacks ---- */
 
 static int on_data(void *ctx, const char *bytes, size_t len)
 {
@@ -627,7 +666,7 @@ static void on_done(void *ctx, const struct kube_response *res)
         int code = kube_response_code(res);
 
         inf->request = NULL;
-        (void)uv_timer_stop(&inf->timer); /* the guard; never fails */
+        (void)uv_timer_stop(&inf->timer); /* Stops the watchdog. Cannot fail. */
         if (inf->cut != 0 && code == -ECANCELED)
                 code = MIN(inf->cut, 0);
         if (code == 0)
@@ -641,7 +680,7 @@ static void on_done(void *ctx, const struct kube_response *res)
         closed_one(inf);
 }
 
-/* ---- the interface ---- */
+/* ---- public functions ---- */
 
 static int count_init(struct informer *inf)
 {
@@ -698,7 +737,8 @@ static int conf_copy(struct informer *inf, const struct informer_conf *conf)
         return 0;
 }
 
-static struct informer *discard(struct informer *inf) /* before its timer is in the loop */
+/* Only valid before the timer has been added to the loop. */
+static struct informer *discard(struct informer *inf)
 {
         if (!inf)
                 return NULL;
@@ -733,7 +773,7 @@ int informer_new(struct informer **ret, struct kube *k, const struct informer_co
                 r = send_request(inf);
         if (r < 0)
                 return r;
-        (void)uv_timer_init(kube_loop(k), &inf->timer); /* libuv: always 0 */
+        (void)uv_timer_init(kube_loop(k), &inf->timer); /* Cannot fail. */
         inf->timer.data = inf;
         inf->wait = (struct kube_wait){ .on_reachable = on_reachable, .ctx = inf };
         inf->n_open++;

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* kube - requests to one Kubernetes API server: libcurl's multi interface on a libuv loop.
+/* kube - asynchronous client for one Kubernetes API server, built on libcurl's multi interface and a libuv
+ * loop.
  *
- * All requests share one HTTP/2 connection (HTTP/1.1 where the server wants it). A connection that died, or a
- * server that is frozen but still acknowledges TCP, is noticed within 15 s although nothing is being sent:
- * TCP_USER_TIMEOUT, and a small GET (/livez) after 5 s without a byte while anything is open.
- * One thread: the loop's. Never calls back from inside the call that starts something. */
+ * All requests share one HTTP/2 connection (or use HTTP/1.1 if the server requires that). A dead connection,
+ * or a frozen server that still acknowledges TCP segments, is detected within 15 s even if no request is
+ * being sent. Detection uses TCP_USER_TIMEOUT and a liveness probe (GET /livez), which is sent when a request
+ * is open and no byte has arrived for 5 s.
+ *
+ * Call all functions from the loop's thread. A function that starts an operation never runs the operation's
+ * callback before returning. */
 #include <sys/queue.h>
 #include <uv.h>
 
@@ -16,97 +20,127 @@
 #include "common/kube/path.h"
 #include "common/runtime/metrics.h"
 
-/* ---- the client ---- */
+/* ---- client ---- */
 
 struct kube;
 
-struct kube_limits { /* zero: the default in brackets */
-        unsigned max_in_flight; /* requests sent at once, streams not counted [16]; the rest waits in order */
-        unsigned max_queued; /* waiting requests; beyond: -ENOBUFS [20000] */
-        unsigned request_ms; /* whole request from being sent, streams not counted [10000] */
-        unsigned connect_ms; /* [5000] */
-        unsigned
-                silence_ms; /* without a byte: ask; as long again without one: the connection is dead [5000] */
-        size_t max_response; /* bytes kept of a response that is not streamed [1 MiB] */
+struct kube_limits { /* A field that is 0 takes the default shown in brackets. */
+        /* Maximum number of concurrent requests, not counting streams [16]. Further requests wait in a FIFO
+         * queue. */
+        unsigned max_in_flight;
+        /* Maximum number of queued requests [20000]. When the queue is full, kube_send() returns -ENOBUFS. */
+        unsigned max_queued;
+        /* Timeout for a whole request, measured from when the request is sent [10000]. Does not apply to
+         * streams. */
+        unsigned request_ms;
+        unsigned connect_ms; /* Timeout for establishing a connection [5000]. */
+        /* Time without a byte from the server before a liveness probe is sent [5000]. If the same time passes
+         * again without a byte, the connection is considered dead. */
+        unsigned silence_ms;
+        size_t max_response; /* Maximum size in bytes of a response body that is not streamed [1 MiB]. */
 };
 
-/* Copies @conf and @limits. @reg: where api request counters go; may be NULL. */
+/* Creates a client. Copies @conf and @limits. @reg is the registry for the API request metrics and may be
+ * NULL. */
 int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
         const struct kube_limits *limits, struct metrics *reg, struct err *e) MUST_CHECK;
-/* Cancels everything (each request completes once with -ECANCELED), then calls @closed once; after it @k is
- * gone. Asynchronous. Call informer_close() and events_close() of all that use @k first; nobody need wait for them. */
+/* Closes the client asynchronously. Every open request completes once with -ECANCELED, then @k is freed and
+ * @closed is called once. First call informer_close() and events_close() on all users of @k; there is no need
+ * to wait for those closes to finish. */
 void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx);
-/* For every few seconds: frees what was kept for the next request of many at a time, 40 KiB for each of up to 16. */
+/* Frees the cached curl handles that are only needed for bursts of concurrent requests (up to 16 handles of
+ * 40 KiB each). Call this every few seconds. */
 void kube_rest(struct kube *k);
-/* Whether news and answers that come in quick succession may wait for 40 ms, to be read together, which costs less. Not at first. */
+/* Enables or disables read batching, which is off by default. When enabled, watch events and responses that
+ * arrive in quick succession may wait up to 40 ms so that they are read together, which uses less CPU. */
 void kube_gather(struct kube *k, bool yes);
-/* The API servers behind the Service default/kubernetes; the first KUBE_BEHIND_MAX are kept, and none at all leaves those of
- * before. A server that is stopped takes itself out of that Service, and kube-proxy refuses connections until it has heard of
- * its return: after restarts in a row, for up to a minute. So where conf.is_service, what is refused is sent to one of these,
- * in turn, and all else too until that connection fails. Its certificate is checked as before. */
+/* Sets the addresses of the API servers behind the Service default/kubernetes, for use as a fallback. Only
+ * the first KUBE_FALLBACK_MAX addresses are kept. An empty list leaves the previous addresses in place.
+ *
+ * An API server that stops removes itself from that Service, and kube-proxy refuses connections until it
+ * learns that the server is back. After several restarts in a row, that can take up to a minute. Therefore,
+ * if conf.is_service is set, a request whose connection is refused is resent to one of these addresses
+ * (chosen round-robin). All later requests use the same address until that connection fails. The server
+ * certificate is verified in the same way as for the Service. */
 #define KUBE_BEHIND_MAX 8
 void kube_behind(struct kube *k, const struct ip *ips, size_t n, uint16_t port);
 const char *kube_server(const struct kube *k);
 uv_loop_t *kube_loop(const struct kube *k);
-struct metrics *kube_metrics(const struct kube *k); /* as given; may be NULL */
-bool kube_reachable(const struct kube *k); /* the last exchange with the server worked at HTTP level */
-/* A list or watch that was let through is open: the server knows some role of ours. */
+struct metrics *kube_metrics(const struct kube *k); /* The registry passed to kube_new(); may be NULL. */
+/* True if the most recent request got an HTTP response, whatever the status. */
+bool kube_reachable(const struct kube *k);
+/* True if a list or watch that the server accepted is currently open. This proves that the server has loaded
+ * at least one of the client's RBAC roles. */
 bool kube_grants(const struct kube *k);
 
-/* Tells once when the server answers again: pauses that were made for an outage end with it. Embedded by whoever
- * waits; zeroed at first. */
+/* A one-time notification that the server is reachable again, so that a caller can cut short a backoff caused
+ * by an outage. The caller embeds this struct and initializes it to zero. */
 struct kube_wait {
         TAILQ_ENTRY(kube_wait) link;
-        void (*on_reachable)(void *ctx); /* from the loop */
+        void (*on_reachable)(void *ctx); /* Called from the event loop. */
         void *ctx;
         bool is_waiting;
 };
 
-/* Only while kube_reachable() is false there is something to wait for; then @w is told at its next turn to true.
- * Repeated calls are one. */
+/* Registers @w to be notified the next time kube_reachable() becomes true. Does nothing if the server is
+ * reachable now or if @w is already registered. */
 void kube_wait(struct kube *k, struct kube_wait *w);
-void kube_unwait(struct kube *k, struct kube_wait *w); /* also when it does not wait */
+/* Unregisters @w. Safe to call if @w is not registered. */
+void kube_unwait(struct kube *k, struct kube_wait *w);
 
 struct kube_response {
-        int code; /* 0: HTTP answer in @status; negative: no answer (-ECANCELED, -ETIMEDOUT, ...) */
-        int status; /* HTTP status, 0 without answer */
-        const char *body; /* terminated, at most max_response; borrowed; "" when none or streamed */
+        /* 0 if an HTTP response arrived (see @status), otherwise a negative error such as -ECANCELED or
+         * -ETIMEDOUT. */
+        int code;
+        int status; /* HTTP status; 0 if there was no response. */
+        /* Response body: borrowed, NUL-terminated and at most max_response bytes. "" if there is no body or
+         * the body was streamed. */
+        const char *body;
         size_t len;
-        unsigned retry_after_s; /* header Retry-After, 0 when absent */
-        const char *error; /* words: curl's, or Status.message of the body; "" when all is well; borrowed */
+        unsigned retry_after_s; /* Value of the Retry-After header; 0 if absent. */
+        /* Error message from curl, or the Status.message of the body; borrowed. "" on success. */
+        const char *error;
 };
 
-/* 0 for 2xx, else one code: -errno without answer, ERR_CONFLICT 409, ERR_GONE 410, ERR_STRANGER 401, ERR_DENIED 403,
- * ERR_MISSING 404, ERR_BUSY 429/5xx, ERR_REJECTED the rest. */
+/* Maps a response to one error code: 0 for 2xx, -errno if there was no response, ERR_STRANGER for 401,
+ * ERR_DENIED for 403, ERR_MISSING for 404, ERR_CONFLICT for 409, ERR_GONE for 410, ERR_BUSY for 429 and 5xx,
+ * and ERR_REJECTED for any other status. */
 int kube_response_code(const struct kube_response *res);
-/* What a person can do about such a code, for the log; -EAGAIN: a refusal that may pass. Static. */
+/* Returns a static string for the log that tells an operator how to fix the error @code. Here -EAGAIN stands
+ * for a 403 that may be transient. */
 const char *kube_mend(int code);
 
-struct kube_request; /* owned by the client until it completes */
+struct kube_request; /* Owned by the client until the request completes. */
 
-struct kube_call { /* everything is copied by kube_send() */
-        const char *method; /* "GET", "POST", "PUT", "PATCH", "DELETE" */
-        const char *path; /* "/api/v1/..." with query, already escaped */
-        const char *content_type; /* NULL: application/json when there is a body */
-        const char *body; /* NULL: none */
+struct kube_call { /* Describes a request. kube_send() copies the contents. */
+        const char *method; /* "GET", "POST", "PUT", "PATCH" or "DELETE". */
+        const char *path; /* Path and query ("/api/v1/..."), already URL-escaped. */
+        const char *content_type; /* Content type of the body; NULL means application/json. */
+        const char *body; /* Request body; NULL if there is none. */
         size_t body_len;
-        unsigned timeout_ms; /* from being sent; 0: limits.request_ms */
-        bool stream; /* no overall time-out, bytes go to on_data, not counted in max_in_flight */
-        /* Streams only: bytes of a 2xx body as they come, and once before them, with @len 0, that the 2xx answer has
-         * begun; other answers are kept in the response. Non-zero ends the request with that code. Runs inside curl:
-         * everything of this header may be called. A stream has timeout_ms (60 s) for its first headers. */
+        unsigned timeout_ms; /* Timeout, measured from when the request is sent; 0 means limits.request_ms. */
+        /* Streams the response body to on_data. A stream has no overall timeout and does not count towards
+         * max_in_flight. */
+        bool stream;
+        /* For streams only: receives the body of a 2xx response as the bytes arrive. A first call with @len 0
+         * signals that the 2xx response has begun. The body of any other response is buffered and passed to
+         * on_done instead. A non-zero return value ends the request with that code. The callback runs inside
+         * curl, but may call any function in this header. The response headers of a stream must arrive within
+         * timeout_ms (default 60 s). */
         int (*on_data)(void *ctx, const char *bytes, size_t len);
-        /* Exactly once, always from the loop, also after kube_cancel() (-ECANCELED). */
+        /* Called exactly once and always from the event loop. After kube_cancel(), the code is -ECANCELED. */
         void (*on_done)(void *ctx, const struct kube_response *res);
         void *ctx;
-        const char *verb, *resource; /* metric labels: "patch", "services"; static strings; may be NULL */
+        /* Metric labels such as "patch" and "services". Must be static strings or NULL. */
+        const char *verb, *resource;
 };
 
-/* 0, -ENOBUFS, -ENOMEM, -ECANCELED (closing). *ret (may be NULL) is valid until on_done begins. */
+/* Queues a request. Returns 0, -ENOBUFS, -ENOMEM, or -ECANCELED if the client is closing. @ret may be NULL;
+ * the handle in *ret is valid until on_done is called. */
 int kube_send(struct kube *k, struct kube_request **ret, const struct kube_call *call) MUST_CHECK;
 void kube_cancel(struct kube_request *r);
 
-/* Content types of PATCH (Kubernetes API concepts, "Patches"). */
+/* Content types for PATCH requests (Kubernetes API concepts, "Patches"). */
 #define KUBE_MERGE_PATCH     "application/merge-patch+json"
 #define KUBE_STRATEGIC_PATCH "application/strategic-merge-patch+json"
 #define KUBE_APPLY_PATCH     "application/apply-patch+yaml"

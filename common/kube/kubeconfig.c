@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements kubeconfig.h, and kube_conf_copy() and kube_conf_fini() of conf.h. Pure: no I/O, clock or
+ * logging. */
 #include "common/kube/kubeconfig.h"
 
 #include <errno.h>
@@ -11,14 +12,14 @@
 
 #include "common/base/buf.h"
 
-struct found { /* a named entry and the file it stands in */
+struct found { /* A context, cluster or user entry, and the path of the file that defines it. */
         const cJSON *node;
         const char *path;
 };
 
 #define N_TEXTS 15
 
-/* All the texts of a configuration. */
+/* Fills @ret with pointers to all string fields of @c. */
 static void texts_of(struct kube_conf *c, char **ret[static N_TEXTS])
 {
         char **all[N_TEXTS] = { &c->server, &c->ns, &c->ca_file, &c->ca_data, &c->token, &c->token_file,
@@ -83,7 +84,9 @@ int kubeconfig_base64(char **ret, const char *text)
         if (!out)
                 return -ENOMEM;
         len = EVP_DecodeBlock((unsigned char *)out, (const unsigned char *)clean, (int)n);
-        if (len < 0 || memchr(out, '\0', (size_t)len - pad)) /* it counts padding as zero bytes */
+        /* Rejects embedded NUL bytes. EVP_DecodeBlock() decodes padding as zero bytes and includes them in
+         * len. */
+        if (len < 0 || memchr(out, '\0', (size_t)len - pad))
                 return ERR_MALFORMED;
         out[(size_t)len - pad] = '\0';
         *ret = TAKE(out);
@@ -97,7 +100,8 @@ static const char *text_at(const cJSON *obj, const char *key)
         return json_str(obj, key, &text) == 0 && text[0] != '\0' ? text : NULL;
 }
 
-/* files[].<list>[] with this name; its member @what. */
+/* Finds the first entry called @name in the top-level array @list of any file, and returns the entry's object
+ * @member. */
 static struct found find(
         const struct kubeconfig_file *files, size_t n, const char *list, const char *name, const char *what)
 {
@@ -124,7 +128,8 @@ static int copy_text(char **ret, const char *text)
         return *ret ? 0 : -ENOMEM;
 }
 
-/* A file name, resolved against the folder of the kubeconfig that holds it. */
+/* Copies the file name in the field @key. A relative name is resolved against the directory of the kubeconfig
+ * that contains it. */
 static int copy_path(char **ret, const struct found *at, const char *key)
 {
         const char *text = text_at(at->node, key), *slash = strrchr(at->path, '/');
@@ -164,13 +169,14 @@ static int pick_cluster(struct kube_conf *c, const struct found *at, struct err 
                 return r;
         for (size_t len = strlen(c->server); len > 0 && c->server[len - 1] == '/'; len--)
                 c->server[len - 1] = '\0';
-        (void)json_bool(at->node, "insecure-skip-tls-verify", &c->insecure); /* absent: false */
+        /* Stays false if the field is absent. */
+        (void)json_bool(at->node, "insecure-skip-tls-verify", &c->insecure);
         r = copy_text(&c->tls_server_name, text_at(at->node, "tls-server-name"));
         if (r == 0)
                 r = copy_text(&c->proxy_url, text_at(at->node, "proxy-url"));
         if (r == 0)
                 r = copy_data(&c->ca_data, at, "certificate-authority-data", e);
-        if (r == 0 && !c->ca_data) /* data wins, as in client-go */
+        if (r == 0 && !c->ca_data) /* Inline data takes precedence over the file, as in client-go. */
                 r = copy_path(&c->ca_file, at, "certificate-authority");
         return r;
 }
@@ -186,7 +192,8 @@ static int copy_exec(struct kube_conf *c, const struct found *at)
         return c->exec && c->exec_path ? 0 : -ENOMEM;
 }
 
-/* False: it would end its line. */
+/* Appends a header line, unless @value is absent or empty. Returns false if @value contains a line break,
+ * which would end the header early. */
 static bool add_header(struct buf *b, const char *name, const cJSON *value)
 {
         const char *text = cJSON_GetStringValue(value);
@@ -198,7 +205,7 @@ static bool add_header(struct buf *b, const char *name, const cJSON *value)
         return true;
 }
 
-/* Without `as` the others mean nothing, as in client-go. */
+/* Builds the Impersonate-* headers. As in client-go, the other as-* fields are ignored unless `as` is set. */
 static int copy_as(struct kube_conf *c, const struct found *at, const char *name, struct err *e)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;

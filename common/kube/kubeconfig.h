@@ -1,19 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* kubeconfig - picks server, trust and identity out of kubeconfig files. Programs that have the credentials (exec) are left to
- * execcred.h; auth-provider is refused with words. Pure: the files come in as parsed trees. */
+/* kubeconfig - extracts the server address, CA and user credentials from kubeconfig files.
+ *
+ * The configuration of an exec credential plugin is only copied; execcred.h interprets it. auth-provider is
+ * rejected with an error message. Pure: the caller passes the files as parsed trees. */
 #include "common/base/json.h"
 #include "common/kube/conf.h"
 
 struct kubeconfig_file {
-        cJSON *tree; /* of yaml_parse(); anything may be in it */
-        const char *path; /* for words, and its folder is where relative paths start */
+        cJSON *tree; /* Result of yaml_parse(); the content has not been validated. */
+        /* Used in error messages. Relative paths in the file are resolved against this file's directory. */
+        const char *path;
 };
 
-/* @context, or with NULL the current one of @files, merged as kubectl does: the first file that knows a name wins. 0, -EINVAL,
- * -ENOENT (no current context, unknown name) or -ENOTSUP with words, -ENOMEM. On failure *ret is untouched. */
+/* Builds the configuration for @context, or for the current context if @context is NULL. @files are merged as
+ * kubectl does: the first file that defines a name wins. Returns 0, -ENOMEM or, with a message in @e,
+ * -EINVAL, -ENOENT (no current context, or an unknown name) or -ENOTSUP. On failure, *ret is unchanged. */
 int kubeconfig_pick(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n, const char *context,
         struct err *e) MUST_CHECK;
 
-/* Base64 of RFC 4648 section 4 to terminated bytes; blanks and line ends are skipped. 0, ERR_MALFORMED, -ENOMEM. */
+/* Decodes base64 (RFC 4648 section 4) into a NUL-terminated string, skipping whitespace and line breaks.
+ * Returns 0, ERR_MALFORMED or -ENOMEM. */
 int kubeconfig_base64(char **ret, const char *text) MUST_CHECK;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Informers that are closed as soon as they have listed: paging, decoding and retries are theirs. */
+/* Implements list_once.h with short-lived informers, which provide pagination, decoding and retries. */
 #include "common/kube/list_once.h"
 
 #include <errno.h>
@@ -18,7 +18,7 @@ struct look {
         struct kube *k;
         struct seen seen[LOOK_MAX];
         size_t n;
-        uv_timer_t timer; /* the time-out; then: tell now */
+        uv_timer_t timer; /* Fires at the timeout, or immediately once every collection has a result. */
         void (*done)(void *ctx, bool ok);
         void *ctx;
         bool told, closing;
@@ -40,7 +40,8 @@ static void on_timer(uv_timer_t *t)
         l->done(l->ctx, ok);
 }
 
-/* From the loop: the owner may close us, which an informer need not stand in the middle of its own news. */
+/* Schedules the done callback if every collection has a result. The callback runs from the timer because it
+ * may close the informers, which should not happen in the middle of an informer's own callback. */
 static void maybe_tell(struct look *l)
 {
         bool all = true;
@@ -141,7 +142,7 @@ int look_new(struct look **ret, struct kube *k, const struct look_at *at, size_t
                 r = open_one(&l->seen[l->n], &at[l->n]);
         }
         if (r < 0) {
-                look_close(l, NULL, NULL); /* frees itself from the loop */
+                look_close(l, NULL, NULL); /* The struct is freed later, from the event loop. */
                 return r;
         }
         uv_timer_start(&l->timer, on_timer, timeout_ms, 0);

@@ -1,26 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* look - lists a few collections once, for a question that comes too rarely to keep a cache for it. */
+/* list_once - lists a few collections once, for data that is needed too rarely to justify a permanent
+ * cache. */
 #include "common/kube/informer.h"
 
-#define LOOK_MAX 4 /* collections in one look */
+#define LOOK_MAX 4 /* Maximum number of collections per list_once_new() call. */
 
 struct look;
 
-struct look_at { /* one collection */
-        const char *group, *version, *ns, *resource; /* as kube_path() */
+struct look_at { /* Describes one collection to list. */
+        const char *group, *version, *ns, *resource; /* Same meaning as for kube_path(). */
         object_decode_fn decode;
-        const char *query; /* as in struct informer_conf; NULL: all of it */
+        const char *query; /* Same meaning as in struct informer_conf; NULL lists the whole collection. */
 };
 
-/* Lists them all. @done once, from the loop: @ok when all lists are complete, else after @timeout_ms, or as soon as all others
- * are refused; look_informer() then has what there is. Not called after look_close(). */
+/* Lists the @n collections in @specs and calls @done once from the event loop. @ok is true if all lists are
+ * complete. @ok is false after @timeout_ms, or as soon as every incomplete collection is known to be
+ * unavailable; the complete lists can still be read with list_once_informer(). @done is not called after
+ * list_once_close(). */
 int look_new(struct look **ret, struct kube *k, const struct look_at *at, size_t n, unsigned timeout_ms,
         void (*done)(void *ctx, bool ok), void *ctx) MUST_CHECK;
-/* May be called from @done. Frees itself from the loop, then calls @closed (may be NULL). */
+/* Frees @l asynchronously, then calls @closed, which may be NULL. May be called from the done callback. */
 void look_close(struct look *l, void (*closed)(void *ctx), void *ctx);
 
-/* The objects of the i-th collection; NULL when its list is not complete. Valid until look_close(). */
+/* Returns the informer that holds collection @i, or NULL if that list is not complete. Valid until
+ * list_once_close(). */
 const struct informer *look_informer(const struct look *l, size_t i);
-/* The role may not list it, or the kind does not exist. */
+/* True if RBAC denies listing collection @i or the resource type does not exist. */
 bool look_is_refused(const struct look *l, size_t i);

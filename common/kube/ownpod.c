@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements ownpod.h as a GET of the Pod, retried with a backoff from 1 s to 5 minutes. */
 #include "common/kube/ownpod.h"
 
 #include <errno.h>
@@ -23,9 +24,9 @@ struct ownpod {
         struct rng rng;
         struct right right;
         bool logged;
-        bool told; /* the owner, that there is no uid yet */
+        bool told; /* on_uid has already been called with NULL. */
         bool closing;
-        unsigned n_open; /* the timer, the request */
+        unsigned n_open; /* References held by the timer and the request in flight. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -63,7 +64,8 @@ static void on_timer(uv_timer_t *t)
                 ask(p);
 }
 
-/* Without any answer nothing is said: that the server is away others notice, and tell. */
+/* Schedules a retry and reports the failure. If there was no response at all, nothing is reported, because
+ * other modules detect and log API server outages. */
 static void told_nothing(struct ownpod *p, int code, const struct kube_response *res)
 {
         (void)uv_timer_start(
@@ -131,7 +133,7 @@ int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
         p->pod = strdup(conf->pod);
         if (!p->path || !p->pod)
                 return -ENOMEM;
-        (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* never fails */
+        (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Cannot fail. */
         p->n_open = 1;
         ask(p);
 

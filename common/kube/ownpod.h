@@ -1,18 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* ownpod - finds out the uid of the own Pod, which owns what this program writes about itself. Asks until it is told, at
- * longer and longer intervals; that it cannot be told is logged once, a refusal when it is no passing one, and hurts nothing. */
+/* ownpod - looks up the UID of this process's Pod, for use as the owner of objects that describe this
+ * process.
+ *
+ * The lookup is retried with increasing intervals until it succeeds. A failure is harmless and is logged
+ * once; a 403 is logged only after it has proved not to be transient. */
 #include "common/kube/kube.h"
 
 struct ownpod;
 
-struct ownpod_conf { /* copied */
+struct ownpod_conf { /* Copied by ownpod_new(). */
         struct kube *kube;
         const char *ns, *pod;
-        /* @uid, once; or NULL, at most once before it: the server answered, but not with a uid. */
+        /* Called once with the @uid. Before that, the callback may be called at most once with NULL, meaning
+         * that the server responded but did not return a UID. */
         void (*on_uid)(void *ctx, const char *uid);
         void *ctx;
 };
 
 int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf) MUST_CHECK;
-void ownpod_close(struct ownpod *p, void (*closed)(void *ctx), void *ctx); /* before kube_close() */
+/* Call this before kube_close(). */
+void ownpod_close(struct ownpod *p, void (*closed)(void *ctx), void *ctx);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements path.h. Each path segment is URL-escaped separately. */
 #include "common/kube/path.h"
 
 static void add_segment(struct buf *out, const char *text)

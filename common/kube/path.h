@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* path - URL paths of the Kubernetes API. Pure. */
+/* path - builds URL paths for the Kubernetes API. Pure: no I/O, clock or logging. */
 #include "common/base/buf.h"
 
-/* "/api/v1/namespaces/<ns>/<resource>/<name>/<sub>" or "/apis/<group>/<version>/...", escaped, appended to @out. @group
- * "" is core; @ns, @name, @sub may be "" or NULL and are then left out. */
+/* Appends the escaped path "/apis/<group>/<version>/namespaces/<ns>/<resource>/<name>/<subresource>" to @out.
+ * If @group is "" (the core group), the path starts with "/api/<version>". @ns, @name and @subresource are
+ * omitted if they are "" or NULL. */
 void kube_path(struct buf *out, const char *group, const char *version, const char *ns, const char *resource,
         const char *name, const char *sub);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. Walks tokens, not grammar: a stack of the last member names by depth is enough to know the path of a string. */
+/* Implements peek.h by scanning tokens without checking the JSON grammar. The most recent member name at each
+ * depth is enough to know the path of a string value. Pure: no I/O, clock or logging. */
 #include "common/kube/peek.h"
 
 #include <string.h>
 
-#define DEPTH 3 /* object.metadata.name */
+#define DEPTH 3 /* The deepest path of interest is object.metadata.name. */
 
 struct text {
         const char *p;
@@ -14,8 +15,8 @@ struct text {
 struct walk {
         const char *p;
         size_t left;
-        size_t depth; /* open brackets */
-        struct text path[DEPTH + 1]; /* path[d]: the last member name seen at depth d */
+        size_t depth; /* Number of open brackets and braces. */
+        struct text path[DEPTH + 1]; /* path[d] is the most recent member name at depth d. */
 };
 
 static bool text_is(struct text t, const char *word)
@@ -23,7 +24,8 @@ static bool text_is(struct text t, const char *word)
         return t.len == strlen(word) && memcmp(t.p, word, t.len) == 0;
 }
 
-/* Fits and has no escapes: Kubernetes names need none. */
+/* Copies @t only if @out is still empty, @t fits, and @t contains no escapes. Valid Kubernetes names never
+ * need escapes. */
 static void text_copy(char *out, size_t size, struct text t)
 {
         if (t.len >= size || memchr(t.p, '\\', t.len) || out[0] != '\0')
@@ -32,7 +34,8 @@ static void text_copy(char *out, size_t size, struct text t)
         out[t.len] = '\0';
 }
 
-/* The string that begins behind the quote at w->p; false when the bytes end before it does. */
+/* Reads the string whose opening quote is at w->p. Returns false if the input ends before the closing
+ * quote. */
 static bool take_string(struct walk *w, struct text *ret)
 {
         size_t n = 1;

@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* peek - reads the names of an object from the first bytes of its JSON, when the whole is too big to parse, or not needed. Pure.
- * Best effort on foreign bytes: what is not found, or would not fit, is "". */
+/* peek - extracts an object's namespace, name and resourceVersion from the first bytes of its JSON, for
+ * objects that are too big to parse or do not need parsing.
+ *
+ * The input is untrusted and extraction is best effort: a field that is not found or does not fit is "".
+ * Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
 struct peek {
-        char type[16]; /* a watch event's "type"; "" for a bare object */
-        char ns[256],
-                name[256]; /* metadata.namespace and metadata.name: at most 253 characters in Kubernetes */
-        char rv[64]; /* metadata.resourceVersion */
+        char type[16]; /* The "type" of a watch event; "" for a bare object. */
+        /* metadata.namespace and metadata.name, which Kubernetes limits to 253 characters. */
+        char ns[256], name[256];
+        char rv[64]; /* metadata.resourceVersion. */
 };
 
-/* @bytes begin with the "{" of an object, or of a watch event that has the object in its member "object". */
+/* @bytes must start at the "{" of an API object, or of a watch event that holds the API object in its
+ * "object" member. */
 void peek_names(struct peek *ret, const char *bytes, size_t len);

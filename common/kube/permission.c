@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements permission.h. Pure: no I/O, clock or logging. */
 #include "common/kube/permission.h"
 
 #include <string.h>
@@ -7,7 +7,8 @@
 #define MISSING_MS 30000
 #define TAKEN_MS   (10 * 60 * 1000)
 
-/* services "web" is forbidden: User "..." cannot patch resource ... The first colon counts: others quote such words. */
+/* An RBAC denial looks like this: services "web" is forbidden: User "..." cannot patch resource ...
+ * Only the first colon is examined, because messages from webhooks and policies may quote such a denial. */
 bool right_is_named(const char *words)
 {
         static const char verdict[] = "forbidden", user[] = ": User \"";

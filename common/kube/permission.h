@@ -1,31 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* right - whether our role lacks a right, or the API server only refuses it for a while.
+/* permission - decides whether an RBAC permission is really missing or the API server is only denying it
+ * temporarily.
  *
- * Pure. A refusal (403) alone says little: an API server that was just started refuses everything until it has read the
- * roles, which can take minutes, and while roles are applied anew they may be gone for a moment. So a right is taken to be
- * missing once it has been refused for 30 s on end while the server granted other things. One that worked before in this
- * process is hardly ever taken away, but it may be: that takes 10 minutes, all in all. So it does where nothing is granted,
- * on end: a server that was just started knows the roles by then. */
+ * A single 403 proves little. An API server that has just started denies everything until it has loaded the
+ * roles, which can take minutes. Roles can also disappear briefly while they are re-applied. A permission is
+ * therefore considered missing only in these cases:
+ * - The permission was denied for 30 s without interruption while the server granted other requests.
+ * - The permission was granted earlier in this process and has since been denied for 10 minutes in total.
+ *   Permissions are rarely revoked, hence the longer time.
+ * - All requests were denied for 10 minutes without interruption. By then, a newly started server has loaded
+ *   the roles.
+ *
+ * Pure: no I/O, clock or logging. */
 #include <stdint.h>
 
 #include "common/base/base.h"
 
-struct right { /* of one verb on one resource; zeroed at first */
-        uint64_t for_ms; /* refused so long */
-        uint64_t last_ms; /* and then for the last time; 0: it was not, or what came after says nothing */
-        uint64_t all_ms; /* since then everything is refused; 0: it is not */
+struct right { /* Denial history of one verb on one resource. Initialize to zero. */
+        /* Accumulated time for which the permission was denied while other requests were granted. */
+        uint64_t for_ms;
+        /* Time of the last such denial; 0 if there was none or a later result was inconclusive. */
+        uint64_t last_ms;
+        uint64_t all_ms; /* Time since which all requests have been denied; 0 if that is not the case. */
         bool worked;
 };
 
-/* Whether a refusal says in its words that this user may not do such a thing to any object of the kind. Webhooks, policies and
- * quotas, which refuse with the same status, speak of one object, and so does whatever cannot be understood. */
+/* True if @message of a 403 is an RBAC denial, meaning that the user may not use this verb on any object of
+ * the resource. Webhooks, policies and quotas also respond with 403, but reject only one object. An
+ * unrecognized message is treated as such a rejection too. */
 bool right_is_named(const char *words);
 
 void right_granted(struct right *r);
-/* Refused, while something else is granted. True: taken to be missing. */
+/* Records a denial at a time when other requests are granted. Returns true if the permission is now
+ * considered missing. */
 bool right_refused(struct right *r, uint64_t now_ms);
-/* Refused, and so is everything else. True: taken to be missing. */
+/* Records a denial at a time when all other requests are denied too. Returns true if the permission is now
+ * considered missing. */
 bool right_all_refused(struct right *r, uint64_t now_ms);
-/* Other things are refused as well, or nothing is answered: that says nothing of this right. */
+/* Records a result that is no evidence about this permission: other requests were denied too, or the server
+ * did not respond. */
 void right_doubted(struct right *r);

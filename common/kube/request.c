@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements request.h: curl options, curl callbacks and the mapping of results to error codes. Also defines
+ * kube_response_code() and kube_error_hint() of kube.h. */
 #include "common/kube/request.h"
 
 #include <errno.h>
@@ -49,7 +51,7 @@ struct kube_request *exchange_free(struct kube_request *r)
         return NULL;
 }
 
-/* ---- the server ---- */
+/* ---- transport ---- */
 
 static int copy(char **ret, const char *text)
 {
@@ -64,7 +66,7 @@ static char *url_part(CURLU *u, CURLUPart part)
         return curl_url_get(u, part, &text, CURLU_DEFAULT_PORT) == CURLUE_OK ? text : NULL;
 }
 
-static char *host_and_port(CURLU *u) /* NULL: no memory */
+static char *host_and_port(CURLU *u) /* Returns "host:port", or NULL if out of memory. */
 {
         CLEANUP(buf_fini) struct buf both = BUF_INIT;
         char *host = url_part(u, CURLUPART_HOST), *port = url_part(u, CURLUPART_PORT);
@@ -76,7 +78,8 @@ static char *host_and_port(CURLU *u) /* NULL: no memory */
         return both.len > 0 ? buf_take(&both) : NULL;
 }
 
-/* Connects to the server's host while URL, SNI and certificate check use the name that the kubeconfig gives. */
+/* Implements tls-server-name of the kubeconfig: curl connects to the server's real host, while the URL, SNI
+ * and certificate verification use @name. */
 static int rename_server(struct exchange_server *s, CURLU *u, const char *name)
 {
         struct buf to = BUF_INIT, host_header = BUF_INIT;
@@ -98,7 +101,8 @@ static int rename_server(struct exchange_server *s, CURLU *u, const char *name)
         return r;
 }
 
-/* Go's programs reach their own machine (kind, minikube, a tunnel) without the proxy of the environment. */
+/* True if the server is on this machine (kind, minikube, a tunnel). Like Go programs, this client ignores the
+ * proxy environment variables for such a server. */
 static bool is_local(CURLU *u)
 {
         char *host = url_part(u, CURLUPART_HOST);
@@ -178,7 +182,7 @@ void exchange_server_fini(struct exchange_server *s)
         *s = (struct exchange_server){ .base = NULL };
 }
 
-/* ---- bytes from curl ---- */
+/* ---- curl callbacks ---- */
 
 static bool is_good(int status)
 {
@@ -189,11 +193,11 @@ static int http_status(CURL *easy)
 {
         long status = 0;
 
-        (void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status); /* stays 0 on failure */
+        (void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status); /* On failure, status stays 0. */
         return (int)status;
 }
 
-/* Gives bytes of a stream to its owner. False: curl must end the transfer. */
+/* Passes stream bytes to the caller's on_data. Returns false if curl must abort the transfer. */
 static bool give(struct kube_request *r, const char *bytes, size_t len)
 {
         int code = r->call.on_data(r->call.ctx, bytes, len);
@@ -212,7 +216,8 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *ctx)
         client_heard(r->k, status > 0);
         if (r->cancelled)
                 return len + 1;
-        /* The blank line ends the headers; interim answers (RFC 9110 section 15.2) have one too, as do trailers. */
+        /* Wait for the blank line that ends the headers of the final response. Interim responses (RFC 9110
+         * section 15.2) and trailers also end with a blank line and are ignored. */
         if (len == 0 || (bytes[0] != '\r' && bytes[0] != '\n') || status < 200 || r->opened)
                 return len;
         r->opened = true;
@@ -238,11 +243,12 @@ static size_t on_body(char *bytes, size_t size, size_t n, void *ctx)
                 r->too_big = true;
                 return len + 1;
         }
-        buf_add(&r->body, bytes, MIN(len, room)); /* of an error only the beginning is of interest */
+        /* An oversized error body is truncated, because only the beginning matters. */
+        buf_add(&r->body, bytes, MIN(len, room));
         return buf_ok(&r->body) ? len : len + 1;
 }
 
-/* ---- the curl handle ---- */
+/* ---- curl handle setup ---- */
 
 static bool add_header(struct kube_request *r, const char *name, const char *value)
 {
@@ -259,7 +265,7 @@ static bool add_header(struct kube_request *r, const char *name, const char *val
         return list != NULL;
 }
 
-/* conf.as */
+/* Adds newline-separated headers, as found in kube_conf.impersonate_headers. @lines may be NULL. */
 static bool add_lines(struct kube_request *r, const char *lines)
 {
         CLEANUP(freep) char *copy = lines ? strdup(lines) : NULL;
@@ -275,7 +281,8 @@ static bool build_headers(struct kube_request *r, const struct exchange_server *
 {
         const char *token = creds_text(s->creds, CREDS_TOKEN);
 
-        /* No Accept-Encoding: inflating costs more memory than the bytes cost time on a cluster's network. */
+        /* Accept-Encoding is not sent: on a cluster network, the memory needed for decompression outweighs
+         * the transfer time saved. */
         return add_header(r, "Accept: ", "application/json") && add_header(r, "Expect:", "") &&
                 (!r->call.body || add_header(r, "Content-Type: ", r->call.content_type)) &&
                 (!s->host_header || add_header(r, s->host_header, "")) &&
@@ -289,7 +296,8 @@ static bool set_blob(CURL *easy, CURLoption option, const char *text)
 
         if (!text)
                 return true;
-        memcpy(&blob.data, &text, sizeof(text)); /* curl's field is not const, but it only copies */
+        /* Drops const. The field is not const, but curl only copies the data. */
+        memcpy(&blob.data, &text, sizeof(text));
         blob.len = strlen(text);
         return curl_easy_setopt(easy, option, &blob) == CURLE_OK;
 }
@@ -301,7 +309,8 @@ static bool build_tls(CURL *easy, const struct exchange_server *s)
         return set_blob(easy, CURLOPT_CAINFO_BLOB, creds_text(s->creds, CREDS_CA)) &&
                 set_blob(easy, CURLOPT_SSLCERT_BLOB, creds_text(s->creds, CREDS_CERT)) &&
                 set_blob(easy, CURLOPT_SSLKEY_BLOB, creds_text(s->creds, CREDS_KEY)) &&
-                /* Without one, curl reads that of an encrypted key at NULL. */
+                /* Set an empty password, because curl dereferences NULL if the key is encrypted and no
+                 * password is set. */
                 curl_easy_setopt(easy, CURLOPT_KEYPASSWD, "") == CURLE_OK &&
                 curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, check) == CURLE_OK &&
                 curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 2 * check) == CURLE_OK &&
@@ -337,14 +346,18 @@ static bool build_way(struct kube_request *r, const struct exchange_server *s)
         r->direct = s->direct[0] != '\0';
         if (!r->direct)
                 return curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, s->connect_to) == CURLE_OK;
-        (void)snprintf(to, sizeof(to), "::%s", s->direct); /* instead of any host and port */
+        /* The empty first two fields match any host and port. */
+        (void)snprintf(to, sizeof(to), "::%s", s->direct);
         r->connect_to = curl_slist_append(NULL, to);
         return r->connect_to && curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, r->connect_to) == CURLE_OK;
 }
 
-/* One HTTP/2 connection for all: each transfer waits to see whether the one being made can be shared (without TLS it
- * cannot, and curl would learn that only from the first answer). Small buffers:
- * answers are streamed. quick_exit: a resolver thread that hangs is left behind, not joined on the loop. */
+/* Sets the options that are the same for every request.
+ * - PIPEWAIT makes a transfer wait for a connection that is being established, so that all transfers share
+ *   one HTTP/2 connection. The option is off without TLS, because sharing is then impossible and curl would
+ *   only learn that from the first response.
+ * - Buffers are small, because responses are streamed.
+ * - QUICK_EXIT abandons a hanging resolver thread instead of joining the thread on the event loop. */
 static bool build_transport(CURL *h, const struct exchange_server *s)
 {
         bool ok = curl_easy_setopt(h, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS) == CURLE_OK &&
@@ -371,11 +384,11 @@ static CURL *handle_new(const struct exchange_server *s)
 
         if (h && build_transport(h, s) && build_tls(h, s))
                 return h;
-        curl_easy_cleanup(h); /* NULL is fine */
+        curl_easy_cleanup(h); /* Accepts NULL. */
         return NULL;
 }
 
-/* Nothing in it may point to @r any more. */
+/* Clears every option that points into the finished request. Returns false on failure. */
 static bool is_cleared(CURL *h)
 {
         return curl_easy_setopt(h, CURLOPT_HTTPHEADER, NULL) == CURLE_OK &&
@@ -388,7 +401,8 @@ static bool is_cleared(CURL *h)
                 curl_easy_setopt(h, CURLOPT_WRITEDATA, NULL) == CURLE_OK;
 }
 
-/* After a good transfer; whatever else became of one may still be in the handle. */
+/* Caches the handle for reuse. Only call this after a successful transfer, because a failed transfer may
+ * leave state in the handle. */
 static void give_back(struct kube_request *r)
 {
         struct exchange_server *s = r->server;
@@ -417,7 +431,7 @@ int exchange_build(struct kube_request *r, struct exchange_server *s)
         return -ENOMEM;
 }
 
-/* ---- the answer ---- */
+/* ---- response ---- */
 
 static int code_of(CURLcode code, CURL *easy)
 {
@@ -430,7 +444,7 @@ static int code_of(CURLcode code, CURL *easy)
         case CURLE_COULDNT_RESOLVE_HOST:
         case CURLE_COULDNT_RESOLVE_PROXY: return -EHOSTUNREACH;
         case CURLE_COULDNT_CONNECT:
-                (void)curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &os); /* stays 0 on failure */
+                (void)curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &os); /* On failure, os_errno stays 0. */
                 return os > 0 && os < 2000 ? -(int)os : -ECONNREFUSED;
         case CURLE_GOT_NOTHING:
         case CURLE_SEND_ERROR:
@@ -449,7 +463,8 @@ static int code_of(CURLcode code, CURL *easy)
         }
 }
 
-/* Status.message of a refusal (meta/v1 Status), else the bare number. */
+/* Sets r->error to the message of the meta/v1 Status in the body, or to the bare HTTP status if there is no
+ * message. */
 static void words_of_body(struct kube_request *r)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;

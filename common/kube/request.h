@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* exchange - one request to the server and its answer: from kube_call to curl handle to kube_response. Internal to common/kube:
- * client.c decides when it starts, ends and is told; nothing here calls the owner except on_data. */
+/* request - converts one kube_call into a curl handle, and the finished transfer into a kube_response.
+ *
+ * Internal to common/kube. client.c decides when a request starts and ends, and calls on_done. The only
+ * caller callback that this module invokes is on_data. */
 #include <curl/curl.h>
 #include <sys/queue.h>
 
@@ -10,32 +12,34 @@
 #include "common/kube/kube.h"
 
 enum exchange_state {
-        EXCHANGE_WAITING, /* in the queue */
-        EXCHANGE_RUNNING, /* in curl */
-        EXCHANGE_PARKED, /* answered 401: told so unless the token file has a new token */
-        EXCHANGE_ENDED, /* its answer is to be told */
+        EXCHANGE_WAITING, /* Queued; not yet handed to curl. */
+        EXCHANGE_RUNNING, /* Handed to curl. */
+        /* Got a 401. The request is resent if the token file holds a new token; otherwise the 401 is
+         * reported. */
+        EXCHANGE_PARKED,
+        EXCHANGE_ENDED, /* Finished; on_done has not been called yet. */
 };
 
 struct kube_request {
-        TAILQ_ENTRY(kube_request) link; /* in the list of its state */
+        TAILQ_ENTRY(kube_request) link; /* Links the request into the list for its state. */
         struct kube *k;
-        struct kube_call call; /* strings point behind this struct */
+        struct kube_call call; /* The copied strings are stored directly after this struct. */
         enum exchange_state state;
         bool cancelled;
-        bool probe; /* the client's own; not counted, not queued */
-        bool retried; /* was sent again with a new token */
-        bool diverted; /* was sent again past the Service */
-        bool direct; /* was last sent to exchange_server.direct */
-        bool opened; /* headers of a 2xx answer have come (streams) */
+        bool probe; /* The client's own liveness probe, which bypasses the queue and max_in_flight. */
+        bool retried; /* Already resent once with a new token. */
+        bool diverted; /* Already resent once to a fallback address. */
+        bool direct; /* The last attempt was sent to kube_transport.fallback_addr. */
+        bool opened; /* All headers of the final (not 1xx) response have arrived. */
         bool too_big;
-        uint64_t token_gen; /* the token it was sent with */
-        uint64_t deadline_ms; /* UINT64_MAX: none */
-        int abort_code; /* what on_data returned */
-        CURL *easy; /* while running */
-        struct exchange_server *server; /* of easy */
-        unsigned handle_gen; /* exchange_server.gen when easy was made */
+        uint64_t token_gen; /* Generation of the token with which the request was sent. */
+        uint64_t deadline_ms; /* Time at which the request times out; UINT64_MAX if never. */
+        int abort_code; /* Non-zero value returned by on_data, or 0. */
+        CURL *easy; /* The curl handle; set only while the request is running. */
+        struct exchange_server *server; /* The transport that `easy` belongs to. */
+        unsigned handle_gen; /* Value of kube_transport.creds_gen when `easy` was created. */
         struct curl_slist *headers, *connect_to;
-        struct buf body; /* of the answer */
+        struct buf body; /* Response body. */
         int status;
         unsigned retry_after_s;
         int code;
@@ -43,46 +47,57 @@ struct kube_request {
 };
 TAILQ_HEAD(exchange_list, kube_request);
 
-/* A copy of @call with all its strings. NULL: no memory. */
+/* Allocates a request with a copy of @call and its strings. Returns NULL if out of memory. */
 struct kube_request *exchange_new(struct kube *k, const struct kube_call *call) MUST_CHECK;
-struct kube_request *exchange_free(struct kube_request *r); /* must not be in a list or in curl */
+/* @r must already have been removed from its list and from curl. */
+struct kube_request *exchange_free(struct kube_request *r);
 
 #define EXCHANGE_IDLE_MAX 16
 
-struct exchange_server { /* what each request needs to know of the server; built once */
-        char *base; /* URL up to the path */
-        struct curl_slist *connect_to; /* "name:port:host:port" when the TLS name is another; else NULL */
-        char *host_header; /* with connect_to */
-        char *host; /* "host:port" */
-        char direct[IP_TEXT_MAX + 8]; /* "address:port" to connect to instead, from now on; "": none */
+/* Connection settings and cached curl handles that all requests share. Built once per client. */
+struct exchange_server {
+        char *base; /* Server URL, to which the request path is appended. */
+        /* CURLOPT_CONNECT_TO entry ("name:port:host:port") if the TLS server name differs from the host;
+         * otherwise NULL. */
+        struct curl_slist *connect_to;
+        char *host_header; /* Host header for the real host; set only together with connect_to. */
+        char *host; /* The server's "host:port". */
+        /* "address:port" that new requests connect to instead of the Service; "" if no fallback is in use. */
+        char direct[IP_TEXT_MAX + 8];
         char *user_agent;
-        const char *proxy; /* "": none; NULL: what the environment says */
+        /* Proxy URL; "" disables proxying, and NULL uses the proxy environment variables. */
+        const char *proxy;
         bool is_tls;
         const struct kube_conf *conf;
         const struct creds *creds;
         unsigned connect_ms;
         size_t max_response;
-        /* Handles of good transfers, for the next ones: to make one costs more than to send a small request with it. */
+        /* Handles from successful transfers, kept for reuse. Creating a handle costs more than sending a
+         * small request with it. */
         CURL *idle[EXCHANGE_IDLE_MAX];
         size_t n_idle;
-        unsigned gen; /* of the credentials that handles have in them */
+        /* Incremented whenever the credentials change, because handles hold copies of the credentials. */
+        unsigned gen;
 };
-/* Must outlive every transfer. -EINVAL with words, -ENOMEM. */
+/* Initializes a transport, which must outlive every transfer that uses it. Returns 0, -EINVAL with a message
+ * in @e, or -ENOMEM. */
 int exchange_server_init(struct exchange_server *ret, const struct kube_conf *conf, const struct creds *creds,
         const struct kube_limits *limits, struct err *e) MUST_CHECK;
 void exchange_server_fini(struct exchange_server *s);
-void exchange_server_rest(
-        struct exchange_server *s); /* frees handles that only many requests at a time need */
-/* The credentials have changed: no handle made before is used again. */
+/* Frees all cached handles but one; the others are only needed for concurrent requests. */
+void exchange_server_rest(struct exchange_server *s);
+/* Ensures that no existing handle is reused. Call this when the credentials have changed. */
 void exchange_server_renew(struct exchange_server *s);
 
-/* Builds r->easy. Forgets an earlier answer. 0 or -ENOMEM. */
+/* Sets up r->easy for sending and discards any earlier response. Returns 0 or -ENOMEM. */
 int exchange_build(struct kube_request *r, struct exchange_server *s) MUST_CHECK;
-/* The transfer is over (it is out of curl): keeps status, code and words, gives the curl handle back. */
+/* Records the status, error code and error message of a finished transfer, and releases the curl handle. The
+ * handle must already have been removed from the multi handle. */
 void exchange_finish(struct kube_request *r, CURLcode code);
-/* The same for a request that never got, or never will get, an answer. */
+/* Like kube_request_finish(), for a request that has not received a response and never will. */
 void exchange_fail(struct kube_request *r, int code, const char *words);
 struct kube_response exchange_response(const struct kube_request *r);
 
-/* client.c: bytes came from the server for this request; @http: an HTTP answer. */
+/* Tells the client that bytes have arrived from the server. @is_http_response is true if the bytes belong to
+ * an HTTP response. Defined in client.c. */
 void client_heard(struct kube *k, bool http);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A table with open addressing and linear probing whose keys are the objects themselves. What is taken out leaves no mark:
- * the entries behind it move up (Knuth, volume 3, section 6.4, algorithm R), so an unsuccessful search ends at a free slot. Pure. */
+/* Implements store.h as a hash table with open addressing and linear probing, in which the objects hold their
+ * own keys. Removal leaves no tombstone: later entries are shifted back instead (Knuth, volume 3, section
+ * 6.4, algorithm R), so an unsuccessful search ends at the first free slot. Pure: no I/O, clock or
+ * logging. */
 #include "common/kube/store.h"
 
 #include <errno.h>
@@ -12,15 +14,15 @@
 #define SLOTS_MIN 16u
 
 struct entry {
-        struct object *o; /* NULL: free */
+        struct object *o; /* NULL if the slot is free. */
         uint32_t hash, generation;
 };
 
 struct store {
         struct entry *slots;
-        size_t n_slots; /* a power of two, or 0 */
-        size_t n; /* at most three quarters of them */
-        size_t sweep; /* where store_sweep() goes on */
+        size_t n_slots; /* A power of two, or 0. */
+        size_t n; /* Number of objects; at most three quarters of n_slots. */
+        size_t sweep; /* Slot at which store_sweep() continues. */
         uint32_t generation;
 };
 
@@ -50,7 +52,8 @@ struct store *store_free(struct store *s)
         return NULL;
 }
 
-/* The slot that has it, or the free one where the search ended; NULL: there are no slots yet. */
+/* Returns the slot that holds the object, or the free slot at which the search ended. Returns NULL if no
+ * slots have been allocated yet. */
 static struct entry *probe(const struct store *s, const char *ns, const char *name, uint32_t hash)
 {
         size_t mask = s->n_slots - 1;
@@ -72,7 +75,7 @@ static struct entry *find(const struct store *s, const char *ns, const char *nam
         return e && e->o ? e : NULL;
 }
 
-/* Room for one more. */
+/* Grows the table if needed, so that one more object fits. */
 static int make_room(struct store *s)
 {
         size_t n_slots = MAX(s->n_slots, (size_t)SLOTS_MIN);
@@ -129,7 +132,8 @@ static struct object *take(struct store *s, struct entry *e)
         struct object *o = e->o;
 
         for (size_t at = (hole + 1) & mask; s->slots[at].o; at = (at + 1) & mask) {
-                /* It may move up if the hole is between where it would like to be and where it is. */
+                /* An entry may move into the hole only if the hole lies between the entry's home slot and its
+                 * current slot. */
                 if (((at - s->slots[at].hash) & mask) < ((at - hole) & mask))
                         continue;
                 s->slots[hole] = s->slots[at];
@@ -177,7 +181,8 @@ bool store_mark(struct store *s, const char *ns, const char *name)
         return e != NULL;
 }
 
-/* Taking one out may move another, not seen yet, to its place, so that one is looked at next. */
+/* The index does not advance after a removal, because the removal may shift an unvisited entry into the same
+ * slot. */
 struct object *store_sweep(struct store *s)
 {
         for (; s->sweep < s->n_slots; s->sweep++) {

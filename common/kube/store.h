@@ -1,27 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* store - decoded objects by namespace and name, with a generation mark that tells what a new list did not have. Pure.
- * About 32 bytes for each object besides the object itself. */
+/* store - an informer's cache of decoded objects, keyed by namespace and name. Generation marks identify the
+ * objects that a relist did not contain.
+ *
+ * The overhead is about 32 bytes per object. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
 struct store;
 
 int store_new(struct store **ret) MUST_CHECK;
-struct store *store_free(struct store *s); /* NULL is fine; frees all objects; returns NULL */
+/* Frees the store and all its objects. Accepts NULL; returns NULL. */
+struct store *store_free(struct store *s);
 DEFINE_CLEANUP(struct store, store_free);
 
-/* Takes @o on success and marks it as seen; *ret_old is what it replaced (now the caller's), or NULL. -ENOMEM. */
+/* Adds or replaces an object and marks it as seen. On success, the store owns @o, and *ret_old is the
+ * replaced object (now owned by the caller) or NULL. Returns 0 or -ENOMEM. */
 int store_put(struct store *s, struct object *o, struct object **ret_old) MUST_CHECK;
-const struct object *store_get(const struct store *s, const char *ns, const char *name); /* NULL: none */
-/* Out of the store, to the caller. NULL: none. */
+/* Returns NULL if not found. */
+const struct object *store_get(const struct store *s, const char *ns, const char *name);
+/* Removes an object and passes its ownership to the caller. Returns NULL if not found. */
 struct object *store_take(struct store *s, const char *ns, const char *name);
 size_t store_count(const struct store *s);
 int store_each(const struct store *s, int (*fn)(void *ctx, const struct object *o), void *ctx);
 
-/* A list begins: nothing is seen yet. */
+/* Marks all objects as not seen. Call this when a list starts. */
 void store_begin(struct store *s);
-/* Seen, although there is no (new) content. False: not in the store. */
+/* Marks an object as seen without replacing it. Returns false if the object is not in the store. */
 bool store_mark(struct store *s, const char *ns, const char *name);
-/* One object that was not seen since store_begin(), out of the store; NULL when no more. All of them together take
- * one pass; nothing else may change the store in between. */
+/* Removes and returns one object that has not been seen since store_begin_list(), or NULL if none is left.
+ * Repeated calls make a single pass over the table, so the store must not be changed between the calls. */
 struct object *store_sweep(struct store *s);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Two machines, one inside the other. The outer one follows the document: members of the top-level object, elements
- * of "items". The inner one (struct value) runs from the first to the last byte of one JSON value; it only knows
- * strings, escapes and depth, and copies whole spans into the buffer when the value is wanted. Pure. */
+/* Implements stream.h with two nested state machines. The outer machine follows the document structure: the
+ * members of the top-level object and the elements of "items". The inner machine (struct stream_value) runs
+ * from the first to the last byte of one JSON value. It tracks only strings, escapes and depth, and copies
+ * whole spans into a buffer if the value is to be captured. Pure: no I/O, clock or logging. */
 #include "common/kube/stream.h"
 
 #include <errno.h>
@@ -11,41 +12,44 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 
-#define KEEP_MAX (64u * 1024) /* a buffer grown beyond this is given back after its object */
+/* An object buffer that has grown beyond this size is freed after the object is delivered. */
+#define KEEP_MAX (64u * 1024)
 
 enum state {
-        BEFORE, /* list: the "{" of the document; watch: the "{" of the next event, or nothing */
-        KEY_OR_END, /* after "{" */
-        KEY, /* after "," in the document: a name must come */
+        /* Expects the "{" of the list document or of the next watch event. A watch may also end here. */
+        BEFORE,
+        KEY_OR_END, /* After "{": expects a member name or "}". */
+        KEY, /* After a "," between members: expects a member name. */
         IN_KEY,
         COLON,
-        VALUE, /* the first byte of a member's value */
+        VALUE, /* Expects the first byte of a member's value. */
         IN_VALUE,
-        AFTER_VALUE, /* "," or "}" of the document */
-        ITEM_OR_END, /* after "[" of items */
-        ITEM, /* after "," in items */
-        AFTER_ITEM, /* "," or "]" of items */
-        END, /* only blanks may follow */
+        AFTER_VALUE, /* Expects "," or the document's "}". */
+        ITEM_OR_END, /* After the "[" of "items": expects an object or "]". */
+        ITEM, /* After a "," in "items": expects an object. */
+        AFTER_ITEM, /* Expects "," or the "]" of "items". */
+        END, /* Only whitespace may follow. */
 };
 
 enum want { SKIP, OBJECT, METADATA };
 
-struct value { /* the value being read */
+struct value { /* State of the JSON value being scanned. */
         enum want want;
         bool in_string, escaped;
-        uint64_t depth; /* open brackets; cannot overflow: each costs a byte */
+        /* Number of open brackets. Cannot overflow, because each bracket takes one input byte. */
+        uint64_t depth;
 };
 
 struct stream {
         enum stream_mode mode;
         enum state state;
         struct value value;
-        bool in_items; /* IN_VALUE is an element of "items" */
-        bool cut; /* the object did not fit */
+        bool in_items; /* The value being scanned is an element of "items". */
+        bool cut; /* The current object exceeds max_object. */
         bool key_escaped;
-        char key[16]; /* the name being read, as far as it fits */
+        char key[16]; /* The first bytes of the member name being read. */
         size_t key_len;
-        int error; /* sticky */
+        int error; /* The first error, which all later calls return; 0 if none. */
         size_t max_object;
         int (*on_object)(void *ctx, const char *bytes, size_t len, bool cut);
         void *ctx;
@@ -97,7 +101,7 @@ static void value_begin(struct stream *s, enum want want, bool in_items)
         }
 }
 
-/* Copies a span of the value, up to the limit. */
+/* Appends a span of the current value to its buffer, up to the size limit. */
 static int value_keep(struct stream *s, const char *bytes, size_t len)
 {
         struct buf *b = s->value.want == METADATA ? &s->metadata : &s->object;
@@ -116,7 +120,8 @@ static int value_keep(struct stream *s, const char *bytes, size_t len)
         return buf_ok(b) ? 0 : -ENOMEM;
 }
 
-/* Follows the value through @bytes. Returns how many of them belong to it; *ret_done when that was all of it. */
+/* Advances the value scanner over @bytes. Returns how many of the bytes belong to the value, and sets
+ * *ret_done if the value has ended. */
 static size_t value_scan(struct value *v, const char *bytes, size_t len, bool *ret_done)
 {
         for (size_t i = 0; i < len; i++) {
@@ -140,7 +145,9 @@ static size_t value_scan(struct value *v, const char *bytes, size_t len, bool *r
                         v->depth++;
                         continue;
                 } else if (c == '}' || c == ']') {
-                        if (v->depth == 0) { /* the bracket that closes what a bare number stands in */
+                        if (v->depth == 0) {
+                                /* This bracket closes the container around a bare number or literal, so it is
+                                 * not part of the value. */
                                 *ret_done = true;
                                 return i;
                         }
@@ -160,7 +167,8 @@ static size_t value_scan(struct value *v, const char *bytes, size_t len, bool *r
         return len;
 }
 
-/* Where the bracket opened at @p is closed; NULL: nowhere. */
+/* Returns the position just after the bracket that closes the bracket at @p, or NULL if that bracket is not
+ * closed before @end. */
 static char *closing(char *p, const char *end)
 {
         struct value v = { .want = SKIP };
@@ -170,7 +178,8 @@ static char *closing(char *p, const char *end)
         return done ? p + n : NULL;
 }
 
-/* An entry of managedFields which tells that another program than ours wrote the addresses of a Service. */
+/* True if the managedFields list between @p and @end shows that a field manager other than this controller
+ * wrote the Service's ingress IPs. */
 static bool has_foreign_ingress(const char *p, const char *end)
 {
         static const char ingress[] = "\"f:ingress\"", entry[] = "{\"manager\":", ours[] = "\"controller\"";
@@ -181,8 +190,9 @@ static bool has_foreign_ingress(const char *p, const char *end)
         return by && strncmp(by, ours, strlen(ours)) != 0;
 }
 
-/* Who set which field is most of many objects, and hardly asked: it need not be parsed. Within a string the quotes
- * would be escaped, so what looks like the name is the name, with a list as its value. */
+/* Replaces the managedFields list with an empty list and returns the new length. The list is the largest part
+ * of many objects and is rarely needed, so this saves parsing it. A plain substring search is safe: inside a
+ * JSON string the quotes would be escaped, so any match is a real member with a list as its value. */
 static size_t without_managed_fields(struct buf *b)
 {
         static const char name[] = "\"managedFields\":[";
@@ -192,7 +202,7 @@ static size_t without_managed_fields(struct buf *b)
         if (!after || has_foreign_ingress(list, after))
                 return b->len;
         list[1] = ']';
-        memmove(list + 2, after, (size_t)(end - after) + 1); /* with the text's end */
+        memmove(list + 2, after, (size_t)(end - after) + 1); /* Includes the terminating NUL. */
         return b->len - (size_t)(after - (list + 2));
 }
 
@@ -265,7 +275,8 @@ static int begin_key(struct stream *s)
         return 0;
 }
 
-/* One byte of the document around the values. Leaves the state at IN_VALUE when @c is the first byte of one. */
+/* Processes one byte of the document outside of values. Sets the state to IN_VALUE if @c is the first byte of
+ * a value. */
 static int outer(struct stream *s, char c)
 {
         if (s->state == IN_KEY)
@@ -317,7 +328,8 @@ int stream_feed(struct stream *s, const char *bytes, size_t len)
 
                 if (s->state != IN_VALUE)
                         s->error = outer(s, bytes[i]);
-                /* The first byte of a value is both: outer() chose what to do with it, and it is part of it. */
+                /* The first byte of a value is processed twice: outer_step() has decided whether to capture
+                 * the value, and the byte also belongs to the value. */
                 if (s->error == 0 && s->state == IN_VALUE)
                         s->error = value_feed(s, bytes + i, len - i, &used);
                 i += used;

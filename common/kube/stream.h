@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* stream - cuts a Kubernetes list or watch response into single JSON objects while its bytes arrive. Pure.
+/* stream - splits a Kubernetes list or watch response into individual JSON objects as the bytes arrive.
  *
- * List mode: of one document, the elements of the top-level array "items" are handed out one at a time, and
- * the object "metadata" (resourceVersion, continue, remainingItemCount) is kept; the order of the members does not
- * matter, except that metadata after items is seen late. Watch mode: each top-level object is handed out (watch events
- * are separated by newlines, but nothing relies on it). Only one object is ever buffered. Inside an object only strings
- * and brackets are followed: its text is for json_parse() to judge. Foreign bytes: every error is sticky. */
+ * List mode: the elements of the top-level array "items" are delivered one at a time, and the "metadata"
+ * object (resourceVersion, continue, remainingItemCount) is saved. The members may come in any order, but
+ * metadata that follows the items is only available after them.
+ *
+ * Watch mode: each top-level object is delivered. Watch events are separated by newlines, but the parser does
+ * not rely on that.
+ *
+ * Only one object is buffered at a time. Inside an object, only strings and brackets are tracked; validation
+ * is left to json_parse(). The input is untrusted, and every error is sticky: all later calls return the same
+ * error. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 #include "common/base/err.h"
 
@@ -14,22 +19,28 @@ struct stream;
 
 enum stream_mode { STREAM_LIST, STREAM_WATCH };
 
-#define STREAM_METADATA_MAX \
-        (64u * 1024) /* bytes of a list's metadata; it holds a continue token of about 200 */
+/* Maximum size of a list's metadata. The continue token in it takes about 200 bytes. */
+#define STREAM_METADATA_MAX (64u * 1024)
 
-/* @max_object: bytes of one object. Of a larger one the first @max_object bytes are handed out with @cut true (the
- * object's name is usually among them, see peek.h), and the stream goes on. @bytes are borrowed for the call. The list
- * metadata.managedFields is half of many objects: it is handed out empty, unless it names another load balancer. */
+/* Creates a parser that calls @on_object for each object; @bytes is only valid during that call.
+ *
+ * @max_object limits the size of one object in bytes. For a larger object, the first @max_object bytes are
+ * delivered with @truncated set, and parsing continues. Those bytes usually include the object's name (see
+ * peek.h).
+ *
+ * metadata.managedFields makes up half of many objects. It is delivered as an empty list, unless it shows
+ * that another load balancer wrote the Service's ingress IPs. */
 int stream_new(struct stream **ret, enum stream_mode mode, size_t max_object,
         int (*on_object)(void *ctx, const char *bytes, size_t len, bool cut), void *ctx) MUST_CHECK;
 struct stream *stream_free(struct stream *s);
 DEFINE_CLEANUP(struct stream, stream_free);
 
-/* 0; ERR_MALFORMED (sticky); ERR_TOO_BIG for a list's metadata (sticky); a negative code that on_object returned
- * (sticky); -ENOMEM (sticky). Chunks may be cut anywhere. */
+/* Parses the next chunk of the response; chunks may be split at any byte. Returns 0 or a sticky error:
+ * ERR_MALFORMED, ERR_TOO_BIG if a list's metadata is too big, -ENOMEM, or a negative code returned by
+ * on_object. */
 int stream_feed(struct stream *s, const char *bytes, size_t len) MUST_CHECK;
-/* After the last byte: 0 when no object is half read (and, for a list, the document is complete), else the sticky error
- * or ERR_MALFORMED. */
+/* Checks whether the input may end here. Returns 0 if no object is partly read and, in list mode, the
+ * document is complete. Otherwise returns the sticky error or ERR_MALFORMED. */
 int stream_end(const struct stream *s) MUST_CHECK;
-/* List mode: the "metadata" object's bytes, or NULL if not seen. Borrowed. */
+/* In list mode, returns the borrowed JSON text of the "metadata" object, or NULL if it has not been read. */
 const char *stream_metadata(const struct stream *s, size_t *ret_len);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One request at a time. Its answer goes into the locks, which say what comes next; the timer waits for that, or for the
- * moment our lease is over. */
+/* Implements elector.h with one request at a time. Each response is passed to the lock state machine
+ * (lock.h), which determines the next request. The timer waits until that request is due or until the held
+ * lease expires. */
 #include "controller/leader/elector.h"
 
 #include <errno.h>
@@ -15,10 +16,11 @@
 #include "controller/leader/lock.h"
 
 #define READ_MS 3000
-#define WRITE_MS \
-        4500 /* what takes a second longer is found by the next look; two of these fit into a lease */
+/* Two write timeouts fit into one lease duration. A write that takes up to a second longer is still detected
+ * by the next read. */
+#define WRITE_MS   4500
 #define RELEASE_MS 1500
-#define RETRY_MS   1000 /* what could not even be sent */
+#define RETRY_MS   1000 /* Delay before retrying a request that could not be sent at all. */
 #define SAY_MS     60000
 
 struct leader {
@@ -29,12 +31,14 @@ struct leader {
         struct locks locks;
         uv_timer_t timer;
         struct kube_request *request;
-        struct locks_ask doing; /* the request */
-        bool leading; /* as told */
+        struct locks_ask doing; /* What the request in flight does. */
+        bool leading; /* The value last passed to on_change. */
         bool told_by_record, told_unguarded;
         bool well;
-        int refused; /* HTTP status of such an answer about the Lease, if it was the last one */
-        struct err refusal; /* the API server's words when it refused the Lease last */
+        /* HTTP status of the last response about the Lease if that response was a denial or rejection;
+         * otherwise 0. */
+        int refused;
+        struct err refusal; /* The API server's message from the most recent denial of the Lease. */
         bool closing, timer_closed;
         struct log_limit say;
         char words[64 + LEASE_IDENTITY_MAX];
@@ -127,9 +131,11 @@ static enum lease_result result_of(const struct leader *l, const struct kube_res
                 return LEASE_DONE;
         if (code == ERR_CONFLICT)
                 return LEASE_CONFLICT;
-        if (code == ERR_MISSING && l->doing.what != LEASE_CREATE) /* else it is the namespace */
+        /* On create, a 404 means that the namespace is missing, not the object. */
+        if (code == ERR_MISSING && l->doing.what != LEASE_CREATE)
                 return LEASE_MISSING;
-        /* A policy that names no reason answers 422; nothing that we write is invalid. */
+        /* 422 counts as a denial: an admission policy that sets no reason responds with 422, and the objects
+         * written here are never invalid. */
         return res->status == 403 || res->status == 422 ? LEASE_REFUSED : LEASE_FAILED;
 }
 
@@ -152,7 +158,8 @@ static void on_done(void *ctx, const struct kube_response *res)
         if (l->doing.on == LOCKS_ON_LEASE && result == LEASE_REFUSED)
                 (void)err_set(&l->refusal, 0, "%s", res->error);
         if (result == LEASE_DONE)
-                (void)!json_parse(&object, res->body, res->len); /* stays NULL: then it is read again */
+                /* On a parse error, object stays NULL and the lock is read again. */
+                (void)!json_parse(&object, res->body, res->len);
         locks_took(&l->locks, l->doing, result, object, now(l));
         if (result == LEASE_FAILED || (l->refused && !l->locks.by_record && !l->locks.unguarded))
                 failed(l, res);
@@ -187,7 +194,7 @@ static int request(struct leader *l, struct locks_ask ask)
         struct kube_call call = { .on_done = on_done, .ctx = l, .resource = resources[ask.on] };
         uv_timeval64_t wall = { 0 };
 
-        (void)uv_gettimeofday(&wall); /* cannot fail with a valid pointer */
+        (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
         build_path(l, ask, &path);
         if (ask.what == LEASE_READ) {
                 call.method = "GET";
@@ -223,7 +230,7 @@ static void step(struct leader *l)
         struct locks_ask ask;
         uint64_t at_ms, now_ms = now(l);
 
-        tell(l); /* may close us */
+        tell(l); /* The on_change callback may close the elector. */
         if (l->closing || l->request)
                 return;
         ask = locks_next(&l->locks, now_ms, &at_ms);
@@ -270,7 +277,7 @@ int leader_new(struct leader **ret, const struct leader_conf *conf)
                                 "How often this process began or stopped to lead.", NULL, NULL, 0),
                         NULL);
         }
-        timer_soon(&l->timer, on_timer); /* begins from the loop */
+        timer_soon(&l->timer, on_timer); /* Send the first request from the event loop. */
         *ret = l;
         return 0;
 }
@@ -323,7 +330,8 @@ void leader_release(struct leader *l, void (*done)(void *ctx), void *ctx)
         l->leading = false;
         locks_end(&l->locks);
         series_set(l->gauge, 0);
-        timer_soon(&l->timer, on_timer); /* done() is not called from in here */
+        /* Deferred, so that @done is not called before this function returns. */
+        timer_soon(&l->timer, on_timer);
 }
 
 static void on_timer_closed(uv_handle_t *h)

@@ -1,36 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* leader - holds the lock that says which controller may write, and tells when that changes.
+/* elector - leader election: acquires and renews the lock that allows one controller to write, and reports
+ * changes of leadership.
  *
- * All decisions are locks.h's; this file sends and measures. Where it may not use the Lease, that is said once, and
- * why. */
+ * lock.h makes all decisions; this module sends the requests and reads the clocks. If the controller cannot
+ * use the Lease, the reason is logged once. */
 #include "common/kube/kube.h"
 
 struct leader;
 
-struct leader_conf { /* copied */
+struct leader_conf { /* Copied by elector_new(). */
         struct kube *kube;
         const char *ns, *identity;
-        /* Only on change, from the loop; at first nobody leads. */
+        /* Called from the event loop when this process starts or stops leading. Initially, the process is not
+         * the leader. */
         void (*on_change)(void *ctx, bool leading);
         void *ctx;
 };
 
 int leader_new(struct leader **ret, const struct leader_conf *conf) MUST_CHECK;
-/* Without giving the lease up. Asynchronous. */
+/* Closes asynchronously, without releasing the lock. */
 void leader_close(struct leader *l, void (*closed)(void *ctx), void *ctx);
 
 bool leader_is_leading(const struct leader *l);
-/* A request that takes at most @for_ms would end while we still lead. */
+/* True if this process is the leader and would still be the leader at the end of a request that takes up to
+ * @for_ms. */
 bool leader_may_write(const struct leader *l, unsigned for_ms);
-/* Leads by the Lease, not by what stands in for it. */
+/* True if this process leads by holding the Lease, as opposed to the fallback annotation or no lock. */
 bool leader_has_lease(const struct leader *l);
-/* The API server answered our last question: a standby that cannot see the lease is not ready. */
+/* True if the API server responded to the elector's last request, other than with 429 or 5xx. A standby that
+ * cannot see the Lease is not ready. */
 bool leader_is_well(const struct leader *l);
-/* "leading", "leading without a lease", "standby, NAME leads", "looking for the lease", "the API server refuses the lease
- * (403)". Valid until the next turn. Who neither leads nor is a standby is not ready. */
+/* Describes the current state: "leading", "leading without a lease", "standby, NAME leads", "looking for the
+ * lease", "the API server refuses the lease (403)" or "ending". The string is valid until the next loop
+ * iteration. A process that is neither the leader nor a standby is not ready. */
 const char *leader_words(struct leader *l);
 
-/* Gives the lock up, so that a standby takes over at once; @done once, also when that failed or there was nothing to
- * give up. Leads no more from the call on (without on_change). */
+/* Releases the lock so that a standby can take over immediately. The process stops leading as of this call,
+ * and on_change is not called. @done is called once, even if the release failed or the lock was not held. */
 void leader_release(struct leader *l, void (*done)(void *ctx), void *ctx);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements lease.h. Pure: no I/O, clock or logging. */
 #include "controller/leader/lease.h"
 
 #include <errno.h>
@@ -7,9 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A holder may have promised more than we would; a promise of hours (an edited object) is not waited for. */
+/* Upper limit on another holder's leaseDurationSeconds. A longer duration than this process's own is honored,
+ * but a duration of hours (from an edited object) must not block a takeover. */
 #define DURATION_MAX_S 60
-#define SOMEBODY       "another" /* holds it, perhaps */
+#define SOMEBODY       "another" /* Placeholder identity for a process that may still hold a deleted lease. */
 
 static void copy_text(char *out, size_t cap, const char *text)
 {
@@ -40,14 +41,15 @@ int lease_init(struct lease *l, const struct lease_conf *conf, uint64_t now_ms)
         return 0;
 }
 
-/* It carries our name and our term. */
+/* True if the observed Lease has this process's identity and the acquireTime of its current term. */
 static bool is_ours(const struct lease *l)
 {
         return l->token[0] != '\0' && strcmp(l->seen.holder, l->identity) == 0 &&
                 strcmp(l->seen.acquired, l->token) == 0;
 }
 
-/* May be taken now; *ret_at_ms: when else. */
+/* True if this process may acquire or renew the Lease now. Otherwise *ret_at_ms is the time at which the
+ * holder's lease expires. */
 static bool is_free(const struct lease *l, uint64_t now_ms, uint64_t *ret_at_ms)
 {
         int64_t s = l->seen.duration_s;
@@ -74,7 +76,9 @@ enum lease_do lease_next(const struct lease *l, uint64_t now_ms, uint64_t *ret_a
                 return LEASE_READ;
         if (!l->exists)
                 return LEASE_CREATE;
-        /* After our last look nothing changed for a whole lease: look again first, then take it. */
+        /* Write if the Lease is free, belongs to this process, or has not changed for a whole lease duration.
+         * If the holder has renewed since the last read, the resourceVersion precondition makes the write
+         * fail. */
         if (is_free(l, now_ms, &over_ms))
                 return LEASE_UPDATE;
         return LEASE_READ;
@@ -84,7 +88,7 @@ static void read_text(char *out, size_t cap, const cJSON *spec, const char *key)
 {
         const char *text = "";
 
-        (void)json_str(spec, key, &text); /* absent or of another type: stays "" */
+        (void)json_str(spec, key, &text); /* Stays "" if the field is absent or not a string. */
         copy_text(out, cap, text);
 }
 
@@ -96,24 +100,27 @@ static void seen_from(struct lease_seen *s, const cJSON *json)
         read_text(s->holder, sizeof(s->holder), spec, "holderIdentity");
         read_text(s->renewed, sizeof(s->renewed), spec, "renewTime");
         read_text(s->acquired, sizeof(s->acquired), spec, "acquireTime");
-        (void)json_int(spec, "leaseDurationSeconds", &s->duration_s); /* else 0 */
-        (void)json_int(spec, "leaseTransitions", &s->transitions); /* else 0 */
+        (void)json_int(spec, "leaseDurationSeconds", &s->duration_s); /* Stays 0 if absent or invalid. */
+        (void)json_int(spec, "leaseTransitions", &s->transitions); /* Stays 0 if absent or invalid. */
         copy_text(s->rv, sizeof(s->rv), json_str_at(json, "metadata.resourceVersion", ""));
 }
 
-/* @seen is current: what follows from it for our own lease, and when to act next. */
+/* Called when l->observed is up to date. Determines whether this process holds the lease, and when to send
+ * the next request. */
 static void settle(struct lease *l, uint64_t now_ms)
 {
         uint64_t over_ms = UINT64_MAX;
 
         l->must_read = false;
         if (!l->exists || !is_ours(l)) {
-                l->held = false; /* somebody else wrote it, or it was deleted */
-        } else if (strcmp(l->seen.renewed, l->sent) == 0) { /* carried out, though its answer never came */
+                l->held = false; /* Another process wrote the Lease, or the Lease was deleted. */
+        } else if (strcmp(l->seen.renewed, l->sent) == 0) {
+                /* The last write was applied, although its response never arrived. */
                 l->held = true;
                 l->until_ms = l->sent_ms + l->duration_ms;
         }
-        /* Once somebody else had it, no late write of ours can still be carried out: the next term is a new one. */
+        /* Once another process has held the Lease, no delayed write from this process can succeed, so the
+         * next acquisition starts a new term. */
         if (l->exists && l->seen.holder[0] != '\0' && !is_ours(l) && !l->heir)
                 l->token[0] = '\0';
         if (!l->exists || is_free(l, now_ms, &over_ms))
@@ -128,17 +135,21 @@ void lease_saw(struct lease *l, const cJSON *json, uint64_t now_ms)
         bool exists = json != NULL, changed;
         uint64_t over_ms;
 
-        if (!exists && l->seen.renewed[0] != '\0') { /* it may have been renewed since the last look */
+        if (!exists && l->seen.renewed[0] != '\0') {
+                /* The Lease is gone, but may have been renewed since the last read, so restart its expiry
+                 * timer once. */
                 l->seen.renewed[0] = '\0';
                 l->seen_ms = now_ms;
         }
-        if (!exists && !is_free(l, now_ms, &over_ms)) { /* deleted, which its holder may not know yet */
+        if (!exists && !is_free(l, now_ms, &over_ms)) {
+                /* The holder may not know about the deletion yet, so keep the old record until it expires. */
                 settle(l, now_ms);
                 return;
         }
         if (exists)
                 seen_from(&seen, json);
-        /* What is kept in another object has no version of its own. */
+        /* Also compare renewTime and the holder, because a record stored in another object has no
+         * resourceVersion of its own. */
         changed = !l->known || exists != l->exists || strcmp(seen.rv, l->seen.rv) != 0 ||
                 strcmp(seen.renewed, l->seen.renewed) != 0 || strcmp(seen.holder, l->seen.holder) != 0;
         if (changed)
@@ -172,7 +183,8 @@ void lease_read_failed(struct lease *l, uint64_t now_ms)
         lease_read_at(l, now_ms + l->retry_ms);
 }
 
-/* RFC 3339 with microseconds: meta/v1 MicroTime. Unlike Time it takes six digits and nothing else. */
+/* Formats a meta/v1 MicroTime, which is RFC 3339 with microseconds. Unlike Time, MicroTime requires exactly
+ * six fractional digits. */
 static void micro_time(char out[static LEASE_TIME_MAX], int64_t wall_us)
 {
         char day[32];
@@ -234,7 +246,8 @@ static void on_done(struct lease *l, const cJSON *json, uint64_t now_ms)
         l->must_read = !json;
         if (json) {
                 seen_from(&l->seen, json);
-                copy_text(l->token, sizeof(l->token), l->seen.acquired); /* as the server spells it */
+                /* Use the server's formatting of the time, so that later comparisons match. */
+                copy_text(l->token, sizeof(l->token), l->seen.acquired);
         }
         l->held = !l->releasing;
         l->until_ms = l->sent_ms + l->duration_ms;
@@ -247,7 +260,7 @@ void lease_wrote(struct lease *l, enum lease_result result, const cJSON *json, u
                 on_done(l, json, now_ms);
                 return;
         }
-        /* Also a failure without an answer may have been carried out: only reading tells. */
+        /* A write that got no response may still have been applied, and only a read can tell. */
         l->must_read = true;
         l->next_ms = now_ms + (result >= LEASE_FAILED ? l->retry_ms : l->retry_ms / 10);
 }

@@ -1,89 +1,103 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* lease - which of several controllers may write: the state machine of one coordination.k8s.io/v1 Lease.
+/* lease - the leader election state machine for one coordination.k8s.io/v1 Lease, which decides which
+ * controller may write.
  *
- * Pure: what was read of the Lease, the results of writes and both clocks come in as arguments; what to send next
- * comes out. No clock of another machine is trusted: a foreign lease runs for its own leaseDurationSeconds from the
- * moment its last change was seen here, and ours from the moment its renewal was sent, so that we believe in our
- * lease for less time than anybody else does.
+ * Pure: the Lease as read, the results of writes, and the monotonic and wall clocks are passed as arguments.
+ * The output is the next request to send.
  *
- * A process that finds its own identity at its first look (a container that was restarted) takes the lease at once. A
- * second living process with the same identity makes the first one lose it, instead of the two renewing in turns: a
- * term is known by its acquireTime. */
+ * No other machine's clock is trusted. Another holder's lease lasts for its leaseDurationSeconds from the
+ * moment this process saw the Lease change. This process's own lease lasts from the moment the renewal was
+ * sent. A holder therefore always considers its lease expired before any other process does.
+ *
+ * A process that finds its own identity in the Lease on its first read (a restarted container) acquires the
+ * Lease immediately. A leadership term is identified by its acquireTime. If two running processes have the
+ * same identity, the older process therefore loses the Lease, instead of both renewing it alternately. */
 #include "common/base/buf.h"
 #include "common/base/json.h"
 
-#define LEASE_IDENTITY_MAX 256 /* with terminator; longer ones are cut */
-#define LEASE_TIME_MAX     32 /* MicroTime text with terminator */
+#define LEASE_IDENTITY_MAX 256 /* Includes the terminating NUL. Longer identities are truncated. */
+#define LEASE_TIME_MAX     32 /* Size of a MicroTime string, including the terminating NUL. */
 
 struct lease_conf {
         const char *identity;
-        unsigned duration_s; /* written into the Lease [12] */
-        unsigned renew_ms; /* between renewals of our own [4000]; less than half of duration_s */
-        unsigned poll_ms; /* between looks at somebody else's [1000] */
-        unsigned retry_ms; /* after a failed request [1000] */
+        unsigned duration_s; /* leaseDurationSeconds to write into the Lease [12]. */
+        unsigned renew_ms; /* Interval between renewals [4000]. Must be less than half of duration_s. */
+        unsigned poll_ms; /* Interval between reads while another process holds the Lease [1000]. */
+        unsigned retry_ms; /* Delay after a failed request [1000]. */
 };
 
 enum lease_do {
-        LEASE_WAIT, /* nothing to send before lease_step.at_ms */
-        LEASE_READ, /* GET the Lease */
-        LEASE_CREATE, /* POST lease_body() */
-        LEASE_UPDATE, /* PUT lease_body() */
+        LEASE_WAIT, /* Send nothing before the time that lease_next() returns in *ret_at_ms. */
+        LEASE_READ, /* GET the Lease. */
+        LEASE_CREATE, /* POST the result of lease_format_object(). */
+        LEASE_UPDATE, /* PUT the result of lease_format_object(). */
 };
 
 enum lease_result { LEASE_DONE, LEASE_CONFLICT, LEASE_MISSING, LEASE_FAILED, LEASE_REFUSED };
 
-struct lease_seen { /* what stands in the Lease */
-        char holder[LEASE_IDENTITY_MAX]; /* "": free */
+struct lease_seen { /* The contents of a Lease, like client-go's LeaderElectionRecord. */
+        char holder[LEASE_IDENTITY_MAX]; /* holderIdentity; "" if the Lease is free. */
         char renewed[LEASE_TIME_MAX], acquired[LEASE_TIME_MAX];
         char rv[64];
         int64_t duration_s, transitions;
 };
 
-struct lease { /* read only for users */
+struct lease { /* Callers may read the fields but must not change them. */
         char identity[LEASE_IDENTITY_MAX];
         uint64_t duration_ms, renew_ms, poll_ms, retry_ms;
-        bool known, exists; /* @seen was read (or written) at least once; the object is there */
+        /* has_observed: the Lease has been read or written at least once. exists: the object exists on the
+         * server. */
+        bool known, exists;
         struct lease_seen seen;
-        uint64_t seen_ms; /* when its last change was seen */
-        uint64_t next_ms; /* nothing is sent before */
-        bool must_read; /* @seen may be out of date */
-        bool heir; /* the first look found our own identity: left over by our predecessor */
-        char token[LEASE_TIME_MAX]; /* acquireTime of our term, which no other process writes; "": none yet */
-        uint64_t sent_ms; /* when our last write was sent */
-        char sent[LEASE_TIME_MAX]; /* and its renewTime */
-        bool releasing; /* that write gave the lease up */
+        uint64_t seen_ms; /* Time at which `observed` last changed. */
+        uint64_t next_ms; /* Earliest time for the next request. */
+        bool must_read; /* `observed` may be stale, so the next request is a read. */
+        /* The first read found this process's identity, left there by the previous run of the container. */
+        bool heir;
+        /* acquireTime of this process's term, which no other process writes; "" if there is none yet. */
+        char token[LEASE_TIME_MAX];
+        uint64_t sent_ms; /* Time at which the last write was sent. */
+        char sent[LEASE_TIME_MAX]; /* renewTime of the last write. */
+        bool releasing; /* The last write released the Lease. */
         bool held;
-        uint64_t until_ms; /* while held: our lease is over */
+        /* Time at which this process's lease expires; only meaningful while `held` is true. */
+        uint64_t until_ms;
 };
 
-/* 0, or -EINVAL: no identity, or a renewal interval that leaves no time. Zero in @conf takes the default in brackets. */
+/* Initializes @l. A field of @conf that is 0 takes the default shown in brackets. Returns 0, or -EINVAL if
+ * the identity is empty or the renewal interval is too long for the duration. */
 int lease_init(struct lease *l, const struct lease_conf *conf, uint64_t now_ms) MUST_CHECK;
 
-/* What to do now. @ret_at_ms: for LEASE_WAIT when to ask again. */
+/* Returns the request to send now. For LEASE_WAIT, *ret_at_ms is the time at which to call again. */
 enum lease_do lease_next(const struct lease *l, uint64_t now_ms, uint64_t *ret_at_ms);
 
-/* The Lease as the API server gave it; NULL: there is none. Fields of a wrong type read as absent. */
+/* Processes the result of a read. @json is the Lease from the API server, or NULL if the Lease does not
+ * exist. Fields of the wrong type are treated as absent. */
 void lease_saw(struct lease *l, const cJSON *json, uint64_t now_ms);
-/* The object is lost, and who held it last may not know. Its holder may write it again; to all others it is held by
- * somebody for as long as a lease runs. */
+/* Records that the object was deleted, which its last holder may not know yet. If this process is the holder,
+ * it may write the object again. Otherwise the lease is treated as held by an unknown process for one lease
+ * duration. */
 void lease_gone(struct lease *l, uint64_t now_ms);
-/* Reading failed. */
+/* Records a failed read and schedules a retry. */
 void lease_read_failed(struct lease *l, uint64_t now_ms);
-void lease_read_at(struct lease *l, uint64_t at_ms); /* the next thing to do, and not before */
+/* Makes the next request a read, no earlier than @at_ms. */
+void lease_read_at(struct lease *l, uint64_t at_ms);
 
-/* The body of the write that lease_next() asked for; @now_ms is kept as the start of the lease, @wall_us (since 1970)
- * is only text for others. @release: gives it up instead. */
+/* Appends the body for the write that lease_next() requested. @now_ms is saved as the start of the lease
+ * period. @wall_us (Unix time in microseconds) is only used for the timestamps that other readers see. If
+ * @release is true, the write releases the Lease instead of acquiring or renewing it. */
 void lease_body(struct lease *l, struct buf *out, const char *ns, const char *name, uint64_t now_ms,
         int64_t wall_us, bool release);
-/* Its spec alone, to be kept in another object. */
+/* Like lease_format_object(), but appends only the spec, for storing in another object. */
 void lease_spec(struct lease *l, struct buf *out, uint64_t now_ms, int64_t wall_us, bool release);
-/* The answer to that write. @json: the object in the answer of a LEASE_DONE (its resourceVersion is the next
- * precondition); may be NULL. */
+/* Processes the response to a write. For LEASE_DONE, @json is the returned object, whose resourceVersion is
+ * the precondition for the next write. @json may be NULL. */
 void lease_wrote(struct lease *l, enum lease_result result, const cJSON *json, uint64_t now_ms);
 
 bool lease_is_held(const struct lease *l, uint64_t now_ms);
-/* A request that may take @request_ms would end while the lease still runs. */
+/* True if the lease is held and would still be valid at the end of a request that takes @request_ms. */
 bool lease_may_write(const struct lease *l, uint64_t now_ms, unsigned request_ms);
-/* When lease_is_held() turns false unless renewed; UINT64_MAX when not held. */
+/* Returns the time at which lease_is_held() becomes false unless the lease is renewed, or UINT64_MAX if the
+ * lease is not held. */
 uint64_t lease_until(const struct lease *l);

@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements lock.h with two lease.h state machines, one for the Lease and one for the annotation lock. Pure:
+ * no I/O, clock or logging. */
 #include "controller/leader/lock.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#define LOOK_MS      60000 /* between two looks at the Lease while another lock counts */
-#define PAUSE_MS     1000 /* the same while it is refused, and as long as it has been */
+/* Interval between reads of the Lease while the annotation lock or no lock is in use. */
+#define LOOK_MS 60000
+/* Until a fallback is chosen, a denied request is retried after as long as the denial has lasted, within
+ * these two bounds. */
+#define PAUSE_MS     1000
 #define PAUSE_MAX_MS 4000
-#define UNSAID_MS    5000 /* see lacks() */
+/* Denial time after which a process falls back if there is no Lease marker; see note_denial(). */
+#define UNSAID_MS 5000
 
 int locks_init(struct locks *l, const char *identity, uint64_t now_ms)
 {
@@ -21,7 +26,7 @@ int locks_init(struct locks *l, const char *identity, uint64_t now_ms)
         return r < 0 ? r : lease_init(&l->record, &conf, now_ms);
 }
 
-/* Just read, and in the hands of somebody else. */
+/* True if another process holds @lock. Only valid directly after @lock was read. */
 static bool is_taken(const struct lease *lock, uint64_t now_ms)
 {
         uint64_t at_ms;
@@ -33,7 +38,8 @@ static void forget_record(struct locks *l, uint64_t now_ms)
 {
         const struct lease_conf conf = { .identity = l->lease.identity };
 
-        (void)!lease_init(&l->record, &conf, now_ms); /* worked before */
+        /* Cannot fail, because the same identity was accepted before. */
+        (void)!lease_init(&l->record, &conf, now_ms);
         l->by_record = false;
 }
 
@@ -44,14 +50,16 @@ static void lead_by_lease(struct locks *l, uint64_t now_ms)
         l->unguarded = false;
 }
 
-/* Somebody with our role did: if it is refused to us, then not for long. */
+/* Restarts the denial timers of the Lease. Called on evidence that another process with the same role can use
+ * the Lease, which means that any denial is transient. */
 static void others_may_lease(struct locks *l)
 {
         l->reading.for_ms = l->reading.last_ms = 0;
         l->writing.for_ms = l->writing.last_ms = 0;
 }
 
-/* Other things are refused as well. */
+/* Called when other requests fail too, so that the recent denials are no evidence about individual
+ * permissions. */
 static void doubt(struct locks *l)
 {
         right_doubted(&l->reading);
@@ -59,20 +67,22 @@ static void doubt(struct locks *l)
         right_doubted(&l->states);
 }
 
-/* When to ask again for what was refused. */
+/* Returns the time at which to retry a denied request. */
 static uint64_t again_ms(const struct right *r, uint64_t now_ms)
 {
         return now_ms + MIN(MAX(r->for_ms, (uint64_t)PAUSE_MS), (uint64_t)PAUSE_MAX_MS);
 }
 
-/* The right was refused just now, while others of the same role were granted. Where nobody has left word that the Lease counts,
- * nobody leads by it, as far as can be known, and some seconds will do: a start under MetalLB's roles gives out addresses soon. */
+/* Records that @r was denied while other requests of the same role were granted, and returns true if the
+ * permission should be treated as missing. Without the Lease marker, no process is known to lead by the
+ * Lease, so a few seconds of denials are enough. That lets a controller that starts under upstream MetalLB's
+ * roles assign IPs soon. */
 static bool lacks(const struct locks *l, struct right *r, uint64_t now_ms)
 {
         return right_refused(r, now_ms) || (!l->lease_counts && !r->worked && r->for_ms >= UNSAID_MS);
 }
 
-/* ---- the Lease ---- */
+/* ---- Lease ---- */
 
 static void lease_refused(struct locks *l, struct right *right, uint64_t now_ms)
 {
@@ -80,7 +90,8 @@ static void lease_refused(struct locks *l, struct right *right, uint64_t now_ms)
 
         l->refused = right;
         lease_read_at(&l->lease, is_other ? now_ms + LOOK_MS : again_ms(right, now_ms));
-        /* A holder has no time for anything but the next try. */
+        /* Check the annotation next, unless it is already the lock or this process holds the Lease. A holder
+         * needs its remaining time for retrying the renewal. */
         if (!l->by_record && !lease_is_held(&l->lease, now_ms))
                 l->question = LOCKS_ON_STATE;
 }
@@ -111,7 +122,7 @@ static void took_lease(
         }
 }
 
-/* ---- the record ---- */
+/* ---- annotation lock ---- */
 
 static const cJSON *find_state(const cJSON *list)
 {
@@ -123,7 +134,8 @@ static const cJSON *find_state(const cJSON *list)
         return NULL;
 }
 
-/* The record as a Lease has it, NULL where there is none. 0 or -ENOMEM. */
+/* Parses the annotation of @confstate. *ret is the leader record wrapped as a Lease object, or NULL if the
+ * annotation is absent or holds the Lease marker. Returns 0 or -ENOMEM. */
 static int record_of(cJSON **ret, const cJSON *state, bool *ret_lease_counts)
 {
         const cJSON *all = json_at(state, "metadata.annotations");
@@ -138,7 +150,7 @@ static int record_of(cJSON **ret, const cJSON *state, bool *ret_lease_counts)
         lease = cJSON_CreateObject();
         if (!lease || json_parse(&spec, text, strlen(text)) == -ENOMEM)
                 return -ENOMEM;
-        if (spec) /* what cannot be read is held by nobody */
+        if (spec) /* A record that cannot be parsed counts as having no holder. */
                 cJSON_AddItemToObject(lease, "spec", spec);
         *ret = TAKE(lease);
         return 0;
@@ -151,23 +163,27 @@ static void keep_version(struct locks *l, const cJSON *state)
 
 static void lead_without_lease(struct locks *l, bool by_record, uint64_t now_ms)
 {
-        if (!l->by_record && !l->unguarded) /* it was asked for a moment ago */
+        /* The Lease was requested a moment ago, so postpone the next attempt. */
+        if (!l->by_record && !l->unguarded)
                 lease_read_at(&l->lease, now_ms + LOOK_MS);
         l->by_record = by_record;
-        l->unguarded |= !by_record; /* until the record is ours, or somebody else's */
+        l->unguarded |= !by_record; /* Stays set until this or another process holds the annotation lock. */
 }
 
 static void saw_record(struct locks *l, const cJSON *record, uint64_t now_ms)
 {
         if (record || !l->record.exists)
                 lease_saw(&l->record, record, now_ms);
-        else /* the object goes with the last Pod that owns it */
+        /* The record has vanished: the ConfigurationState is garbage-collected with the last Pod that owns
+         * it. */
+        else
                 lease_gone(&l->record, now_ms);
         if (is_taken(&l->record, now_ms))
                 l->unguarded = false;
 }
 
-/* Gives it back again if it is still ours. */
+/* Handles the read after a conflicting release. If this process still holds the annotation lock, the release
+ * is sent again. */
 static void read_at_end(struct locks *l, const cJSON *state)
 {
         CLEANUP(json_deletep) cJSON *record = NULL;
@@ -179,7 +195,8 @@ static void read_at_end(struct locks *l, const cJSON *state)
                 strcmp(json_str_at(record, "spec.holderIdentity", ""), l->record.identity) == 0;
 }
 
-/* @is_refused: the Lease, just before. */
+/* Handles the result of reading the ConfigurationState. @lease_was_denied is true if this read follows a
+ * denied request for the Lease. */
 static void read_state(
         struct locks *l, bool is_refused, enum lease_result result, const cJSON *json, uint64_t now_ms)
 {
@@ -188,7 +205,7 @@ static void read_state(
         const cJSON *state = find_state(json);
 
         if (!l->by_record && !lease_is_held(&l->lease, now_ms))
-                forget_record(l, now_ms); /* what was known is of another time */
+                forget_record(l, now_ms); /* The earlier observations of the annotation are stale. */
         if (result == LEASE_REFUSED) {
                 l->question = LOCKS_ON_POOLS;
                 lease_read_at(&l->record, again_ms(&l->states, now_ms));
@@ -227,7 +244,8 @@ static void wrote_state(struct locks *l, enum lease_result result, const cJSON *
                         return;
                 }
                 l->unguarded = false;
-                (void)!record_of(&record, json, &lease_counts); /* without it, it is read again */
+                /* If this fails, record stays NULL and the annotation is read again. */
+                (void)!record_of(&record, json, &lease_counts);
         }
         l->owes = l->ending && result == LEASE_CONFLICT;
         lease_wrote(&l->record, result, record, now_ms);
@@ -237,7 +255,8 @@ static void wrote_state(struct locks *l, enum lease_result result, const cJSON *
         }
 }
 
-/* The ConfigurationState was refused: by an API server that refuses everything, or for want of the right? */
+/* Handles the result of listing pools after the ConfigurationState was denied. The result shows whether the
+ * API server denies everything or only this permission is missing. */
 static void took_pools(struct locks *l, enum lease_result result, uint64_t now_ms)
 {
         bool is_missing;
@@ -256,7 +275,7 @@ static void took_pools(struct locks *l, enum lease_result result, uint64_t now_m
         }
 }
 
-/* ---- the interface ---- */
+/* ---- public functions ---- */
 
 static struct locks_ask ask(enum locks_on on, enum lease_do what)
 {
@@ -268,7 +287,7 @@ static struct locks_ask write_state(const struct locks *l)
         return ask(LOCKS_ON_STATE, l->rv[0] != '\0' ? LEASE_UPDATE : LEASE_CREATE);
 }
 
-/* What the record asks for, while it counts. */
+/* Returns the next request for the annotation lock. */
 static struct locks_ask next_of_record(const struct locks *l, uint64_t now_ms, uint64_t *ret_at_ms)
 {
         enum lease_do what = lease_next(&l->record, now_ms, ret_at_ms);
@@ -286,14 +305,16 @@ struct locks_ask locks_next(struct locks *l, uint64_t now_ms, uint64_t *ret_at_m
         if (l->ending && l->lease.held)
                 return ask(LOCKS_ON_LEASE, LEASE_UPDATE);
         if (l->record.held && (l->ending || (!l->by_record && !held)))
-                return write_state(l); /* given back */
+                return write_state(l); /* Release the annotation lock. */
         if (l->ending)
                 return l->owes ? ask(LOCKS_ON_STATE, LEASE_READ) : ask(LOCKS_ON_LEASE, LEASE_WAIT);
         if (l->question != LOCKS_ON_LEASE)
                 return next;
         l->is_clear &= held;
         next.what = LEASE_WAIT;
-        if (held && !l->is_clear) /* before the next renewal, which a slow server needs all its time for */
+        /* Deal with the annotation before the next renewal, because on a slow server the renewals take up all
+         * the time. */
+        if (held && !l->is_clear)
                 next = next_of_record(l, now_ms, &record_ms);
         if (next.what == LEASE_WAIT)
                 next = ask(LOCKS_ON_LEASE, lease_next(&l->lease, now_ms, &lease_ms));
@@ -302,7 +323,8 @@ struct locks_ask locks_next(struct locks *l, uint64_t now_ms, uint64_t *ret_at_m
         if (next.what != LEASE_WAIT)
                 return next;
         *ret_at_ms = MIN(lease_ms, record_ms);
-        for (int i = 0; i < 2; i++) { /* leading may end then */
+        for (int i = 0; i < 2; i++) {
+                /* Also wake up when either lock expires, because leadership may end then. */
                 uint64_t until_ms = lease_until(i ? &l->record : &l->lease);
 
                 if (until_ms > now_ms)

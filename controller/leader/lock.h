@@ -1,30 +1,42 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* locks - whether this process leads: by the Lease; where the role has no Leases, as MetalLB's own, by the same record in an
- * annotation of the ConfigurationState; where it may not write that either, by none.
+/* lock - chooses the leader election lock and decides whether this process leads.
  *
- * Pure: what to ask next comes out, answers and both clocks come in.
+ * The preferred lock is the Lease. If the role does not allow Leases (upstream MetalLB's role does not), the
+ * same leader record is stored in an annotation of the ConfigurationState: the annotation lock. If the role
+ * does not allow that either, the process leads without a lock.
  *
- * Two processes may go by different locks, while roles are replaced or because one is refused in passing. They meet in that
- * annotation, whose every change has the resourceVersion as precondition:
- *  - Who got the Lease looks there next, leads once no record of another one stands there any more, and leaves word that the
- *    Lease counts.
- *  - Who is refused the Lease leads by the record: at once where there is one, since then nobody leads by the Lease; after some
- *    seconds where there is neither a record nor that word; else only when the right is known to be missing
- *    (common/kube/permission.h). By then every Lease that was held has run out.
- * Who goes by the record, or by nothing, asks for the Lease again every minute, and goes by that as soon as it may. */
+ * Pure: responses and both clocks are passed as arguments, and the output is the next request to send.
+ *
+ * Two processes can end up using different locks, while roles are being replaced or because one process is
+ * denied temporarily. They coordinate through the annotation, which is only ever written with a
+ * resourceVersion precondition:
+ * - A process that acquires the Lease reads the annotation next. The process leads once the annotation holds
+ *   no valid record of another process, and sets the annotation to the Lease marker, which says that the
+ *   Lease is the lock in use.
+ * - A process that is denied the Lease uses the annotation lock. It switches immediately if the annotation
+ *   holds a record, because no process leads by the Lease in that case. It switches after a few seconds if
+ *   there is neither a record nor the marker. If the marker is present, it switches only when the permission
+ *   is known to be missing (common/kube/permission.h); by then, any Lease that was held has expired.
+ *
+ * A process that uses the annotation lock or no lock tries the Lease again every minute, and switches to the
+ * Lease as soon as that is allowed. */
 #include "common/kube/permission.h"
 #include "controller/leader/lease.h"
 
 #define LOCKS_LEASE      "metallb-controller"
-#define LOCKS_STATE      "controller" /* the ConfigurationState */
+#define LOCKS_STATE      "controller" /* Name of the ConfigurationState that carries the annotation. */
 #define LOCKS_ANNOTATION "metallb.io/leader"
-#define LOCKS_BY_LEASE   "leases/" LOCKS_LEASE /* its text where the Lease counts; else the spec of a Lease */
+/* Annotation value that says that the Lease is the lock in use. Any other value is a leader record: a Lease
+ * spec in JSON. */
+#define LOCKS_BY_LEASE "leases/" LOCKS_LEASE
 
 enum locks_on {
-        LOCKS_ON_LEASE, /* GET, POST, PUT */
-        LOCKS_ON_STATE, /* list it alone, POST, PATCH: what our own role may, too */
-        LOCKS_ON_POOLS, /* list one: whether the API server grants anything */
+        LOCKS_ON_LEASE, /* The Lease: GET, POST or PUT. */
+        /* The ConfigurationState: list by name, POST or PATCH. This project's own role allows these verbs
+         * too. */
+        LOCKS_ON_STATE,
+        LOCKS_ON_POOLS, /* List one IPAddressPool, to test whether the API server grants any request. */
 };
 
 struct locks_ask {
@@ -32,36 +44,41 @@ struct locks_ask {
         enum lease_do what;
 };
 
-struct locks { /* read only for users */
+struct locks { /* Callers may read the fields but must not change them. */
         struct lease lease, record;
-        struct right reading, writing; /* Leases */
-        struct right *refused; /* the one of them that was refused last */
+        struct right reading, writing; /* Denial history for reading and for writing the Lease. */
+        struct right *refused; /* Whichever of those two permissions was denied most recently. */
         struct right states;
-        char rv[64]; /* of the ConfigurationState; "": there was none */
-        enum locks_on question; /* to be asked next; LOCKS_ON_LEASE: none */
-        bool lease_counts; /* so somebody had left word, at the last look */
-        bool by_record; /* that is the lock */
-        bool is_clear; /* the Lease is ours, and no record stands against it */
-        bool unguarded; /* leads without a lock */
-        bool removes; /* the write under way leaves word that the Lease counts */
+        char rv[64]; /* resourceVersion of the ConfigurationState; "" if the object did not exist. */
+        /* Resource to read next in order to diagnose a denial; LEADER_LOCK_ON_LEASE if there is none. */
+        enum locks_on question;
+        bool lease_counts; /* The annotation held the Lease marker at the last read. */
+        bool by_record; /* The annotation is the lock in use. */
+        bool is_clear; /* This process holds the Lease, and the annotation holds no competing record. */
+        bool unguarded; /* This process leads without a lock. */
+        bool removes; /* The write in flight sets the annotation to the Lease marker. */
         bool ending;
-        bool owes; /* the record could not be given back: another write came between */
+        bool owes; /* Releasing the annotation lock conflicted with another write and must be retried. */
 };
 
-int locks_init(struct locks *l, const char *identity, uint64_t now_ms) MUST_CHECK; /* as lease_init() */
+/* Returns the same codes as lease_init(). */
+int locks_init(struct locks *l, const char *identity, uint64_t now_ms) MUST_CHECK;
 
-/* What to send now; LEASE_WAIT: nothing before *ret_at_ms. */
+/* Returns the request to send now. If the action is LEASE_WAIT, there is nothing to send before
+ * *ret_at_ms. */
 struct locks_ask locks_next(struct locks *l, uint64_t now_ms, uint64_t *ret_at_ms);
-/* The body of a write; clocks as for lease_body(). */
+/* Appends the body for the write @op. @now_ms and @wall_us are as for lease_format_object(). */
 void locks_body(struct locks *l, struct locks_ask ask, struct buf *out, const char *ns, uint64_t now_ms,
         int64_t wall_us);
-/* The answer. @json: its body, NULL: none that can be read. */
+/* Processes the response to @op. @json is the response body, or NULL if there is none or it cannot be
+ * parsed. */
 void locks_took(
         struct locks *l, struct locks_ask ask, enum lease_result result, const cJSON *json, uint64_t now_ms);
 
-/* This process leads, and will for @for_ms more. */
+/* True if this process leads now and will still lead after @for_ms. */
 bool locks_may_write(const struct locks *l, uint64_t now_ms, unsigned for_ms);
-/* Who leads instead, as far as it was seen; "": nobody known. */
+/* Returns the identity of the other process that was last seen holding the lock, or "" if none is known. */
 const char *locks_holder(const struct locks *l, uint64_t now_ms);
-/* Leads no more; locks_next() gives back what is held, then waits for ever. */
+/* Stops leading. leader_lock_next() then returns the requests that release any held lock, and after that
+ * LEASE_WAIT forever. */
 void locks_end(struct locks *l);
