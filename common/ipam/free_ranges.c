@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_space - the free space of one pool: spans ordered by (range, address), both ends of each usable. Pure.
+/* Tracks the free addresses of one pool as intervals, sorted by (position of the range in the spec, address).
+ * Both ends of each interval are allocatable. Pure: no I/O, clock or logging.
  *
- * avoidBuggyIPs never costs a scan: buggy addresses may lie inside a span, but its ends are trimmed, and of two
- * neighbours in IPv4 (.255, .0) at most two steps lead to a usable one. */
+ * avoidBuggyIPs never requires a scan. An interval may contain buggy addresses (IPv4 addresses that end in .0
+ * or .255), but they are trimmed from its ends. At most two buggy addresses are adjacent, so trimming takes
+ * at most two steps. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -36,7 +38,7 @@ static bool is_buggy(const struct ipam_def *d, enum ip_family family, struct u12
         return d->avoid_buggy && family == IP_V4 && ((at.lo & 0xff) == 0 || (at.lo & 0xff) == 0xff);
 }
 
-/* Moves both ends inwards to usable addresses; false when there is none. */
+/* Moves both ends inwards past buggy addresses. Returns false if the interval has no usable address. */
 static bool trim(const struct ipam_def *d, enum ip_family family, struct u128 *first, struct u128 *last)
 {
         while (is_buggy(d, family, *first)) {
@@ -44,7 +46,7 @@ static bool trim(const struct ipam_def *d, enum ip_family family, struct u128 *f
                         return false;
                 *first = u128_add(*first, u128_of(1));
         }
-        while (is_buggy(d, family, *last)) /* stops at @first, which is usable */
+        while (is_buggy(d, family, *last)) /* Ends at @first at the latest, which is usable. */
                 *last = u128_sub(*last, u128_of(1));
         return true;
 }
@@ -71,7 +73,8 @@ static int ip_key_cmp(const void *key, struct tree_node *node)
         return ip_order(key, &container_of(node, struct ipam_hold, by_ip)->ip);
 }
 
-/* Four sorted sources of addresses that cannot be handed out, read side by side. */
+/* Iterator that merges four sorted lists of addresses which cannot be allocated: allocations, reservations by
+ * Services, node addresses, and ranges reserved by the pool. */
 struct blockers {
         enum ip_family family;
         struct tree_node *held, *used;
@@ -81,7 +84,7 @@ struct blockers {
         size_t i_reserved, n_reserved;
 };
 
-/* The first of @nodes that is not below @ip. */
+/* Returns the index of the first entry of @nodes that is not below @ip. */
 static size_t first_node(const struct ip *nodes, size_t n, const struct ip *ip)
 {
         size_t lo = 0, hi = n;
@@ -117,7 +120,8 @@ static struct blockers blockers_from(const struct ipam *m, const struct ipam_def
         return b;
 }
 
-/* The blocker with the lowest start, removed from its source; false when none is left of this family. */
+/* Stores the blocked interval with the lowest start in @ret and advances past it. Returns false if none of
+ * this family is left. */
 static bool blockers_next(struct blockers *b, struct ipam_bounds *ret)
 {
         const struct ip *held = b->held ? &container_of(b->held, struct ipam_hold, by_ip)->ip : NULL;
@@ -157,7 +161,8 @@ static int emit(const struct ipam_def *d, const struct ipam_range *r, struct u12
         if (!c)
                 return -ENOMEM;
         c->span = (struct ipam_span){ .first = first, .last = last, .order = r->order };
-        (void)tree_insert(free_, &c->span.node, span_cmp); /* spans are disjoint */
+        /* Cannot collide, because free ranges are disjoint. */
+        (void)tree_insert(free_, &c->span.node, span_cmp);
         *n_free = u128_add_sat(*n_free, span_usable(d, r->family, first, last));
         return 0;
 }
@@ -209,7 +214,7 @@ bool space_first(const struct ipam_pool *p, size_t f, struct ip *ret)
         return true;
 }
 
-/* The span that holds @at, or NULL. */
+/* Returns the free range that contains @ip, or NULL. */
 static struct ipam_span *span_at(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
         const struct ipam_range *r = pool_range_at(m, ip);
@@ -228,8 +233,8 @@ bool space_splits(const struct ipam *m, const struct ipam_pool *p, const struct 
         return s && u128_cmp(s->first, at) < 0 && u128_cmp(at, s->last) < 0;
 }
 
-/* The order in the tree stays: the start moves inside the span only. Both ends are usable, so trimming stops at the
- * other one. */
+/* Removes the first address of @s. The tree order stays valid, because the start only moves within the range.
+ * Trimming stops at the last address at the latest, because that address is usable. */
 static void take_first_of(struct ipam_pool *p, size_t f, struct ipam_span *s)
 {
         if (u128_cmp(s->first, s->last) == 0) {
@@ -269,10 +274,11 @@ void space_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union 
         *spare = NULL;
         *high = (struct ipam_span){ .first = u128_add(at, one), .last = last, .order = s->order };
         (void)trim(p->def, ip->family, &high->first, &high->last);
-        (void)tree_insert(&p->free[f], &high->node, span_cmp); /* disjoint from all others */
+        /* Cannot collide, because free ranges are disjoint. */
+        (void)tree_insert(&p->free[f], &high->node, span_cmp);
 }
 
-/* Nothing usable lies between @low and @high. */
+/* True if there is no usable address between @low and @high. */
 static bool are_neighbours(const struct ipam_def *d, enum ip_family family, struct u128 low, struct u128 high)
 {
         do
@@ -296,7 +302,8 @@ void space_give(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union 
         }
         p->n_free[f] = u128_add(p->n_free[f], u128_of(1));
         *s = (struct ipam_span){ .first = at, .last = at, .order = r->order };
-        (void)tree_insert(&p->free[f], &s->node, span_cmp); /* it was not free before */
+        /* Cannot collide, because the address was not free before. */
+        (void)tree_insert(&p->free[f], &s->node, span_cmp);
         n = tree_prev(&s->node);
         low = n ? container_of(n, struct ipam_span, node) : NULL;
         if (low && low->order == s->order && are_neighbours(p->def, ip->family, low->last, s->first)) {

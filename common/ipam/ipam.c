@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam - Services and what they hold. Pure.
+/* Implements the registry of Services and their allocations. Pure: no I/O, clock or logging.
  *
- * Everything that changes a holding goes through svc_set(): it takes all the memory it may need first, and then edits
- * without a way to fail. */
+ * Changes to a Service's addresses go through ipam_svc_assign(). It first allocates all the memory that it
+ * may need, and then applies the change in steps that cannot fail. */
 #include "common/ipam/ipam.h"
 
 #include <errno.h>
@@ -37,7 +37,7 @@ struct ipam *ipam_free(struct ipam *m)
         return NULL;
 }
 
-/* Names that differ in their last digits get buckets side by side, which is what caches like. */
+/* Keys that differ only in their last digits hash to adjacent buckets, which improves cache locality. */
 static uint32_t hash_key(const char *key)
 {
         uint32_t h = 0;
@@ -104,8 +104,9 @@ int svc_cmp_age(const struct ipam_svc *a, const struct ipam_svc *b)
         return strcmp(a->key, b->key);
 }
 
-/* Those that hold something come first: they may need it confirmed before others choose. So do those that can have again what
- * they lost. */
+/* Orders the dirty Services. Services that own an address come first, because their addresses may need to be
+ * confirmed before other Services choose. Services whose previous address is available again have the same
+ * priority. */
 static int touch_cmp(struct tree_node *a, struct tree_node *b)
 {
         const struct ipam_svc *x = container_of(a, struct ipam_svc, by_touch);
@@ -146,7 +147,8 @@ void svc_touch(struct ipam *m, struct ipam_svc *s)
         svc_untouch(m, s);
         s->is_touched = true;
         s->touched_first = s->slot[0].hold || can_return(m, s);
-        (void)tree_insert(&m->touched, &s->by_touch, touch_cmp); /* keys are unique */
+        /* Cannot collide, because keys are unique. */
+        (void)tree_insert(&m->touched, &s->by_touch, touch_cmp);
 }
 
 void svc_untouch(struct ipam *m, struct ipam_svc *s)
@@ -156,7 +158,7 @@ void svc_untouch(struct ipam *m, struct ipam_svc *s)
         s->is_touched = false;
 }
 
-/* The two searches of every allocation, with the comparison inlined. */
+/* This lookup and alloc_insert() run on every allocation, so both inline the comparison. */
 struct ipam_hold *hold_find(const struct ipam *m, const struct ip *ip)
 {
         for (struct tree_node *n = m->held.root; n;) {
@@ -170,14 +172,16 @@ struct ipam_hold *hold_find(const struct ipam *m, const struct ip *ip)
         return NULL;
 }
 
-/* Links @h behind the one that was inserted last, if that is its place: addresses mostly come in their order. */
+/* Links @h directly after the last inserted allocation if it belongs there, and returns false otherwise. This
+ * usually saves the search, because most addresses are allocated in ascending order. */
 static bool hold_insert_behind(struct ipam *m, struct ipam_hold *h)
 {
         struct ipam_hold *last = m->last_hold, *next = m->behind_last;
 
         if (!last || ip_order(&h->ip, &last->ip) < 0 || (next && ip_order(&h->ip, &next->ip) > 0))
                 return false;
-        if (last->by_ip.child[1]) /* then the next one is below it, and has nothing on its left */
+        /* If @last has a right subtree, its successor is in that subtree and has no left child. */
+        if (last->by_ip.child[1])
                 tree_link(&m->held, &h->by_ip, &next->by_ip, 0);
         else
                 tree_link(&m->held, &h->by_ip, &last->by_ip, 1);
@@ -185,7 +189,7 @@ static bool hold_insert_behind(struct ipam *m, struct ipam_hold *h)
         return true;
 }
 
-/* The address is not there. */
+/* The address of @h must not be in the tree yet. */
 static void hold_insert(struct ipam *m, struct ipam_hold *h)
 {
         struct tree_node *parent = NULL, *next;
@@ -218,7 +222,7 @@ struct ipam_slot *svc_slot_on(struct ipam_svc *s, const struct ipam_hold *h)
         return NULL;
 }
 
-/* Out of the tree and back to the pool's free space. */
+/* Removes @h from the tree and returns its address to the pool's free ranges. */
 static void hold_remove(struct ipam *m, struct ipam_hold *h)
 {
         struct ipam_pool *p = h->pool;
@@ -229,7 +233,7 @@ static void hold_remove(struct ipam *m, struct ipam_hold *h)
         wait_event(m, p, &ip);
 }
 
-/* @s was the last on it. */
+/* Releases @h after its last owner @s has been removed. Starts the reuse delay if one applies. */
 static void hold_free_up(struct ipam *m, const struct ipam_svc *s, struct ipam_hold *h, uint64_t now_ms)
 {
         group_unlink(h);
@@ -280,7 +284,8 @@ void ipam_tick(struct ipam *m, uint64_t now_ms)
                 former_tick(m, now_ms);
 }
 
-/* A Service counts once in a pool, also with both addresses from it. */
+/* Adds @delta to the Service count of the slot's pool. A Service counts once per pool, even if both its
+ * addresses are from that pool. */
 static void count_service(struct ipam *m, const struct ipam_slot *u, size_t by)
 {
         const struct ipam_svc *s = u->svc;
@@ -340,7 +345,8 @@ void hold_drop(struct ipam *m, struct ipam_hold *h)
                 svc_touch(m, s);
                 slot_detach(m, u);
                 remember(s, &h->ip);
-                if (u == &s->slot[0] && s->slot[1].hold) { /* slots are filled from the front */
+                if (u == &s->slot[0] && s->slot[1].hold) {
+                        /* Move the remaining address to slot[0], which must be filled first. */
                         struct ipam_hold *other = s->slot[1].hold;
 
                         slot_detach(m, &s->slot[1]);
@@ -352,15 +358,16 @@ void hold_drop(struct ipam *m, struct ipam_hold *h)
         free(container_of(h, union ipam_cell, hold));
 }
 
-/* ---- svc_set: first all memory, then edits that cannot fail ---- */
+/* ---- ipam_svc_assign(): allocate all memory first, then apply changes that cannot fail ---- */
 
 struct change {
         struct ipam_svc *svc, *new_svc;
         struct ipam_group *group;
-        bool has_group; /* a reference is held */
+        bool has_group; /* This struct owns a reference to @group. */
         uint32_t *ports;
-        bool same_sharing; /* group and ports stay */
-        struct ipam_hold *hold[2]; /* that are there already */
+        bool same_sharing; /* The share group and the ports do not change. */
+        /* Existing allocations of the new addresses; NULL where one must be created. */
+        struct ipam_hold *hold[2];
         union ipam_cell *cell[2], *spare[2];
 };
 
@@ -457,7 +464,7 @@ static struct ipam_hold *hold_new(
         return h;
 }
 
-/* The key pair that all users of @h have in common, after one of them changed. */
+/* Moves @h to the share group @g, which all its owners have in common, after one of the owners changed. */
 static void hold_regroup(struct ipam *m, struct ipam_hold *h, struct ipam_group *g)
 {
         if (h->group == g)
@@ -477,7 +484,8 @@ static void slots_clear(struct ipam *m, struct ipam_svc *s, struct ipam_hold *ol
         }
 }
 
-/* Who came first did not know which pool it is from (see keep_orphan()), and this one does: it is held for both. */
+/* Moves @h from an orphan placeholder to the real pool @p. The first Service to claim the address did not
+ * know its pool (see claim_orphan()), but a later Service does, and the pool then applies to both. */
 static void hold_settle(struct ipam *m, struct ipam_hold *h, struct ipam_pool *p)
 {
         size_t f = fam_index(h->ip.family);
@@ -503,7 +511,8 @@ static void slots_fill(struct ipam *m, struct change *c, const struct ipam_place
 
                 if (!h) {
                         h = hold_new(m, &to[i], &c->cell[i], &c->spare[i]);
-                } else if (h->until_ms > 0) { /* its former user is back */
+                } else if (h->until_ms > 0) {
+                        /* The last owner takes the address back during its reuse delay. */
                         cooling_unlink(m, h);
                         h->until_ms = 0;
                         h->pool->n_assigned[fam_index(h->ip.family)]++;
@@ -516,13 +525,14 @@ static void slots_fill(struct ipam *m, struct change *c, const struct ipam_place
         }
 }
 
-/* @s stood on @h before. */
+/* Call after @s was detached from @h. Releases @h if it has no owner left. */
 static void hold_left(struct ipam *m, struct ipam_svc *s, struct ipam_hold *h, uint64_t now_ms)
 {
         if (!h->users)
                 hold_free_up(m, s, h, now_ms);
+        /* The ports of @s on this address are free now. */
         else if (!svc_slot_on(s, h))
-                wait_event(m, h->pool, &h->ip); /* its ports are free */
+                wait_event(m, h->pool, &h->ip);
 }
 
 static bool has_family(const struct ipam_svc *s, uint8_t family)
@@ -531,7 +541,8 @@ static bool has_family(const struct ipam_svc *s, uint8_t family)
                 (s->slot[1].hold && s->slot[1].hold->ip.family == family);
 }
 
-/* New addresses are taken before old ones are given back: spans that grow together would need other cells. */
+/* Takes the new addresses before releasing the old ones. Releasing first could merge free ranges, and taking
+ * an address might then need a spare cell that was not prepared. */
 static void change_slots(
         struct ipam *m, struct change *c, const struct ipam_place *to, size_t n, uint64_t now_ms)
 {
@@ -563,14 +574,14 @@ static void change_keys(struct ipam *m, struct change *c, const struct request *
 {
         struct ipam_svc *s = c->svc;
 
-        wait_remove(m, s); /* others in its line have these keys */
+        wait_remove(m, s); /* All Services in a wait queue must have the same keys. */
         free(s->ports);
         s->group = c->group;
         s->ports = TAKE(c->ports);
         s->n_ports = s->group ? (uint32_t)q->n_ports : 0;
         c->has_group = false;
         for (size_t i = 0; i < 2 && s->slot[i].hold; i++)
-                wait_event(m, s->slot[i].hold->pool, &s->slot[i].hold->ip); /* a port may be free now */
+                wait_event(m, s->slot[i].hold->pool, &s->slot[i].hold->ip); /* A port may have become free. */
 }
 
 static void change_commit(struct ipam *m, struct change *c, const struct request *q,
@@ -583,7 +594,7 @@ static void change_commit(struct ipam *m, struct change *c, const struct request
         if (c->new_svc)
                 svc_insert(m, s);
         c->new_svc = NULL;
-        if (s->created_s != q->created_s) { /* new, or made again under the same name */
+        if (s->created_s != q->created_s) { /* The Service is new, or was recreated under the same name. */
                 svc_untouch(m, s);
                 wait_remove(m, s);
                 s->created_s = q->created_s;
@@ -613,7 +624,7 @@ int svc_set(struct ipam_svc **s, struct ipam *m, const struct request *q, const 
         return r;
 }
 
-struct exchange { /* one of its members */
+struct exchange { /* The prepared update for one member of a swap. */
         struct change change;
         struct ipam_place to[2];
         struct ipam_hold *old[2];
@@ -631,7 +642,8 @@ static int exchange_prepare(struct ipam *m, struct exchange *x, const struct rin
         return change_cells(m, &x->change, x->to, v->need->n_ips);
 }
 
-/* Who shared an address with another member finds it freed already. */
+/* Releases the previous addresses that have no new owner. An address that several members shared is released
+ * only once. */
 static void exchange_settle(struct ipam *m, struct exchange *x, size_t n, uint64_t now_ms)
 {
         for (size_t i = 0; i < 2 * n; i++) {
@@ -656,7 +668,9 @@ int svc_exchange(struct ipam *m, const struct ring_member *v, size_t n, uint64_t
                 slots_clear(m, v[i].svc, x[i].old);
         for (size_t i = 0; r == 0 && i < n; i++) {
                 for (size_t k = 0; k < v[i].need->n_ips;
-                        k++) /* a free one may be there by now: two share it */
+                        /* Look the address up again: an earlier member that shares it may have allocated it
+                         * by now. */
+                        k++)
                         x[i].change.hold[k] = hold_find(m, &x[i].to[k].ip);
                 slots_fill(m, &x[i].change, x[i].to, v[i].need->n_ips);
         }
@@ -669,7 +683,8 @@ int svc_exchange(struct ipam *m, const struct ring_member *v, size_t n, uint64_t
 
 /* ---- claims ---- */
 
-/* The bad pool from which the Service may go on holding @ip, or NULL. The annotation names the pool of the first address. */
+/* Returns the invalid pool under which the Service may keep @ip, or NULL. The Service's annotation names only
+ * the pool of its first address. */
 static struct ipam_pool *bad_pool_for(
         const struct ipam *m, const struct ipam_svc *s, const struct request *q, const struct ip *ip)
 {
@@ -689,12 +704,12 @@ static struct ipam_pool *bad_pool_for(
         }
         if (named)
                 return named;
-        /* After a start nobody knows what a bad pool had while it was good, and the annotation does not say where the second
-         * address of ours is from. */
+        /* After a restart, the ranges that an invalid pool had while it was valid are unknown, and the
+         * annotation does not name the pool of the second address. Assume any invalid pool in that case. */
         return !s && *q->current_pool && q->n_current == 2 ? any : NULL;
 }
 
-/* 0: @to says where; else why not. */
+/* Checks whether the Service may keep @ip. Returns 0 with @to filled in, or the reason for the rejection. */
 static enum ipam_reason keep(struct ipam *m, struct ipam_svc *s, const struct request *q, const struct ip *ip,
         struct ipam_place *to, struct ipam_refusal *why)
 {
@@ -724,7 +739,8 @@ static enum ipam_reason keep(struct ipam *m, struct ipam_svc *s, const struct re
         return reason;
 }
 
-/* After a start nobody knows whether its pool went for good, or is being replaced. 1: it may keep @ip for now, 0: not. */
+/* After a restart it is unknown whether the pool of @ip was deleted permanently or is being replaced. Returns
+ * 1 if the Service may keep @ip for the grace period, 0 if not, or -ENOMEM. */
 static int keep_orphan(
         struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_place *to, uint64_t now_ms)
 {
@@ -772,7 +788,7 @@ int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, si
         return r < 0 ? r : (int)kept;
 }
 
-/* ---- the rest of a Service's life ---- */
+/* ---- querying and removing Services ---- */
 
 bool ipam_get(const struct ipam *m, const char *key, struct ipam_held *ret)
 {
@@ -791,7 +807,7 @@ bool ipam_holds(const struct ipam *m, const char *key, const struct ip *ip)
 {
         struct ipam_held held;
 
-        (void)ipam_get(m, key, &held); /* unknown: holds nothing */
+        (void)ipam_get(m, key, &held); /* An unknown Service has no addresses. */
         return (held.n > 0 && ip_equal(ip, &held.ips[0])) || (held.n > 1 && ip_equal(ip, &held.ips[1]));
 }
 
@@ -840,7 +856,8 @@ void ipam_forget(struct ipam *m)
 {
         uint64_t delay = m->conf.reuse_delay_ms;
 
-        m->conf.reuse_delay_ms = 0; /* what cools was ours to know, and we know nothing any more */
+        /* Start no reuse delays: they are part of the state that is being discarded. */
+        m->conf.reuse_delay_ms = 0;
         ipam_tick(m, UINT64_MAX);
         for (size_t i = 0; i < m->n_buckets; i++)
                 while (m->buckets[i])

@@ -1,39 +1,57 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* ipam - who holds which address, which are free, and who waits for what.
- * Pure: no clock, log or I/O; time comes in as monotonic milliseconds. One object lives while its process leads, and is
- * edited in place. Every call is atomic: a refusal or -ENOMEM leaves everything as it was.
+/* ipam - IP address management: which Service owns which address, which addresses are free, and which
+ * Services wait for an address.
+ * Pure: no I/O, clock or logging; callers pass the time in monotonic milliseconds. One allocator exists while
+ * the process is the leader, and is modified in place. Every call is atomic: a rejected request or -ENOMEM
+ * leaves all allocations unchanged.
  *
- * Free space is kept per pool and family as a balanced tree of intervals in pool order (ranges in spec order,
- * ascending inside), so the lowest usable address costs O(log n) whatever the size of the pool.
+ * Free addresses are stored per pool and IP family in a balanced tree of intervals, in allocation order
+ * (ranges in spec order, addresses ascending within a range). Finding the lowest usable address therefore
+ * costs O(log n) for any pool size.
  *
- * Life of an allocator in a program:
- *   ipam_set_pools(), ipam_set_nodes()     at start and after every change of pools or nodes
- *   ipam_claim() for every Service         oldest first: what a status says is held (plan_claim_all() does this)
- *   ipam_claim() + ipam_allocate()         for one Service at a time (plan_service() does this)
- *   ipam_set_shown(), _external(), _theirs()   when a Service has addresses in other ways
- *   ipam_release()                         when a Service is gone
- *   ipam_woken() until NULL                after each of these: Services that must be planned again
- *   ipam_tick() at ipam_deadline()         only with one of the two times of ipam_conf
- *   ipam_forget()                          before claiming anew when another instance was the leader meanwhile
+ * Terms:
+ * - To claim is to register the addresses that a Service already has. To allocate is to choose new addresses.
+ * - To plan a Service is to reconcile it with plan_service(), see plan.h.
+ * - A pinned pool is an IPAddressPool that has spec.serviceAllocation.
+ * - A reserved address cannot be allocated although it may have no owner, for example the address of a node.
+ * - An orphaned address still has an owner, but is no longer in any pool.
+ * - A Service key is "namespace/name".
  *
- * Rules (numbers: the facts' sections as docs/differences.md cites them):
- * - A pool is usable by a Service when it is not pinned, or (its namespaces and namespace selectors are both empty, or
- *   one of them takes the Service's namespace) and (its service selectors are empty, or one matches). A pool whose
- *   namespace selectors match nothing is usable by nobody.
- * - Automatic choice: pinned pools by priority (1, 2, ...; then 0 and negative), then by name; then unpinned ones by
- *   name; only those with autoAssign. Inside a pool: the lowest free address. A Service with a sharing key prefers
- *   an address that is already held under its key, in the first of these pools where it may join.
- * - Two families come from one pool where one can serve both; else from two pools. PreferDualStack takes what a pinned
- *   pool has before it looks at unpinned ones, and then one family rather than none (its primary one first).
- * - An address is shared by Services with equal, non-empty sharing keys, equal backend keys and disjoint ports. The only
- *   user of an address may change its keys and ports freely.
- * - Who lost an address and found no other gets the same again where its turn comes to have one of that pool.
- * - Addresses of nodes, reserved ones and freed ones that still cool down are never handed out, also not on request;
- *   whoever holds one keeps it, and who had one that cools down may ask for it.
- * - Who asks for addresses keeps what it has until it can have them. Services that ask for each other's exchange them.
- * - Two pools must not overlap: the younger one (creation time, then name) is bad. A bad pool hands out nothing; what is
- *   held from it stays held. */
+ * Order of calls in a program:
+ *   ipam_set_pools(), ipam_set_nodes()   at startup and after every change of pools or nodes
+ *   ipam_claim() for every Service       oldest first, with the IPs in its status (plan_claim_all())
+ *   ipam_claim() + ipam_allocate()       for one Service at a time (plan_service())
+ *   ipam_set_pending_release(), ipam_set_external_ips(), ipam_set_foreign_ips()
+ *                                        when a Service uses addresses that are not allocated to it
+ *   ipam_release()                       when a Service is deleted
+ *   ipam_next_runnable() until NULL      after each call above: the Services to plan again
+ *   ipam_tick() at ipam_deadline()       needed only if one of the delays in ipam_conf is set
+ *   ipam_reset()                         before claiming again, if another instance led in between
+ *
+ * Allocation rules (docs/differences.md compares them with MetalLB's):
+ * - A Service may use a pool that is not pinned. It may use a pinned pool if both of these are true: the pool
+ *   has neither namespaces nor namespace selectors, or one of them matches the Service's namespace; and the
+ *   pool has no service selectors, or one of them matches the Service. No Service may use a pool whose
+ *   namespace selectors match nothing.
+ * - Automatic selection considers only pools with autoAssign: first pinned pools by priority (1, 2, ...; then
+ *   0 and negative values) and name, then unpinned pools by name. Within a pool, the lowest free address is
+ *   chosen. A Service with a sharing key prefers an address that is already allocated under that key, from
+ *   the first of these pools in which it can share one.
+ * - A dual-stack Service gets both families from one pool if possible, and otherwise from two pools.
+ *   PreferDualStack takes the addresses that a pinned pool offers before it considers unpinned pools, and
+ *   accepts a single family (the primary family first) rather than none.
+ * - Services can share an address if they have the same non-empty sharing key, the same backend key and no
+ *   port in common. The sole owner of an address may change its keys and ports freely.
+ * - A Service that lost an address and got no replacement receives the same address again when it is next
+ *   served from that pool.
+ * - Node addresses, addresses reserved by the pool, and addresses in their reuse delay are never allocated,
+ *   even on request. An existing owner keeps such an address, and the last owner of an address in its reuse
+ *   delay may request it again.
+ * - A Service that requests specific addresses keeps its current addresses until the requested ones are
+ *   available. Services that request each other's addresses swap them.
+ * - Pools must not overlap. Of two overlapping pools, the newer one (by creation time, then name) is invalid.
+ *   An invalid pool allocates nothing, but its existing allocations remain. */
 #include "common/api/pool.h"
 #include "common/ipam/request.h"
 
@@ -41,9 +59,10 @@ struct ipam;
 struct buf;
 
 struct ipam_conf {
-        uint64_t reuse_delay_ms; /* how long a freed address is kept back; 0: not at all */
-        uint64_t
-                orphan_ms; /* how long an address stays with its Service once no pool covers it; 0: not at all */
+        uint64_t reuse_delay_ms; /* Time before a released address can be allocated again; 0: no delay. */
+        /* Time for which a Service keeps an address that is no longer in any pool; 0: the address is released
+         * at once. */
+        uint64_t orphan_ms;
 };
 
 int ipam_new(struct ipam **ret, const struct ipam_conf *conf) MUST_CHECK;
@@ -52,185 +71,229 @@ DEFINE_CLEANUP(struct ipam, ipam_free);
 
 /* ---- pools and nodes ---- */
 
-/* @pools is the whole set, in any order; all that is needed is copied. 1: something changed, 0: nothing did, or
- * -ENOMEM. Held addresses follow the range that covers them now; those that no pool covers any more are dropped after
- * conf.orphan_ms, for a pool that is replaced or split may be there again by then. Every Service that this touches, and
- * everyone who waits, is then reported by ipam_woken(). */
+/* Replaces the set of pools. @pools is the complete set, in any order; all needed data is copied. Returns 1
+ * if anything changed, 0 if nothing changed, or -ENOMEM.
+ * Each allocated address moves to the pool that now contains it. An address that is in no pool is released
+ * after conf.orphan_grace_ms, because a pool that is being replaced or split may be back by then. Afterwards,
+ * ipam_next_runnable() returns every affected Service and every waiting Service. */
 int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms) MUST_CHECK;
-/* Addresses that belong to nodes. Same results. */
+/* Replaces the set of node addresses. Returns 1 if this affected a pool, 0 if not, or -ENOMEM. */
 int ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n) MUST_CHECK;
 
-#define IPAM_COUNT_MAX ((int64_t)9007199254740991) /* 2^53 - 1: exact in every JSON reader */
+#define IPAM_COUNT_MAX ((int64_t)9007199254740991) /* 2^53 - 1, which every JSON parser represents exactly. */
 
-struct ipam_counts { /* by family: [0] IPv4, [1] IPv6; each at most IPAM_COUNT_MAX */
-        int64_t capacity[2]; /* addresses of the ranges, less those that avoidBuggyIPs takes out */
-        int64_t assigned[2]; /* distinct addresses that are held */
-        int64_t available[2]; /* can be handed out now; 0 while the pool is bad */
-        int64_t withheld[2]; /* free, but of a node, reserved, or cooling down */
+/* Address counters of a pool, by family: [0] IPv4, [1] IPv6. Each is capped at IPAM_COUNT_MAX. */
+struct ipam_counts {
+        int64_t capacity[2]; /* Addresses in the pool's ranges, minus those that avoidBuggyIPs excludes. */
+        int64_t assigned[2]; /* Distinct addresses that have an owner. */
+        int64_t available[2]; /* Addresses that can be allocated now; 0 while the pool is invalid. */
+        /* Addresses without an owner that cannot be allocated, for example node addresses, addresses reserved
+         * by the pool, and addresses in their reuse delay. */
+        int64_t withheld[2];
 };
 
 struct ipam_pool_info {
-        const char *name; /* valid until the next ipam_set_pools() */
-        const char *error; /* NULL: usable; else what is wrong, naming the other pool of an overlap */
-        const char *other; /* the pool it overlaps, NULL */
+        const char *name; /* Valid until the next ipam_set_pools(). */
+        /* Why the pool is invalid (for an overlap, the message names the other pool); NULL if the pool is
+         * valid. */
+        const char *error;
+        const char *other; /* Name of the pool that this pool overlaps, or NULL. */
         bool auto_assign;
         struct ipam_counts counts;
-        size_t n_services; /* that hold something of it */
-        uint64_t stamp; /* differs whenever the counts or the error may differ */
+        size_t n_services; /* Number of Services with an address from this pool. */
+        uint64_t stamp; /* Changes whenever the counters or the error may have changed. */
 };
 
 size_t ipam_n_pools(const struct ipam *m);
-/* Some pool is only for namespaces with certain labels. */
+/* True if any pool selects namespaces by label. */
 bool ipam_asks_labels(const struct ipam *m);
-/* By position in name order, or by name: false when there is none. */
+/* Look up a pool by its position in name order, or by its name. Both return false if there is no such
+ * pool. */
 bool ipam_pool_at(const struct ipam *m, size_t i, struct ipam_pool_info *ret);
 bool ipam_pool_get(const struct ipam *m, const char *name, struct ipam_pool_info *ret);
 
-/* Some pool has this address, be it a bad one. */
+/* True if any pool contains @ip, including invalid pools. */
 bool ipam_covers(const struct ipam *m, const struct ip *ip);
-bool ipam_is_node(const struct ipam *m, const struct ip *ip); /* one of ipam_set_nodes() */
+/* True if @ip was passed to ipam_set_nodes(). */
+bool ipam_is_node(const struct ipam *m, const struct ip *ip);
 
-/* ---- why an address or a pool refused ---- */
+/* ---- reasons for rejecting a pool or an address ---- */
 
 enum ipam_reason {
-        IPAM_FULL = 1, /* pool: no free address of the family */
-        IPAM_NO_FAMILY, /* pool: no range of the family */
-        IPAM_NOT_AUTO, /* pool: autoAssign is false */
-        IPAM_NOT_NAMESPACE, /* pool: does not take the Service's namespace */
-        IPAM_NOT_SERVICE, /* pool: its service selectors do not match */
-        IPAM_BAD_POOL, /* pool: bad */
-        IPAM_NO_SUCH_POOL, /* the pool asked for does not exist */
-        IPAM_OTHER_POOL, /* address: belongs to @pool, not to the one asked for (@other) */
-        IPAM_NOT_COVERED, /* address: in no pool; @pool is the nearest one, "" when there is none */
-        IPAM_BUGGY, /* address: last octet 0 or 255 in a pool with avoidBuggyIPs */
-        IPAM_IS_NODE, /* address or pool: what is left belongs to nodes, ... */
-        IPAM_IS_RESERVED, /* ... is reserved, ... */
-        IPAM_IS_COOLING, /* ... or was freed a moment ago */
-        IPAM_IS_EXTERNAL, /* address: in spec.externalIPs of @other */
-        IPAM_IS_LEAVING, /* address: given up by @other, whose status is about to be written */
-        IPAM_IS_SHOWN, /* address: in the status of @other, which cannot be written, or is not ours */
-        IPAM_WITHHELD, /* pool: all that is not held is withheld for reasons of several kinds */
-        IPAM_HELD, /* address: held by @other, one of the two has no sharing key */
-        IPAM_KEY_DIFFERS, /* address: held by @other with another sharing key */
-        IPAM_BACKEND_DIFFERS, /* address: held by @other, whose traffic policy or selector differs */
-        IPAM_PORT_TAKEN, /* address: held by @other with the same key, but it has @port */
-        IPAM_SINGLE_POLICY, /* two cluster IPs, but ipFamilyPolicy SingleStack: nothing is chosen for it */
-        IPAM_NO_POOLS, /* there is no pool at all */
+        IPAM_FULL = 1, /* The pool has no free address of the family. */
+        IPAM_NO_FAMILY, /* The pool has no range of the family. */
+        IPAM_NOT_AUTO, /* The pool has autoAssign set to false. */
+        IPAM_NOT_NAMESPACE, /* The pool does not allow the Service's namespace. */
+        IPAM_NOT_SERVICE, /* The pool's service selectors do not match the Service. */
+        IPAM_BAD_POOL, /* The pool's configuration is invalid. */
+        IPAM_NO_SUCH_POOL, /* The requested pool does not exist. */
+        IPAM_OTHER_POOL, /* The address belongs to @pool, but the Service requests the pool @other. */
+        IPAM_NOT_COVERED, /* The address is in no pool. @pool is the nearest pool, or "" if there is none. */
+        IPAM_BUGGY, /* The address ends in .0 or .255, and its pool has avoidBuggyIPs. */
+        IPAM_IS_NODE, /* The address belongs to a node. */
+        IPAM_IS_RESERVED, /* The pool lists the address as reserved. */
+        IPAM_IS_COOLING, /* The address was released recently and is in its reuse delay. */
+        IPAM_IS_EXTERNAL, /* The address is in spec.externalIPs of the Service @other. */
+        /* The Service @other has given up the address, and its status is about to be updated. */
+        IPAM_IS_LEAVING,
+        /* The address is in the status of the Service @other, and that status cannot be updated or belongs to
+         * another load balancer. */
+        IPAM_IS_SHOWN,
+        /* All unallocated addresses of the pool are reserved, possibly for different reasons. */
+        IPAM_WITHHELD,
+        IPAM_HELD, /* The Service @other owns the address, and one of the two Services has no sharing key. */
+        IPAM_KEY_DIFFERS, /* The Service @other owns the address under a different sharing key. */
+        /* The Service @other owns the address and has a different traffic policy or selector. */
+        IPAM_BACKEND_DIFFERS,
+        /* The Service @other owns the address under the same sharing key, but already uses @port. */
+        IPAM_PORT_TAKEN,
+        /* The Service has two cluster IPs but ipFamilyPolicy SingleStack, so no address is selected for
+         * it. */
+        IPAM_SINGLE_POLICY,
+        IPAM_NO_POOLS, /* No pool exists. */
 };
 
 struct ipam_refusal {
         enum ipam_reason reason;
-        enum ip_family family; /* IP_NONE: both or neither */
-        struct ip ip; /* family IP_NONE when it is about a pool */
-        const char *pool; /* "" when none; names are valid until the next change of the ipam */
-        const char *other; /* "ns/name" of a Service, or a pool; "" when none */
-        uint32_t port; /* request_port(), 0 when none */
-        size_t n_pools; /* from 2 on: so many refuse for this reason, @pool is one of them */
+        enum ip_family family; /* The affected family; IP_NONE: both families, or not specific to a family. */
+        struct ip ip; /* The rejected address; its family is IP_NONE if a whole pool was rejected. */
+        const char *pool; /* Pool name, or "". Names are valid until the allocator next changes. */
+        const char *other; /* Key of the conflicting Service, or name of the requested pool, or "". */
+        uint32_t port; /* Conflicting port, encoded by request_port(); 0: none. */
+        /* If 2 or more: this many pools were rejected for this reason, and @pool is one of them. */
+        size_t n_pools;
 };
 
 #define IPAM_WHY_MAX 24
-struct ipam_why { /* what is nearest to success comes first */
+/* The rejections of one request, ordered so that the candidate closest to success comes first. */
+struct ipam_why {
         struct ipam_refusal v[IPAM_WHY_MAX];
         size_t n;
-        size_t n_more; /* refusals beyond IPAM_WHY_MAX */
+        size_t n_more; /* Rejections that did not fit into @v. */
 };
 
 #define IPAM_WHY_TEXT_MAX 1024
-/* One line for people, at most IPAM_WHY_TEXT_MAX bytes with its terminator, cut at an item ("and 7 more"). */
+/* Formats the rejections as a one-line message for users, of at most IPAM_MESSAGE_MAX bytes including the
+ * terminator. A longer list is truncated between two items and ends like "and 7 more". */
 const char *ipam_why_text(const struct ipam_why *w, char out[static IPAM_WHY_TEXT_MAX]);
-/* A word for metrics: "full", "conflict", "notAllowed", "notAuto", "noFamily", "notCovered", "badPool", "noPool", "withheld",
- * "invalid", "other"; the one that a person can do most about. */
+/* Returns a metric label for the rejection that the user can most likely fix: "full", "conflict",
+ * "notAllowed", "notAuto", "noFamily", "notCovered", "badPool", "noPool", "withheld", "invalid" or
+ * "other". */
 const char *ipam_why_word(const struct ipam_why *w);
 
 /* ---- Services ---- */
 
+/* The addresses that are allocated to one Service. */
 struct ipam_held {
         struct ip ips[2];
-        const char *pools[2]; /* names; valid until the next ipam_set_pools() */
-        size_t n; /* in the order of ipam_claim() or ipam_allocate() */
+        const char *pools[2]; /* Pool of each address. The names are valid until the next ipam_set_pools(). */
+        size_t n; /* Number of addresses. Their order is the one set by ipam_claim() or ipam_allocate(). */
 };
 
-/* What the Service holds; false when it is unknown. */
+/* Stores the addresses of the Service @key in @ret. Returns false if the allocator does not know the
+ * Service. */
 bool ipam_get(const struct ipam *m, const char *key, struct ipam_held *ret);
 bool ipam_holds(const struct ipam *m, const char *key, const struct ip *ip);
 
-/* Makes the Service known and its holding exactly those of @ips (0..2, families differ) that it may keep, as it is now:
- * pool, keys, ports. It may keep withheld addresses (a node's only if it had it, its annotation names a pool or
- * request.current_is_ours: others write addresses of nodes into a status, too), and those of a bad pool that it held before, that the last good
- * definition or the readable part of the pool covers, or that its annotation says came from there. Of a Service that was not
- * known, addresses that no pool covers stay for conf.orphan_ms if its annotation names their pool. @why (may be NULL) gets a
- * refusal for each lost one. Returns the number kept, or -ENOMEM. */
+/* Registers the Service with its current request (pool, sharing keys, ports) and sets its addresses to
+ * exactly those of @ips that it may keep. @ips has 0 to 2 addresses of different families. Special cases:
+ * - The Service may keep reserved addresses. It keeps a node's address only if it already owned the address,
+ *   its annotation names a pool, or request.current_is_confirmed is set, because other load balancers also
+ *   write node addresses into a status.
+ * - The Service may keep an address of an invalid pool if it already owned the address, if the pool's last
+ *   valid spec or the parsable part of its current spec contains the address, or if the Service's annotation
+ *   names that pool.
+ * - A Service that was not registered yet keeps an address outside all pools for conf.orphan_grace_ms if its
+ *   annotation names the pool that the address came from.
+ * @rejections (may be NULL) receives one entry per lost address. Returns the number of addresses kept, or
+ * -ENOMEM. */
 int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
         struct ipam_why *why) MUST_CHECK;
 
-/* Gives a claimed Service what it asks for, starting from what it holds: addresses that fit stay, missing families are
- * added, a requested address or pool replaces the old one only when it is to be had.
- * 0: it holds all it asked for; @why may still list what a PreferDualStack Service goes without. Else nothing changed:
- * ERR_FULL (no address), ERR_CONFLICT (somebody else holds it), ERR_MISSING (no such pool, or in no pool),
- * ERR_REJECTED (not allowed), or -ENOMEM. Who did not get all waits from then on for what it lacks. @q must be without a
- * fault. */
+/* Allocates the requested addresses to a claimed Service, starting from its current addresses. Addresses that
+ * satisfy the request stay, missing families are added, and a requested address or pool replaces the current
+ * one only if it is available. @q->error must be REQUEST_OK.
+ * Returns 0 if the request is satisfied; @rejections may still explain why a PreferDualStack Service lacks
+ * one family. Otherwise the addresses are unchanged and the result is ERR_FULL (no free address),
+ * ERR_CONFLICT (another Service owns the address), ERR_MISSING (no such pool, or the address is in no pool),
+ * ERR_REJECTED (not allowed) or -ENOMEM. A Service that did not get everything it requested is put into a
+ * wait queue for the missing part. */
 int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_why *why) MUST_CHECK;
 
-/* ipam_allocate() may find that this Service and others ask for each other's addresses. Then all of them have what they ask
- * for at once. Who they are is told here until NULL, right after it: what their statuses show is not theirs any more.
- * ipam_woken() reports the others, too. The key is valid until the next change. */
+/* If ipam_allocate() finds that Services request each other's addresses, it swaps the addresses in one step.
+ * Call this function until NULL directly afterwards to get the keys of these Services: the addresses in their
+ * statuses no longer belong to them. ipam_next_runnable() also returns the other members of the swap. The key
+ * is valid until the allocator next changes. */
 const char *ipam_moved(struct ipam *m);
-/* After such an exchange statuses can only be written one after another, as no two may show one address: all but the oldest
- * must show nothing for a moment. True: this one must, as its status @shows_old; plan it again then. */
+/* After a swap the statuses must be written one at a time, because no address may appear in two statuses.
+ * Every member except the oldest therefore clears its status first. Returns true if the Service @key is such
+ * a member and @status_has_old_ips is set; the Service is then planned again. */
 bool ipam_pauses(struct ipam *m, const char *key, bool shows_old);
-/* The same for one that waits for another's status, which waits for its own. */
+/* Makes the Service clear its status first, like a member of a swap. Used when Services wait for each other's
+ * status updates in a cycle. */
 void ipam_pause(struct ipam *m, const char *key);
 
-/* What the Service asks for may be different now: until it is planned again nobody exchanges addresses with it. */
+/* Notes that the request of the Service may have changed. The Service takes part in no swap until it has been
+ * planned again. */
 void ipam_asks_anew(struct ipam *m, const char *key);
 
-/* Forgets the Service and frees what it held. False: it was not known. */
+/* Removes the Service and releases its addresses. Returns false if the Service was not registered. */
 bool ipam_release(struct ipam *m, const char *key, uint64_t now_ms);
-/* It no longer waits for anything (its request cannot be met by what others free). */
+/* Removes the Service from its wait queue. Used when no released address could satisfy its request. */
 void ipam_stop_waiting(struct ipam *m, const char *key);
-/* Forgets all Services, as if the process had just started; pools and nodes stay. */
+/* Removes all Services, as after a restart of the process. Pools and node addresses stay. */
 void ipam_forget(struct ipam *m);
 
-/* ---- addresses that Services have without holding them ---- */
+/* ---- reservations: addresses that a Service uses although they are not allocated to it ---- */
 
-/* Nobody else is given one of these; who holds one keeps it. Each call replaces what the same one said before: 1 if some of that
- * may not be true any more, else 0, or -ENOMEM: only with addresses. ipam_forget() forgets them, ipam_release() does not. */
+/* An address reserved by one Service is not allocated to any other Service, but an existing owner keeps it.
+ * Each setter below replaces the addresses from its previous call for the same Service. It returns 1 if that
+ * may have ended an earlier reservation, otherwise 0, or -ENOMEM (only if @n > 0). ipam_reset() removes
+ * reservations; ipam_release() does not. */
 
-/* The status of "namespace/name" still shows these: the write that takes them off is not done. */
+/* Reserves addresses that are still in the status of the Service @key because the update that removes them
+ * has not completed. */
 int ipam_set_shown(struct ipam *m, const char *key, const struct ip *ips, size_t n) MUST_CHECK;
-/* That write was refused: those who wait for one of them are told. */
+/* Notes that the status update which removes the addresses of @key was rejected. Services that wait for these
+ * addresses are planned again, so that they can report the reason. */
 void ipam_set_stuck(struct ipam *m, const char *key);
-/* Another Service whose status still shows @ip, or NULL. */
+/* Returns the key of a Service other than @self whose status still contains @ip, or NULL. */
 const char *ipam_shown_by(const struct ipam *m, const struct ip *ip, const char *self);
 
-/* spec.externalIPs of a Service of any type: every node takes what is sent there to its ports. One that asks for such an
- * address by name may have it for other ports. */
+/* Reserves the spec.externalIPs of a Service of any type, because every node intercepts traffic to the
+ * Service's ports on these addresses. Another Service may still request such an address explicitly if it uses
+ * different ports. */
 int ipam_set_external(struct ipam *m, const struct request *q, const struct ip *ips, size_t n) MUST_CHECK;
-bool ipam_external_is_new(struct ipam *m, const char *key); /* once after each change */
-/* The status of a Service that another load balancer serves. */
+/* True once after each change of the external IPs of @key. */
+bool ipam_external_is_new(struct ipam *m, const char *key);
+/* Reserves the addresses in the status of a Service that another load balancer handles. */
 int ipam_set_theirs(struct ipam *m, const char *key, const struct ip *ips, size_t n) MUST_CHECK;
-/* Another Service that holds @ip, or NULL. */
+/* Returns the key of a Service other than @self that owns @ip, or NULL. */
 const char *ipam_holder(const struct ipam *m, const struct ip *ip, const char *self);
 
-/* The next Service that must be planned again: first those whose holding a change of pools touched, then those that wait
- * for something which can be had now, or for an address that has changed hands (of many, a few at each change). Oldest
- * first (creation time, then key). NULL: none. Each is reported once for a change; plan it before asking for the next. The
- * key is valid until the next change. */
+/* Returns the key of the next Service that must be planned again, or NULL if there is none. Services whose
+ * addresses were affected by a pool change come first. They are followed by waiting Services whose request
+ * can now be satisfied, and by Services that wait for an address which has a new owner (only a few of these
+ * per change). Within each group the oldest Service comes first (by creation time, then key).
+ * Each Service is returned once per change. Plan it before calling this function again. The key is valid
+ * until the allocator next changes. */
 const char *ipam_woken(struct ipam *m);
 
-/* When the next cooling address is free again, or one without a pool is dropped; UINT64_MAX: never. ipam_tick() does what is
- * due; then as after a change of pools. */
+/* ipam_deadline() returns the time at which the next reuse delay or orphan grace period ends, or UINT64_MAX
+ * if none is running. ipam_tick() releases the addresses that are due; call ipam_next_runnable() afterwards,
+ * as after a pool change. */
 uint64_t ipam_deadline(const struct ipam *m);
 void ipam_tick(struct ipam *m, uint64_t now_ms);
 
-/* One number that the caller may keep with a known Service (0 at first), e.g. a hash of what was last said about it. */
+/* The caller can store one number (initially 0) with each registered Service, such as a hash of the last
+ * events recorded for it. */
 uint64_t ipam_mark(const struct ipam *m, const char *key);
 void ipam_set_mark(struct ipam *m, const char *key, uint64_t mark);
 
 struct ipam_stats {
-        size_t n_services; /* known */
+        size_t n_services; /* Registered Services. */
         size_t n_waiting;
-        size_t n_held; /* distinct addresses */
+        size_t n_held; /* Distinct addresses that have an owner. */
         size_t n_cooling;
 };
 void ipam_get_stats(const struct ipam *m, struct ipam_stats *ret);

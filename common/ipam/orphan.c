@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_former - addresses that no pool covers any more, for the moment until one does again. Pure.
+/* Keeps orphaned addresses, which are no longer in any pool, allocated for a grace period. Pure: no I/O,
+ * clock or logging.
  *
- * Whoever splits or replaces a pool sends several changes, one after another. Between them an address is in no pool; if its
- * Service moved at once, clients would lose it for nothing. */
+ * Splitting or replacing a pool takes several API changes, and between them an address may be in no pool.
+ * Moving its Service to another address immediately would disrupt clients for no reason. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,7 +20,7 @@ struct ipam_former *former_new(const char *name, uint64_t until_ms)
         f->def.name = f->name;
         f->pool.def = &f->def;
         f->pool.error = "no longer has this address";
-        f->pool.bit = SIZE_MAX; /* nobody waits for it */
+        f->pool.bit = SIZE_MAX; /* Placeholders have no index, because no queue waits for them. */
         f->until_ms = until_ms;
         return f;
 }
@@ -98,6 +99,8 @@ void former_tick(struct ipam *m, uint64_t now_ms)
                         drop_holds(m, &f->pool);
         }
         former_sweep(m);
-        if (any) /* they need nothing any more */
+        /* Free addresses no longer need to be kept for the owners of these orphans, so retry the waiting
+         * Services. */
+        if (any)
                 wait_touch_all(m);
 }

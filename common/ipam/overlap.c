@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the overlap check. It uses union-find to collect the pools that overlap the checked pool
+ * directly or transitively, and compares allocators built from these pools before and after the change. */
 #include "common/ipam/overlap.h"
 
 #include <errno.h>
@@ -7,7 +9,7 @@
 
 struct span {
         const struct ip_range *range;
-        size_t of; /* 0: the pool in question, else one more than its place among the stored ones */
+        size_t of; /* 0 for the checked pool; otherwise 1 + the pool's index among the stored pools. */
 };
 
 static int by_first(const void *a, const void *b)
@@ -21,7 +23,7 @@ static void add_spans(struct span *v, size_t *n, const struct pool *p, size_t of
                 v[(*n)++] = (struct span){ &p->ranges[i], of };
 }
 
-/* The first of those that belong together; chains get shorter on the way. */
+/* Union-find lookup: returns the root of the set that contains @i, and shortens the path to it. */
 static size_t first_of(size_t *chain, size_t i)
 {
         while (chain[i] != i)
@@ -29,8 +31,9 @@ static size_t first_of(size_t *chain, size_t i)
         return i;
 }
 
-/* In order of their first addresses, a range that meets any before it meets the one that reaches farthest: pools of ten
- * thousand entries cost no hundred million comparisons. */
+/* Merges the sets of pools whose ranges overlap. With the ranges sorted by first address, a range that
+ * overlaps any earlier range also overlaps the earlier range that ends last. Ten thousand ranges therefore
+ * need one pass instead of a hundred million comparisons. */
 static void join(size_t *chain, struct span *v, size_t n)
 {
         size_t far = 0;
@@ -45,8 +48,9 @@ static void join(size_t *chain, struct span *v, size_t n)
         }
 }
 
-/* The stored pools that any of @p (one or two) meets, those that these meet, and so on: nobody else's fate can depend on them.
- * Into @v, which has room for all; a pool of their name may be among them. */
+/* Collects in @v the stored pools that overlap one of the (one or two) pools in @p, directly or transitively.
+ * The validity of no other pool can depend on @p. @v must have room for all stored pools. The result may
+ * include a stored pool with the same name as @p. */
 static int related(const struct pool **v, size_t *ret_n, const struct object *const *stored, size_t n,
         const struct pool *const p[static 2])
 {
@@ -75,7 +79,7 @@ static int related(const struct pool **v, size_t *ret_n, const struct object *co
         return 0;
 }
 
-/* An allocator with the pools in @v, but without the one called @except, and @with. */
+/* Creates an allocator with the pools in @v, minus the pool named @except, plus @with (may be NULL). */
 static int make_ipam(
         struct ipam **ret, const struct pool *const *v, size_t n, const char *except, const struct pool *with)
 {
@@ -111,14 +115,14 @@ int overlap_ipam(struct ipam **ret, const struct object *const *stored, size_t n
         return r < 0 ? r : make_ipam(ret, v, n_related, (p ? p : old)->meta.name, p);
 }
 
-/* ---- what may come before the other pool makes room ---- */
+/* ---- overlaps that are tolerated until the other pool is updated ---- */
 
 static int by_range(const void *a, const void *b)
 {
         return ip_cmp(&((const struct ip_range *)a)->first, &((const struct ip_range *)b)->first);
 }
 
-/* The first of @v (ascending, disjoint) that does not end before @ip. */
+/* Returns the index of the first range in @v (ascending, disjoint) that does not end before @ip. */
 static size_t first_from(const struct ip_range *v, size_t n, const struct ip *ip)
 {
         size_t lo = 0, hi = n;
@@ -134,7 +138,8 @@ static size_t first_from(const struct ip_range *v, size_t n, const struct ip *ip
         return lo;
 }
 
-/* Whatever of @mine the other pool has are single addresses, and it has others. */
+/* True if every entry of @ranges that overlaps @other is a single address, and @other has further
+ * addresses. */
 static bool leaves_some(const struct ip_range *mine, size_t n, const struct pool *other)
 {
         size_t n_taken = 0;
@@ -169,7 +174,7 @@ static int takes_singles(const struct pool *const *v, size_t n, const struct poo
         return 1;
 }
 
-/* @p has exactly the ranges of the one called @other. */
+/* True if @p has exactly the same ranges as the pool named @other. */
 static bool is_renamed(const struct pool *const *v, size_t n, const char *other, const struct pool *p)
 {
         for (size_t i = 0; i < n; i++)
@@ -178,9 +183,9 @@ static bool is_renamed(const struct pool *const *v, size_t n, const char *other,
         return false;
 }
 
-/* ---- the verdict ---- */
+/* ---- the check ---- */
 
-/* A pool that was good before and is no longer. */
+/* Finds a pool other than @except that was valid before the change and is invalid after it. */
 static bool find_hurt(struct overlap *o, const char *except)
 {
         struct ipam_pool_info was, is;
@@ -218,13 +223,13 @@ int overlap_judge(struct overlap *ret, const struct object *const *stored, size_
         if (r < 0)
                 return r;
         if (!ipam_pool_get(ret->after, p->meta.name, &info) || !info.error) {
-                (void)find_hurt(ret, p->meta.name); /* then nothing is wrong */
+                (void)find_hurt(ret, p->meta.name); /* If there is no such pool, the change is fine. */
                 return 0;
         }
         ret->error = info.error;
         ret->other = info.other;
-        if (ipam_pool_get(ret->before, p->meta.name, &was) &&
-                !was.error) /* an edit that spoils it is a mistake */
+        /* An edit that makes a valid pool invalid is never tolerated. */
+        if (ipam_pool_get(ret->before, p->meta.name, &was) && !was.error)
                 return 0;
         if (!info.other || p->error)
                 return 0;

@@ -1,27 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* overlap - may a pool be stored beside the others? Who has a range that two pools claim an allocator decides, so that there
- * is one rule. Pure. */
+/* overlap - checks whether a new or changed pool can be stored alongside the existing pools. The check runs
+ * the real allocator, so that a single rule decides which of two overlapping pools is valid. Pure: no I/O,
+ * clock or logging. */
 #include "common/api/pool.h"
 #include "common/ipam/ipam.h"
 
 struct overlap {
-        const char *error; /* what would be wrong; NULL: nothing */
-        const char *hurts; /* the other pool that could no longer be used, or NULL: the new one could not */
-        const char *other; /* the pool that it overlaps, or NULL: itself */
-        /* A new one (or one that was no better) takes single addresses out of others, and leaves them some, or has exactly the
-         * ranges of another: hardly a mistake. Whoever gives an address a pool of its own, or a pool another name, may send the
-         * new one first. */
+        const char *error; /* The error that storing the pool would cause; NULL if there is none. */
+        /* Name of another pool that would become invalid; NULL if the error applies to the checked pool
+         * itself. */
+        const char *hurts;
+        const char *other; /* Name of the pool that the invalid pool overlaps; NULL if it overlaps itself. */
+        /* The overlap is probably intended and temporary. The checked pool is new (or was already invalid),
+         * and either it takes only single addresses from other pools and leaves them some, or it has exactly
+         * the ranges of another pool. A user who moves an address to its own pool, or renames a pool, may
+         * create the new pool first. */
         bool may_wait;
-        struct ipam *before, *after; /* own the texts */
+        struct ipam *before, *after; /* Allocators before and after the change. They own the strings above. */
 };
 
-/* @p beside those IPAddressPools of @stored (any order) that have another name. 0 or -ENOMEM; overlap_fini() in either case. */
+/* Checks @p against the IPAddressPools in @stored (any order) that have a different name. Returns 0 or
+ * -ENOMEM. Call overlap_fini() in both cases. */
 int overlap_judge(
         struct overlap *ret, const struct object *const *stored, size_t n, const struct pool *p) MUST_CHECK;
 void overlap_fini(struct overlap *o);
 
-/* An allocator with @p and those of @stored whose fate can depend on it: what it meets, what these meet, and so on. @p NULL:
- * with those that can depend on @old, and without it. 0 or -ENOMEM. */
+/* Creates an allocator with @p and the pools in @stored whose validity can depend on @p, that is, the pools
+ * that overlap it directly or transitively. If @p is NULL, the allocator has the pools that can depend on
+ * @old, without @old itself. Returns 0 or -ENOMEM. */
 int overlap_ipam(struct ipam **ret, const struct object *const *stored, size_t n, const struct pool *old,
         const struct pool *p) MUST_CHECK;

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* plan - one Service from its object and the ipam to what must be written and said. Pure.
+/* Computes the status, events and log entries for one Service from its object and the allocator. Pure: no
+ * I/O, clock or logging.
  *
- * What the ipam remembers of a Service counts more than its status: the status may be older than our last write, or
- * somebody may have wiped it. Only what the ipam does not know (a fresh start) is read from the status.
+ * The allocator's state takes precedence over the Service's status, because the cached status may predate the
+ * controller's last write, or another client may have cleared it. The status is used only where the allocator
+ * knows nothing, as after a restart.
  *
- * Nobody is told the same thing twice: a refusal is said when it is not what the condition says already, and all
- * events of a plan are dropped when they are those of the plan before (ipam_mark() remembers a hash of them). */
+ * Events are not repeated. A rejection is reported only if the condition does not already state it, and all
+ * events of a plan are dropped if they equal those of the previous plan. ipam_set_user_data() stores a hash
+ * of the events for this purpose. */
 #include "common/ipam/plan.h"
 
 #include <errno.h>
@@ -27,21 +30,22 @@ struct build {
         struct ipam *m;
         const struct service *s;
         struct request q;
-        struct ipam_held held; /* what the Service holds in the end */
+        struct ipam_held held; /* The addresses of the Service after planning. */
         struct ipam_why lost, why;
-        bool is_refused; /* events so far say why something cannot be had */
+        bool is_refused; /* The events added so far describe a rejection. */
 };
 
-/* ---- texts ---- */
+/* ---- messages, events and log entries ---- */
 
-/* Printable ASCII, bounded, in the arena: foreign text may hold anything, and what is written must be read back equal. */
+/* Formats a length-limited message in the arena and replaces everything except printable ASCII. User input
+ * can contain any bytes, and the message must compare equal when it is read back from the API server. */
 static const char *PRINTF_LIKE(2, 3) text(struct arena *a, const char *fmt, ...)
 {
         char out[TEXT_MAX];
         va_list ap;
 
         va_start(ap, fmt);
-        (void)vsnprintf(out, sizeof(out), fmt, ap); /* cut when longer */
+        (void)vsnprintf(out, sizeof(out), fmt, ap); /* Longer messages are truncated. */
         va_end(ap);
         for (char *c = out; *c; c++)
                 if (*c < ' ' || *c > '~')
@@ -53,7 +57,7 @@ struct ip_list_text {
         char v[2 * IP_TEXT_MAX + 8];
 };
 
-/* ["10.0.0.1" "fd00::1"], as people know it from MetalLB's events. */
+/* Formats addresses as ["10.0.0.1" "fd00::1"], like MetalLB's events. */
 static const char *quoted(const struct ipam_held *h, struct ip_list_text *out)
 {
         char ip[2][IP_TEXT_MAX] = { "", "" };
@@ -134,12 +138,12 @@ static void set_condition(struct build *b, bool is_true, const char *reason, con
         b->p->condition = c;
 }
 
-/* ---- what it holds ---- */
+/* ---- addresses to claim ---- */
 
 static bool wants(const struct request *q, const struct ip *ip)
 {
         if (q->fault == REQUEST_BAD_CLUSTER_IPS)
-                return true; /* nobody knows: nothing is given up */
+                return true; /* The Service's families are unknown, so keep every address. */
         return ip->family == IP_V4 ? q->want4 : q->want6;
 }
 
@@ -150,7 +154,7 @@ static bool is_said(const struct service *s, const char *what)
         return c && strstr(c->message, what);
 }
 
-/* The condition says that it was given @ip here. */
+/* True if the Service's condition mentions @ip, which shows that this controller assigned it. */
 static bool is_named(const struct service *s, const struct ip *ip)
 {
         char quote[IP_TEXT_MAX + 2], text[IP_TEXT_MAX];
@@ -159,13 +163,16 @@ static bool is_named(const struct service *s, const struct ip *ip)
         return is_said(s, quote);
 }
 
-/* A node's address where the condition says that it was given IP ["another"]: ServiceLB of k3s writes so again and again. */
+/* True if @ip is a node address although the condition says that a different address was assigned. ServiceLB
+ * of k3s repeatedly overwrites the status in this way. */
 static bool is_overwritten(const struct ipam *m, const struct service *s, const struct ip *ip)
 {
         return ipam_is_node(m, ip) && is_said(s, "IP [\"") && !is_named(s, ip);
 }
 
-/* What the ipam knows, and from status what it does not know; only families that the Service has. */
+/* Stores in @ips the addresses to claim and returns their number. For each family, the allocator's address is
+ * used if there is one, and otherwise the address in the status. Families that the Service does not have are
+ * skipped. */
 static size_t claimed(
         const struct ipam *m, const struct service *s, struct request *q, struct ip ips[static 2])
 {
@@ -206,9 +213,9 @@ static bool in_status(const struct request *q, const struct ip *ip)
         return false;
 }
 
-/* ---- what is said ---- */
+/* ---- reporting the outcome ---- */
 
-/* An address that it had is not its any more. */
+/* Reports that the Service has lost an address, or that its status is malformed. */
 static void say_lost(struct build *b)
 {
         char why[IPAM_WHY_TEXT_MAX];
@@ -223,8 +230,9 @@ static void say_lost(struct build *b)
         }
         if (b->lost.n == 0)
                 return;
-        if (ipam_n_pools(b->m) ==
-                0) { /* no event, as ever: it is a Service like any other that waits for pools */
+        if (ipam_n_pools(b->m) == 0) {
+                /* As in MetalLB, record no event: the Service is treated like any other that waits for a
+                 * pool. */
                 note(b, PLAN_INFO, "clearAssignment", "noConfig", "", "pools are empty");
                 return;
         }
@@ -237,7 +245,8 @@ static void say_lost(struct build *b)
                 "current IP not allowed by config, clearing");
 }
 
-/* @message NULL: there is no event, as ever. */
+/* Reports a rejection in the condition, an event and the log. If @message is NULL, no event is recorded, as
+ * in MetalLB. */
 static void say_refused(struct build *b, const char *reason, const char *message, const char *what)
 {
         struct ip_list_text ips;
@@ -256,7 +265,8 @@ static void say_refused(struct build *b, const char *reason, const char *message
         note(b, PLAN_ERROR, "allocationFailed", reason, what, "IP allocation failed");
 }
 
-/* In MetalLB's words, as far as people may look for them. No cluster IPs: the API server is about to set them. */
+/* Reports an invalid request, in MetalLB's wording where users may search for it. Missing cluster IPs cause
+ * no event, because the API server is about to set them. */
 static void say_fault(struct build *b)
 {
         const char *what = text(b->a, "%s", b->q.fault_text), *key = b->q.key;
@@ -279,12 +289,12 @@ static void say_fault(struct build *b)
         b->p->pending = "invalid";
 }
 
-/* The request for more than it has was refused with @code. */
+/* Reports that ipam_allocate() failed with @code. */
 static void say_failed(struct build *b, int code)
 {
         bool has_pools = ipam_n_pools(b->m) > 0;
-        bool any = b->q.n_ips == 0 &&
-                (code == ERR_FULL || (has_pools && !*b->q.pool)); /* any address would do */
+        /* The Service would have accepted any address. */
+        bool any = b->q.n_ips == 0 && (code == ERR_FULL || (has_pools && !*b->q.pool));
         char why[IPAM_WHY_TEXT_MAX];
         const char *what = text(b->a, "%s%s", any ? "no available IPs: " : "", ipam_why_text(&b->why, why));
 
@@ -337,7 +347,8 @@ static bool shows_old(const struct build *b)
         return false;
 }
 
-/* It exchanges addresses with others: theirs can show what it had only once its own status does not. */
+/* Clears the status of a member of a swap. The other members can publish this Service's old addresses only
+ * after they are gone from its status. */
 static void say_pause(struct build *b)
 {
         struct ipam_held old = { .n = b->q.n_current };
@@ -349,14 +360,14 @@ static void say_pause(struct build *b)
                 quoted(&old, &was), quoted(&b->held, &next));
         b->held.n = 0;
         b->p->state = PLAN_PENDING;
-        b->p->pending = "conflict"; /* as it was until now */
+        b->p->pending = "conflict"; /* Keep the label that the Service had before the swap. */
         set_condition(b, false, "ExchangingAddresses", what);
         say(b, false, "ExchangingAddresses", what);
         note(b, PLAN_INFO, "clearAssignment", "exchangingIPs", "",
                 "the address goes to a service that asked for it, another one comes next");
 }
 
-/* ---- what is written ---- */
+/* ---- the desired status and annotation ---- */
 
 static bool same_ips(const struct request *q, const struct ipam_held *h)
 {
@@ -367,7 +378,8 @@ static bool same_ips(const struct request *q, const struct ipam_held *h)
         return same;
 }
 
-/* See plan.awaits. A status that must be written in any case says why. */
+/* Returns the value for plan.blocked_by. If the status must be written anyway, returns NULL, so that the
+ * condition states the rejection. */
 static const char *leaving_from(const struct build *b)
 {
         for (size_t i = 0; same_ips(&b->q, &b->held) && i < b->why.n; i++)
@@ -376,7 +388,7 @@ static const char *leaving_from(const struct build *b)
         return NULL;
 }
 
-/* Not yet: what the condition says stays. */
+/* Keeps the existing condition, because it is too early to report a failure. */
 static void say_nothing(struct build *b)
 {
         const struct condition *there = condition_get(&b->s->conditions, PLAN_CONDITION);
@@ -389,7 +401,8 @@ static void say_nothing(struct build *b)
         b->p->pending = ipam_why_word(&b->why);
 }
 
-/* The entry of status for @ip as it stands there: its other fields may be somebody else's. */
+/* Returns the ingress entry for @ip. An existing entry is reused as it is, because another controller may own
+ * its other fields. */
 static struct service_ingress entry_for(struct build *b, const struct ip *ip)
 {
         const struct service_ingress *there = service_ingress_of(b->s->ingress, b->s->n_ingress, ip);
@@ -402,7 +415,8 @@ static struct service_ingress entry_for(struct build *b, const struct ip *ip)
         };
 }
 
-/* When addresses change, host names that others left beside them go, too; added later they are nobody's business: no war. */
+/* When the addresses change, hostname entries that other controllers added are removed, too. Hostnames that
+ * are added later are left alone, to avoid a write conflict. */
 static void want_ingress(struct build *b)
 {
         struct plan *p = b->p;
@@ -453,27 +467,29 @@ static void say_annotations(struct build *b)
         const struct kv_list *l = &b->s->meta.annotations;
         const char *slip = plan_slip(b->a, b->s);
 
-        if (b->p->condition_differs && slip) /* the condition remembers that it was said */
+        /* The condition also contains the message, which prevents repeating the event. */
+        if (b->p->condition_differs && slip)
                 say(b, true, "unknownAnnotation", slip);
         if (!b->p->ingress_differs && !b->p->pool_differs)
                 return;
         for (size_t i = 0; i < l->n; i++)
+                /* The controller wrote that annotation, not the user. */
                 if (strncmp(l->v[i].key, OLD_PREFIX, strlen(OLD_PREFIX)) == 0 &&
                         !request_meant(l->v[i].key + strlen(OLD_PREFIX)) &&
-                        strcmp(l->v[i].key, PLAN_OLD_POOL_ANNOTATION) != 0) /* not the user's */
+                        strcmp(l->v[i].key, PLAN_OLD_POOL_ANNOTATION) != 0)
                         say(b, true, "deprecatedAnnotation",
                                 text(b->a,
                                         "Service uses deprecated annotation %s, use the prefix metallb.io/ instead",
                                         l->v[i].key));
 }
 
-/* Drops what was said before. */
+/* Drops the events and log entries that were already reported. */
 static void settle_events(struct build *b)
 {
         struct plan *p = b->p;
         uint64_t h = FNV_BASIS;
 
-        if (b->is_refused && !p->condition_differs) { /* people can read it there */
+        if (b->is_refused && !p->condition_differs) { /* The condition already states the rejection. */
                 size_t n = 0;
 
                 for (size_t i = 0; i < p->n_events; i++)
@@ -484,7 +500,7 @@ static void settle_events(struct build *b)
                 p->n_events = n;
         }
         if (p->n_events == 0) {
-                if (p->write) /* something else is the case now: what was said may be said again */
+                if (p->write) /* The state has changed, so the previous events may be recorded again. */
                         ipam_set_mark(b->m, b->q.key, 0);
                 return;
         }
@@ -510,7 +526,7 @@ static int finish(struct build *b)
         return 0;
 }
 
-/* ---- another load balancer's Service ---- */
+/* ---- Services that another load balancer serves ---- */
 
 static bool asks_us(const struct object *o)
 {
@@ -522,7 +538,9 @@ static bool asks_us(const struct object *o)
         return false;
 }
 
-/* Nothing on it is from here or meant for us. That it waits for an address may have been said before the other one came. */
+/* True if the Service has a status, but nothing on it comes from this controller or is addressed to it. A
+ * False condition is ignored, because it may have been set before the other load balancer wrote its
+ * address. */
 static bool is_foreign(const struct ipam *m, const struct service *s)
 {
         const struct condition *c = condition_get(&s->conditions, PLAN_CONDITION);
@@ -541,7 +559,7 @@ static bool holds_nothing(const struct ipam *m, const char *key)
 {
         struct ipam_held held;
 
-        (void)ipam_get(m, key, &held); /* unknown: holds nothing */
+        (void)ipam_get(m, key, &held); /* An unknown Service has no addresses. */
         return held.n == 0;
 }
 
@@ -556,9 +574,10 @@ static void say_taken(struct build *b)
         note(b, PLAN_WARN, "clearAssignment", "foreignIP", theirs, "another program's address is replaced");
 }
 
-/* ---- the decision ---- */
+/* ---- planning ---- */
 
-/* An address that it had was exchanged because the user asked for another one. */
+/* Writes a log entry if one of the addresses in @before was replaced because the user requested a different
+ * address or pool. */
 static void say_moved(struct build *b, const struct ip *before, size_t n)
 {
         for (size_t i = 0; i < n; i++) {
@@ -616,7 +635,8 @@ static int plan_ours(struct build *b, uint64_t now_ms)
         if (r == -ENOMEM)
                 return r;
         ipam_get(b->m, b->q.key, &b->held);
-        if (ipam_pauses(b->m, b->q.key, shows_old(b))) { /* others wait for that, whatever it asks for now */
+        if (ipam_pauses(b->m, b->q.key, shows_old(b))) {
+                /* Other Services wait for this status to be cleared, whatever this Service requests now. */
                 say_pause(b);
         } else if (r < 0 && (b->p->awaits = leaving_from(b))) {
                 say_nothing(b);
@@ -629,7 +649,8 @@ static int plan_ours(struct build *b, uint64_t now_ms)
         return finish(b);
 }
 
-/* It is left alone as long as there is nothing here for it. What it has works: it waits behind all others, however old. */
+/* Plans a Service that has an address from another load balancer. The Service is left unchanged until a pool
+ * can serve it. Its current address works, so it waits behind all other Services regardless of its age. */
 static int plan_foreign(struct build *b, uint64_t now_ms)
 {
         struct plan *p = b->p;
@@ -662,7 +683,8 @@ static bool is_theirs(const struct plan_conf *conf, const struct service *s)
         return s->is_load_balancer && !is_ours(conf, s);
 }
 
-/* What a Service has whoever gives it out: external IPs, which every node takes, and what another load balancer gave it. */
+/* Reserves the addresses that a Service uses independently of this allocator: its external IPs, which every
+ * node intercepts, and the addresses that the load balancer of another class assigned. */
 static int tell_others(struct ipam *m, const struct plan_conf *conf, struct arena *a, const struct request *q,
         const struct service *s)
 {
@@ -700,7 +722,8 @@ static void say_external(struct build *b)
         }
 }
 
-/* Not a load balancer (any more): nothing of ours stays on it, whatever its class was. */
+/* Plans a Service that is not, or no longer, of type LoadBalancer. Its ingress list, pool annotation and
+ * condition are removed, whatever its class was. */
 static int plan_not_lb(struct build *b, uint64_t now_ms)
 {
         struct plan *p = b->p;
@@ -728,7 +751,8 @@ int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct
                 return r;
         if (!b.s->is_load_balancer) {
                 r = plan_not_lb(&b, now_ms);
-        } else if (!is_ours(conf, b.s)) { /* another controller writes it: hands off */
+        } else if (!is_ours(conf, b.s)) {
+                /* Another controller manages this Service, so do not write to it. */
                 p.ingress = b.s->ingress;
                 p.n_ingress = b.s->n_ingress;
                 p.pool = kv_get(&b.s->meta.annotations, PLAN_POOL_ANNOTATION);
@@ -758,7 +782,8 @@ int plan_reserve(struct ipam *m, const struct plan_conf *conf, const struct plan
 
         if (r < 0 || !is_ours(conf, in->service) || q.fault != REQUEST_OK)
                 return r;
-        if (is_foreign(m, in->service) && holds_nothing(m, q.key)) /* it comes last; its plan tells why */
+        /* Such a Service is served last, and only plan_service() reports the takeover. */
+        if (is_foreign(m, in->service) && holds_nothing(m, q.key))
                 return 0;
         r = ipam_claim(m, &q, ips, claimed(m, in->service, &q, ips), now_ms, NULL);
         if (r >= 0)
@@ -782,9 +807,9 @@ int plan_gone(struct plan *ret, struct arena *a, struct ipam *m, const char *key
         return 0;
 }
 
-/* ---- the start ---- */
+/* ---- startup ---- */
 
-/* As strcmp of "namespace/name". */
+/* Compares two objects like strcmp() on their "namespace/name" keys. */
 static int key_cmp(const struct object *a, const struct object *b)
 {
         size_t la = strlen(a->ns), lb = strlen(b->ns);
@@ -805,8 +830,8 @@ static int age_cmp(const void *a, const void *b)
         return key_cmp(x, y);
 }
 
-/* It holds something that it asked to give up. If its move was decided, but not written before a crash, the address may be
- * somebody else's by now. */
+/* True if the Service has an address that does not match its request. If the move was decided but not written
+ * before a crash, that address may already belong to another Service. */
 static bool is_leaving(const struct request *q)
 {
         bool leaves = *q->pool && *q->current_pool && strcmp(q->pool, q->current_pool) != 0;
@@ -842,7 +867,8 @@ static int take_others(struct ipam *m, const struct plan_conf *conf, const struc
         return r < 0 ? r : tell_others(m, conf, a, &q, in->service);
 }
 
-/* As they will wait, see plan_foreign(). */
+/* Moves the Services with another load balancer's address to the end, which matches their order in the wait
+ * queues; see plan_foreign(). */
 static int put_foreign_last(const struct ipam *m, struct plan_in *v, size_t n)
 {
         CLEANUP(freep) struct plan_in *last = calloc(n + 1, sizeof(*last));

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What another program wrote into a status, and which one, in words. Pure. */
+/* Describes the addresses that another load balancer wrote into a Service's status, and identifies that load
+ * balancer. Pure: no I/O, clock or logging. */
 #include <string.h>
 
 #include "common/ipam/plan.h"
@@ -22,7 +23,8 @@ const char *plan_theirs(struct arena *a, const struct ipam *m, const char *key, 
         }
         if (*list == '\0')
                 return "";
-        if (by && strcmp(by, "kube-vip") == 0) /* its cloud provider marks what it serves */
+        /* The kube-vip cloud provider labels the Services that it serves. */
+        if (by && strcmp(by, "kube-vip") == 0)
                 return arena_printf(a, "%s was written by kube-vip", list);
         return arena_printf(a, "%s was written by %.128s%s", list,
                 s->ingress_by ? s->ingress_by : "somebody else",

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_pool - questions about pools: which one covers an address, whom it takes, how full it is. Pure. */
+/* Implements pool lookups: which pool contains an address, which Services may use a pool, and how full a pool
+ * is. Pure: no I/O, clock or logging. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -52,7 +53,7 @@ enum ipam_reason pool_refuses(const struct ipam_pool *p, const struct request *q
 {
         const struct ipam_def *d = p->def;
         bool by_name = str_list_has(&d->namespaces, q->ns);
-        /* An empty list of selectors matches everything elsewhere, but names nobody here. */
+        /* An empty selector list normally matches everything, but here it selects no namespace. */
         bool by_label = d->ns_selectors.n > 0 && q->ns_labels &&
                 selector_list_matches(&d->ns_selectors, q->ns_labels);
 
@@ -81,7 +82,7 @@ void pool_touch_counts(struct ipam *m, struct ipam_pool *p)
         p->stamp = ++m->stamp;
 }
 
-/* ---- what others may ask ---- */
+/* ---- public queries ---- */
 
 static int64_t for_json(struct u128 n)
 {

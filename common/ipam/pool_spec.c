@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_def - the content of one pool, copied so that it outlives the decoded object. Pure. */
+/* Copies the configuration of a pool into a struct ipam_pool_spec, so that it outlives the decoded API
+ * object. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -48,7 +49,8 @@ static int bounds_cmp(const void *a, const void *b)
         return u128_cmp(x->first, y->first);
 }
 
-/* Ascending and disjoint; touching ones need not be joined. */
+/* Copies the ranges of the family with index @f as ascending, disjoint intervals. Overlapping ranges are
+ * merged; adjacent ranges need not be. */
 static struct ipam_bounds *copy_bounds(
         struct arena *a, const struct ip_range *in, size_t n_in, size_t f, size_t *ret_n)
 {
@@ -139,7 +141,7 @@ int def_new(struct ipam_def **ret, const struct pool *in, const char *content)
                 selector_list_dup(&d->service_selectors, a, &in->service_selectors) < 0 || !arena_ok(a))
                 return -ENOMEM;
         *ret = d;
-        a = NULL; /* it owns itself now */
+        a = NULL; /* The spec owns the arena from here on. */
         return 0;
 }
 

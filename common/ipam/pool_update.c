@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_set - a new set of pools or node addresses, taken over while addresses are held. Pure.
+/* Applies a new set of pools or node addresses while addresses are allocated. Pure: no I/O, clock or logging.
  *
- * First the whole new world is made beside the old one (definitions, overlaps, free space): all of that may fail for
- * memory, and is then thrown away. The second half only moves pointers. */
+ * The update has two phases. The first builds the complete new state (specs, overlaps, free ranges) next to
+ * the old state; if memory runs out, the new state is discarded. The second phase only moves pointers and
+ * cannot fail. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,11 +11,13 @@
 #include "common/base/buf.h"
 #include "common/ipam/internal.h"
 
-struct next { /* one pool of the new world */
+struct next { /* One pool of the new state. */
         const struct pool *in;
-        struct ipam_pool *pool; /* the old one of this name, or a new one */
-        struct ipam_def *def; /* the old one when its content is the same */
-        struct ipam_def *garbage; /* was replaced; names in use point into it until the end of the call */
+        struct ipam_pool *pool; /* The existing pool with this name, or a new pool. */
+        struct ipam_def *def; /* The existing spec if the configuration is unchanged, or a new spec. */
+        /* The previous spec. It is freed at the end of the update, because names that are in use still point
+         * into it. */
+        struct ipam_def *garbage;
         bool is_new, def_is_new, is_good, is_rebuilt;
         char *error_text;
         const char *other;
@@ -22,23 +25,23 @@ struct next { /* one pool of the new world */
         struct u128 n_free[2];
 };
 
-struct taken { /* a range that an accepted pool has */
+struct taken { /* A range of a pool that has passed the overlap check. */
         struct tree_node node;
         struct u128 first, last;
         uint8_t family;
-        size_t i; /* in edit.v */
+        size_t i; /* Index into pool_update.v. */
 };
 
 struct edit {
         struct ipam *m;
-        struct next *v; /* oldest first */
+        struct next *v; /* The new pools, oldest first. */
         size_t n, n_old;
         bool is_changed;
         struct taken *taken;
         size_t n_taken;
         struct tree tree[2];
         struct ipam_pool **by_name, **by_order;
-        struct ipam_former **rest; /* for each of the old pools, or NULL */
+        struct ipam_former **rest; /* One placeholder per old pool; NULL where none is needed. */
         uint64_t *hot;
 };
 
@@ -113,7 +116,8 @@ static int load(struct edit *e, const struct pool *const *pools, size_t n)
                 e->v[i].in = pools[i];
         if (n > 1)
                 qsort(e->v, n, sizeof(*e->v), name_cmp);
-        for (size_t i = 0; i < n; i++) /* of equal names (they come from no API server) the oldest counts */
+        /* If names are duplicated, which an API server never allows, keep the oldest pool. */
+        for (size_t i = 0; i < n; i++)
                 if (i == 0 || strcmp(e->v[i].in->meta.name, e->v[e->n - 1].in->meta.name) != 0)
                         e->v[e->n++].in = e->v[i].in;
         if (e->n > 1)
@@ -128,7 +132,7 @@ static int load(struct edit *e, const struct pool *const *pools, size_t n)
         return 0;
 }
 
-/* ---- overlaps: the older pool keeps its ranges ---- */
+/* ---- overlap detection: the older pool keeps its ranges ---- */
 
 static int taken_key_cmp(const void *key, struct tree_node *node)
 {
@@ -169,7 +173,7 @@ static int say_overlap(struct edit *e, size_t i, const struct ipam_range *r, con
         return x->error_text ? 0 : -ENOMEM;
 }
 
-/* The accepted range that @r overlaps, or NULL. */
+/* Returns the accepted range that overlaps @r, or NULL. */
 static struct taken *overlap(const struct edit *e, const struct ipam_range *r)
 {
         struct tree_node *n = tree_at_most(&e->tree[fam_index(r->family)], &r->last, taken_key_cmp);
@@ -223,7 +227,7 @@ static int accept_all(struct edit *e)
         return 0;
 }
 
-/* ---- order and space ---- */
+/* ---- pool order and free ranges ---- */
 
 static int by_name_cmp(const void *a, const void *b)
 {
@@ -262,7 +266,8 @@ static int sorted(struct ipam_pool ***ret, const struct edit *e, int (*cmp)(cons
         return 0;
 }
 
-/* Any pool that Services hold something of may lose it. */
+/* Allocates an orphan placeholder for every pool that has allocations, because the update may orphan any of
+ * them. */
 static int prepare_rest(struct edit *e, uint64_t now_ms)
 {
         const struct ipam *m = e->m;
@@ -300,7 +305,7 @@ static int prepare(struct edit *e)
         return r;
 }
 
-/* ---- from here on nothing can fail ---- */
+/* ---- commit: nothing below can fail ---- */
 
 static int range_cmp(struct tree_node *a, struct tree_node *b)
 {
@@ -320,7 +325,8 @@ static void link_ranges(struct ipam *m, struct ipam_pool *p)
                 struct ipam_range *r = &p->def->ranges[i];
 
                 r->pool = p;
-                (void)tree_insert(&m->ranges[fam_index(r->family)], &r->by_addr, range_cmp); /* disjoint */
+                /* Cannot collide, because the ranges are disjoint. */
+                (void)tree_insert(&m->ranges[fam_index(r->family)], &r->by_addr, range_cmp);
         }
 }
 
@@ -342,7 +348,8 @@ static void install_def(struct next *x)
         }
 }
 
-/* Holds go to the pool that covers them now; the rest is dropped, unless it hangs on a bad pool or may wait for another. */
+/* Moves each allocation to the pool that now contains its address. An allocation outside all valid pools is
+ * released, unless its pool is merely invalid or the orphan grace period applies. */
 static void rehome(struct ipam *m)
 {
         struct tree_node *next;
@@ -381,7 +388,7 @@ static void pool_free(struct ipam_pool *p)
         free(p);
 }
 
-/* Those that took something are the ipam's from now on. */
+/* Hands the placeholders that received allocations over to the allocator, and frees the others. */
 static void keep_rest(struct edit *e, struct ipam_pool **old)
 {
         for (size_t i = 0; i < e->n_old; i++) {
@@ -399,7 +406,7 @@ static void commit(struct edit *e)
         size_t n_old = m->n_pools;
 
         for (size_t i = 0; i < n_old; i++) {
-                old[i]->flag = true; /* removed, until proved otherwise */
+                old[i]->flag = true; /* Assume that the pool was removed, until it is found in the new set. */
                 old[i]->rest = e->rest[i] ? &e->rest[i]->pool : NULL;
                 if (!old[i]->error)
                         unlink_ranges(m, old[i]->def);
@@ -475,7 +482,8 @@ void pools_drop(struct ipam *m)
 
 /* ---- nodes ---- */
 
-/* Flags the good pools that cover an address which is in only one of the two lists; returns how many. */
+/* Marks the valid pools that contain an address which is in only one of the old and new node address lists.
+ * Returns the number of marked pools. */
 static size_t flag_affected(struct ipam *m, const struct ip *now, size_t n_now)
 {
         size_t i = 0, j = 0, n = 0;

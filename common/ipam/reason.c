@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_why - refusals as words. Pure. */
+/* Collects the rejections of a request in order, and formats them as a message or a metric label. Pure: no
+ * I/O, clock or logging. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/ipam/internal.h"
 
-#define ITEM_MAX 900 /* holds the longest item: names of Kubernetes objects end at 253 bytes */
+#define ITEM_MAX 900 /* Fits the longest item, because Kubernetes object names have at most 253 bytes. */
 
-struct line { /* needs no memory, so that words never fail */
+struct line { /* A fixed-size buffer for one item, so that formatting cannot run out of memory. */
         char text[ITEM_MAX];
         size_t len;
         bool cut;
@@ -33,7 +34,8 @@ static bool is_for_others(const struct ipam_refusal *r)
         return r->ip.family == IP_NONE && (r->reason == IPAM_NOT_NAMESPACE || r->reason == IPAM_NOT_SERVICE);
 }
 
-/* From success. */
+/* Sort key of a rejection: 0 for an address or a pool without free addresses, 2 for a pool restricted to
+ * other namespaces or Services, otherwise 1. */
 static int distance(const struct ipam_refusal *r)
 {
         if (r->ip.family != IP_NONE || r->reason == IPAM_FULL || r->reason == IPAM_WITHHELD)
@@ -47,7 +49,7 @@ static void insert(struct ipam_why *w, size_t at, const struct ipam_refusal *r)
                 w->n_more++;
                 if (at == w->n)
                         return;
-                w->n--; /* the farthest one */
+                w->n--; /* Drop the entry that is farthest from success. */
         }
         memmove(&w->v[at + 1], &w->v[at], (w->n - at) * sizeof(w->v[0]));
         w->v[at] = *r;
@@ -92,7 +94,7 @@ static void add_port(struct line *l, uint32_t port)
         add(l, "%s %u", known[code < ARRAY_LEN(known) ? code : 0], port & 0xffff);
 }
 
-/* What is said about one pool, after its name or after "which". */
+/* Appends the reason for rejecting a pool. The text follows the pool's name or the word "which". */
 static void add_pool_reason(struct line *l, const struct ipam_refusal *r)
 {
         const char *family = family_text(r->family);
@@ -200,8 +202,8 @@ const char *ipam_why_word(const struct ipam_why *w)
                 enum ipam_reason reason;
                 const char *word;
         } words[] = {
-                /* the first that applies */
-                { IPAM_FULL, "full" }, /* also when a shared address was nearly to be had */
+                /* The first matching row wins. */
+                { IPAM_FULL, "full" }, /* Wins even if the list also has a hint about a shared address. */
                 { IPAM_WITHHELD, "withheld" },
                 { IPAM_HELD, "conflict" },
                 { IPAM_KEY_DIFFERS, "conflict" },

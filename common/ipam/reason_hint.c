@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_near - a Service finds no free address: which shared one comes nearest to taking it in, and what is in the way there;
- * or which is a node's. Pure. */
+/* Finds a hint for a Service that got no free address: the shared address that it came closest to sharing and
+ * the conflict there, or a node address in the pool. Pure: no I/O, clock or logging. */
 #include <string.h>
 
 #include "common/ipam/internal.h"
 
-#define LOOK_MAX \
-        1000 /* addresses under the same key, and as many under others, for one that may have been meant */
+/* Limits the search for the address that the user may have meant to this many addresses with the same sharing
+ * key, and as many with other keys. */
+#define LOOK_MAX 1000
 
 struct near {
         const struct ipam *m;
         const struct request *q;
         const struct ipam_svc *self;
         const bool *missing;
-        size_t left; /* addresses to look at */
-        size_t fit; /* of what was found; 0: nothing */
+        size_t left; /* Number of addresses that may still be examined. */
+        size_t fit; /* Score of @best; 0 if nothing was found. */
         struct ipam_refusal *found;
 };
 
@@ -27,7 +28,8 @@ static size_t common_start(const char *a, const char *b)
         return n;
 }
 
-/* The same key and policy before the same key, before the key that looks most alike. */
+/* Scores a candidate address. The same sharing key and traffic policy scores highest, then the same sharing
+ * key alone, then the key with the longest common prefix. */
 static size_t fit_of(const struct near *k, const struct ipam_hold *h, enum ipam_reason r)
 {
         if (r == IPAM_PORT_TAKEN)

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Parses and validates the address request of a Service. */
 #include "common/ipam/request.h"
 
 #include <ctype.h>
@@ -9,9 +10,9 @@
 #include "common/base/buf.h"
 
 #define FROM_POOL_SUFFIX "ip-allocated-from-pool"
-#define SHOWN_MAX        64 /* bytes of foreign text that are repeated in words */
+#define SHOWN_MAX        64 /* Maximum bytes of user input that an error message quotes. */
 
-/* Letters alone, small, without the "s" of a plural. */
+/* Converts @text to lower case and removes hyphens, underscores and a final "s". */
 static void squeeze(char out[static 20], const char *text)
 {
         size_t n = 0;
@@ -48,7 +49,7 @@ uint32_t request_port(const char *protocol, uint16_t port)
         return code << 16 | port;
 }
 
-/* The first fault counts. */
+/* Records an error, unless an earlier error is already recorded. */
 static void set_fault(struct request *q, enum request_fault fault, const char *words)
 {
         if (q->fault != REQUEST_OK)
@@ -90,7 +91,8 @@ static bool is_blank(char c)
         return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-/* Splits at commas and trims; at most two are read, so that a list of 10,000 costs nothing. */
+/* Splits @text at commas and trims white space. At most two addresses are parsed, so a list of 10,000 entries
+ * costs nothing extra. */
 static void read_ip_list(struct request *q, struct arena *a, const char *text)
 {
         const char *end;
@@ -206,8 +208,8 @@ static void read_ports(struct request *q, struct arena *a, const struct service 
         q->n_ports = n;
 }
 
-/* Two Services may stand behind one address when every node would send its traffic to the same pods: with policy
- * Cluster always, with Local only for equal selectors. */
+/* Two Services may share an address only if every node would forward its traffic to the same Pods. That
+ * always holds with externalTrafficPolicy Cluster; with Local it requires equal selectors. */
 static const char *backend_key(struct arena *a, const struct service *s)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* request - what one Service asks of the allocator, read once from spec, labels and annotations.
- * Pure. Decides nothing about pools; what cannot be meant is kept as a fault with words for the owner. */
+/* request - the address request of one Service, parsed once from its spec, labels and annotations.
+ * Pure: no I/O, clock or logging. This module makes no decisions about pools. An invalid request is stored as
+ * an error code, with a message for the owner of the Service. */
 #include "common/api/service.h"
 
 #define REQUEST_POOL_SUFFIX  "address-pool"
@@ -10,46 +11,59 @@
 
 enum request_fault {
         REQUEST_OK,
-        REQUEST_NO_CLUSTER_IPS, /* the Service has none (yet): it keeps nothing */
-        REQUEST_NOT_ENOUGH_CLUSTER_IPS, /* RequireDualStack with one of them: it keeps nothing */
-        REQUEST_BAD_CLUSTER_IPS, /* they have no family: it keeps what it has */
-        REQUEST_BAD_IPS, /* the requested addresses cannot be read: it keeps what it has */
-        REQUEST_BAD_FAMILY, /* the requested addresses are not of the Service's families: the same */
+        REQUEST_NO_CLUSTER_IPS, /* The Service has no cluster IP (yet). It loses its addresses. */
+        /* The Service has RequireDualStack but only one cluster IP. It loses its addresses. */
+        REQUEST_NOT_ENOUGH_CLUSTER_IPS,
+        /* The families of the cluster IPs cannot be determined. The Service keeps its addresses. */
+        REQUEST_BAD_CLUSTER_IPS,
+        REQUEST_BAD_IPS, /* The requested addresses cannot be parsed. The Service keeps its addresses. */
+        /* The requested addresses do not match the Service's families. The Service keeps its addresses. */
+        REQUEST_BAD_FAMILY,
 };
 
 struct request {
         const char *key; /* "namespace/name" */
         const char *ns, *name;
         int64_t created_s;
-        const struct kv_list *labels; /* of the Service */
-        const struct kv_list *ns_labels; /* of its namespace; NULL: not known, then no selector matches */
-        bool want4, want6; /* the families of its cluster IPs */
-        enum ip_family primary; /* that of the first cluster IP; decides order, and who gives way */
+        const struct kv_list *labels; /* Labels of the Service. */
+        /* Labels of the Service's namespace. NULL if they are unknown; no namespace selector matches then. */
+        const struct kv_list *ns_labels;
+        bool want4, want6; /* The families of the cluster IPs. */
+        /* Family of the first cluster IP. It comes first in the status and takes precedence over the other
+         * family. */
+        enum ip_family primary;
         enum service_ip_policy policy;
-        struct ip ips[2]; /* requested addresses, in the order asked for */
+        struct ip ips[2]; /* Requested addresses, in the requested order. */
         size_t n_ips;
-        const char *pool; /* requested pool, "" when none */
-        const char *share_key; /* "" when it shares with nobody */
-        const char *backend_key; /* who answers behind a shared address: the selector for Local, else "" */
-        const uint32_t *ports; /* request_port() values, ascending, each once */
+        const char *pool; /* Requested pool, or "". */
+        const char *share_key; /* Sharing key, or "" if the Service does not share its address. */
+        /* Identifies the backends for address sharing: the selector with externalTrafficPolicy Local,
+         * otherwise "". */
+        const char *backend_key;
+        const uint32_t *ports; /* Ports encoded by request_port(), ascending and unique. */
         size_t n_ports;
-        struct ip current
-                [2]; /* what status says now: the first readable address of each family, in its order */
+        /* Addresses in the status: the first valid address of each family, in status order. */
+        struct ip current[2];
         size_t n_current;
-        bool current_is_odd; /* status holds more than that: text that is no address, two of one family */
-        const char *current_pool; /* annotation ip-allocated-from-pool (either prefix), "" when absent */
-        bool current_is_ours; /* known in another way: that annotation may be lost when the object is replaced */
+        /* The status also has an entry that is not an IP address, or two addresses of one family. */
+        bool current_is_odd;
+        /* Value of the ip-allocated-from-pool annotation (with either prefix), or "" if it is absent. */
+        const char *current_pool;
+        /* Other evidence shows that this controller assigned the addresses in the status. The annotation
+         * alone is not enough, because it can be lost when the object is replaced. */
+        bool current_is_ours;
         enum request_fault fault;
-        const char *fault_text; /* "" when REQUEST_OK; at most 256 bytes; no trailing stop */
+        const char *fault_text; /* At most 256 bytes, without a final period; "" for REQUEST_OK. */
 };
 
-/* The annotation that was meant by one which is not read, or NULL: without prefixes, be they capitals, hyphens or a last "s" that
- * are wrong. */
+/* If @suffix is a misspelling of a supported annotation (wrong case, hyphens or final "s"), returns the
+ * correct name, and otherwise NULL. Both names are without the annotation prefix. */
 const char *request_meant(const char *suffix);
 
-/* (protocol, port) as one number; unknown protocols share one code. */
+/* Encodes a protocol and a port as one number. All unknown protocols have the same code. */
 uint32_t request_port(const char *protocol, uint16_t port);
 
-/* Fills @ret from @s. Text is borrowed from @s and @ns_labels or made in @a: both must outlive @ret. 0 or -ENOMEM. */
+/* Parses the request of @s into @ret. Strings are borrowed from @s and @ns_labels or allocated in @a, so all
+ * three must outlive @ret. Returns 0 or -ENOMEM. */
 int request_init(struct request *ret, struct arena *a, const struct service *s,
         const struct kv_list *ns_labels) MUST_CHECK;

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_used - addresses that Services have without holding them: in a status that is yet to be written, or that another load
- * balancer writes, or in spec.externalIPs. Pure.
+/* Implements reservations: addresses that a Service uses although they are not allocated to it. They are in a
+ * status that has not been updated yet, in a status that another load balancer writes, or in
+ * spec.externalIPs. Pure: no I/O, clock or logging.
  *
- * Such an address is no free space, as one of a node is none. Whatever is needed to give it back later is taken with it. */
+ * Like a node address, a reserved address is removed from the pool's free ranges. The memory that is needed
+ * to return it later is allocated when the reservation is made. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/ipam/internal.h"
 
-#define LOOK_MAX 1000 /* addresses, for one that is in the way */
+#define LOOK_MAX 1000 /* Maximum number of reserved addresses examined for a hint. */
 
 struct user_key {
         enum ipam_way way;
@@ -65,8 +67,10 @@ uint64_t uses_sum(const struct ipam *m, const struct ip *ip, const char *but)
         return sum;
 }
 
-/* From *@at on, which is then behind it. Beside one that holds the address, too, the rules of sharing are enough. So they are where
- * others hold what a status still shows: who joins them is written later. */
+/* Returns the next reservation of @ip that blocks the Service @self, searching from *@at and advancing *@at
+ * past it. Two kinds of reservation are skipped because the sharing rules already cover them: one whose
+ * Service also owns the address, and a pending release of an address that has other owners. In the second
+ * case, the status of the joining Service is simply written later. */
 static const struct ipam_user *next_user(
         const struct ipam *m, struct tree_node **at, const struct ip *ip, const char *self)
 {
@@ -152,7 +156,7 @@ bool used_own(const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *
         return false;
 }
 
-/* ---- what comes and goes ---- */
+/* ---- adding and removing reservations ---- */
 
 static void user_free(struct ipam_user *u)
 {
@@ -186,7 +190,7 @@ static int user_new(struct ipam_user **ret, const struct user_key *k, const stru
                 union ipam_cell *c, *spare;
 
                 if (i > 0 && ip_equal(&sorted[i], &sorted[i - 1]))
-                        continue; /* it was given twice */
+                        continue; /* Skip duplicates. */
                 c = malloc(sizeof(*c));
                 spare = malloc(sizeof(*spare));
                 if (!c || !spare) {
@@ -216,7 +220,8 @@ static bool is_same(const struct ipam_user *a, const struct ipam_user *b)
 
 static void link_user(struct ipam *m, struct ipam_user *u)
 {
-        (void)tree_insert(&m->users, &u->by_key, user_cmp); /* one of this key was taken out before */
+        /* Cannot collide: the caller has removed the previous reservation with this key. */
+        (void)tree_insert(&m->users, &u->by_key, user_cmp);
         u->serial = ++m->stamp;
         for (struct ipam_use *x = u->uses; x; x = x->next) {
                 const struct ipam_range *r = pool_range_at(m, &x->ip);
@@ -253,7 +258,8 @@ static void unlink_user(struct ipam *m, struct ipam_user *u)
         free(u);
 }
 
-/* New ones are taken before old ones are given back, as in svc_set(). */
+/* Replaces a reservation. Like ipam_svc_assign(), it takes the new addresses before releasing the old
+ * ones. */
 static int set_used(
         struct ipam *m, const struct user_key *k, const struct ip *ips, size_t n, const struct request *q)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_pick - which address a Service gets, or why it gets none. Pure.
+/* Implements ipam_allocate(): selects the addresses for a Service, or collects the reasons why none is
+ * available. Pure: no I/O, clock or logging.
  *
- * For the length of one call ipam_pool.flag marks the pools that may serve the request. */
+ * During a call, ipam_pool.marked is set on the pools that may serve the request. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,12 +13,15 @@
 struct pick {
         struct ipam *m;
         const struct request *q;
-        struct ipam_svc *svc; /* NULL: unknown yet */
-        struct ipam_group *group; /* of the request; NULL: shares with nobody, or nobody has its keys */
+        struct ipam_svc *svc; /* NULL if the Service is not registered yet. */
+        /* Share group of the request; NULL if it has no sharing key or no Service has the same keys. */
+        struct ipam_group *group;
         struct ipam_why *why;
-        bool missing[2]; /* families to be found */
-        struct ipam_hold *have; /* the one that stays, when one family is there already */
-        bool too_soon[2]; /* what is free may be for others */
+        bool missing[2]; /* Families that still need an address. */
+        /* The allocation that the Service keeps, if it already has one of its families. */
+        struct ipam_hold *have;
+        /* Allocation is postponed, because the owners of orphaned addresses may need the free addresses. */
+        bool too_soon[2];
 };
 
 enum tier { PINNED = 1, UNPINNED = 2, ANY = PINNED | UNPINNED };
@@ -43,14 +47,15 @@ static void flag_pools(struct pick *k)
         }
 }
 
-/* ---- what one pool offers ---- */
+/* ---- candidate addresses from one pool ---- */
 
 struct offer {
         struct ipam_place place;
-        bool joined; /* an address that others with the same key have already */
+        bool joined; /* The address is already allocated to Services with the same sharing key. */
 };
 
-/* The lowest address of @p that is held under the Service's key and has room for its ports. */
+/* Finds the lowest address of @p that is allocated under the Service's sharing key and has no conflicting
+ * port. */
 static bool offer_joined(const struct pick *k, struct ipam_pool *p, size_t f, struct offer *o)
 {
         const struct ipam_hold *best = NULL;
@@ -88,7 +93,8 @@ static bool offer(const struct pick *k, struct ipam_pool *p, size_t f, struct of
         if (offer_joined(k, p, f, o))
                 return true;
         *o = (struct offer){ .place = { .pool = p } };
-        if (k->svc && used_own(k->m, k->svc, p, f, &o->place.ip)) /* where its clients ask already */
+        /* Prefer the Service's own external IP, which its clients already use. */
+        if (k->svc && used_own(k->m, k->svc, p, f, &o->place.ip))
                 return true;
         o->place.is_first = true;
         return space_first(p, f, &o->place.ip);
@@ -99,7 +105,7 @@ static bool is_in_tier(const struct ipam_pool *p, enum tier tier)
         return p->flag && (tier & (p->def->pinned ? PINNED : UNPINNED));
 }
 
-/* The first shared address in any of these pools, else the first free one. */
+/* Returns the first shareable address in any pool of @tier, or else the first free address. */
 static bool best_one(const struct pick *k, size_t f, enum tier tier, bool joined_only, struct offer *ret)
 {
         struct offer o;
@@ -119,7 +125,8 @@ static bool best_one(const struct pick *k, size_t f, enum tier tier, bool joined
         return found;
 }
 
-/* Both families from one pool; of several pools the first with the most shared addresses, at least @n_joined. */
+/* Selects both families from a single pool. Picks the first pool with the most shareable addresses, and
+ * requires at least @min_shared of them. */
 static bool best_pair(const struct pick *k, enum tier tier, int n_joined, struct offer ret[2])
 {
         struct offer o[2];
@@ -139,16 +146,18 @@ static bool best_pair(const struct pick *k, enum tier tier, int n_joined, struct
         return best >= n_joined;
 }
 
-/* ---- both families ---- */
+/* ---- dual-stack selection ---- */
 
-/* Fills @o where @has says so. */
+/* Selects an address of each family. @has says which entries of @o were filled. */
 static void choose_both(const struct pick *k, struct offer o[2], bool has[2])
 {
         static const enum tier prefer[] = { PINNED, UNPINNED };
         bool require = k->q->policy == SERVICE_REQUIRE_DUAL_STACK;
 
         has[0] = has[1] = true;
-        if (k->group) { /* beside those with the same key, if that serves both families */
+        if (k->group) {
+                /* Prefer addresses of Services with the same sharing key, provided that both families are
+                 * served. */
                 if (best_pair(k, ANY, 2, o))
                         return;
                 if (best_one(k, 0, ANY, true, &o[0]) && best_one(k, 1, ANY, true, &o[1]))
@@ -178,7 +187,7 @@ static void choose_both(const struct pick *k, struct offer o[2], bool has[2])
         }
 }
 
-/* One family: from the pool of the address that stays, if there is one and it can. */
+/* Selects the address of one family, preferably from the pool of the address that the Service keeps. */
 static bool choose_one(const struct pick *k, size_t f, struct offer *o)
 {
         struct ipam_pool *p = k->have ? k->have->pool : NULL;
@@ -188,7 +197,7 @@ static bool choose_one(const struct pick *k, size_t f, struct offer *o)
         return best_one(k, f, ANY, false, o);
 }
 
-/* ---- why not ---- */
+/* ---- collecting rejections ---- */
 
 static enum ipam_reason family_reason(const struct pick *k, const struct ipam_pool *p, size_t f)
 {
@@ -209,7 +218,7 @@ static void explain_pool(const struct pick *k, const struct ipam_pool *p)
         enum ipam_reason by_family[2] = { 0, 0 };
 
         if (k->have && k->have->pool == p && r.reason == IPAM_NOT_AUTO)
-                r.reason = 0; /* it was asked all the same */
+                r.reason = 0; /* The pool of the kept address is tried even without autoAssign. */
         if (r.reason) {
                 why_add(k->why, &r);
                 return;
@@ -229,7 +238,8 @@ static void explain_pool(const struct pick *k, const struct ipam_pool *p)
         }
 }
 
-/* Looking at nodes takes long where there are many. */
+/* True if it is worth searching for a node address to mention. The search is slow in clusters with many
+ * nodes. */
 static bool may_be_nodes(const struct pick *k)
 {
         bool may = *k->q->share_key;
@@ -271,7 +281,7 @@ static int code_of(const struct ipam_why *w)
                 enum ipam_reason from, to;
                 int code;
         } codes[] = {
-                /* the first that applies */
+                /* The first matching row wins. */
                 { IPAM_FULL, IPAM_NO_FAMILY, ERR_FULL },
                 { IPAM_WITHHELD, IPAM_WITHHELD, ERR_FULL },
                 { IPAM_HELD, IPAM_PORT_TAKEN, ERR_CONFLICT },
@@ -287,7 +297,7 @@ static int code_of(const struct ipam_why *w)
         return ERR_REJECTED;
 }
 
-/* ---- the request by addresses ---- */
+/* ---- requests for specific addresses ---- */
 
 static struct ipam_pool *bad_pool_at(const struct ipam *m, const struct ip *ip)
 {
@@ -343,7 +353,8 @@ static enum ipam_reason check_address(
         return used_reason(user);
 }
 
-/* Could this change because somebody else frees something? All else changes with the configuration only. */
+/* True if the rejection can end when another Service releases something. All other rejections end only with a
+ * configuration change. */
 static bool is_freeable(enum ipam_reason r)
 {
         return r == IPAM_HELD || r == IPAM_KEY_DIFFERS || r == IPAM_BACKEND_DIFFERS || r == IPAM_PORT_TAKEN ||
@@ -382,10 +393,11 @@ static int allocate_addresses(struct pick *k, struct ipam_need *need, struct ipa
         return code_of(k->why);
 }
 
-/* ---- the request by pool, or by nothing ---- */
+/* ---- requests for any address, optionally from a specific pool ---- */
 
-/* What is held already and fits, in its order; the rest is missing. While a pool may be on its way, the one that is asked for
- * parts nobody from an address. */
+/* Stores in @to, in their current order, the Service's addresses that satisfy the request, and marks the
+ * other families as missing. While the Service owns an orphaned address, its pool may be about to return, so
+ * a requested pool does not make the Service give up any address. */
 static size_t find_missing(struct pick *k, struct ipam_place *to)
 {
         bool any_pool = !*k->q->pool || holds_orphan(k->svc);
@@ -407,7 +419,7 @@ static size_t find_missing(struct pick *k, struct ipam_place *to)
         return n;
 }
 
-/* Flags are left on those pools whose freed addresses would help. */
+/* Fills in @need, and leaves only those pools marked in which a released address would help. */
 static void wait_for_pools(const struct pick *k, struct ipam_need *need)
 {
         for (size_t i = 0; i < k->m->n_pools; i++) {
@@ -423,8 +435,9 @@ static void wait_for_pools(const struct pick *k, struct ipam_need *need)
         need->all = k->q->policy == SERVICE_REQUIRE_DUAL_STACK;
 }
 
-/* While addresses are in no pool, whoever has none yet may have to wait for a moment: where the last free ones of a pool may
- * soon be needed by Services that ran before, or where it would join one of these. Another pool would be for good. */
+/* While addresses are orphaned, a Service without an address may have to wait briefly. It waits if the owners
+ * of the orphans may soon need the last free addresses of a pool, or if it would share an orphaned address.
+ * It does not fall back to another pool, because that choice would be permanent. */
 static bool is_too_soon(const struct pick *k, size_t f)
 {
         struct u128 n = u128_of(k->m->former ? former_n_held(k->m, f) : 0);
@@ -459,7 +472,8 @@ static int allocate_any(struct pick *k, struct ipam_need *need, struct ipam_plac
         flag_pools(k);
         for (size_t f = 0; f < 2; f++)
                 k->too_soon[f] = is_too_soon(k, f);
-        if (k->too_soon[0] || k->too_soon[1]) { /* when that is over, all who wait are asked again */
+        if (k->too_soon[0] || k->too_soon[1]) {
+                /* All waiting Services are retried when the grace period ends. */
                 explain(k, &(struct ipam_need){ .n_ips = 0 });
                 return code_of(k->why);
         }
@@ -467,14 +481,15 @@ static int allocate_any(struct pick *k, struct ipam_need *need, struct ipam_plac
                 choose_both(k, o, has);
         else
                 has[k->missing[1]] = choose_one(k, k->missing[1], &o[k->missing[1]]);
-        for (size_t i = 0; i < 2; i++) { /* the primary family first */
+        for (size_t i = 0; i < 2; i++) { /* List the primary family first. */
                 size_t f = i ? !first : first;
 
                 if (has[f])
                         to[(*n)++] = o[f].place;
                 k->missing[f] &= !has[f];
         }
-        if (*n == 2 && has[first] && !has[!first]) { /* the primary one is new */
+        if (*n == 2 && has[first] && !has[!first]) {
+                /* The new address is of the primary family, so move it to the front. */
                 struct ipam_place kept = to[0];
 
                 to[0] = to[1];
@@ -484,7 +499,7 @@ static int allocate_any(struct pick *k, struct ipam_need *need, struct ipam_plac
                 return 0;
         enough = k->q->policy == SERVICE_PREFER_DUAL_STACK && *n > 0;
         explain(k, need);
-        if (!enough) /* all that was asked for is missing again */
+        if (!enough) /* Nothing is allocated, so recompute the missing families from the current addresses. */
                 (void)find_missing(k, (struct ipam_place[2]){ 0 });
         wait_for_pools(k, need);
         return enough ? 0 : code_of(k->why);
@@ -503,7 +518,7 @@ int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms, stru
         int r, set = 0;
 
         assert(q->fault == REQUEST_OK);
-        own.n = own.n_more = 0; /* the rest is large, and mostly not needed */
+        own.n = own.n_more = 0; /* Leave the array uninitialized: it is large and usually not needed. */
         r = q->n_ips > 0 ? allocate_addresses(&k, &need, to, &n) : allocate_any(&k, &need, to, &n);
         if (own.n > 0)
                 set = wait_new(&wait, m, &need);
@@ -514,7 +529,7 @@ int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms, stru
         if (set < 0)
                 return set;
         svc_untouch(m, k.svc);
-        if (set > 0) { /* by an exchange it has all */
+        if (set > 0) { /* A swap has satisfied the whole request. */
                 own.n = own.n_more = 0;
                 r = 0;
         }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_share - who may stand beside whom on one address. Pure. */
+/* Implements share groups and the rules for which Services may share an address. Pure: no I/O, clock or
+ * logging. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,7 +56,8 @@ int group_get(struct ipam_group **ret, struct ipam *m, const struct request *q)
                 memcpy(g->text + share_len, q->backend_key, backend_len);
                 g->share = g->text;
                 g->backend = g->text + share_len;
-                (void)tree_insert(&m->groups, &g->by_key, group_cmp); /* just not found */
+                /* Cannot collide, because the lookup above found nothing. */
+                (void)tree_insert(&m->groups, &g->by_key, group_cmp);
         }
         if (g)
                 g->n_refs++;

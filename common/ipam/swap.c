@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_ring - Services that ask for each other's addresses exchange them. Pure.
+/* Swaps the addresses of Services that request each other's addresses. Pure: no I/O, clock or logging.
  *
- * Each keeps what it has until it can have what it asks for, so two who ask for each other's would wait for ever. A ring is
- * the one who was refused, whoever is in its way, whoever is in theirs, and so on, if all of these wait for addresses
- * and would leave those they have: then all of them move in one step, and nobody else can come between. */
+ * A Service keeps its addresses until the requested ones are available, so two Services that request each
+ * other's addresses would deadlock. A swap cycle consists of the rejected Service, the Services that block
+ * it, the Services that block those, and so on. If all members wait for specific addresses and would release
+ * their current ones, they all move in one step, so that no other Service can take an address in between. */
 #include <string.h>
 
 #include "common/ipam/internal.h"
@@ -22,7 +23,8 @@ static bool asks_for(const struct ipam_need *need, const struct ip *ip)
         return false;
 }
 
-/* One that is touched may ask for something else by now; its own turn comes. */
+/* True if @s waits for other addresses and would then release @ip. A dirty Service does not qualify: its
+ * request may have changed, and it will be planned soon anyway. */
 static bool would_leave(const struct ipam_svc *s, const struct ip *ip)
 {
         return s->wait && s->wait->line->need.n_ips > 0 && !s->wait->is_past && !s->is_touched &&
@@ -37,7 +39,8 @@ static bool is_in(const struct ring *r, const struct ipam_svc *s)
         return false;
 }
 
-/* Takes in all who are in the way of @s at @ip; false: one of them stays, or nobody may have it. */
+/* Adds all Services that block @s at @ip to the cycle. Returns false if one of them would keep the address,
+ * or if the address cannot be allocated at all. */
 static bool clear_address(struct ring *r, struct ipam_svc *s, const struct ip *ip)
 {
         const struct ipam_hold *h = hold_find(r->m, ip);
@@ -58,7 +61,7 @@ static bool clear_address(struct ring *r, struct ipam_svc *s, const struct ip *i
         return true;
 }
 
-/* Two that ask for one address must be able to share it. */
+/* Checks that any two members that request the same address can share it. */
 static bool fits_together(const struct ring *r)
 {
         for (size_t i = 0; i < r->n; i++)
@@ -70,8 +73,9 @@ static bool fits_together(const struct ring *r)
         return true;
 }
 
-/* Without that each would wait until its new address is gone from another's status. Whatever the ring looks like, no round
- * is left when all but one show nothing for a moment. */
+/* Makes all members except the oldest clear their status first. Otherwise each member would wait for its new
+ * address to disappear from another member's status. Clearing all statuses but one breaks every circular
+ * wait, whatever the shape of the cycle. */
 static void choose_who_pauses(struct ring *r)
 {
         const struct ipam_svc *oldest = r->v[0].svc;
@@ -85,7 +89,7 @@ static void choose_who_pauses(struct ring *r)
 
 static bool find_ring(struct ring *r)
 {
-        for (size_t i = 0; i < r->n; i++) /* grows on the way */
+        for (size_t i = 0; i < r->n; i++) /* r->n grows as blockers are added. */
                 for (size_t k = 0; k < r->v[i].need->n_ips; k++)
                         if (!clear_address(r, r->v[i].svc, &r->v[i].need->ips[k]))
                                 return false;
@@ -107,7 +111,7 @@ int ring_exchange(struct ipam *m, struct ipam_svc *s, const struct ipam_need *ne
         for (size_t i = 0; i < r.n; i++) {
                 m->moved[m->n_moved++] = r.v[i].svc;
                 wait_remove(m, r.v[i].svc);
-                svc_touch(m, r.v[i].svc); /* ipam_allocate() takes that back for @s */
+                svc_touch(m, r.v[i].svc); /* ipam_allocate() clears the flag again for @s. */
         }
         return 1;
 }

@@ -1,19 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam_wait - who waits for what, and who is woken when something is freed. Pure.
+/* Implements the wait queues, and decides which waiting Service to plan again after an address is released.
+ * Pure: no I/O, clock or logging.
  *
- * Waiting Services stand in lines, one for all that wait for the same thing. Whatever frees an address, a port or a key makes
- * those lines "hot" that ask for that address or have that key, and its pool: of the lines that take any address of the same
- * pools the oldest can have it, or none. The next ipam_woken() reports the oldest for whom an answer exists at that moment,
- * and then those that were told of a Service which is no longer in their way. As the caller plans each one before it asks for
- * the next, one freed address wakes one Service, and nobody else is even asked. */
+ * Services that wait for the same resources share one queue. Releasing an address, a port or a sharing key
+ * makes the queues runnable that request this address or have this key, and flags the address's pool in
+ * ipam.freed_pools. Among queues that accept any address from the same pools, only the oldest needs to be
+ * checked: if it cannot use the address, the others cannot either.
+ *
+ * ipam_next_runnable() returns the oldest Service whose request can be satisfied at that moment, and then the
+ * Services whose rejection message names a Service that no longer blocks them. The caller plans each Service
+ * before it fetches the next, so one released address wakes one Service, and the others are not even
+ * examined. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/ipam/internal.h"
 
-#define TELL_MAX \
-        16 /* who are told of another Service in their way, after one event; the others with the next ones */
+/* Maximum number of Services planned after one event only to update the blocker named in their message. The
+ * others are updated after later events. */
+#define TELL_MAX 16
 
 static struct ipam_wait *wait_of(struct tree_node *n)
 {
@@ -57,7 +63,8 @@ static int line_cmp(struct tree_node *a, struct tree_node *b)
         return c ? c : svc_cmp_age(line_of(a)->first, line_of(b)->first);
 }
 
-/* For the first line that takes something else than those beside @key. */
+/* Search function that finds the first queue after all queues that accept the same pools and families as the
+ * queue @key. */
 static int behind_cmp(const void *key, struct tree_node *node)
 {
         int c = takes_cmp(key, line_of(node));
@@ -125,7 +132,8 @@ static bool waits_for(const struct ipam *m, const struct ipam_line *l, const str
         return l->epoch == m->epoch && has_bit(l->pools, l->n_words, p->bit);
 }
 
-/* Who stands in the way at one address, as a number to compare: the one it is told of, and how many. */
+/* Returns a hash of the Services that block @s at @ip. It covers the blocker that the rejection message
+ * names, and the number of blockers. */
 static uint64_t in_the_way_at(const struct ipam *m, const struct ipam_svc *s, const struct ip *ip)
 {
         const struct ipam_hold *h = hold_find(m, ip);
@@ -135,7 +143,7 @@ static uint64_t in_the_way_at(const struct ipam *m, const struct ipam_svc *s, co
         uint32_t port;
 
         if ((h && !h->users) || (r && pool_withholds(m, r->pool, ip)))
-                return 1; /* nobody, but it is kept back */
+                return 1; /* No Service owns the address, but it is reserved. */
         if (!h || !share_refuses(h, s, s->group, s->ports, s->n_ports, &who, &port))
                 return sum;
         sum += ((uint64_t)who->hash << 32 | port) + 1;
@@ -159,7 +167,8 @@ static void set_heat(struct ipam *m, struct ipam_line *l, enum ipam_heat heat)
                 tree_remove(&m->hot, &l->by_heat);
         l->heat = heat;
         if (heat != IPAM_COLD)
-                (void)tree_insert(&m->hot, &l->by_heat, hot_cmp); /* one for each Service */
+                /* Cannot collide: a Service is in only one queue. */
+                (void)tree_insert(&m->hot, &l->by_heat, hot_cmp);
 }
 
 static void warm(struct ipam *m, struct ipam_line *l, enum ipam_heat heat)
@@ -196,7 +205,7 @@ struct ipam_wait *wait_free(struct ipam_wait *w)
         return NULL;
 }
 
-/* Its place is that of its first. */
+/* Repositions @l in the indexes that are sorted by oldest waiter, if its oldest waiter has changed. */
 static void line_place(struct ipam *m, struct ipam_line *l)
 {
         struct ipam_svc *first = wait_of(tree_first(&l->waits))->svc;
@@ -207,7 +216,8 @@ static void line_place(struct ipam *m, struct ipam_line *l)
         set_heat(m, l, IPAM_COLD);
         tree_remove(&m->waiting, &l->by_age);
         l->first = first;
-        (void)tree_insert(&m->waiting, &l->by_age, line_cmp); /* one for each Service */
+        /* Cannot collide: a Service is in only one queue. */
+        (void)tree_insert(&m->waiting, &l->by_age, line_cmp);
         set_heat(m, l, heat);
 }
 
@@ -215,11 +225,13 @@ static void line_open(struct ipam *m, struct ipam_line *l)
 {
         const struct ip *ips[] = { &l->need.ips[0], &l->need.ips[1], &l->need.near };
 
-        (void)tree_insert(&m->waiting, &l->by_age, line_cmp); /* one for each Service */
+        /* Cannot collide: a Service is in only one queue. */
+        (void)tree_insert(&m->waiting, &l->by_age, line_cmp);
         for (size_t i = 0; i < ARRAY_LEN(ips); i++) {
                 l->watches[i] = (struct ipam_watch){ .line = l, .ip = ips[i] };
                 if (ips[i]->family != IP_NONE)
-                        (void)tree_insert(&m->watches, &l->watches[i].by_ip, watch_cmp); /* by place, too */
+                        /* Cannot collide: watches of the same IP are ordered by memory address. */
+                        (void)tree_insert(&m->watches, &l->watches[i].by_ip, watch_cmp);
         }
 }
 
@@ -252,7 +264,8 @@ void wait_remove(struct ipam *m, struct ipam_svc *s)
 
 void wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_wait *w)
 {
-        bool has_own = has_external(m, s->key); /* it may have what is free for nobody else */
+        /* The Service may get one of its own external IPs, which no other Service can. */
+        bool has_own = has_external(m, s->key);
         struct ipam_line *l = w->line;
         struct tree_node *same;
 
@@ -273,7 +286,7 @@ void wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_wait *w)
         (void)tree_insert(&l->waits, &w->by_age, wait_cmp);
         m->n_waits++;
         line_place(m, l);
-        l->tried = m->change; /* what is there now was just refused */
+        l->tried = m->change; /* The request was just rejected in the current state. */
         set_heat(m, l, IPAM_COLD);
 }
 
@@ -309,7 +322,8 @@ static void warm_key(struct ipam *m, const struct ipam_group *g)
         }
 }
 
-/* It may be given what is free for nobody else. */
+/* Wakes the waiting Services that have reserved @ip, because they may get an address that no other Service
+ * can. */
 static void warm_external(struct ipam *m, const struct ip *ip)
 {
         for (struct tree_node *n = use_from(m, ip); n; n = tree_next(n)) {
@@ -384,7 +398,8 @@ static bool may_stand(const struct ipam *m, const struct ipam_svc *s, const stru
                 !share_refuses(h, s, s->group, s->ports, s->n_ports, &who, &port);
 }
 
-/* @s asks for @ip. Ports are known only of who may share: of others the next plan knows better. */
+/* The allocator knows the ports of a Service only if it has a sharing key. For other Services the result may
+ * be too optimistic, and the next plan decides. */
 bool can_have_address(const struct ipam *m, struct ipam_svc *s, const struct ip *ip)
 {
         const struct ipam_hold *h = hold_find(m, ip);
@@ -440,7 +455,8 @@ static bool may_succeed(const struct ipam *m, const struct ipam_line *l)
         return l->need.all ? any && all : any;
 }
 
-/* It is being given up: there is no need to say so, unless that fails. */
+/* True if another Service is about to release @ip. That needs no new rejection message unless the release
+ * fails. */
 static bool is_leaving(const struct ipam *m, const struct ipam_line *l, const struct ip *ip)
 {
         const struct ipam_user *u = used_by(m, ip, l->first->key);
@@ -448,7 +464,7 @@ static bool is_leaving(const struct ipam *m, const struct ipam_line *l, const st
         return u && used_reason(u) == IPAM_IS_LEAVING;
 }
 
-/* Somebody else is in their way now. */
+/* True if the Services that block @l differ from those that its rejection message was based on. */
 static bool is_news(struct ipam *m, const struct ipam_line *l)
 {
         for (size_t i = 0; i < l->need.n_ips; i++)
@@ -457,7 +473,8 @@ static bool is_news(struct ipam *m, const struct ipam_line *l)
         return l->told != in_the_way(m, l) && !is_leaving(m, l, &l->need.near);
 }
 
-/* The first that was not reported since the last event: those before it were not planned, or had no luck. */
+/* Returns the oldest waiter that has not been returned since the last event. Older waiters were returned
+ * already, and were either not planned or rejected again. */
 static struct ipam_wait *next_of(const struct ipam *m, const struct ipam_line *l)
 {
         TREE_FOREACH (n, &l->waits)
@@ -466,7 +483,8 @@ static struct ipam_wait *next_of(const struct ipam *m, const struct ipam_line *l
         return NULL;
 }
 
-/* What was refused since the last event still is. */
+/* Returns the next waiter of @l if its request may succeed now. A queue that was found unsatisfiable since
+ * the last event is not checked again. */
 static struct ipam_wait *ask(struct ipam *m, struct ipam_line *l)
 {
         struct ipam_wait *w = l->tried != m->change && may_succeed(m, l) ? next_of(m, l) : NULL;
@@ -476,7 +494,8 @@ static struct ipam_wait *ask(struct ipam *m, struct ipam_line *l)
         return w;
 }
 
-/* Who asks for an address that has changed, or has its key; then those that are to be told of somebody else. */
+/* Returns the next waiter from the queues that request an affected address or have its sharing key. After
+ * those come the waiters whose rejection message must name a different blocker. */
 static struct ipam_wait *first_hot(struct ipam *m)
 {
         struct tree_node *n;
@@ -497,7 +516,7 @@ static struct ipam_wait *first_hot(struct ipam *m)
         return NULL;
 }
 
-/* Something is free in a hot pool that it takes. */
+/* True if a pool that @l accepts is flagged in ipam.freed_pools and has a free address of a needed family. */
 static bool is_served(const struct ipam *m, const struct ipam_line *l)
 {
         for (size_t i = 0; l->epoch == m->epoch && i < l->n_words; i++)
@@ -510,7 +529,8 @@ static bool is_served(const struct ipam *m, const struct ipam_line *l)
         return false;
 }
 
-/* Who takes any address. Of those that take the same, the others are asked only where the oldest has no luck. */
+/* Returns the oldest runnable waiter among the queues that accept any address. Of the queues that accept the
+ * same pools, a newer queue is checked only if the older one yields no waiter. */
 static struct ipam_wait *first_served(struct ipam *m)
 {
         struct tree_node *n = m->is_hot ? tree_first(&m->waiting) : NULL;
@@ -531,7 +551,8 @@ static struct ipam_wait *first_served(struct ipam *m)
         return best;
 }
 
-/* The oldest who waits for something that is there now; with @before only one that is older than it. */
+/* Returns the key of the oldest waiting Service that should be planned now, or NULL. If @before is set, only
+ * a Service older than @before qualifies. */
 static const char *woken_waiting(struct ipam *m, const struct ipam_svc *before)
 {
         struct ipam_wait *w = first_hot(m), *any = first_served(m);
@@ -548,7 +569,8 @@ static const char *woken_waiting(struct ipam *m, const struct ipam_svc *before)
         return w->svc->key;
 }
 
-/* Of those who wait, the ones that a change of pools touched and the ones for whom something was freed are one queue. */
+/* Waiting Services that a pool change marked dirty, and waiting Services for which an address was released,
+ * are merged in order of age. */
 const char *ipam_woken(struct ipam *m)
 {
         struct tree_node *n = tree_first(&m->touched);
