@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* controller - wires the parts together and takes them down again.
+/* Entry point of the controller: creates its components, connects them and shuts them down.
  *
- * A term is the time in which this process leads: reconcile and the ConfigurationState live exactly as long. On SIGTERM:
- * nothing new begins; what is on its way may end (2 s); the lease is given up; events that wait are written (5 s in all);
- * everything closes; the loop must then be empty. A second signal ends the process at once. */
+ * A term is the period in which this process is the leader. The manager and the ConfigurationState exist only
+ * during a term.
+ *
+ * On SIGTERM the controller starts no new work, waits up to 2 s for writes in flight, releases the Lease,
+ * flushes queued events (until 5 s after the signal) and closes all components. The event loop must then be
+ * empty. A second signal exits immediately. */
 #include <errno.h>
 #include <malloc.h>
 #include <signal.h>
@@ -27,12 +30,14 @@
 #include "controller/tasks/other_controllers.h"
 #include "controller/webhook/server.h"
 
-#define DRAIN_MS   2000 /* for writes that are on their way */
-#define RELEASE_MS 1600 /* for giving up the lease, after that */
-#define EVENTS_MS  5000 /* for events that wait, from the first signal on */
+#define DRAIN_MS   2000 /* Shutdown: time allowed for writes in flight. */
+#define RELEASE_MS 1600 /* Shutdown: time allowed for releasing the Lease, after the writes. */
+#define EVENTS_MS  5000 /* Shutdown: time allowed for flushing events, counted from the first signal. */
 #define DRAIN_STEP 10
-#define INERT_MS   5000 /* what nothing acts on is looked for when the rest works */
-#define IN_POD     "/var/run/secrets/kubernetes.io/serviceaccount"
+/* Delay before checking for unsupported BGP objects and other controllers, so that the main work starts
+ * first. */
+#define INERT_MS 5000
+#define IN_POD   "/var/run/secrets/kubernetes.io/serviceaccount"
 
 struct controller {
         struct options opt;
@@ -42,7 +47,7 @@ struct controller {
         uv_loop_t loop;
         struct stop stop;
         struct trim trim;
-        uv_timer_t timer; /* of the ending, and of a term that could not begin */
+        uv_timer_t timer; /* Polls during shutdown, and retries a term that failed to start. */
         uint64_t ending_ms, release_until_ms;
         struct metrics *metrics;
         struct kube *kube;
@@ -56,17 +61,17 @@ struct controller {
         struct inert *inert;
         struct beside *beside;
         struct webhook *webhook;
-        char dns[512]; /* of the webhook Service */
-        char uid[64]; /* of our Pod, "" while unknown */
-        unsigned term_open; /* parts of a term that are still closing */
-        unsigned n_open; /* parts that are still closing, at the end */
+        char dns[512]; /* DNS name of the webhook Service. */
+        char uid[64]; /* UID of the controller's Pod; "" while unknown. */
+        unsigned term_open; /* Number of components of the term that are still closing. */
+        unsigned n_open; /* Number of other components that are still closing at shutdown. */
         bool ending, releasing, released, closing;
 };
 
 static void term_begin(struct controller *c);
 static void close_all(struct controller *c);
 
-/* ---- a term ---- */
+/* ---- leader terms ---- */
 
 static void on_term_closed(void *ctx)
 {
@@ -74,7 +79,8 @@ static void on_term_closed(void *ctx)
 
         if (--c->term_open > 0)
                 return;
-        (void)malloc_trim(0); /* the caches of the term were most of the memory */
+        /* The caches of the term were most of the heap, so return that memory to the system. */
+        (void)malloc_trim(0);
         if (c->closing)
                 close_all(c);
         else if (c->leader && leader_is_leading(c->leader))
@@ -115,7 +121,8 @@ static int confstate_begin(struct controller *c)
 
         if (r == 0 && c->uid[0] != '\0')
                 confstate_set_owner(c->confstate, c->opt.pod_name, c->uid);
-        if (r == 0 && c->leader && leader_has_lease(c->leader)) /* for who may not use Leases */
+        /* Announce the Lease to replicas that lack the permission to use Leases. */
+        if (r == 0 && c->leader && leader_has_lease(c->leader))
                 confstate_annotate(c->confstate, LOCKS_ANNOTATION, LOCKS_BY_LEASE);
         return r;
 }
@@ -126,7 +133,7 @@ static int beside_begin(struct controller *c)
                 .events = c->events,
                 .reg = c->metrics,
                 .ns = c->opt.ns,
-                .pod = c->identity, /* in a Pod that is its name */
+                .pod = c->identity, /* In a Pod, the identity is the Pod's name. */
                 .uid = c->uid,
                 .first_ms = INERT_MS };
 
@@ -178,13 +185,13 @@ static void on_own_pod(void *ctx, const char *uid)
         struct controller *c = ctx;
 
         if (!uid)
-                return; /* it goes on asking */
+                return; /* The lookup keeps retrying. */
         (void)snprintf(c->uid, sizeof(c->uid), "%s", uid);
         if (c->confstate)
                 confstate_set_owner(c->confstate, c->opt.pod_name, c->uid);
 }
 
-/* ---- what others see of us ---- */
+/* ---- readiness ---- */
 
 static bool is_ready(void *ctx, struct buf *why)
 {
@@ -213,7 +220,7 @@ static bool is_ready(void *ctx, struct buf *why)
         return reconcile_is_ready(c->reconcile, why);
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 static void on_kube_closed(void *ctx)
 {
@@ -233,7 +240,7 @@ static void on_part_closed(void *ctx)
                 kube_close(c->kube, on_kube_closed, c);
 }
 
-/* The rest, once the term is gone. */
+/* Closes the remaining components, after the term has been closed. */
 static void close_all(struct controller *c)
 {
         c->n_open = 1;
@@ -260,7 +267,7 @@ static void close_begin(struct controller *c)
                 return;
         c->closing = true;
         uv_timer_stop(&c->timer);
-        c->term_open++; /* so that it ends here also without a term */
+        c->term_open++; /* Take an extra reference, so that shutdown also continues if no term is running. */
         term_end(c);
         on_term_closed(c);
 }
@@ -276,7 +283,8 @@ static void on_released(void *ctx)
                 drain(c);
 }
 
-/* Something of ours is still under way that is worth waiting for. */
+/* Advances the shutdown. Returns true while it is worth waiting for writes in flight, the release of the
+ * Lease, or queued events. */
 static bool is_draining(struct controller *c)
 {
         uint64_t now_ms = uv_now(&c->loop);
@@ -329,7 +337,7 @@ static void on_stop(void *ctx, int number)
         drain(c);
 }
 
-/* ---- the start ---- */
+/* ---- startup ---- */
 
 static void on_trim(void *ctx)
 {
@@ -341,20 +349,20 @@ static void on_trim(void *ctx)
 
 static int signals_open(struct controller *c)
 {
-        (void)uv_timer_init(&c->loop, &c->timer); /* never fails */
+        (void)uv_timer_init(&c->loop, &c->timer); /* Cannot fail. */
         trim_start(&c->trim, &c->loop, on_trim, c);
         return stop_start(&c->stop, &c->loop, on_stop, c);
 }
 
-/* The name under which we lead: the Pod's, so that a restarted container goes on at once. Elsewhere two processes may
- * share a host, so that their names must differ. */
+/* Sets the identity for leader election. In a Pod it is the Pod's name, so that a restarted container resumes
+ * leadership at once. Outside a Pod two processes may share a host, so the identity gets a unique suffix. */
 static void make_identity(struct controller *c)
 {
         char host[HOST_NAME_MAX + 1] = "controller";
         bool in_pod =
                 c->kube_conf.token_file && strncmp(c->kube_conf.token_file, IN_POD, strlen(IN_POD)) == 0;
 
-        (void)gethostname(host, sizeof(host) - 1); /* else the default */
+        (void)gethostname(host, sizeof(host) - 1); /* On failure the default name is kept. */
         if (c->opt.pod_name[0] != '\0')
                 (void)snprintf(c->identity, sizeof(c->identity), "%s", c->opt.pod_name);
         else if (in_pod)
@@ -380,7 +388,8 @@ static int open_telemetry(struct controller *c, struct err *e)
         return telemetry_new(&c->telemetry, &c->loop, &conf, e);
 }
 
-/* What a leader has in its caches; a standby looks things up when it is asked. */
+/* Gives the webhook access to the leader's informer caches. Returns NULL on a standby replica, whose webhook
+ * lists objects on demand. */
 static const struct informer *cache(void *ctx, enum admit_kind kind)
 {
         const struct controller *c = ctx;
@@ -413,7 +422,8 @@ static int open_webhook(struct controller *c)
 
 static int open_parts(struct controller *c, struct err *e)
 {
-        /* The writer alone sends 16 at a time; a lease must never wait behind it. */
+        /* The status writer alone has up to 16 requests in flight, and a Lease renewal must never queue
+         * behind them. */
         const struct kube_limits limits = { .max_in_flight = 32 };
         struct leader_conf lead = {
                 .ns = c->opt.ns, .identity = c->identity, .on_change = on_lead, .ctx = c
@@ -466,7 +476,7 @@ static int run(struct controller *c)
                 close_begin(c);
         else if (r < 0)
                 on_kube_closed(c);
-        (void)uv_run(&c->loop, UV_RUN_DEFAULT); /* until everything is closed */
+        (void)uv_run(&c->loop, UV_RUN_DEFAULT); /* Runs until all handles are closed. */
         closed = uv_loop_close(&c->loop);
         assert(closed == 0);
         return r < 0 ? 1 : 0;
@@ -531,7 +541,8 @@ int main(int argc, char **argv)
         if (found.help)
                 return usage(NULL);
         (void)signal(SIGPIPE, SIG_IGN);
-        (void)mallopt(M_ARENA_MAX, 1); /* one busy thread: further arenas would only hold memory back */
+        /* Only one thread is busy, so more malloc arenas would only retain memory. */
+        (void)mallopt(M_ARENA_MAX, 1);
         if (configure(&c) < 0)
                 return 1;
         if (found.inert[0] != '\0' || getenv("METALLB_BGP_TYPE"))

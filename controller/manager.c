@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Changes of pools and nodes only leave a mark; they are taken in once for many, by the timer or before Services are planned.
- * Closing goes in three steps, because the later parts are used by the earlier: writer; services and pool status; informers
- * and timer. */
+/* Implements the manager. A change to a pool or a node only sets a dirty flag. The changes are applied to the
+ * allocator together, by the timer or before the next batch of Services is planned.
+ *
+ * Closing has three steps, because each group of components uses the later ones: first the writer, then the
+ * reconciler and the pool status, then the informers and the timer. */
 #include "controller/manager.h"
 
 #include <errno.h>
@@ -22,23 +24,26 @@
 #include "controller/status/pool.h"
 #include "controller/status/writer.h"
 
-#define NODES_LIST_MS  60000 /* when they can be listed but not watched */
-#define NODES_AGAIN_MS 600000 /* when they cannot be listed */
+#define NODES_LIST_MS  60000 /* Interval for listing Nodes if they cannot be watched. */
+#define NODES_AGAIN_MS 600000 /* Retry interval if Nodes cannot be listed. */
 #define RETRY_MS       500
 #define SAY_MS         60000
-#define SELECTED_MS    500 /* a thousand pools ask for what a thousand new Services bring: once */
-#define ORPHAN_MS      3000 /* for a pool that is split or replaced; the speaker goes on for longer */
+/* Batches changes, so that a thousand new Services make a thousand pools recheck their selectors only
+ * once. */
+#define SELECTED_MS 500
+/* Covers the gap while a pool is split or replaced. The speaker's grace period is longer. */
+#define ORPHAN_MS 3000
 
 enum kind { SERVICES, POOLS, NAMESPACES, NODES, ADS, N_KINDS };
 
-struct source { /* one informer and what became of it */
+struct source { /* One informer and its health. */
         struct reconcile *r;
         enum kind kind;
-        struct informer *inf; /* NULL: none now (nodes only) */
-        bool known; /* its first list is complete, or there is none to wait for */
+        struct informer *inf; /* NULL while no informer is running, which happens only for Nodes. */
+        bool known; /* The initial list is complete, or startup does not wait for it. */
         bool failing, told;
-        bool refused; /* failing since the API server refuses it, for the moment as far as can be known */
-        char words[128]; /* why, while failing */
+        bool refused; /* The API server denies access, but the denial may still be temporary. */
+        char words[128]; /* The error, while @failing is set. */
 };
 
 struct reconcile {
@@ -52,12 +57,13 @@ struct reconcile {
         struct announcer *announcer;
         uv_timer_t timer;
         bool pools_dirty, nodes_dirty;
-        uint64_t
-                selected_ms; /* when those that select Services or namespaces are told of changes; UINT64_MAX: none */
-        struct ip *node_ips; /* the last complete view */
+        /* When pools and L2Advertisements recheck their Service and namespace selectors; UINT64_MAX if no
+         * check is pending. */
+        uint64_t selected_ms;
+        struct ip *node_ips; /* Node addresses from the last complete list. */
         size_t n_node_ips;
-        uint64_t nodes_ms; /* when nodes are listed again; UINT64_MAX: they are watched */
-        bool told_nodes; /* that we may not watch them */
+        uint64_t nodes_ms; /* When Nodes are listed again; UINT64_MAX while they are watched. */
+        bool told_nodes; /* The missing permission for Nodes has been logged. */
         struct log_limit say;
         struct series *loaded;
         bool stopped, closing;
@@ -69,7 +75,7 @@ struct reconcile {
 static const struct {
         const char *group, *version, *resource;
         bool own_namespace;
-        bool is_nicety; /* without it the rest works */
+        bool is_nicety; /* The manager also works without this resource. */
         object_decode_fn decode;
 } kinds[N_KINDS] = {
         [SERVICES] = { "", "v1", "services", false, false, service_decode },
@@ -98,7 +104,7 @@ static void arm(struct reconcile *r, uint64_t at_ms)
                 timer_at(&r->timer, on_timer, at_ms);
 }
 
-/* ---- pools and nodes into the allocator ---- */
+/* ---- applying pools and nodes to the allocator ---- */
 
 struct pools_view {
         const struct pool **v;
@@ -122,7 +128,7 @@ static int take_pools(struct reconcile *r)
 
         if (!v)
                 return -ENOMEM;
-        (void)informer_each(inf, gather_pool, &g); /* gather_pool() never stops it */
+        (void)informer_each(inf, gather_pool, &g); /* collect_pool() always returns 0. */
         code = ipam_set_pools(r->ipam, v, g.n, now(r));
         if (code >= 0)
                 r->pools_dirty = false;
@@ -150,7 +156,8 @@ static int gather_ips(void *ctx, const struct object *o)
         return 0;
 }
 
-/* While nodes are only listed now and then, what was listed last stands. */
+/* Passes the node addresses to the allocator. If Nodes are only listed periodically, the addresses from the
+ * last list stay in effect. */
 static int take_nodes(struct reconcile *r)
 {
         const struct informer *inf = r->sources[NODES].inf;
@@ -159,7 +166,7 @@ static int take_nodes(struct reconcile *r)
         int code;
 
         if (inf && informer_is_synced(inf)) {
-                (void)informer_each(inf, count_ips, &n); /* neither stops it */
+                (void)informer_each(inf, count_ips, &n); /* Both callbacks always return 0. */
                 g.v = calloc(n + 1, sizeof(*g.v));
                 if (!g.v)
                         return -ENOMEM;
@@ -174,7 +181,7 @@ static int take_nodes(struct reconcile *r)
         return code;
 }
 
-/* Everything is known for the first time: claim, then plan. */
+/* Runs once all initial lists are complete: claims the existing addresses, then starts planning. */
 static int start(struct reconcile *r)
 {
         int code = take_pools(r);
@@ -207,7 +214,8 @@ static void take_changes(struct reconcile *r)
         poolstatus_update(r->poolstatus);
 }
 
-/* When to try again. */
+/* Starts the reconciler if all initial lists are complete. Returns the time of the next attempt, or
+ * UINT64_MAX if no timer is needed. */
 static uint64_t maybe_start(struct reconcile *r)
 {
         int code;
@@ -232,7 +240,8 @@ static void nodes_again(struct reconcile *r)
                 r->nodes_ms = now(r) + RETRY_MS;
 }
 
-/* Pools and advertisements say whether what they select exists. */
+/* Rechecks the conditions of pools and L2Advertisements that report whether their selectors match any
+ * object. */
 static void tell_selecting(struct reconcile *r)
 {
         if (now(r) < r->selected_ms)
@@ -255,7 +264,7 @@ static void on_timer(uv_timer_t *t)
                 at_ms = maybe_start(r);
         } else if (r->pools_dirty || r->nodes_dirty) {
                 take_changes(r);
-                if (r->pools_dirty || r->nodes_dirty) { /* no memory */
+                if (r->pools_dirty || r->nodes_dirty) { /* The flags are still set only if memory ran out. */
                         uv_timer_start(&r->timer, on_timer, RETRY_MS, 0);
                         return;
                 }
@@ -268,7 +277,7 @@ static void on_timer(uv_timer_t *t)
         arm(r, at_ms);
 }
 
-/* ---- what the informers tell ---- */
+/* ---- informer callbacks ---- */
 
 static bool same_addresses(const struct node *a, const struct node *b)
 {
@@ -281,7 +290,8 @@ static bool same_addresses(const struct node *a, const struct node *b)
         return true;
 }
 
-/* A status that changed is no other configuration. */
+/* True if both versions are the same object with the same generation. A status update is not a configuration
+ * change. */
 static bool same_spec(const struct object *old, const struct object *o)
 {
         return old && o && old->generation == o->generation && o->generation != 0 &&
@@ -320,7 +330,8 @@ static void on_ad(struct reconcile *r, const struct object *old, const struct ob
         announcer_touch(r->announcer, true);
 }
 
-/* Kubelets write their Nodes every few minutes, which changes nothing for who announces. */
+/* Kubelets update their Node every few minutes. Updates that leave these fields unchanged do not affect which
+ * node announces an address. */
 static bool same_health(const struct node *a, const struct node *b)
 {
         return a->ready == b->ready && a->unready == b->unready &&
@@ -408,18 +419,23 @@ static void on_synced(void *ctx)
         s->known = true;
         if (s->kind == NODES)
                 r->nodes_dirty = true;
-        if (kinds[s->kind].is_nicety && services_started(r->services)) { /* late, or anew */
+        if (kinds[s->kind].is_nicety && services_started(r->services)) {
+                /* The list arrived after startup, or was repeated. */
                 announcer_touch(r->announcer, s->kind == ADS);
                 adstatus_touch_all(r->adstatus);
                 poolstatus_touch_all(r->poolstatus);
         }
-        arm(r, now(r)); /* a start does much: from the loop, not from within the informer */
+        /* Starting the reconciler is a lot of work, so do it from the event loop and not inside the informer
+         * callback. */
+        arm(r, now(r));
 }
 
 static void source_closed(void *ctx);
 
-/* We may not watch nodes, maybe not even list them. Nobody gets a node's address because that was refused in passing: this is
- * called when it is certain, and until then a start waits for the list. Where Services cannot be listed either, roles may come. */
+/* Handles a missing permission to watch Nodes, and possibly to list them. It is called only once the denial
+ * is known to be permanent. Until then startup waits for the list, so that a temporary denial cannot cause a
+ * node's address to be allocated. If Services cannot be listed either, the RBAC roles may not exist yet, and
+ * startup keeps waiting. */
 static void nodes_denied(struct source *s, const char *words)
 {
         struct reconcile *r = s->r;
@@ -434,7 +450,7 @@ static void nodes_denied(struct source *s, const char *words)
                         F_STR("error", words));
         r->told_nodes = s->known = is_known;
         if (listed && take_nodes(r) < 0)
-                r->nodes_dirty = true; /* with the next list */
+                r->nodes_dirty = true; /* Out of memory; retry with the next list. */
         r->nodes_ms = now(r) + (r->node_ips ? NODES_LIST_MS : is_known ? NODES_AGAIN_MS : RETRY_MS);
         informer_close(TAKE(s->inf), source_closed, r);
         arm(r, now(r));
@@ -457,15 +473,17 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
         if (ok) {
                 s->told = false;
                 if (was_refused)
-                        on_synced(s); /* as good as new */
+                        on_synced(s); /* Treat the end of a denial like a newly completed list. */
                 return;
         }
         if (s->kind == NODES && code == ERR_DENIED) {
                 nodes_denied(s, words);
                 return;
         }
-        /* Without an answer all of them fail together: one line is enough. */
-        if (s->kind == ADS && !s->known) { /* nobody waits for them */
+        /* If the API server is unreachable, all informers fail together, so the log message below is
+         * rate-limited. */
+        if (s->kind == ADS && !s->known) {
+                /* Startup does not wait for L2Advertisements that cannot be listed. */
                 s->known = true;
                 arm(r, now(r));
         }
@@ -495,7 +513,8 @@ static int source_open(struct source *s)
                 .on_text = on_text,
                 .on_synced = on_synced,
                 .on_state = on_state,
-                .is_patient = s->kind != NODES || !r->told_nodes, /* then each look ends with the refusal */
+                /* Once Nodes are known to be denied, each periodic list should end at the first denial. */
+                .is_patient = s->kind != NODES || !r->told_nodes,
                 .on_bad = on_bad,
                 .ctx = s };
         int code;
@@ -511,7 +530,7 @@ static int source_open(struct source *s)
         return code;
 }
 
-/* ---- glue ---- */
+/* ---- callbacks that connect the components, and closing ---- */
 
 static const struct informer *synced(const struct source *s)
 {
@@ -523,7 +542,8 @@ static const struct informer *ads_of(void *ctx)
         return synced(&((struct reconcile *)ctx)->sources[ADS]);
 }
 
-/* Who is not told of changes has no ground to judge a node. */
+/* Returns NULL while access is denied: without watch events the cache may be stale, so it must not be used to
+ * diagnose a node. */
 static const struct informer *nodes_of(void *ctx)
 {
         const struct source *s = &((struct reconcile *)ctx)->sources[NODES];
@@ -531,13 +551,14 @@ static const struct informer *nodes_of(void *ctx)
         return s->refused ? NULL : synced(s);
 }
 
-/* What was read together counts together: else a Service would get for good what the next event says to be a node's. */
+/* Applies pool and node changes before the Services that were received in the same read. Otherwise a Service
+ * could permanently get an address that the next event shows to be a node's. */
 static void before_turn(void *ctx)
 {
         struct reconcile *r = ctx;
 
         if (!r->closing && !r->stopped && services_started(r->services) && (r->pools_dirty || r->nodes_dirty))
-                take_changes(r); /* what fails is tried again by the timer, which runs */
+                take_changes(r); /* The timer is already armed and retries on failure. */
 }
 
 static void on_turn(void *ctx)
@@ -636,7 +657,7 @@ static void on_timer_closed(uv_handle_t *h)
         source_closed(container_of(h, struct reconcile, timer));
 }
 
-/* Third step: what observes. */
+/* Third closing step: the informers and the timer. */
 static void close_sources(struct reconcile *r)
 {
         for (size_t i = 0; i < N_KINDS; i++) {
@@ -678,7 +699,7 @@ static void on_services_closed(void *ctx)
                 on_poolstatus_closed(r);
 }
 
-/* Second step: what decides. */
+/* Second closing step: the reconciler and the status controllers. */
 static void on_writer_closed(void *ctx)
 {
         struct reconcile *r = ctx;
@@ -794,7 +815,7 @@ int reconcile_new(struct reconcile **ret, const struct reconcile_conf *conf)
         r->n_open = 1;
         code = make_parts(r);
         if (code < 0) {
-                reconcile_close(r, NULL, NULL); /* frees itself from the loop */
+                reconcile_close(r, NULL, NULL); /* The manager is freed later, from the event loop. */
                 return code;
         }
         if (m)

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* reconcile - everything that lives while this process leads: caches, allocator, plans and writes.
+/* manager - owns everything that exists only while this process is the leader: the informers, the allocator,
+ * the Service reconciler and the status writers.
  *
- * It is made when the lease is ours and closed when it is lost, so that its first lists are always newer than the last
- * write of whoever led before: what they show is claimed before anything is given out. Observes Services and
- * Namespaces everywhere, Nodes, and the pools of the own namespace. Nodes are a nicety (their addresses are withheld):
- * where the role may only list them they are listed every minute, where it may not even that, the rest works, from half a
- * minute after the start on. */
+ * The manager is created when the Lease is acquired and closed when the Lease is lost. Its initial lists are
+ * therefore always newer than the previous leader's last write, and the addresses in them are claimed before
+ * any address is allocated.
+ *
+ * The manager watches all Services, Namespaces and Nodes, and the IPAddressPools and L2Advertisements in the
+ * controller's namespace. Nodes are optional; their addresses are excluded from allocation. If RBAC allows
+ * listing but not watching Nodes, they are listed every minute. If it allows neither, the manager starts
+ * without them after half a minute. */
 #include "common/kube/confstate.h"
 #include "common/kube/event.h"
 #include "common/kube/kube.h"
@@ -15,29 +19,33 @@ struct reconcile;
 struct buf;
 struct informer;
 
-struct reconcile_conf { /* pointers are borrowed, and alive until @closed; strings too */
+/* All pointers and strings are borrowed and must stay valid until @closed is called. */
+struct reconcile_conf {
         struct kube *kube;
         struct events *events;
-        struct confstate *confstate; /* NULL: nothing is reported */
-        const char *ns; /* of the pools */
+        struct confstate *confstate; /* Receives the result of pool validation; may be NULL. */
+        const char *ns; /* Namespace of the pools. */
         const char *lb_class;
         uint64_t reuse_delay_ms;
-        bool (*may_write)(void *ctx, unsigned for_ms); /* NULL: always */
+        /* Returns whether writes are allowed for the next @for_ms. If NULL, writes are always allowed. */
+        bool (*may_write)(void *ctx, unsigned for_ms);
         void *ctx;
         uint64_t seed;
 };
 
 int reconcile_new(struct reconcile **ret, const struct reconcile_conf *conf) MUST_CHECK;
-/* Cancels what is on its way. Asynchronous. */
+/* Cancels all requests in flight and closes the manager asynchronously. */
 void reconcile_close(struct reconcile *r, void (*closed)(void *ctx), void *ctx);
 
-/* Begins nothing new; what was sent may end. */
+/* Starts no new work. Requests that were already sent may complete. */
 void reconcile_stop(struct reconcile *r);
-bool reconcile_is_idle(const struct reconcile *r); /* nothing on its way */
+bool reconcile_is_idle(const struct reconcile *r); /* True if no write is in flight. */
 
-/* Lists are complete, holders are claimed, and the API server answers; else @words (may be NULL) says what is missing. */
+/* True if the initial lists are complete, existing addresses are claimed, and the API server responds.
+ * Otherwise appends the reason to @message, which may be NULL. */
 bool reconcile_is_ready(const struct reconcile *r, struct buf *words);
-/* The complete cache of "services", "namespaces" or "nodes"; NULL: there is none (now). */
+/* Returns the synced informer for "services", "namespaces" or "nodes", or NULL if it is not available at the
+ * moment. */
 const struct informer *reconcile_cache(const struct reconcile *r, const char *resource);
-/* Services that wait to be planned or written: for tests. */
+/* Returns the number of Services that are queued or being written. Used by tests. */
 size_t reconcile_busy(const struct reconcile *r);

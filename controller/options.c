@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Defines and validates the controller's flags. Pure: no I/O, clock or logging. */
 #include "controller/options.h"
 
 #include <ctype.h>
@@ -8,7 +8,7 @@
 
 #include "common/runtime/progflags.h"
 
-#define CERT_LIFE_MIN_MS 10000 /* keys take a moment to make, and clients one to trust them */
+#define CERT_LIFE_MIN_MS 10000 /* Generating keys takes time, and so does getting clients to trust them. */
 #define DURATION_MAX_MS  (366ULL * 24 * 3600 * 1000)
 
 static const struct flag_def defs[] = {

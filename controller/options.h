@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* options - the controller's flags and environment: those of MetalLB 0.14 to 0.16 and a few of our own. Pure. */
+/* options - the controller's command-line flags and environment variables: those of MetalLB 0.14 to 0.16,
+ * plus a few additions. Pure: no I/O, clock or logging. */
 #include "common/base/flags.h"
 
 enum webhook_mode { WEBHOOK_ENABLED, WEBHOOK_DISABLED, WEBHOOK_ONLY };
 
-struct options { /* strings are borrowed from argv and the environment, never NULL */
-        /* MetalLB's */
-        int port; /* metrics; 0: off */
+struct options { /* Strings are borrowed from argv and the environment, and are never NULL. */
+        /* Options that MetalLB also has. */
+        int port; /* Metrics port; 0 disables metrics. */
         int health_port;
-        const char *ns; /* "": from the service account or the kubeconfig */
-        const char *ml_secret; /* memberlist Secret to make; "": none */
-        const char *deployment; /* its owner */
+        const char *ns; /* Namespace; if "", it is taken from the service account or the kubeconfig. */
+        const char *ml_secret; /* Name of the memberlist Secret to create; "": create none. */
+        const char *deployment; /* Name of the Deployment that owns the memberlist Secret. */
         const char *pod_name;
         const char *log_level;
         const char *lb_class;
@@ -22,24 +23,27 @@ struct options { /* strings are borrowed from argv and the environment, never NU
         const char *tls_min_version, *tls_cipher_suites, *tls_curves;
         const char *metrics_cert_dir;
         const char *kubeconfig;
-        /* ours */
+        /* Options that only metallb-c has. */
         bool metrics_plain; /* --metrics-plain-http */
         const char *reuse_delay_text;
         int webhook_port;
         const char *cert_life_text;
 
-        /* from the texts, by options_check() */
+        /* Parsed from the _text fields by controller_options_check(). */
         enum webhook_mode webhook_mode;
         uint64_t reuse_delay_ms, cert_life_ms;
 };
 
 extern const struct flag_set options_flags;
 
-/* 0, or -EINVAL with words for the user, who is shown the usage text (exit 2). */
+/* Parses the flags and the environment. Returns 0, or -EINVAL with a message in @e; the caller then prints
+ * the usage text and exits with status 2. */
 int options_parse(struct options *ret, struct flags_found *ret_found, int argc, char *const *argv,
         char *(*env)(const char *name), struct err *e) MUST_CHECK;
-/* What Go's flag package would have taken but the program refuses (exit 1 with a log line). 0, or -EINVAL with words. */
+/* Validates values that Go's flag package would accept but the controller rejects. Returns 0, or -EINVAL with
+ * a message in @e; the caller then logs it and exits with status 1. */
 int options_check(struct options *o, struct err *e) MUST_CHECK;
 
-/* "30", "30s", "5m", "1h30m", "250ms": 0, or -EINVAL with words. A bare number is seconds. */
+/* Parses a duration such as "30", "30s", "5m", "1h30m" or "250ms". A number without a unit means seconds.
+ * Returns 0, or -EINVAL with a message in @e. */
 int duration_parse(uint64_t *ret_ms, const char *text, struct err *e) MUST_CHECK;

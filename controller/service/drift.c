@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements the content hashes and the detection of write conflicts. Pure: no I/O, clock or logging. */
 #include "controller/service/drift.h"
 
 #include <string.h>
 
 #include "common/base/fnv.h"
 
-#define FLIPS_FREE   3 /* rewrites of the same content that cost nothing */
-#define CHANGES_FREE 30 /* the same for other writes, in CALM_MS */
-#define CALM_MS      60000 /* a status that stood for so long is not fought over */
+#define FLIPS_FREE   3 /* Number of times that the same content is rewritten without delay. */
+#define CHANGES_FREE 30 /* Number of other writes allowed without delay in WINDOW_MS. */
+#define CALM_MS      60000 /* A status that stays unchanged for this long is no longer in conflict. */
 
 static uint64_t hash_text(uint64_t h, const char *text)
 {
-        return fnv_text(h, text ? text : "\1"); /* missing is not empty */
+        return fnv_text(h, text ? text : "\1"); /* NULL must hash differently from "". */
 }
 
 uint64_t content_of_plan(const struct plan *p, const struct patch_announced *w)
@@ -75,7 +75,8 @@ bool content_is_given(const struct service *v, uint64_t saw, const struct ipam *
         return false;
 }
 
-/* Whether @v still has what content_of_plan() gave @wrote for, with or without the condition of the speakers. */
+/* True if @v still has the content whose drift_hash_plan() is @written, with or without the condition that is
+ * derived from the speakers' reports. */
 static bool has_still(const struct service *v, uint64_t wrote)
 {
         const struct condition *c = condition_get(&v->conditions, PLAN_CONDITION),

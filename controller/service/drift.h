@@ -1,31 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* content - what stands in a Service as one number, to see that somebody keeps changing it back. Pure. */
+/* drift - hashes the content of a Service in order to detect a write conflict, in which another client keeps
+ * reverting the controller's writes. Pure: no I/O, clock or logging. */
 #include "controller/status/patch.h"
 
-/* Of what a plan would leave in the object, whatever is there now. */
+/* Hashes the content that the Service would have after applying the plan, independently of its current
+ * content. */
 uint64_t content_of_plan(const struct plan *p, const struct patch_announced *w);
-/* Of what its owner and the speakers say: when that changes, a write of the same content as before is no fight. */
+/* Hashes the inputs that the Service's owner and the speakers control. After a change to these inputs,
+ * writing the same content again does not count as a write conflict. */
 uint64_t content_of_owner(const struct service *v, const struct patch_announced *w);
 
 uint64_t content_of_addresses(const struct service_ingress *v, size_t n);
-/* Before another address could be written to @v, whose status had those of the number @saw (0: none is to be written), one of a
- * pool came into it. So it is when a controller that was killed had sent it, and the next one decided before it was stored. */
+/* True if an address from a pool appeared in the status of @v before the controller could write its own
+ * choice. @replaced_hash is the drift_hash_ingress() of the status that the pending update was planned from,
+ * or 0 if no update is pending. This happens if a controller sent an update just before it was killed, and
+ * its successor planned the Service before the update was stored. */
 bool content_is_given(const struct service *v, uint64_t saw, const struct ipam *m, const char *key);
 
-struct content_fight { /* over one Service; zeroed at first */
-        uint8_t flips; /* in a row */
-        uint8_t changes; /* other writes since changes_ms */
+struct content_fight { /* Write history of one Service. Initialize it to zero. */
+        uint8_t flips; /* Consecutive writes that repeated reverted content. */
+        uint8_t changes; /* Other writes since @window_start_ms. */
         uint64_t changes_ms, wrote_ms;
-        uint64_t owner; /* content_of_owner() when it was to be written last */
-        uint64_t wrote[2]; /* what was written last */
+        uint64_t owner; /* drift_hash_inputs() at the last attempt to write. */
+        uint64_t wrote[2]; /* Hashes of the last two different contents written, newest first. */
 };
 
-/* What @hash stands for is to be written to @v: 0, or how many times in a row this is too often. Another
- * content than was written last, while that is still there, is our own change of mind. */
+/* Call before writing the content with @hash to @v. Returns 0 if the write may proceed, and otherwise the
+ * number of consecutive writes by which the limit is exceeded. Writing different content while the last write
+ * is still intact is the controller's own change, and does not count as a revert. */
 unsigned content_fight_next(struct content_fight *f, const struct service *v, const struct patch_announced *w,
         uint64_t hash, uint64_t now_ms);
-/* It was written. */
+/* Records that the content with @hash was written. */
 void content_fight_wrote(struct content_fight *f, uint64_t hash, uint64_t now_ms);
-/* Too often because somebody changes it back, not because it is to be another one each time. */
+/* True if the limit is exceeded because another client reverts the writes, and not because the desired
+ * content keeps changing. */
 bool content_fight_is_on(const struct content_fight *f);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* services_int - what the files of services share; nobody else includes it. */
+/* internal - the state of the Service reconciler and the functions that its files share. Only
+ * controller/service includes this header. */
 #include <sys/queue.h>
 
 #include "common/base/backoff.h"
@@ -12,51 +13,64 @@
 
 enum state { IDLE, QUEUED, WRITING, WAITING };
 
-enum wait { /* every wait ends when its time is over, or the Service is gone; and sooner by: */
-        FOR_TIME, /* nothing */
-        FOR_ECHO, /* a newer object than the last write was made from */
-        FOR_NAMESPACE, /* its namespace, which is not in the cache yet */
-        FOR_STATUS, /* an address that leaves some status, or any change */
-        FOR_OWNER, /* an edit by its owner, who is none of those that fight over it */
-        FOR_CHANGE, /* a change, after which the server may take what it refused */
+/* Every wait ends at its timeout or when the Service is deleted. Each constant names the event that ends the
+ * wait earlier. */
+enum wait {
+        FOR_TIME, /* No other event. */
+        /* The cache has a newer version of the Service than the one that the last write was based on. */
+        FOR_ECHO,
+        FOR_NAMESPACE, /* The Service's namespace, which was missing, appears in the cache. */
+        FOR_STATUS, /* An address is removed from another Service's status, or this Service changes. */
+        /* The user edits the Service. Changes by the client that reverts the status do not count. */
+        FOR_OWNER,
+        /* The Service changes, after which the API server may accept the update that it rejected. */
+        FOR_CHANGE,
 };
 
-struct record { /* one for each Service of ours */
-        struct tree_node node; /* by key */
+struct record { /* The work item for one Service that the controller manages. */
+        struct tree_node node; /* Node in reconciler.items, sorted by key. */
         union {
-                struct { /* QUEUED */
+                struct { /* In state RECONCILER_QUEUED. */
                         TAILQ_ENTRY(record) next;
                         uint64_t queued_ms;
                 };
-                struct { /* WRITING */
+                struct { /* In state RECONCILER_WRITING. */
                         struct writer_job *job;
-                        uint64_t writing; /* hash of what is under way */
-                        bool takes_out; /* perhaps an address */
+                        uint64_t writing; /* drift_hash_plan() of the write in flight. */
+                        bool takes_out; /* The write may remove an address from the status. */
                 };
-                struct { /* WAITING */
+                struct { /* In state RECONCILER_WAITING. */
                         struct tree_node place;
-                        struct record *awaits; /* FOR_STATUS: whose */
+                        /* For RECONCILER_WAIT_RELEASE: the Service whose status still has the address. */
+                        struct record *awaits;
                 };
         };
         struct services *s;
-        const char *ns, *name; /* into key */
+        const char *ns, *name; /* Both point into @key. */
         enum state state;
-        enum wait wait; /* stays, with due_ms, while it is QUEUED afterwards */
+        /* This field and @due_ms keep their values while the item is queued after the wait. */
+        enum wait wait;
         uint64_t due_ms;
-        uint64_t since_ms; /* queued, after having been idle */
-        uint64_t refusal_ms; /* tries > 0: when the owner is to hear of them */
+        uint64_t since_ms; /* When the item last left the idle state. */
+        uint64_t refusal_ms; /* If n_rejections > 0: when to record an event about the rejected writes. */
         struct content_fight fight;
-        uint64_t owner; /* record_owner() when it was to be written last */
-        uint64_t version; /* hash of the resourceVersion that the last write was made from */
-        struct said *said; /* events to say once it is written */
-        uint64_t gives; /* content_of_addresses() of the last plan */
-        uint64_t saw; /* the same of the status that it was to replace; 0: what it gives has stood there */
-        uint16_t tries; /* refusals in a row */
-        uint8_t conflicts; /* in a row */
-        bool waited; /* because it is fought over: the next write is due */
-        int8_t word; /* of tally_pending() */
+        uint64_t owner; /* reconciler_hash_user_inputs() at the last attempt to write. */
+        uint64_t version; /* Hash of the resourceVersion that the last write was based on. */
+        struct said *said; /* Events to record once the write has succeeded. */
+        uint64_t gives; /* drift_hash_ingress() of the last plan. */
+        /* Hash of status.loadBalancer.ingress when the pending update was planned; 0 once the planned
+         * addresses have been in the status. Detects a late write by the previous leader. */
+        uint64_t saw;
+        uint16_t tries; /* Consecutive writes that the API server rejected. */
+        uint8_t conflicts; /* Consecutive resourceVersion conflicts. */
+        /* The last write was postponed because of too many writes, so it may proceed when its wait has
+         * expired. */
+        bool waited;
+        int8_t word; /* State for reconciler_metrics_set_pending(). */
         uint8_t n_shows;
-        struct ip shows[2]; /* WRITING, FOR_ECHO: what its status has once it is written */
+        /* The addresses in the status after the last write. Valid while that write is in flight or not yet
+         * observed. */
+        struct ip shows[2];
         char key[]; /* "ns/name" */
 };
 
@@ -65,10 +79,11 @@ struct services {
         uv_timer_t timer;
         struct tree all;
         TAILQ_HEAD(records, record) queue;
-        struct tree awaiting, waiting; /* by due_ms: FOR_STATUS, and all others */
+        /* Waiting items by @due_ms: those with RECONCILER_WAIT_RELEASE, and all others. */
+        struct tree awaiting, waiting;
         size_t n_queued, n_writing;
-        uint64_t second; /* of now(), in which ... */
-        unsigned plans, plans_before; /* ... so many were made, and so many in the one before */
+        uint64_t second; /* The current second, by reconciler_now(). */
+        unsigned plans, plans_before; /* Number of plans in the current second and in the previous second. */
         bool started, woken, in_turn, closing;
         struct rng rng;
         struct tally tally;
@@ -86,20 +101,25 @@ static inline bool record_waits(const struct record *r, enum wait what)
         return r->state == WAITING && r->wait == what;
 }
 
-/* services.c */
+/* ---- reconciler.c ---- */
 struct record *record_find(struct services *s, const char *key);
-const struct service *record_cached(const struct record *r); /* NULL: gone */
-void record_move(struct record *r, enum state to); /* not to WAITING: */
+/* Returns the cached Service, or NULL if it was deleted. */
+const struct service *record_cached(const struct record *r);
+/* To enter RECONCILER_WAITING, use reconciler_item_wait() instead. */
+void record_move(struct record *r, enum state to);
 void record_wait(struct record *r, enum wait what, uint64_t for_ms);
-void services_wake_awaiting(struct services *s); /* something has left a status, or never will */
+/* Call when an address was removed from a status, or when its removal has failed. */
+void services_wake_awaiting(struct services *s);
 void services_turn(struct services *s);
 
-/* services_write.c */
+/* ---- update.c ---- */
 int record_act(struct record *r, const struct service *now_service, const struct plan *p) MUST_CHECK;
-bool record_is_newer(const struct record *r); /* the cache is, than what the last write was made from */
-uint64_t record_owner(const struct service *now_service); /* hash of what its owner says */
+/* True if the cached Service is deleted or newer than the version that the last write was based on. */
+bool record_is_newer(const struct record *r);
+/* Hashes the fields that the Service's owner controls. */
+uint64_t record_owner(const struct service *now_service);
 
-/* services_leave.c; 0 or -ENOMEM */
+/* ---- release.c; functions that return int return 0 or -ENOMEM ---- */
 int leaving_set(struct record *r, const struct ip *ips, size_t n);
 int leaving_note(struct record *r, const struct service *now_service, const struct plan *p) MUST_CHECK;
 int leaving_note_moved(struct services *s) MUST_CHECK;

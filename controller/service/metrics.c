@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Registers and updates the metrics of the Service reconciler. Pure: no I/O, clock or logging. */
 #include "controller/service/metrics.h"
 
 #include <string.h>
@@ -63,7 +63,8 @@ static struct series *one(struct metrics *m, enum metric_type type, const char *
         return metrics_series(metrics_family(m, type, name, help, NULL, NULL, 0), NULL);
 }
 
-/* The name of controller-runtime's controller, and that of its queue, is the kind. */
+/* controller-runtime names a controller and its work queue after the reconciled kind, so both labels are
+ * "service". */
 static struct series *of_service(struct metrics *m, enum metric_type type, const char *name, const char *help)
 {
         static const char *const of_controller[] = { "controller", NULL };

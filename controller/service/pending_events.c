@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Stores, records and logs the events and log entries of a plan. */
 #include "controller/service/pending_events.h"
 
 #include <errno.h>
@@ -8,7 +9,7 @@
 #include "common/runtime/log.h"
 
 struct said {
-        struct arena *arena; /* holds this too */
+        struct arena *arena; /* Also contains this struct. */
         struct event_object on;
         const struct plan_event *v;
         size_t n;
@@ -90,7 +91,7 @@ void said_log(const char *service, const struct plan *p)
                 if (l->reason[0] != '\0')
                         f[n++] = F_STR("reason", l->reason);
                 buf_add_json_list(&ips, l->ips);
-                if (l->ips[0] != '\0' && buf_ok(&ips)) /* as MetalLB logs them */
+                if (l->ips[0] != '\0' && buf_ok(&ips)) /* Log the addresses as a JSON list, like MetalLB. */
                         f[n++] = F_JSON("ip", buf_str(&ips));
                 if (l->pool[0] != '\0')
                         f[n++] = F_STR("pool", l->pool);

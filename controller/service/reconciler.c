@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whose turn it is. What happens in a turn is in services_write.c. */
+/* Implements the work queue, which decides which Service is planned next. update.c applies the resulting
+ * plan. */
 #include "controller/service/internal.h"
 
 #include <errno.h>
@@ -9,14 +10,14 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define TURN_PLANS   64 /* plans in one turn of the loop */
-#define FLOOD_PLANS  64 /* in a second */
+#define TURN_PLANS   64 /* Maximum number of plans per event loop iteration. */
+#define FLOOD_PLANS  64 /* Plans per second from which watch reads are batched. */
 #define NO_MEMORY_MS 200
-#define YIELD_MS     300 /* events wait while the writer is full */
-#define NAMESPACE_MS 3000 /* for the namespace of a Service that came first */
-#define CHANGED_MS   1000 /* until one that was refused is tried again, if it has changed */
+#define YIELD_MS     300 /* Time for which Kubernetes events are postponed when the writer is full. */
+#define NAMESPACE_MS 3000 /* Maximum wait for the namespace of a Service that arrived before its namespace. */
+#define CHANGED_MS   1000 /* Retry delay for a rejected write once the Service has changed. */
 
-/* ---- records and their lists ---- */
+/* ---- work items and their queues ---- */
 
 static struct record *first_of(const struct tree *list)
 {
@@ -54,7 +55,7 @@ static struct tree *list_of(const struct record *r)
         return r->wait == FOR_STATUS ? &r->s->awaiting : &r->s->waiting;
 }
 
-/* Of two that are due together the one that is put in comes later. */
+/* Never returns 0, so that a new item sorts after existing items with the same due time. */
 static int by_due(struct tree_node *a, struct tree_node *b)
 {
         return container_of(a, struct record, place)->due_ms < container_of(b, struct record, place)->due_ms
@@ -92,7 +93,7 @@ void record_wait(struct record *r, enum wait what, uint64_t for_ms)
         r->state = WAITING;
         r->wait = what;
         r->due_ms = now(r->s) + for_ms;
-        (void)tree_insert(list_of(r), &r->place, by_due); /* no two are equal */
+        (void)tree_insert(list_of(r), &r->place, by_due); /* Cannot collide; see due_cmp(). */
 }
 
 static void wake(struct tree *list, uint64_t due_ms)
@@ -136,7 +137,7 @@ static struct record *record_get(struct services *s, const char *ns, const char 
         memcpy(r->key, ns, n_ns);
         r->key[n_ns - 1] = '/';
         memcpy(r->key + n_ns, name, n_name);
-        copy = r->key + n_ns + n_name; /* the namespace once more, terminated */
+        copy = r->key + n_ns + n_name; /* A second, NUL-terminated copy of the namespace. */
         memcpy(copy, ns, n_ns);
         old = tree_insert(&s->all, &r->node, by_record);
         if (old) {
@@ -150,11 +151,11 @@ static struct record *record_get(struct services *s, const char *ns, const char 
         return r;
 }
 
-/* Of a record that is out of the tree. */
+/* The item must already be removed from reconciler.items. */
 static void record_free(struct record *r)
 {
         record_move(r, IDLE);
-        (void)leaving_set(r, NULL, 0); /* needs no memory */
+        (void)leaving_set(r, NULL, 0); /* Cannot fail: clearing allocates nothing. */
         tally_pending(&r->s->tally, &r->word, "");
         said_free(r->said);
         free(r);
@@ -169,7 +170,8 @@ const struct service *record_cached(const struct record *r)
 
 /* ---- planning ---- */
 
-/* True when a pool could ask for labels that are not known yet: without them another one would serve, and for good. */
+/* Postpones the Service and returns true if its namespace is not cached yet and some pool selects namespaces
+ * by label. Without the labels, the Service could permanently get an address from a different pool. */
 static bool awaits_namespace(struct record *r, const struct service *now_service)
 {
         if ((r->wait == FOR_NAMESPACE && now(r->s) >= r->due_ms) || !now_service ||
@@ -195,14 +197,14 @@ static void plan_one(struct record *r)
                 return;
         tally_planned(&s->tally, now(s) - r->queued_ms);
         if (now_service && content_is_given(now_service, r->saw, s->conf.ipam, r->key))
-                (void)ipam_release(
-                        s->conf.ipam, r->key, now(s)); /* so that the status counts, as at a start */
+                /* Forget the planned address, so that the status takes precedence, as it does at startup. */
+                (void)ipam_release(s->conf.ipam, r->key, now(s));
         if (a && now_service)
                 code = plan_service(&p, a, s->conf.ipam, &conf, &in, now(s));
         else if (a)
                 code = plan_gone(&p, a, s->conf.ipam, r->key, now(s));
         s->woken = true;
-        if (leaving_note_moved(s) < 0) /* also when the plan failed half way */
+        if (leaving_note_moved(s) < 0) /* A swap may have happened even if planning failed afterwards. */
                 code = -ENOMEM;
         if (code == 0)
                 code = record_act(r, now_service, &p);
@@ -216,7 +218,8 @@ static void plan_one(struct record *r)
         }
 }
 
-/* It cannot be planned yet, but nobody younger may have what was freed for it, or show what it lost. */
+/* Allocates for a Service that cannot be planned yet. This keeps a newer Service from taking the address that
+ * was released for it, or from publishing an address that it has lost. */
 static void reserve(struct record *r)
 {
         struct services *s = r->s;
@@ -224,13 +227,15 @@ static void reserve(struct record *r)
         const struct object *ns = informer_get(s->conf.namespaces, "", r->ns);
         const struct plan_in in = { .service = record_cached(r), .ns_labels = ns ? &ns->labels : NULL };
 
+        /* Out of memory: the Service has to wait for the next released address. */
         if (in.service &&
                 (plan_reserve(s->conf.ipam, &conf, &in, now(s)) < 0 || leaving_note_moved(s) < 0 ||
                         leaving_note(r, in.service, NULL) < 0))
-                series_add(s->tally.plan_errors, 1); /* no memory: it goes without, until the next is freed */
+                series_add(s->tally.plan_errors, 1);
 }
 
-/* The next one to plan: those that wait for what is free now come first. */
+/* Returns the next item to plan. Services that wait for an address which is now free come before the
+ * queue. */
 static struct record *pick(struct services *s)
 {
         while (s->woken) {
@@ -247,7 +252,9 @@ static struct record *pick(struct services *s)
         return TAILQ_FIRST(&s->queue);
 }
 
-/* Reading together makes a flood cheaper, the more so the faster it is. A few changes would only be later by it, and a backlog slower. */
+/* Batches watch reads from HIGH_RATE_PLANS plans per second upwards; the higher the rate, the more this
+ * saves. Does not batch at low rates, where it only adds latency, or while the writer is full, where it slows
+ * the backlog. */
 static void pace_reading(struct services *s, unsigned n_planned)
 {
         uint64_t second = now(s) / 1000;
@@ -288,9 +295,9 @@ void services_turn(struct services *s)
                 s->conf.on_turn(s->conf.ctx);
 }
 
-/* ---- what happens around us ---- */
+/* ---- external events and lifecycle ---- */
 
-/* The Service has changed. */
+/* Called when the Service has changed. Returns true if the change ends the item's wait. */
 static bool is_wait_over(const struct record *r)
 {
         const struct service *now_service = record_cached(r);
@@ -313,7 +320,7 @@ void services_touch(struct services *s, const char *ns, const char *name)
         struct record *r;
 
         if (s->closing || !s->started)
-                return; /* services_start() takes all there are */
+                return; /* reconciler_start() will queue all existing Services. */
         r = record_get(s, ns, name);
         if (!r) {
                 log_error("no memory for a service; it is looked at when it changes next",
@@ -343,7 +350,7 @@ void services_touch_namespace(struct services *s, const char *ns)
         struct record probe = { .s = s, .ns = ns }, *at = &probe;
 
         if (s->started)
-                (void)informer_each(s->conf.services, touch_in, &at); /* touch_in() never stops it */
+                (void)informer_each(s->conf.services, touch_in, &at); /* The callback always returns 0. */
 }
 
 void services_kick(struct services *s)
@@ -382,7 +389,7 @@ int services_start(struct services *s)
 
         if (!v)
                 return -ENOMEM;
-        (void)informer_each(s->conf.services, gather_one, &g); /* gather_one() never stops it */
+        (void)informer_each(s->conf.services, gather_one, &g); /* The callback always returns 0. */
         r = plan_claim_all(s->conf.ipam, &conf, v, g.n, now(s));
         if (r < 0)
                 return r;

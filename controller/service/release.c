@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* No address stands in two statuses: one that a Service has lost is leaving until its status is written, and whoever is to have
- * it next waits for that. */
+/* Ensures that no address appears in the statuses of two Services that may not share it. An address that a
+ * Service has lost is "pending release" until that Service's status has been updated, and the write for the
+ * next owner waits until then. */
 #include <errno.h>
 
 #include "controller/service/internal.h"
 
-#define LEAVING_MS   10000 /* for somebody else's write, before it is said */
+#define LEAVING_MS   10000 /* Time to wait for another Service's status update before reporting the delay. */
 #define SAY_AGAIN_MS 600000
-#define SHOWN_MAX    4 /* addresses of one status that are followed; we never write more than two */
+/* Maximum number of addresses tracked per status. The controller itself writes at most two. */
+#define SHOWN_MAX 4
 
-/* Addresses that it had to give up, but that its status still has. */
+/* Sets the addresses that the Service has lost but that are still in its status. */
 int leaving_set(struct record *r, const struct ip *ips, size_t n)
 {
         int code = ipam_set_shown(r->s->conf.ipam, r->key, ips, n);
@@ -25,13 +27,15 @@ static bool will_show(const struct record *r, const struct plan *p, const struct
                  : ipam_holds(r->s->conf.ipam, r->key, ip);
 }
 
-/* Remembers what stands in its status and will not stay, until that is written: what the plan takes out, or, before it
- * could be planned (@p NULL), what it does not hold, be it there already or just being written. */
+/* Marks as pending release the addresses that are in the Service's status but will not stay there. With a
+ * plan, these are the addresses that the plan removes. Without a plan (@p is NULL), they are the addresses
+ * that the Service no longer owns, whether they are already in the status or are just being written. */
 int leaving_note(struct record *r, const struct service *now_service, const struct plan *p)
 {
         const struct service_ingress *v = now_service ? now_service->ingress : NULL;
         size_t n = 0, n_ingress = now_service && !(p && !p->ingress_differs) ? now_service->n_ingress : 0;
-        bool is_ahead = r->state == WRITING || record_waits(r, FOR_ECHO); /* of the cache */
+        /* The cache does not show the last write yet. */
+        bool is_ahead = r->state == WRITING || record_waits(r, FOR_ECHO);
         struct ip ips[SHOWN_MAX];
 
         for (size_t i = 0; i < n_ingress && n < SHOWN_MAX; i++)
@@ -43,7 +47,8 @@ int leaving_note(struct record *r, const struct service *now_service, const stru
         return leaving_set(r, ips, n);
 }
 
-/* An exchange of addresses took from these what their statuses still show: nobody may show that before it is gone there. */
+/* Marks the old addresses of all members of a swap as pending release, so that no other Service publishes one
+ * of them before it is gone from the old status. */
 int leaving_note_moved(struct services *s)
 {
         const char *key;
@@ -58,8 +63,9 @@ int leaving_note_moved(struct services *s)
         return code;
 }
 
-/* Written: what it does not show is gone. What it shows and lost meanwhile has yet to leave, and so has what a policy put back.
- * Without memory, what was left before stays so until it is planned. */
+/* Updates the pending releases after a successful write. Addresses that are not in the stored status are
+ * released. Addresses stay pending if the Service lost them during the write, or if an admission policy put
+ * them back. If memory runs out, the pending releases stay unchanged until the next plan. */
 void leaving_end(struct record *r, const struct writer_answer *a)
 {
         CLEANUP(object_freep) struct object *stored = NULL;
@@ -71,7 +77,7 @@ void leaving_end(struct record *r, const struct writer_answer *a)
         (void)!leaving_note(r, service_of(stored), NULL);
 }
 
-/* Long enough that its owner wonders. */
+/* Records a warning event, because the wait has become long enough for the user to notice. */
 static void say_awaits(
         struct record *r, const struct service *now_service, const struct ip *ip, const char *who)
 {
@@ -83,7 +89,7 @@ static void say_awaits(
                 ip_format(ip, text), who);
 }
 
-/* Each waits for the next one's status, and the last one for that of @r. */
+/* True if a chain of Services, each waiting for the next one's status update, leads from @o back to @r. */
 static bool is_round(const struct record *r, const struct record *o)
 {
         for (int i = 0; i < 32 && o && o != r; i++)
@@ -97,7 +103,8 @@ static void await_status(struct record *r, struct record *other, uint64_t for_ms
         r->awaits = other;
 }
 
-/* True when an address that the plan brings, or asks for, still stands in somebody else's status: this write is put off. */
+/* Postpones the write and returns true if an address that the plan adds, or that the Service requests, is
+ * still in another Service's status. */
 bool leaving_awaits(struct record *r, const struct service *now_service, const struct plan *p)
 {
         struct services *s = r->s;
@@ -109,7 +116,7 @@ bool leaving_awaits(struct record *r, const struct service *now_service, const s
         r->wait = FOR_TIME;
         if (asked && left_ms > 0)
                 await_status(r, asked, left_ms);
-        else if (asked) /* the next plan, which is due at once, says so */
+        else if (asked) /* The wait has expired. The next plan runs immediately and reports the rejection. */
                 ipam_set_stuck(s->conf.ipam, asked->key);
         if (asked)
                 return true;
@@ -122,7 +129,8 @@ bool leaving_awaits(struct record *r, const struct service *now_service, const s
 
                 if (!other)
                         continue;
-                if (is_round(r, other)) { /* it shows nothing for a moment: the next plan says so */
+                if (is_round(r, other)) {
+                        /* Break the deadlock: the next plan clears this Service's status temporarily. */
                         ipam_pause(s->conf.ipam, r->key);
                         return true;
                 }

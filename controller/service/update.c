@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* From the plan for a Service to its write, and what follows from the answer. */
+/* Turns the plan for a Service into a status update, and handles the API server's response. */
 #include <errno.h>
 
 #include "common/base/fnv.h"
@@ -7,15 +7,16 @@
 #include "common/runtime/log.h"
 #include "controller/service/internal.h"
 
-#define ECHO_MS       30000 /* for our write to come back by the watch; then the Service is looked at anyway */
-#define RIVAL_MS      2000 /* for the newer object after a conflict */
-#define CONFLICTS_MAX 3 /* in a row before a Service has to wait */
-#define LASTING_MS    30000 /* a refusal, before its owner hears of it */
-#define EVENT_MS      3600000 /* events are kept for an hour */
-#define FLIPS_MS      60000 /* between writes that somebody changes back, in the end */
-#define CHANGES_MS    2000 /* between other writes, when there are too many */
+/* Time to wait for a write to come back through the watch. Afterwards the Service is planned anyway. */
+#define ECHO_MS       30000
+#define RIVAL_MS      2000 /* Time to wait for the newer version of the Service after a conflict. */
+#define CONFLICTS_MAX 3 /* Consecutive conflicts allowed before backing off. */
+#define LASTING_MS    30000 /* Writes must be rejected for this long before an event is recorded. */
+#define EVENT_MS      3600000 /* The API server keeps events for an hour. */
+#define FLIPS_MS      60000 /* Maximum interval between writes that another client keeps reverting. */
+#define CHANGES_MS    2000 /* Interval between other writes, once there are too many. */
 
-/* ---- after a write ---- */
+/* ---- handling the response ---- */
 
 static bool is_version(const struct record *r, const char *rv)
 {
@@ -44,7 +45,7 @@ static void slow_down(struct record *r, enum wait what, uint64_t base_ms, unsign
         record_wait(r, what, rng_jitter(&r->s->rng, MIN(ms, cap_ms), 20));
 }
 
-/* Its status is as it should be. */
+/* Call when the status is up to date. Counts the success and records the pending events. */
 static void come_true(struct record *r)
 {
         r->tries = 0;
@@ -64,7 +65,7 @@ static void on_conflict(struct record *r)
                 await_newer(r, RIVAL_MS);
 }
 
-/* Where its owner looks. */
+/* Reports the rejection as an event on the Service, where its owner will see it. */
 static void say_refused(struct record *r, const struct service *now_service, const char *words)
 {
         const struct event_object on = { "v1", "Service", r->ns, r->name, now_service->meta.uid };
@@ -92,7 +93,8 @@ static void on_refused(struct record *r, int status, const char *words)
         services_wake_awaiting(r->s);
 }
 
-/* Where nothing has changed the server stores nothing, and the watch brings nothing. */
+/* Handles a successful response. If the write changed nothing, the API server keeps the resourceVersion and
+ * sends no watch event, so that case is treated as a rejection. */
 static void on_done(struct record *r, const struct writer_answer *a)
 {
         struct peek stored;
@@ -119,33 +121,36 @@ static void on_written(void *ctx, const struct writer_answer *a)
         switch (a->result) {
         case WRITER_DONE: on_done(r, a); break;
         case WRITER_CONFLICT: on_conflict(r); break;
-        case WRITER_GONE: await_newer(r, ECHO_MS); break; /* gone here, too, or made again */
+        /* Wait until the cache shows the deletion or a recreated Service. */
+        case WRITER_GONE: await_newer(r, ECHO_MS); break;
         case WRITER_REFUSED: on_refused(r, a->status, a->text); break;
         case WRITER_CANCELED: record_move(r, IDLE); break;
         }
         services_turn(r->s);
 }
 
-/* ---- before it ---- */
+/* ---- sending the update ---- */
 
 uint64_t record_owner(const struct service *now_service)
 {
         return content_of_owner(now_service, &(struct patch_announced){ .wish = PATCH_KEEP });
 }
 
-/* True when somebody keeps changing back what we write, or two keep asking for different things: this write is put off. */
+/* Postpones the write and returns true if another client keeps reverting the controller's writes, or if two
+ * clients keep changing the request. */
 static bool is_fought_over(
         struct record *r, const struct service *now_service, const struct patch_announced *w, uint64_t hash)
 {
         const struct event_object on = { "v1", "Service", r->ns, r->name, now_service->meta.uid };
         struct services *s = r->s;
-        bool is_due = r->waited && now(s) >= r->due_ms; /* else its owner has ended the wait */
+        /* If the wait ended early, the user has edited the Service. */
+        bool is_due = r->waited && now(s) >= r->due_ms;
         uint64_t owner_before = r->owner;
         unsigned n;
 
         r->owner = record_owner(now_service);
         r->waited = false;
-        if (is_due || r->tries > 0) /* what was refused nobody has changed back */
+        if (is_due || r->tries > 0) /* Retrying a rejected write does not count as a revert. */
                 return false;
         n = content_fight_next(&r->fight, now_service, w, hash, now(s));
         if (n == 0)
@@ -154,8 +159,8 @@ static bool is_fought_over(
         tally_ended(&s->tally, TALLY_REQUEUE_AFTER, 0);
         if (n == 1 && (content_fight_is_on(&r->fight) || r->owner != owner_before)) {
                 CLEANUP(arena_freep) struct arena *a = arena_new(256);
-                bool is_theirs =
-                        a && content_fight_is_on(&r->fight); /* else it may be what we wrote before */
+                /* Without a write conflict, the status may just be the controller's own earlier write. */
+                bool is_theirs = a && content_fight_is_on(&r->fight);
                 const char *theirs = is_theirs ? plan_theirs(a, s->conf.ipam, r->key, now_service) : "";
 
                 log_warn("somebody else keeps changing a service or its status back, writing it less often",
@@ -172,7 +177,7 @@ static bool is_fought_over(
         return true;
 }
 
-/* Hands the patch to the writer. */
+/* Builds the patch and submits it to the writer. */
 static int write_plan(struct record *r, const struct service *now_service, const struct plan *p,
         const struct patch_announced *w)
 {
@@ -190,7 +195,7 @@ static int write_plan(struct record *r, const struct service *now_service, const
         struct writer_job *job;
         int code;
 
-        (void)uv_gettimeofday(&wall); /* cannot fail with a valid pointer */
+        (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
         patch_service(&body, now_service, p, w, wall.tv_sec);
         if (!buf_ok(&body))
                 return -ENOMEM;
@@ -209,7 +214,8 @@ static int write_plan(struct record *r, const struct service *now_service, const
         return 0;
 }
 
-/* Of an address that is about to change nothing new is said; of a Service of another class, nothing ever. */
+/* Returns the desired ANNOUNCED_CONDITION. The condition is left unchanged while the address is about to
+ * change, and always for a Service of another class. */
 static struct patch_announced announced(
         struct record *r, const struct service *now_service, const struct plan *p)
 {
@@ -237,8 +243,8 @@ int record_act(struct record *r, const struct service *now_service, const struct
                 return code;
         tally_pending(&s->tally, &r->word, p->pending);
         said_log(r->key, p);
-        if (p->state == PLAN_NOT_OURS || p->state == PLAN_LEFT ||
-                (p->n_events == 0 && r->gives != gives)) /* what waits for a write of it will not come true */
+        /* The pending events describe a write that will never happen. */
+        if (p->state == PLAN_NOT_OURS || p->state == PLAN_LEFT || (p->n_events == 0 && r->gives != gives))
                 r->said = said_free(r->said);
         r->saw = now_service && p->ingress_differs && (r->saw != 0 || r->gives != gives)
                 ? content_of_addresses(now_service->ingress, now_service->n_ingress)
