@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the memberlist secret key and tuning file from disk. */
 #include "speaker/memberlist/config_files.h"
 
 #include <errno.h>
@@ -18,7 +19,8 @@ static void closep(int *fd)
                 (void)close(*fd);
 }
 
-/* The whole file into @bytes. The length, -errno or -E2BIG. */
+/* Reads the whole file into @bytes. Returns its length, -errno, or -E2BIG if it has FILE_MAX bytes or
+ * more. */
 static ssize_t read_all(const char *path, char bytes[static FILE_MAX])
 {
         CLEANUP(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);

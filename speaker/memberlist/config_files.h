@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* ringfiles - the two files a ring is set up from. Read whole and at once: for the start of the program, and for the secret
- * again when it changes. */
+/* config_files - loads the two files that configure memberlist: the secret key and the tuning file.
+ *
+ * Each file is read whole, with blocking I/O. Both are loaded at startup, and the secret is loaded again when
+ * it changes. */
 #include "speaker/memberlist/keyring.h"
 #include "speaker/memberlist/tuning.h"
 
 #define RINGFILES_TUNING "/etc/metallb/memberlist/config.json"
 
-/* The key from the file "secretkey" in @dir becomes the one that sends (keyring_use: those that were there stay accepted).
- * @dir "": no encryption is asked for, nothing is done. An empty file likewise, as in MetalLB. 0; with words: -errno of the
- * file, -E2BIG, -ENOSPC. */
+/* Derives a key from the file "secretkey" in @dir and makes it the primary key of @k. The previous keys are
+ * still accepted (see keyring_use()). If @dir is "", encryption is off and nothing is done. An empty file has
+ * the same effect, as in MetalLB. Returns 0, or with a message in @e: the -errno of reading the file, -E2BIG
+ * or -ENOSPC. */
 int ringfiles_key(struct keyring *k, const char *dir, struct err *e) MUST_CHECK;
-/* The profile, or what the file at @path makes of the LAN profile: 1 if it was there, 0 if not; -errno, -EINVAL with words. */
+/* Fills *ret with the LAN profile overridden by the file at @path, and returns 1. If the file does not exist,
+ * fills *ret with the LAN or (if @wan) WAN profile and returns 0. On failure returns -errno or -EINVAL, with
+ * a message in @e. */
 int ringfiles_tuning(struct tuning *ret, bool wan, const char *path, struct err *e) MUST_CHECK;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements memberlist's AES-GCM message encryption with OpenSSL's EVP interface. */
 #include "speaker/memberlist/crypto.h"
 
 #include <errno.h>
@@ -7,14 +8,14 @@
 
 #include <openssl/evp.h>
 
-#define PAD 16 /* version 0 fills up to whole blocks, always by 1 to 16 bytes */
+#define PAD 16 /* Encryption version 0 pads to whole blocks, always adding 1 to 16 bytes. */
 
 static void ctx_freep(EVP_CIPHER_CTX **ctx)
 {
         EVP_CIPHER_CTX_free(*ctx);
 }
 
-struct form { /* one of a key's two; borrowed */
+struct form { /* The bytes of one of a keyring key's two variants; borrowed from the keyring. */
         const uint8_t *bytes;
         size_t n;
 };
@@ -30,7 +31,7 @@ static const EVP_CIPHER *cipher_of(struct form f)
         return f.n == 16 ? EVP_aes_128_gcm() : f.n == 24 ? EVP_aes_192_gcm() : EVP_aes_256_gcm();
 }
 
-/* Sets the cipher up and feeds it what is only bound. */
+/* Initialises the cipher and passes it the additional authenticated data. */
 static bool begin(
         EVP_CIPHER_CTX *ctx, struct form f, const uint8_t *nonce, const struct envelope_aad *aad, int encrypt)
 {
@@ -41,12 +42,13 @@ static bool begin(
                 (aad->n_label == 0 || EVP_CipherUpdate(ctx, NULL, &n, aad->label, (int)aad->n_label) == 1);
 }
 
-/* Room for @n bytes at the end of @out, which become part of it. */
+/* Extends @out by @n zero bytes and returns a pointer to them, or NULL if out of memory. */
 static uint8_t *grow(struct buf *out, size_t n)
 {
         static const uint8_t zeros[4096];
 
-        buf_add(out, zeros, 0); /* also for no bytes there is a place */
+        /* Allocate the buffer even if @n is 0, so that the returned pointer is valid. */
+        buf_add(out, zeros, 0);
         for (size_t left = n; left > 0 && buf_ok(out); left -= MIN(left, sizeof(zeros)))
                 buf_add(out, zeros, MIN(left, sizeof(zeros)));
         return buf_ok(out) ? (uint8_t *)out->p + out->len - n : NULL;
@@ -63,7 +65,8 @@ int envelope_seal(struct buf *out, const struct keyring_key *key, bool newer, co
         const uint8_t nonce[static ENVELOPE_NONCE], const uint8_t *plain, size_t n)
 {
         CLEANUP(ctx_freep) EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
-        uint8_t head[ENVELOPE_NONCE + 64]; /* @aad may lie in @out, which moves when it grows */
+        /* A copy of the header, because @aad may point into @out, which moves when it grows. */
+        uint8_t head[ENVELOPE_NONCE + 64];
         struct envelope_aad bound = *aad;
         uint8_t *at;
         int done, rest;
@@ -88,7 +91,8 @@ int envelope_seal(struct buf *out, const struct keyring_key *key, bool newer, co
         return 0;
 }
 
-/* 0, -EBADMSG (not this key), -EIO. @at has room for all of it. */
+/* Decrypts @n bytes of ciphertext into @dst, which has room for all of them. Returns 0, -EBADMSG if the key
+ * does not match, or -EIO. */
 static int open_with(EVP_CIPHER_CTX *ctx, uint8_t *at, struct form f, const struct envelope_aad *aad,
         const uint8_t *bytes, size_t n)
 {
@@ -103,7 +107,8 @@ static int open_with(EVP_CIPHER_CTX *ctx, uint8_t *at, struct form f, const stru
         return EVP_CipherFinal_ex(ctx, at + done, &rest) == 1 ? 0 : -EBADMSG;
 }
 
-/* 0; KEYRING_NEWER; as open_with(). */
+/* Tries both variants of @key. Returns KEYRING_VARIANT_SHA256 if that variant matched, otherwise the same as
+ * decrypt_with_aes_key(). */
 static int open_with_key(EVP_CIPHER_CTX *ctx, uint8_t *at, const struct keyring_key *key,
         const struct envelope_aad *aad, const uint8_t *bytes, size_t n)
 {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the join schedule as a sorted array of peers that is scanned once per second. */
 #include "speaker/memberlist/join.h"
 
 #include <errno.h>
@@ -8,7 +9,7 @@
 struct join {
         struct swim_addr at;
         uint64_t due_ms;
-        uint32_t pause_ms; /* after the next answer that does not bring it in */
+        uint32_t pause_ms; /* Delay after the next attempt that connects without making the peer a member. */
         bool busy, tried, in;
 };
 
@@ -95,7 +96,9 @@ bool joins_next(struct joins *j, bool (*is_member)(void *ctx, const struct swim_
                 struct join *one = &j->list[j->next];
 
                 one->in = is_member(ctx, &one->at);
-                if (one->in) { /* when it goes, it is dialled at once */
+                if (one->in) {
+                        /* Reset the backoff, so that the peer is dialed at once when it stops being a
+                         * member. */
                         one->due_ms = now_ms;
                         one->pause_ms = JOINS_PAUSE_MIN_MS;
                 } else if (!one->busy && one->due_ms <= now_ms) {

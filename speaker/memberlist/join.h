@@ -1,37 +1,48 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* joins - which addresses are dialled, and when: those of a list that no living member has. Who does not answer is dialled on, at
- * an even pace and for ever, so that a network that was in two for hours is one ring as soon as it is whole. Who answers and stays
- * out (another key, say) is dialled with growing pauses. Pure. */
+/* join - decides which peer addresses to dial for a memberlist join, and when. Pure: no I/O, clock or
+ * logging.
+ *
+ * Every listed address that no live member has is dialed. An unreachable peer is retried forever at a
+ * constant interval, so that the cluster merges as soon as a network partition heals, even after hours. A
+ * peer that accepts the connection but does not become a member (because it has another key, for example) is
+ * retried with exponential backoff. */
 #include "common/base/rng.h"
 #include "speaker/memberlist/swim.h"
 
-#define JOINS_LOOK_MS      1000 /* how often it is checked whether a member is still one */
+#define JOINS_LOOK_MS      1000 /* Interval between checks of whether each peer is still a member. */
 #define JOINS_PAUSE_MIN_MS 1000
 #define JOINS_PAUSE_MAX_MS 10000
-#define JOINS_EACH_MS      50 /* the pause grows with the list: in a large ring somebody always dials just now */
+/* The retry interval grows by this much per listed peer. In a large cluster, some other member is always
+ * dialing the same peer. */
+#define JOINS_EACH_MS 50
 
 struct joins {
-        struct join *list; /* by address */
+        struct join *list; /* sorted by address */
         size_t n, n_busy;
-        size_t next; /* where the next search begins: nobody is starved */
-        bool given; /* there was a list */
-        bool settled; /* see joins_settled() */
+        size_t next; /* Index at which the scan resumes, so that no peer is starved. */
+        bool given; /* join_set_peers() has been called */
+        bool settled; /* see join_first_pass_done() */
         struct rng rng;
-        uint64_t look_ms; /* when the list is looked through again */
+        uint64_t look_ms; /* time of the next scan of the list */
 };
 
 void joins_init(struct joins *j, uint64_t seed);
 void joins_fini(struct joins *j);
-/* Replaces the list (copied, doubles dropped); those that were in it keep their pauses. 0 or -ENOMEM. */
+/* Replaces the peer list with a copy of @peers, without duplicates. Peers that were already listed keep their
+ * backoff. Returns 0 or -ENOMEM. */
 int joins_set(struct joins *j, const struct swim_addr *peers, size_t n, uint64_t now_ms) MUST_CHECK;
-/* The next one to dial now, of which joins_done() must be told. @is_member tells whether a living member has the address.
- * False: none until joins_deadline(). */
+/* Stores the next address to dial in *ret. The caller must report the outcome with join_done(). @is_member
+ * returns whether a live member has a given address. Returns false if there is nothing to dial until
+ * join_deadline(). */
 bool joins_next(struct joins *j, bool (*is_member)(void *ctx, const struct swim_addr *at), void *ctx,
         uint64_t now_ms, struct swim_addr *ret);
-enum joins_end { JOINS_SILENT, JOINS_IN_VAIN, JOINS_OK }; /* no connection; no use of it; all was exchanged */
+/* Outcome of a join attempt: no connection; connected, but the state exchange failed; state exchanged. */
+enum joins_end { JOINS_SILENT, JOINS_IN_VAIN, JOINS_OK };
 void joins_done(struct joins *j, const struct swim_addr *peer, enum joins_end end, uint64_t now_ms);
 uint64_t joins_deadline(const struct joins *j); /* UINT64_MAX: the list is empty */
-/* Once a list was given and all of it was tried (or is in the ring), or an attempt succeeded; from then on. */
+/* True once a list was set and each of its peers was tried or is a member, or once any attempt succeeded.
+ * Never becomes false again. */
 bool joins_settled(const struct joins *j);
-size_t joins_out(const struct joins *j); /* those that are not in the ring, as far as is known */
+/* Returns the number of listed peers that are not known to be members. */
+size_t joins_out(const struct joins *j);

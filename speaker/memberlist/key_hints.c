@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements the key hints as a fixed-size hash table with linear probing. Pure: no I/O, clock or logging. */
 #include "speaker/memberlist/key_hints.h"
 
-#define NEAR 16 /* slots in which an address may be */
+#define NEAR 16 /* number of consecutive slots in which an address may be stored */
 
 static size_t slot(const struct ip *ip, size_t i)
 {
@@ -34,7 +34,7 @@ void dialect_heard(struct dialect *d, const struct ip *from, unsigned form)
         if (i == NEAR)
                 for (i = 0; i < NEAR - 1 && d->peers[slot(from, i)].ip.family != IP_NONE;)
                         i++;
-        /* The last one may be somebody else's, who is lost. */
+        /* If no slot was free, this overwrites the last one and evicts another peer. */
         d->peers[slot(from, i)].ip = form == 0 ? (struct ip){ .family = IP_NONE } : *from;
         d->peers[slot(from, i)].form = form;
 }

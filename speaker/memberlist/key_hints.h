@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* dialect - which peers may know another key than the one we send under, or only its newer form (keyring.h): those that last sent
- * like that. Pure. A small table of fixed size: whom it has lost is spoken to in the usual way until it sends again. */
+/* key_hints - remembers which key variant each peer last encrypted with. Pure: no I/O, clock or logging.
+ *
+ * A peer may know only the next key, or only the SHA-256 variant of a key (see keyring.h), so messages to it
+ * use the variant that it last sent. The table has a fixed size. A peer that was evicted is sent the default
+ * variant until it sends again. */
 #include "common/base/ip.h"
 
 #define DIALECT_SLOTS 2048
 
 struct dialect {
         struct {
-                struct ip ip; /* IP_NONE: free */
+                struct ip ip; /* IP_NONE: the slot is free */
                 unsigned form;
-        } peers[DIALECT_SLOTS]; /* by hash, within a few slots */
+        } peers[DIALECT_SLOTS]; /* hash table with a short linear probe */
 };
 
-/* @form: KEYRING_NEWER, KEYRING_NEXT; 0: the usual way. */
+/* Records the key variant of a message received from @from. @variant is a combination of
+ * KEYRING_VARIANT_SHA256 and KEYRING_VARIANT_NEXT, or 0 for the default. */
 void dialect_heard(struct dialect *d, const struct ip *from, unsigned form);
 unsigned dialect_of(const struct dialect *d, const struct ip *to);

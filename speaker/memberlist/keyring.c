@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements key derivation and the ordered list of memberlist encryption keys. */
 #include "speaker/memberlist/keyring.h"
 
 #include <errno.h>
@@ -9,7 +10,7 @@
 
 int keyring_derive(struct keyring_key *ret, const uint8_t *secret, size_t n)
 {
-        /* MetalLB meant to hash the secret, and appended the hash of nothing instead. */
+        /* MetalLB intended to hash the secret, but appended the hash of the empty string instead. */
         static const uint8_t sha256_of_nothing[32] = { 0xe3, 0xb0, 0xc4, 0x42, 0x98, 0xfc, 0x1c, 0x14, 0x9a,
                 0xfb, 0xf4, 0xc8, 0x99, 0x6f, 0xb9, 0x24, 0x27, 0xae, 0x41, 0xe4, 0x64, 0x9b, 0x93, 0x4c,
                 0xa4, 0x95, 0x99, 0x1b, 0x78, 0x52, 0xb8, 0x55 };
@@ -43,7 +44,7 @@ static bool is_key(const struct keyring_key *key)
 
 int keyring_use(struct keyring *k, const struct keyring_key *key)
 {
-        struct keyring_key copy = *key; /* @key may lie in the ring */
+        struct keyring_key copy = *key; /* @key may point into the keyring */
         size_t at = find(k, key);
 
         if (!is_key(key))

@@ -1,36 +1,49 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* keyring - the keys of a ring: one sends, all are tried on what arrives. Pure. Keys never appear in words or logs. */
+/* keyring - the encryption keys of a memberlist cluster. Pure: no I/O, clock or logging.
+ *
+ * The primary key encrypts outgoing messages, and all keys are tried on incoming messages. Keys never appear
+ * in error messages or logs. */
 #include "common/base/base.h"
 
 #define KEYRING_MAX 8
 
 struct keyring_key {
         uint8_t bytes[32];
-        size_t n; /* 16, 24 or 32 */
-        bool has_newer; /* the same secret has another form, of 32 bytes, which MetalLB's speakers since 0.16.2 know */
+        size_t n; /* key length in bytes: 16, 24 or 32 */
+        /* sha256 holds a second, 32-byte key derived from the same secret, which MetalLB's speakers use since
+         * 0.16.2. */
+        bool has_newer;
         uint8_t newer[32];
 };
 
 struct keyring {
-        struct keyring_key keys[KEYRING_MAX]; /* keys[0] sends */
+        struct keyring_key keys[KEYRING_MAX]; /* keys[0] is the primary key */
         size_t n;
-        bool has_next; /* keys[1] was offered and will send: who starts now knows no other */
+        /* keys[1] is staged to become the primary key. A speaker that starts now knows only that key. */
+        bool has_next;
 };
 
-/* How a peer seals, and can be answered. 0: under the key that sends. */
-enum { KEYRING_NEWER = 1 /* ... but the newer form */, KEYRING_NEXT = 2 /* the key that was offered */ };
+/* Flags that describe the key a peer encrypts with, and that messages to that peer should use. 0 means the
+ * default variant of the primary key. */
+enum { KEYRING_NEWER = 1 /* the key's SHA-256 variant */, KEYRING_NEXT = 2 /* the staged key */ };
 
-/* MetalLB's way from a secret's bytes to a key: the first 32 bytes of secret || SHA-256(""), which all releases up to 0.16.1 know,
- * and we among ourselves; the newer form is SHA-256(secret), since 0.16.2. @n 0: -EINVAL; -EIO: OpenSSL cannot. */
+/* Derives a key from a secret as MetalLB does. The default variant is the first 32 bytes of secret ||
+ * SHA-256(""), which all MetalLB releases up to 0.16.1 use, as do metallb-c speakers among themselves. The
+ * other variant is SHA-256(secret), used since 0.16.2. Returns 0, -EINVAL if @n is 0, or -EIO if OpenSSL
+ * fails. */
 int keyring_derive(struct keyring_key *ret, const uint8_t *secret, size_t n) MUST_CHECK;
-/* Both: -EINVAL for a key of another length, -ENOSPC when the ring is full; on failure it stays as it is.
- * _use makes @key the one that sends, known or new, and keeps the others behind it for what still arrives under them.
- * _offer is the first step of changing keys in a ring that lives: @key is accepted beside the one that sends, and all others
- * are forgotten. 1; 0: it is the one that sends, nothing is done.
- * _add accepts it too; a known one stays where it is. */
+/* These functions return -EINVAL for an invalid key length, and the first two return -ENOSPC if the keyring
+ * is full. On failure the keyring is unchanged.
+ * - keyring_use() makes @key the primary key, adding it if it is new. The other keys are kept to decrypt
+ *   incoming messages.
+ * - keyring_add() adds @key for decryption. A key that is already present keeps its position.
+ * - keyring_stage() is the first step of a key rotation in a running cluster. It keeps the primary key, adds
+ *   @key and removes all other keys. It returns 1, or 0 without any change if @key is already the primary
+ *   key. */
 int keyring_use(struct keyring *k, const struct keyring_key *key) MUST_CHECK;
 int keyring_add(struct keyring *k, const struct keyring_key *key) MUST_CHECK;
 int keyring_offer(struct keyring *k, const struct keyring_key *key) MUST_CHECK;
-void keyring_remove(struct keyring *k, const struct keyring_key *key); /* never the one that sends */
-void keyring_wipe(struct keyring *k); /* zeroes */
+/* Removes @key, unless it is the primary key. */
+void keyring_remove(struct keyring *k, const struct keyring_key *key);
+void keyring_wipe(struct keyring *k); /* overwrites all keys with zeros */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Both sides keep "hi", the number of the last code that is defined, and widen the codes when it outgrows them. The encoder
- * starts a new table when all 12-bit codes are used; the decoder also accepts encoders that go on with the full table. */
+/* Implements the LZW encoder and decoder. Both track "hi", the highest defined code, and widen the codes when
+ * hi no longer fits. The encoder starts a new table when all 12-bit codes are used. The decoder also accepts
+ * input from encoders that continue with the full table. */
 #include "speaker/memberlist/lzw.h"
 
 #include <errno.h>
@@ -11,16 +12,17 @@
 #define WIDTH_MIN 9
 #define WIDTH_MAX 12
 #define CODES     (1 << WIDTH_MAX)
-#define SLOTS     (1 << 13) /* twice the codes: short searches */
+#define SLOTS     (1 << 13) /* twice the number of codes, to keep hash probes short */
 
-/* ---- encoder ---- */
+/* ---- Encoder ---- */
 
 struct encoder {
         struct buf *out;
-        uint32_t bits, n_bits; /* not written yet, fewer than 8 after each code */
+        uint32_t bits, n_bits; /* Pending output bits; fewer than 8 remain after each code. */
         unsigned width, hi;
-        uint32_t slots
-                [SLOTS]; /* (prefix code, byte) << 12 | code; 0: free. No entry is 0, since codes begin at 258 */
+        /* Hash table of (prefix code, byte) << 12 | code. 0 marks a free slot; no entry is 0, because codes
+         * start at 258. */
+        uint32_t slots[SLOTS];
 };
 
 static void put_code(struct encoder *e, unsigned code)
@@ -39,7 +41,7 @@ static void start_table(struct encoder *e)
         memset(e->slots, 0, sizeof(e->slots));
 }
 
-/* After each data code. False: the table was full and is a new one. */
+/* Advances the table after each data code. Returns false if the table was full and has been cleared. */
 static bool count_code(struct encoder *e)
 {
         e->hi++;
@@ -52,7 +54,7 @@ static bool count_code(struct encoder *e)
         return false;
 }
 
-/* The place of the pair: its code is there, or it is free. */
+/* Returns the slot that holds @pair, or the free slot where @pair belongs. */
 static uint32_t *find_slot(struct encoder *e, uint32_t pair)
 {
         uint32_t at = (pair * 2654435761u) >> 19; /* the upper 13 bits of Knuth's multiplicative hash */
@@ -84,7 +86,8 @@ int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n)
         }
         if (n > 0) {
                 put_code(&e, code);
-                (void)count_code(&e); /* for the width of the end code; nothing is added any more */
+                /* Called only to update the width for the end code; no entry is added. */
+                (void)count_code(&e);
                 put_code(&e, END);
         } else {
                 put_code(&e, END);
@@ -94,17 +97,18 @@ int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n)
         return buf_ok(out) ? 0 : -ENOMEM;
 }
 
-/* ---- decoder ---- */
+/* ---- Decoder ---- */
 
 #define NONE CODES
 
 struct decoder {
         const uint8_t *p, *end;
         uint32_t bits, n_bits;
-        unsigned width, hi, last; /* last: the code before, NONE after a clear or with a full table */
+        /* last is the previous code, or NONE after a clear code or when the table is full. */
+        unsigned width, hi, last;
         uint16_t prefix[CODES];
         uint8_t suffix[CODES];
-        uint8_t text[CODES + 1]; /* the expansion of a code, at the end */
+        uint8_t text[CODES + 1]; /* The expansion of the current code, aligned to the end of the array. */
 };
 
 static int get_code(struct decoder *d, unsigned *ret)
@@ -121,11 +125,14 @@ static int get_code(struct decoder *d, unsigned *ret)
         return 0;
 }
 
-/* Where in text the bytes of @code begin; NULL: there is no such code. A prefix is always a smaller code, so this ends. */
+/* Expands @code into d->text and returns its first byte's address, or NULL if the code is undefined. The loop
+ * terminates because a prefix is always a smaller code. */
 static const uint8_t *expand(struct decoder *d, unsigned code)
 {
         uint8_t *at = d->text + sizeof(d->text);
-        bool is_next = code >= CLEAR && code == d->hi && d->last != NONE; /* its own first byte follows */
+        /* The code is the one being defined. It expands to the previous string followed by that string's
+         * first byte. */
+        bool is_next = code >= CLEAR && code == d->hi && d->last != NONE;
         unsigned c = is_next ? d->last : code;
 
         if (code >= CLEAR && code > d->hi)
@@ -140,7 +147,7 @@ static const uint8_t *expand(struct decoder *d, unsigned code)
         return at;
 }
 
-/* The entry that a code completes, and the width of the one that follows. */
+/* Adds the table entry that @code completes, and updates the width for the next code. */
 static void learn(struct decoder *d, unsigned code, uint8_t first)
 {
         if (d->last != NONE) {

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* lzw - the compression of a ring, as Go's compress/lzw does it: bits from the least significant on, eight-bit literals, codes
- * of 9 to 12 bits, clear code 256, end code 257. Pure. */
+/* lzw - memberlist's message compression, compatible with Go's compress/lzw. Pure: no I/O, clock or logging.
+ *
+ * The format has least-significant-bit-first order, 8-bit literals, codes of 9 to 12 bits, clear code 256 and
+ * end code 257. */
 #include "common/base/base.h"
 #include "common/base/buf.h"
 
-/* Appends the same bytes that Go's encoder gives. 0 or -ENOMEM. */
+/* Compresses @bytes and appends the result, which is identical to the output of Go's encoder. Returns 0 or
+ * -ENOMEM. */
 int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n) MUST_CHECK;
-/* Appends what @bytes unfold to, at most @max bytes; what stands behind the end code is ignored. 0; -EBADMSG: no end code,
- * a code that is not known yet; -E2BIG: more than @max; -ENOMEM. On failure @out has a part of it. */
+/* Decompresses @bytes and appends at most @max bytes to @out. Input after the end code is ignored. Returns 0,
+ * -EBADMSG for a missing end code or an undefined code, -E2BIG if the output exceeds @max, or -ENOMEM. On
+ * failure @out contains partial output. */
 int lzw_decode(struct buf *out, const uint8_t *bytes, size_t n, size_t max) MUST_CHECK;

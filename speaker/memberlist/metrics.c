@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The Prometheus metrics of the memberlist transport, and its rate-limited warnings. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -6,7 +7,7 @@
 #include "speaker/memberlist/transport_internal.h"
 
 #define SYNC_MS 1000
-#define WARN_MS 60000 /* between two warnings of a kind */
+#define WARN_MS 60000 /* minimum time between two warnings of the same kind */
 
 static const char *const type_names[GOSSIP_TYPES] = {
         [GOSSIP_PING] = "ping",
@@ -21,7 +22,7 @@ static const char *const type_names[GOSSIP_TYPES] = {
         [GOSSIP_ERR] = "error",
 };
 
-/* Kept by the registry. */
+/* The label names are static because the registry keeps pointers to them. */
 static const char *const by_type[] = { "direction", "type", NULL };
 static const char *const by_transport[] = { "direction", "transport", NULL };
 static const char *const by_reason[] = { "reason", NULL };

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the memberlist message codec. Decoding is driven by one field table per message type. */
 #include "speaker/memberlist/msg.h"
 
 #include <errno.h>
@@ -6,7 +7,7 @@
 
 #include "speaker/memberlist/msgpack.h"
 
-/* Read into: what is common to all of them has its place in struct gossip_msg. */
+/* Field tables for decoding. All of these message types decode into struct memberlist_msg. */
 #define F(field, kind, member) \
         { \
                 field, kind, offsetof(struct gossip_msg, member) \
@@ -33,7 +34,7 @@ static const struct field ack_fields[] = {
         F("Payload", FIELD_BYTES, payload),
 };
 static const struct field suspect_fields[] = {
-        /* and dead */
+        /* Dead messages use this table too. */
         F("Incarnation", FIELD_U32, incarnation),
         F("Node", FIELD_BYTES, node),
         F("From", FIELD_BYTES, from),
@@ -100,7 +101,7 @@ int gossip_msg_get(struct gossip_msg *ret, const uint8_t *bytes, size_t n)
         return r == -EAGAIN ? -EBADMSG : r;
 }
 
-/* ---- writing: keys in ascending order, as Go's encoder sorts them ---- */
+/* ---- Encoding (keys in ascending order, as Go's encoder sorts them) ---- */
 
 static void put_str(struct buf *out, const char *key, struct gossip_bytes v)
 {
@@ -207,7 +208,7 @@ int gossip_msg_put(struct buf *out, const struct gossip_msg *m)
         return buf_ok(out) ? 0 : -ENOMEM;
 }
 
-/* ---- push/pull ---- */
+/* ---- Push/pull ---- */
 
 int gossip_push_pull_put(struct buf *out, bool join, size_t n)
 {
@@ -236,7 +237,7 @@ int gossip_entry_put(struct buf *out, const struct gossip_entry *e)
         return buf_ok(out) ? 0 : -ENOMEM;
 }
 
-/* Reads at the reader's place and moves it, only if all is well. */
+/* Decodes a struct at the reader's position. The reader advances only on success. */
 static int read_struct(void *ret, const struct field *fields, size_t n_fields, struct gossip_reader *r)
 {
         size_t used = 0;

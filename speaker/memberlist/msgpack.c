@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Instantiates msgpack-c's parser template with callbacks that do not allocate, and wraps its packer. The
+ * template builds the read_* and parser_* names by token pasting, so they cannot be renamed. */
 #include "speaker/memberlist/msgpack.h"
 
 #include <errno.h>
@@ -10,7 +12,8 @@
 
 struct value {
         enum { VALUE_NIL, VALUE_BOOL, VALUE_INT, VALUE_HUGE, VALUE_RAW, VALUE_OUTER, VALUE_OTHER } kind;
-        int64_t i; /* numbers; VALUE_HUGE: above INT64_MAX */
+        /* The value of an integer or boolean. Integers above INT64_MAX have kind VALUE_HUGE instead. */
+        int64_t i;
         struct gossip_bytes raw;
 };
 
@@ -19,11 +22,12 @@ struct reading {
         size_t n_fields;
         uint8_t *ret;
         size_t n_values;
-        size_t n_items; /* of the outermost array */
-        bool inside; /* the outermost container is open: others are skipped */
+        size_t n_items; /* elements seen so far in the outermost array */
+        /* The outermost container has been entered; any further container is nested and is skipped. */
+        bool inside;
 };
 
-/* ---- callbacks of msgpack-c's parser ---- */
+/* ---- Callbacks for msgpack-c's parser ---- */
 
 static inline int on_value(struct reading *r, struct value *ret, struct value v)
 {
@@ -38,7 +42,8 @@ static inline int on_int(struct reading *r, struct value *ret, int64_t i)
 
 static inline int on_raw(struct reading *r, struct value *ret, const char *p, unsigned n)
 {
-        /* The parser's pointer means nothing when there are no bytes; empty differs from nil. */
+        /* The parser's pointer is undefined for an empty string. Use a non-NULL pointer, because NULL means
+         * nil. */
         const void *at = n > 0 ? p : "";
 
         return on_value(r, ret, (struct value){ .kind = VALUE_RAW, .raw = { at, n } });
@@ -178,7 +183,7 @@ static inline int read_uint64(struct reading *r, uint64_t d, struct value *ret)
 
 static inline struct value read_root(const struct reading *r)
 {
-        (void)r; /* the signature is the parser's */
+        (void)r; /* unused, but required by the parser's callback signature */
         return (struct value){ .kind = VALUE_NIL };
 }
 
@@ -211,7 +216,7 @@ int fields_read(void *ret, const struct field *fields, size_t n_fields, const ui
         return 0;
 }
 
-/* ---- writing ---- */
+/* ---- Encoding ---- */
 
 static int on_write(void *out, const char *bytes, size_t n)
 {
@@ -253,7 +258,7 @@ void fields_put_uint(struct buf *out, uint32_t v)
 void fields_put_int(struct buf *out, int64_t v)
 {
         if (v <= INT8_MAX)
-                msgpack_pack_int64(PACKER(out), v); /* one byte, or a negative number */
+                msgpack_pack_int64(PACKER(out), v); /* a one-byte or negative integer */
         else if (v <= INT16_MAX)
                 msgpack_pack_fix_int16(PACKER(out), (int16_t)v);
         else if (v <= INT32_MAX)

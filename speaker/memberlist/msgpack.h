@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* fields - msgpack structs in the dialect of a memberlist ring: read by a table of fields, written piece by piece. Pure.
+/* msgpack - reads and writes msgpack structs as memberlist encodes them. Pure: no I/O, clock or logging.
  *
- * Parsing is msgpack-c's own state machine with callbacks that keep pointers into the given bytes: nothing is allocated,
- * whatever lengths are claimed. Writing is its packer with the raw types of the old spec and Go's widths for signed numbers. */
+ * A struct is read according to a table of fields. Parsing uses msgpack-c's state machine with callbacks that
+ * keep pointers into the input, so nothing is allocated, whatever lengths the input declares. A struct is
+ * written value by value with msgpack-c's packer, using the raw types of the old spec and Go's widths for
+ * signed integers. */
 #include "common/base/base.h"
 #include "common/base/buf.h"
 #include "speaker/memberlist/msg.h"
 
-#define FIELDS_VALUES_MAX 1024 /* values in one struct, nested ones too; memberlist sends at most 20 */
+/* Maximum values in one struct, including nested values. memberlist sends at most 20. */
+#define FIELDS_VALUES_MAX 1024
 
 enum field_type {
-        FIELD_BYTES, /* struct gossip_bytes: raw, str or bin */
+        FIELD_BYTES, /* struct memberlist_bytes, from raw, str or bin */
         FIELD_U8, /* uint8_t */
         FIELD_U16, /* uint16_t */
         FIELD_U32, /* uint32_t */
@@ -19,24 +22,27 @@ enum field_type {
         FIELD_BOOL, /* bool */
 };
 
-struct field { /* in the order in which the Go struct declares them, for structs that come as arrays */
+/* Describes one struct field. A table must list the fields in the Go struct's declaration order, because a
+ * struct may be encoded as an array. */
+struct field {
         const char *name;
         enum field_type type;
         size_t offset;
 };
 
-/* Reads one struct from the front of @bytes into *@ret, which the caller has zeroed: what is missing or nil stays so.
- * Unknown keys are skipped; of a key that comes twice the last counts. 0 and its length in *ret_used; -EAGAIN: it is cut
- * off; -EBADMSG: no such struct, a number out of its range, too many values. On failure
- * *@ret is half filled. */
+/* Decodes one struct from the start of @bytes into *@ret, which the caller has zeroed. Missing and nil fields
+ * stay zero. Unknown keys are skipped, and for a duplicate key the last value wins. Returns 0 and stores the
+ * encoded length in *ret_used. Returns -EAGAIN if the input is truncated, or -EBADMSG if it is not such a
+ * struct, a number is out of range or there are too many values. On failure *@ret may be partly filled. */
 int fields_read(void *ret, const struct field *fields, size_t n_fields, const uint8_t *bytes, size_t n,
         size_t *ret_used) MUST_CHECK;
 
-/* Appends; errors stick to @out. */
-void fields_put_map(struct buf *out, unsigned n); /* n pairs follow: key, value */
+/* These functions append to @out. An allocation failure is recorded in @out; check it with buf_ok(). */
+void fields_put_map(struct buf *out, unsigned n); /* must be followed by @n key/value pairs */
 void fields_put_key(struct buf *out, const char *name);
-void fields_put_str(struct buf *out, struct gossip_bytes text); /* never nil */
-void fields_put_bytes(struct buf *out, struct gossip_bytes bytes); /* nil when p is NULL */
+void fields_put_str(struct buf *out, struct gossip_bytes text); /* never writes nil */
+void fields_put_bytes(struct buf *out, struct gossip_bytes bytes); /* writes nil if bytes.p is NULL */
 void fields_put_uint(struct buf *out, uint32_t v);
-void fields_put_int(struct buf *out, int64_t v); /* Go's int: signed forms beyond 127 */
+/* Encodes like Go's int: values above 127 use the signed formats. */
+void fields_put_int(struct buf *out, int64_t v);
 void fields_put_bool(struct buf *out, bool v);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Adds and removes memberlist's label, encryption, CRC and compression layers, for datagrams and for
+ * streams. */
 #include "speaker/memberlist/packet.h"
 
 #include <errno.h>
@@ -7,9 +9,9 @@
 #include "speaker/memberlist/crypto.h"
 #include "speaker/memberlist/lzw.h"
 
-#define CRC_LEN        5 /* type, CRC-32 */
-#define STREAM_HEAD    5 /* type, length */
-#define COMPOUND_FIELD 2 /* length of one part */
+#define CRC_LEN        5 /* type byte and CRC-32 */
+#define STREAM_HEAD    5 /* type byte and length */
+#define COMPOUND_FIELD 2 /* size of each part's length field in a compound message */
 #define STREAM_NEVER   "Remote node state is larger than limit (20971520)"
 #define STREAM_PLAIN   "Encryption is configured but remote state is not encrypted"
 #define STREAM_CRYPT   "Remote state is encrypted and encryption is not configured"
@@ -55,7 +57,7 @@ static uint32_t get_u32(const uint8_t *p)
         return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
 }
 
-/* CRC-32 as in IEEE 802.3, four bits at a time. */
+/* Computes the IEEE 802.3 CRC-32, four bits at a time. */
 static uint32_t crc32_of(const uint8_t *p, size_t n)
 {
         static const uint32_t table[16] = { 0x00000000, 0x1db71064, 0x3b6e20c8, 0x26d930ac, 0x76dc4190,
@@ -86,7 +88,8 @@ static void put_label(struct buf *out, const struct packet_conf *c)
         buf_add(out, c->label, n);
 }
 
-/* Takes the label header off. 0; -EAGAIN: not all there; -EBADMSG: not our label. */
+/* Checks the label header and stores its length in *ret_used. Returns 0, -EAGAIN if the header is incomplete,
+ * or -EBADMSG if the label differs from the configured one. */
 static int take_label(const struct packet_conf *c, const uint8_t *bytes, size_t n, size_t *ret_used)
 {
         size_t want = label_len(c), len;
@@ -109,7 +112,7 @@ static int take_label(const struct packet_conf *c, const uint8_t *bytes, size_t 
         return 0;
 }
 
-/* Appends the compress message. */
+/* Compresses @plain and appends it to @out as a compress message. */
 static int compress(struct buf *out, const uint8_t *plain, size_t n)
 {
         CLEANUP(buf_fini) struct buf lzw = BUF_INIT;
@@ -118,7 +121,7 @@ static int compress(struct buf *out, const uint8_t *plain, size_t n)
         return r < 0 ? r : gossip_compress_put(out, (struct gossip_bytes){ (uint8_t *)lzw.p, lzw.len });
 }
 
-/* ---- datagrams ---- */
+/* ---- Datagrams ---- */
 
 int packet_seal(struct buf *out, const struct packet_conf *c, const uint8_t *plain, size_t n, bool crc,
         const uint8_t nonce[static PACKET_NONCE_LEN])
@@ -198,7 +201,7 @@ struct walk {
         void (*on_message)(void *ctx, const uint8_t *bytes, size_t n);
         void *ctx;
         unsigned *bad;
-        size_t budget; /* bytes that may still be unfolded */
+        size_t budget; /* bytes that decompression may still produce */
 };
 
 static int walk(struct walk *w, const uint8_t *bytes, size_t n, unsigned depth);
@@ -216,7 +219,7 @@ static int walk_compound(struct walk *w, const uint8_t *bytes, size_t n, unsigne
                 const uint8_t *field = bytes + 1 + i * COMPOUND_FIELD;
                 size_t len = (size_t)field[0] << 8 | field[1];
 
-                if (len > n - at) { /* this part and those behind it are lost */
+                if (len > n - at) { /* The part is truncated, so it and all later parts are dropped. */
                         ++*w->bad;
                         return 0;
                 }
@@ -269,7 +272,7 @@ int packet_each(const uint8_t *plain, size_t n, void (*on_message)(void *ctx, co
         return walk(&w, plain, n, 0);
 }
 
-/* ---- streams ---- */
+/* ---- Streams ---- */
 
 int packet_seal_stream(struct buf *out, const struct packet_conf *c, bool dialer, const uint8_t *plain,
         size_t n, const uint8_t nonce[static PACKET_NONCE_LEN])
@@ -280,7 +283,7 @@ int packet_seal_stream(struct buf *out, const struct packet_conf *c, bool dialer
 
         if (n == 0)
                 return -EINVAL;
-        if (c->compress) { /* always, even where it grows: as Go does */
+        if (c->compress) { /* Like Go's memberlist, compress a stream message even if that makes it larger. */
                 r = compress(&folded, plain, n);
                 if (r < 0)
                         return r;
@@ -306,7 +309,7 @@ int packet_seal_stream(struct buf *out, const struct packet_conf *c, bool dialer
                 nonce, plain, n);
 }
 
-/* How long the plain message is that begins at byte 0, type byte included. */
+/* Determines the length, including the type byte, of the unencrypted message at the start of @bytes. */
 static int plain_length(struct packet_stream *s, const uint8_t *bytes, size_t n, size_t *ret)
 {
         struct gossip_reader r = { bytes, n, 1 };
@@ -343,7 +346,7 @@ static int plain_length(struct packet_stream *s, const uint8_t *bytes, size_t n,
         return *ret <= n ? 0 : -EAGAIN;
 }
 
-/* A whole message, maybe compressed, that lies in *plain; uncompressed it goes into @scratch. */
+/* If the complete message in *plain is compressed, decompresses it into @scratch and updates *plain. */
 static int unfold(struct gossip_bytes *plain, struct buf *scratch)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -362,7 +365,7 @@ static int unfold(struct gossip_bytes *plain, struct buf *scratch)
                 r = -EBADMSG;
         if (r < 0)
                 return r == -ENOMEM ? r : -EBADMSG;
-        buf_fini(scratch); /* may be what plain and lzw point into: from here on they do not count */
+        buf_fini(scratch); /* plain and lzw may point into scratch, so they are invalid from here on. */
         *scratch = out;
         out = (struct buf)BUF_INIT;
         *plain = (struct gossip_bytes){ (uint8_t *)scratch->p, scratch->len };
@@ -402,7 +405,7 @@ static int open_encrypted(struct gossip_bytes *ret, const struct packet_conf *c,
         return r;
 }
 
-/* A message that is not encrypted: here its end must be found. */
+/* Handles an unencrypted stream message. It has no length header, so it must be parsed to find its end. */
 static int open_plain(struct gossip_bytes *ret, const struct packet_conf *c, struct packet_stream *s,
         const uint8_t *bytes, size_t n, const char **words)
 {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Defines memberlist's LAN and WAN profiles and parses the JSON tuning file. */
 #include "speaker/memberlist/tuning.h"
 
 #include <errno.h>
@@ -47,7 +48,8 @@ const struct tuning tuning_wan = {
 
 #define DAY_MS 86400000
 
-/* Go's time.ParseDuration, to whole milliseconds, rounded up: "300ms", "1.5h", "2h45m". At most a day. */
+/* Parses a duration such as "300ms", "1.5h" or "2h45m" like Go's time.ParseDuration, rounding up to whole
+ * milliseconds. The maximum is one day. */
 static int parse_duration(uint32_t *ret_ms, const char *text)
 {
         static const struct {
@@ -99,7 +101,7 @@ enum kind { TIME, COUNT, YES };
 static const struct key {
         const char *name;
         enum kind kind;
-        size_t offset; /* SIZE_MAX: checked, not used */
+        size_t offset; /* Offset in struct tuning. SIZE_MAX: the value is validated but not used. */
         uint32_t min, max;
 } keys[] = {
 #define K(name, kind, member, ...) \
@@ -111,7 +113,8 @@ static const struct key {
         K("RetransmitMult", COUNT, retransmit_mult, 1, 100),
         K("SuspicionMult", COUNT, suspicion_mult, 1, 100),
         K("SuspicionMaxTimeoutMult", COUNT, suspicion_max_mult, 1, 100),
-        K("PushPullInterval", TIME, push_pull_interval, 0, DAY_MS), /* 0: never, as in memberlist */
+        /* 0 disables periodic push/pull, as in memberlist. */
+        K("PushPullInterval", TIME, push_pull_interval, 0, DAY_MS),
         K("ProbeTimeout", TIME, probe_timeout, 1, DAY_MS),
         K("ProbeInterval", TIME, probe_interval, 1, DAY_MS),
         K("DisableTcpPings", YES, no_tcp_pings, 0, 1),
@@ -123,7 +126,8 @@ static const struct key {
         K("GossipVerifyOutgoing", YES, verify_outgoing, 0, 1),
         K("EnableCompression", YES, compress, 0, 1),
         K("UDPBufferSize", COUNT, udp_buffer, 512, 65507),
-        { "HandoffQueueDepth", COUNT, SIZE_MAX, 1, 1000000 }, /* what arrives is dealt with at once */
+        /* Unused, because received messages are processed immediately instead of being queued. */
+        { "HandoffQueueDepth", COUNT, SIZE_MAX, 1, 1000000 },
         { "QueueCheckInterval", TIME, SIZE_MAX, 0, DAY_MS },
 #undef K
 };
@@ -160,14 +164,15 @@ static int read_key(struct tuning *t, const struct key *k, const cJSON *v, struc
         return 0;
 }
 
-/* Of what json_parse() refuses: the line in which it ends to be JSON. */
+/* Returns the line number of the syntax error in text that json_parse() rejected. */
 static unsigned bad_line(const char *json, size_t n)
 {
         const char *end = json;
         unsigned line = 1;
 
         cJSON_Delete(cJSON_ParseWithLengthOpts(json, n, &end, false));
-        while (end + 1 < json + n && strchr("\r\n", *end)) /* something follows the object */
+        /* If extra text follows the object, skip newlines to reach that text. */
+        while (end + 1 < json + n && strchr("\r\n", *end))
                 end++;
         for (const char *p = json; p < end; p++)
                 line += *p == '\n';

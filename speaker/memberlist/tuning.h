@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* tuning - the times and counts a ring lives by: memberlist's LAN and WAN profiles, and MetalLB's file that overrides them
- * (/etc/metallb/memberlist/config.json, Go duration strings). Pure. */
+/* tuning - memberlist's timing and fan-out parameters. Pure: no I/O, clock or logging.
+ *
+ * Provides memberlist's LAN and WAN profiles, and parses the MetalLB file that overrides them
+ * (/etc/metallb/memberlist/config.json, with durations as Go duration strings). */
 #include "common/base/base.h"
 #include "common/base/err.h"
 
-struct tuning { /* times in milliseconds; names as in memberlist's Config */
+struct tuning { /* The field names follow memberlist's Config struct. Durations are in milliseconds. */
         uint32_t tcp_timeout, push_pull_interval, probe_interval, probe_timeout, gossip_interval,
                 gossip_to_dead;
         unsigned indirect_checks, retransmit_mult, suspicion_mult, suspicion_max_mult, awareness_max,
@@ -16,8 +18,11 @@ struct tuning { /* times in milliseconds; names as in memberlist's Config */
 
 extern const struct tuning tuning_lan, tuning_wan;
 
-/* The file's content over the LAN profile. A key that is missing or null keeps the profile's value (MetalLB makes it 0 for
- * counts, and refuses to start for times); one that cannot be right is an error that names it. Keys in any case, as Go reads
- * them; unknown ones are ignored. Of the times only push_pull_interval (never) and gossip_to_dead may be 0. 0; -EINVAL with words;
+/* Fills *ret with the LAN profile, overridden by the values in @json.
+ *
+ * A missing or null key keeps the profile's value. (MetalLB instead uses 0 for a missing count and refuses to
+ * start for a missing duration.) An invalid value is an error whose message names the key. Keys are
+ * case-insensitive, as in Go, and unknown keys are ignored. The only durations that may be 0 are
+ * push_pull_interval (meaning never) and gossip_to_dead. Returns 0, -EINVAL with a message in @e, or
  * -ENOMEM. */
 int tuning_parse(struct tuning *ret, const char *json, size_t n, struct err *e) MUST_CHECK;
