@@ -1,27 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* swim - birth and end of a member, its time, what it is told to do and asked. Pure.
+/* The lifecycle, timers, commands and queries of the SWIM state machine. Pure: no I/O, clock or logging.
  *
- * All that is due lies in one tree of timers, inside the objects it is about, so that arming cannot fail. What would be held
- * against another member fires late when this process was held up; its answer then lies unread in the socket. Such a timer
- * is given a little more time, once. */
+ * All timers are in one tree and are embedded in the objects they belong to, so arming a timer cannot fail.
+ * If this process stalls, a ping or suspicion timeout can fire late while the peer's response is still unread
+ * in the socket. Such a timeout is extended once, so that the peer is not blamed for the stall. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "speaker/memberlist/swim_internal.h"
 
-#define MEMBERS_MAX   20000
-#define LATE_MS       20 /* a timer that fires so much later than asked: this process was held up */
-#define SPARE_MS      50 /* what is read first then */
-#define PMIN_OURS     1
-#define PMAX_OURS     5
-#define PCUR_OURS     2
-#define PICK_SEQ_BITS 0x3fffffff /* numbers start anywhere: who did not hear the ping cannot ack it */
-/* In a ring so small each member passes news on 4 or 8 times (swim_queue_limit()), much of that with pings of the watch, to the
- * same one. Up to one change in ten would reach somebody only with a push/pull, half a minute later. */
+#define MEMBERS_MAX 20000
+#define LATE_MS     20 /* A timer that fires more than this late means that the process stalled. */
+#define SPARE_MS    50 /* Extension of a ping timeout after a stall, to read pending datagrams first. */
+#define PMIN_OURS   1
+#define PMAX_OURS   5
+#define PCUR_OURS   2
+/* Sequence numbers start at a random value, so a host that did not receive a ping cannot ack it. */
+#define PICK_SEQ_BITS 0x3fffffff
+/* Up to this cluster size, a metadata change is sent directly to every member. In such a cluster each member
+ * retransmits a broadcast only 4 or 8 times (see swim_queue_limit()), often piggybacked on fast pings to the
+ * same target. With gossip alone, up to one change in ten would reach some member only with the next
+ * push/pull, 30 seconds later. */
 #define TELL_ALL_MAX 99
 
-/* ---- timers ---- */
+/* ---- Timers ---- */
 
 static struct swim_timer *timer_of(struct tree_node *node)
 {
@@ -51,7 +54,7 @@ void swim_arm(struct swim *s, struct swim_timer *t, uint64_t at_ms)
         t->seq = s->timer_seq++;
         t->spared = false;
         t->armed = true;
-        (void)tree_insert(&s->timers, &t->node, timer_cmp); /* seq is unique */
+        (void)tree_insert(&s->timers, &t->node, timer_cmp); /* cannot fail, because seq is unique */
 }
 
 uint64_t swim_deadline(const struct swim *s)
@@ -94,7 +97,7 @@ void swim_tick(struct swim *s, uint64_t now_ms)
         }
 }
 
-/* ---- birth and end ---- */
+/* ---- Lifecycle ---- */
 
 static bool conf_is_sane(const struct swim_conf *c)
 {
@@ -124,7 +127,8 @@ static int self_new(struct swim *s)
         return s->self->item ? 0 : -ENOMEM;
 }
 
-/* Members that start together do not act together. */
+/* Starts the periodic timers at random phases, so that members that start together do not send in
+ * lockstep. */
 static void start_beats(struct swim *s)
 {
         const struct tuning *t = s->tuning;
@@ -185,7 +189,7 @@ struct swim *swim_free(struct swim *s)
         return NULL;
 }
 
-/* ---- orders ---- */
+/* ---- Commands ---- */
 
 static void tell(struct swim *s, const struct swim_node *to)
 {
@@ -262,7 +266,7 @@ void swim_stream_acked(struct swim *s, uint32_t seq, uint64_t now_ms)
                 p->stream_ok = true;
 }
 
-/* ---- events and questions ---- */
+/* ---- Events and queries ---- */
 
 void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim_member *ret)
 {
@@ -274,8 +278,8 @@ void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim
                 .n_meta = n->n_meta,
                 .self = n == s->self,
         };
-        (void)swim_addr_of(
-                &ret->at, (struct gossip_bytes){ n->addr, n->n_addr }, n->port); /* it was, when taken in */
+        /* Cannot fail: the address was validated when the member was added. */
+        (void)swim_addr_of(&ret->at, (struct gossip_bytes){ n->addr, n->n_addr }, n->port);
         memcpy(ret->vsn, n->vsn, sizeof(ret->vsn));
 }
 

@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* swim - one member of a memberlist ring: who else is in it, who is suspected, dead or gone, and what to send when. Pure:
- * messages and time in, messages and events out; randomness from the given generator. Sockets are in net.c, the
- * simulator runs the same code under a virtual clock.
+/* swim - the SWIM state machine of one memberlist member. Pure: messages and the time go in, messages and
+ * events come out, and randomness comes from the given seed.
  *
- * Source: hashicorp/memberlist 0.5 (SWIM with Lifeguard): probes, indirect probes, suspicion, incarnations, gossip
- * with retransmit limits, push/pull. Beyond it: swim_watch(), a close watch on few members by the same pings.
+ * It tracks which members are alive, suspect, dead or have left, and decides what to send and when. The
+ * sockets are in transport.h. The simulator runs the same code on a virtual clock.
  *
- * What it is given is the plain inside of a datagram (after label, decryption, CRC, decompression: packet.h) and the
- * plain inside of a stream. What it gives out is the same. Callbacks run inside the call that causes them; they must not
- * call back into the core, except for its const functions. */
+ * Source: hashicorp/memberlist 0.5 (SWIM with Lifeguard): probes, indirect probes, suspicion, incarnation
+ * numbers, gossip with retransmit limits, and push/pull. One extension is added: swim_fast_ping_set() pings a
+ * few chosen members frequently, using ordinary ping messages.
+ *
+ * All input and output is the plaintext of a datagram or stream. The caller handles the label, encryption,
+ * CRC and compression (see packet.h). Callbacks run synchronously inside the call that causes them, and may
+ * call only those functions that take a const struct swim. */
 #include "common/base/base.h"
 #include "common/base/buf.h"
 #include "common/base/ip.h"
@@ -26,7 +29,8 @@ struct swim_addr {
 
 enum swim_status { SWIM_ALIVE, SWIM_SUSPECT, SWIM_DEAD, SWIM_LEFT };
 
-struct swim_member { /* valid until the next call that takes input */
+/* A view of one member. Its pointers are valid until the next call that modifies the struct swim. */
+struct swim_member {
         const char *name;
         struct swim_addr at;
         enum swim_status status;
@@ -38,14 +42,16 @@ struct swim_member { /* valid until the next call that takes input */
 };
 
 enum swim_event_type {
-        SWIM_JOIN, /* alive after being unknown, dead or gone */
-        SWIM_LEAVE, /* dead or gone: member->status says which */
-        SWIM_UPDATE, /* its meta changed */
-        SWIM_CONFLICT, /* another address claims a name that lives, or ours: words. At most one a second */
-        SWIM_SUSPECTED, /* alive so far; still a member */
-        SWIM_REFUTED, /* somebody accused us and we answered */
-        SWIM_WATCH_MISS, /* a watched member did not answer one ping in time: n_missed in a row */
-        SWIM_WATCH_BACK, /* it answers again (directly, or through another member) after a miss */
+        SWIM_JOIN, /* The member is alive after being unknown, dead or left. */
+        SWIM_LEAVE, /* The member is dead or has left; member->status says which. */
+        SWIM_UPDATE, /* The member's metadata changed. */
+        /* Another address claims the name of this member or of a member that has not left; see message.
+         * Emitted at most once per second. */
+        SWIM_CONFLICT,
+        SWIM_SUSPECTED, /* An alive member became suspect. It still counts as a member. */
+        SWIM_REFUTED, /* The local member refuted a claim about itself. */
+        SWIM_WATCH_MISS, /* A fast ping timed out. n_missed is the number of consecutive misses. */
+        SWIM_WATCH_BACK, /* After a miss, a fast ping was acked again, directly or through another member. */
 };
 
 struct swim_event {
@@ -55,19 +61,24 @@ struct swim_event {
         const char *words;
 };
 
-struct swim_conf { /* copied */
+struct swim_conf { /* swim_new() copies this struct. */
         const char *name;
-        struct swim_addr at; /* advertised: an IPv4 address goes out as 4 bytes */
+        struct swim_addr at; /* The address that other members use. An IPv4 address is sent as 4 bytes. */
         const struct tuning *tuning; /* borrowed until swim_free() */
         uint64_t seed;
-        size_t max_members; /* more are not taken in; who is gone makes room first. 0: 20000 */
-        uint8_t delegate
-                [3]; /* versions of an application's own messages: lowest, highest, used. All of a ring agree; MetalLB: 0 */
-        unsigned label_and_crypt_overhead; /* bytes that the layers add to a datagram */
-        /* One datagram's plain inside: a message or a compound. @crc: the receiver understands a CRC header. */
+        /* Limit of the member table; 0 means 20000. When the table is full, dead and left members are evicted
+         * first, and then new members are rejected. */
+        size_t max_members;
+        /* Delegate (application) protocol versions: minimum, maximum, current. They must be compatible across
+         * the cluster. MetalLB uses 0. */
+        uint8_t delegate[3];
+        unsigned label_and_crypt_overhead; /* bytes that packet.h adds to each datagram */
+        /* Sends the plaintext of one datagram, which is a single or compound message. @crc is true if the
+         * receiver supports a CRC header. */
         void (*send)(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc);
-        /* Start a push/pull (swim_local_state() out, swim_merge() in), or a ping over TCP (swim_stream_acked() if it is
-         * answered in time). That they fail need not be told. */
+        /* push_pull starts a state exchange: the caller sends swim_local_state() and passes the response to
+         * swim_merge(). stream_ping starts a ping over TCP: the caller calls swim_stream_acked() if the ack
+         * arrives in time. Failures of either need not be reported. */
         void (*push_pull)(void *ctx, const struct swim_addr *to, bool join);
         void (*stream_ping)(
                 void *ctx, const struct swim_addr *to, const char *node, uint32_t seq, uint32_t timeout_ms);
@@ -78,51 +89,63 @@ struct swim_conf { /* copied */
 struct swim_counts {
         uint64_t suspicions, refutations, conflicts, acks, nacks, probes, probe_failures, watch_pings,
                 watch_misses, bad_messages, ignored;
-        uint64_t dropped_broadcasts; /* no memory, or more than the queue holds */
-        uint64_t refused_members; /* beyond max_members, all of them alive */
-        size_t members, alive; /* alive: suspected ones too */
-        size_t health; /* 0 is well; else probes are given more time */
-        size_t broadcasts, watched; /* now */
+        uint64_t dropped_broadcasts; /* broadcasts lost to a full queue or lack of memory */
+        uint64_t refused_members; /* New members rejected because the table held max_members live members. */
+        size_t members, alive; /* alive includes suspect members */
+        size_t health; /* Lifeguard awareness score. 0 is healthy; higher values lengthen probe timeouts. */
+        size_t broadcasts, watched; /* current numbers, not running totals */
 };
 
-int swim_new(struct swim **ret, const struct swim_conf *conf,
-        uint64_t now_ms) MUST_CHECK; /* 0, -EINVAL, -ENOMEM */
+/* Returns 0, -EINVAL or -ENOMEM. */
+int swim_new(struct swim **ret, const struct swim_conf *conf, uint64_t now_ms) MUST_CHECK;
 struct swim *swim_free(struct swim *s);
 DEFINE_CLEANUP(struct swim, swim_free);
 
-/* ---- input ---- */
+/* ---- Input ---- */
 
-/* One plain datagram; compounds and compressed parts are opened here. Whatever is wrong with it is counted. */
+/* Processes the plaintext of one datagram, unpacking compound and compress messages. Malformed parts are only
+ * counted. */
 void swim_packet(
         struct swim *s, const struct swim_addr *from, const uint8_t *bytes, size_t n, uint64_t now_ms);
-/* A whole push/pull of another member (type byte first). 0, -EBADMSG, -EPROTO (versions do not meet; nothing is merged). */
+/* Merges a complete push/pull message from another member, starting with the type byte. Returns 0, -EBADMSG,
+ * or -EPROTO if the protocol versions are incompatible, in which case nothing is merged. */
 int swim_merge(struct swim *s, const uint8_t *bytes, size_t n, uint64_t now_ms) MUST_CHECK;
-/* Our own side of a push/pull, type byte first; taken before merging. 0 or -ENOMEM. */
+/* Appends the local state as a push/pull message, starting with the type byte. Call this before merging the
+ * peer's state. Returns 0 or -ENOMEM. */
 int swim_local_state(const struct swim *s, bool join, struct buf *out) MUST_CHECK;
-void swim_stream_acked(
-        struct swim *s, uint32_t seq, uint64_t now_ms); /* the TCP ping of that number was answered */
-/* Does what is due. Call at swim_deadline(), and after a stall once: missed ticks are not made up for. */
+/* Reports that the TCP ping with sequence number @seq was acked. */
+void swim_stream_acked(struct swim *s, uint32_t seq, uint64_t now_ms);
+/* Runs all timers that are due. Call this at swim_deadline(). One call is enough after a stall, because
+ * missed ticks are not repeated. */
 void swim_tick(struct swim *s, uint64_t now_ms);
-uint64_t swim_deadline(const struct swim *s); /* monotonic ms; UINT64_MAX: never */
+uint64_t swim_deadline(const struct swim *s); /* monotonic milliseconds; UINT64_MAX: never */
 
-/* ---- orders ---- */
+/* ---- Commands ---- */
 
-/* Our meta from now on; told to everybody when it differs, in a small ring to each at once. 0, -E2BIG, -ENOMEM. */
+/* Sets the local member's metadata. A change is gossiped to the cluster, and in a small cluster it is also
+ * sent directly to every member at once. Returns 0, -E2BIG or -ENOMEM. */
 int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms) MUST_CHECK;
-/* Tells these members (by name; unknown ones and the gone are left out) what we say of ourselves, now and beside the rounds of
- * gossip, which bring it to everybody: a hand-over does not wait for a round. */
+/* Sends the local member's alive message, including its metadata, directly to the named members, so that a
+ * VIP handover need not wait for a gossip round. Gossip still carries the message to all members. Unknown,
+ * dead and left members are skipped. */
 void swim_tell(struct swim *s, const char *const *names, size_t n, uint64_t now_ms);
-/* Compares with this member what both know, beside the rounds of push/pull; unknown or gone: nothing. */
+/* Starts a push/pull with the named member now, in addition to the periodic ones. Does nothing if that member
+ * is unknown, dead or has left. */
 void swim_sync(struct swim *s, const char *name, uint64_t now_ms);
-/* Tells the ring that we go. Pings are still answered. */
+/* Starts broadcasting that the local member leaves the cluster. Pings are still answered afterwards. */
 void swim_leave(struct swim *s, uint64_t now_ms);
-bool swim_left(const struct swim
-                *s); /* ... and it was sent as often as the rules ask, or nobody is there to hear it */
+/* True after swim_leave() once the leave message has reached its retransmit limit, or if no other live member
+ * exists. */
+bool swim_left(const struct swim *s);
 
-/* Pings these members (by name) every @every_ms, each one beside the ordinary probing; an ack is due in @timeout_ms. At a
- * miss, indirect pings through tuning->indirect_checks others go out at once, and pings go on. Members that are not
- * known are watched as soon as they are. Dead ones are pinged too, at most every 200 ms, so that a heal is noticed at once.
- * Replaces the list before. At most @max_per_s pings a second: the period stretches. 0 or -ENOMEM. */
+/* Arguments of swim_fast_ping_set(), which replaces the list of fast ping targets and returns 0, -EINVAL or
+ * -ENOMEM.
+ *
+ * Each named member is pinged every @interval_ms, in addition to regular probing, and must ack within
+ * @timeout_ms. After a miss, indirect pings through tuning->indirect_checks other members are sent at once,
+ * and direct pings continue. An unknown member is pinged as soon as it becomes known. Dead members are pinged
+ * too, at most every 200 ms, so that a healed partition is noticed at once. The interval is stretched to keep
+ * the total within @max_per_s pings per second. */
 struct swim_watch {
         const char *const *names;
         size_t n;
@@ -130,10 +153,11 @@ struct swim_watch {
 };
 int swim_watch(struct swim *s, const struct swim_watch *w, uint64_t now_ms) MUST_CHECK;
 
-/* ---- questions ---- */
+/* ---- Queries ---- */
 
 size_t swim_count(const struct swim *s);
-bool swim_at(const struct swim *s, size_t i,
-        struct swim_member *ret); /* any order; dead ones too until forgotten */
+/* Gets the member at index @i. The order is arbitrary, and dead members are included until they are
+ * reaped. */
+bool swim_at(const struct swim *s, size_t i, struct swim_member *ret);
 bool swim_find(const struct swim *s, const char *name, struct swim_member *ret);
 void swim_count_all(const struct swim *s, struct swim_counts *ret);

@@ -1,35 +1,42 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* swim_watch - the close watch: ordinary pings, often, on few members. Pure.
+/* Fast ping: frequent ordinary pings to a few chosen members, called targets. Pure: no I/O, clock or logging.
  *
- * Pings of a member are numbered. One is missed when its time is over and neither it nor a later one was answered; then
- * others are asked to ping in our place, the ordinary probe is brought forward, and the next pings go out sooner, until it is
- * plain that this was no single loss. Where only others reach the
- * member, they are asked along with every ping, so that a cut between two does not look like a death again and again.
+ * The pings to a target are numbered in rounds. A ping is missed if its timeout expires before it or any
+ * later ping is acked. A miss triggers indirect pings and an immediate regular probe, and the next few pings
+ * are sent sooner, until a single lost packet is ruled out. If a target is reachable only through other
+ * members, indirect pings accompany every ping, so that a broken path between two members does not repeatedly
+ * look like a failure.
  *
- * A dead member is pinged on. Its first answer tells that it lives, but not to the ring: only a higher incarnation of its own
- * does. So it is told with the next ping that it is held for dead, and answers with that; and a push/pull with it
- * makes both sides of a healed partition do the same for all their members. */
+ * Dead targets are still pinged. An ack shows that the target is alive, but the cluster accepts that only
+ * from an alive message with a higher incarnation, which the target itself must send. The next ping therefore
+ * carries a suspect message for the target to refute. A push/pull with the target makes both sides of a
+ * healed partition do the same for all their members. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "speaker/memberlist/swim_internal.h"
 
-#define DEAD_EVERY_MS 200 /* the least between two pings of a dead member */
+#define DEAD_EVERY_MS 200 /* minimum time between two pings to a dead target */
 #define VSN_PMAX      1
 #define PMAX_CRC      5
-#define FEW_MISSING   8 /* more silent ones than that, and it is rather our own link: no storm over it */
-#define QUICK_MISSES  3 /* the first few pings after a miss are quick ones ... */
-#define QUICK(ms)     ((ms)*3 / 4) /* ... that go out after this part of the time in which an ack is due */
-#define HEAL_AGAIN_MS 20 /* from an answer of a dead member to the next ping, which brings its refutation */
-#define HEAL_FAST     3 /* so many times in a row */
-#define HEAL_EVERY_MS 1000 /* push/pulls with the same member */
-#define HEAL_APART_MS 100 /* push/pulls with any, for this reason */
+/* If more targets than this are unresponsive, the local link is the likely cause, and extra pings are limited
+ * to avoid a packet storm. */
+#define FEW_MISSING  8
+#define QUICK_MISSES 3 /* After a miss, pings use QUICK_RETRY_MS until this many were missed. */
+/* The interval of those quick retries, as a fraction of the ack timeout. */
+#define QUICK(ms) ((ms)*3 / 4)
+/* Delay from an ack by a dead target to the next ping, which prompts the target's refutation. */
+#define HEAL_AGAIN_MS 20
+#define HEAL_FAST     3 /* maximum consecutive pings that are sent early in this way */
+#define HEAL_EVERY_MS 1000 /* minimum time between push/pulls with the same dead target */
+#define HEAL_APART_MS 100 /* minimum time between push/pulls with any dead targets */
 #define IN_FLIGHT_MAX 4096
 #define RTT_SHIFT     3
-#define RTT_SHORTER \
-        8 /* parts of the difference by which what is known of a member's distance follows an answer */
-#define RTT_LONGER 64 /* the same of a late one: members stand still more often than they move away */
+#define RTT_SHORTER   8 /* A shorter round-trip sample moves the estimate by 1/8 of the difference. */
+/* A longer sample moves the estimate by only 1/64, because a stall is more common than a lasting rise in
+ * latency. */
+#define RTT_LONGER 64
 
 static bool believed_dead(const struct swim_watched *w)
 {
@@ -38,7 +45,8 @@ static bool believed_dead(const struct swim_watched *w)
 
 static uint32_t timeout_of(const struct swim *s, const struct swim_watched *w)
 {
-        uint32_t slow = 2 * (w->rtt_ms >> RTT_SHIFT) + 20; /* a far member is not a silent one */
+        /* Allow for the round-trip time, so that a distant target does not look unresponsive. */
+        uint32_t slow = 2 * (w->rtt_ms >> RTT_SHIFT) + 20;
 
         return MAX(s->watch_timeout_ms, MIN(slow, s->tuning->probe_timeout));
 }
@@ -65,7 +73,7 @@ static void set_missing(struct swim *s, struct swim_watched *w, bool missing)
                 s->n_missing--;
 }
 
-/* ---- pings ---- */
+/* ---- Sending pings ---- */
 
 static struct swim_ping *ping_new(
         struct swim *s, struct swim_watched *w, enum swim_ping_kind kind, uint32_t wait_ms)
@@ -118,9 +126,9 @@ void swim_watch_due(struct swim *s, struct swim_watched *w)
         s->counts.watch_pings++;
         ping = swim_ping_msg(s, p->seq, name);
         suspect = swim_suspect_msg(s, name, w->of ? w->of->incarnation : w->incarnation);
-        if (believed_dead(w) &&
-                w->n_heals >
-                        0) /* it answered before: that it is accused comes first, then the ack tells all */
+        /* The dead target has acked before. Put the suspect message first, so that the ack carries the
+         * refutation. */
+        if (believed_dead(w) && w->n_heals > 0)
                 swim_send_pair(s, &w->at, &suspect, &ping, w->of && w->of->vsn[VSN_PMAX] >= PMAX_CRC);
         else if (w->of && w->of->state == SWIM_SUSPECT)
                 swim_send_pair(s, &w->at, &suspect, &ping, w->of->vsn[VSN_PMAX] >= PMAX_CRC);
@@ -130,7 +138,7 @@ void swim_watch_due(struct swim *s, struct swim_watched *w)
                 ask_others(s, w, w->round);
 }
 
-/* ---- what becomes of them ---- */
+/* ---- Acks and timeouts ---- */
 
 void swim_watch_missed(struct swim *s, struct swim_ping *p)
 {
@@ -142,7 +150,8 @@ void swim_watch_missed(struct swim *s, struct swim_ping *p)
                 ping_drop(s, p);
                 return;
         }
-        p->asked_others = true; /* it stays for a late answer */
+        /* Marks the ping as missed. It stays in flight so that a late ack still counts. */
+        p->asked_others = true;
         swim_arm(s, &p->timer, p->sent_ms + MAX(s->tuning->probe_timeout, timeout_of(s, w)));
         w->n_missed++;
         w->n_heals = 0;
@@ -164,7 +173,8 @@ void swim_watch_missed(struct swim *s, struct swim_ping *p)
                 swim_emit(s, SWIM_WATCH_MISS, w->of, w->n_missed, NULL);
 }
 
-/* A member that is held for dead answers. */
+/* Handles an ack from a target that is considered dead: pings it again soon and starts a push/pull, both
+ * rate-limited. */
 static void heal(struct swim *s, struct swim_watched *w)
 {
         if (w->n_heals < HEAL_FAST)
@@ -204,9 +214,10 @@ void swim_watch_acked(struct swim *s, struct swim_ping *p)
                 heal(s, w);
 }
 
-/* ---- who is watched ---- */
+/* ---- The target list ---- */
 
-/* The next ping of one that was dead a moment ago would come late. */
+/* Schedules the next ping within one period. This also moves up a ping that was scheduled at the longer
+ * interval for dead targets. */
 static void start(struct swim *s, struct swim_watched *w)
 {
         uint32_t period = period_of(s, w);
@@ -228,7 +239,7 @@ void swim_watch_known(struct swim *s, struct swim_node *n, bool joined)
         }
         w->has_at = swim_addr_of(&w->at, (struct gossip_bytes){ n->addr, n->n_addr }, n->port);
         w->incarnation = n->incarnation;
-        if (joined) { /* what was missed is of a life before */
+        if (joined) { /* Earlier misses belong to the time before the member rejoined. */
                 w->n_heals = w->n_missed = 0;
                 w->by_others = false;
                 set_missing(s, w, false);
@@ -245,7 +256,8 @@ static struct swim_grave *grave_of(struct swim *s, uint64_t hash)
         return NULL;
 }
 
-/* Who left is not looked for again. */
+/* Saves the address of a reaped member, so that it can still become a target. A member that left gets no
+ * tombstone and is not pinged again. */
 static void bury(struct swim *s, const struct swim_node *n)
 {
         struct swim_grave fresh = { .hash = swim_hash(s, n->name, n->hh.keylen),
@@ -300,7 +312,7 @@ static void watched_drop(struct swim *s, struct swim_watched *w)
         free(w);
 }
 
-/* Ends the watch on all that are not listed, and their pings. */
+/* Removes all targets that are not marked as listed, together with their in-flight pings. */
 static void sweep(struct swim *s)
 {
         struct swim_watched *w, *next;
@@ -371,7 +383,7 @@ int swim_watch(struct swim *s, const struct swim_watch *watch, uint64_t now_ms)
                         err = -ENOMEM;
         }
         HASH_ITER (hh, s->watched, w, next) {
-                if (err < 0) /* everything stays as it was */
+                if (err < 0) /* On failure, keep exactly the previous targets. */
                         w->listed = !w->fresh;
                 w->fresh = false;
         }

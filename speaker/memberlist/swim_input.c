@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* swim_input - datagrams and push/pulls, opened and handed to the rules. Pure. */
+/* Decodes received datagrams and push/pull messages and dispatches them to the SWIM rules. Also encodes the
+ * local state for a push/pull. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <string.h>
 
@@ -18,8 +19,9 @@ static bool is_us(const struct swim *s, struct gossip_bytes name)
 
 #define TELL_EVERY_MS 1000
 
-/* A member that is held for gone lives, and does not know what is said of it: the ring tells the gone nothing, those that
- * left never. It is told what it can refute. */
+/* Sends a suspect message to a member that pings us while it is marked dead or left, so that it can refute.
+ * The member would not find out otherwise: gossip to dead members stops after a while, and members that left
+ * get none. */
 static void tell_gone(struct swim *s, const struct swim_addr *to, struct gossip_bytes name)
 {
         struct swim_node *n = swim_node_find(s, name.p, name.n);
@@ -37,18 +39,21 @@ static void on_ping(struct swim *s, const struct swim_addr *from, const struct g
         struct swim_addr to = *from;
         struct gossip_msg ack = { .type = GOSSIP_ACK, .seq = m->seq };
 
-        if (m->node.n > 0 && !is_us(s, m->node)) { /* for who had this address before */
+        if (m->node.n > 0 && !is_us(s, m->node)) {
+                /* The ping is meant for an earlier member at this address. */
                 s->counts.ignored++;
                 return;
         }
         if (m->source_addr.n > 0 && m->source_port != 0)
-                (void)swim_addr_of(&to, m->source_addr, m->source_port); /* else where it came from */
+                /* If the source address is invalid, reply to the datagram's sender. */
+                (void)swim_addr_of(&to, m->source_addr, m->source_port);
         swim_send(s, &to, &ack, true);
         tell_gone(s, &to, m->source_node);
 }
 
-/* Who accuses us hears the answer from us at once, and again when it had missed it: by gossip alone it might not, and would
- * hold us for dead in the end although we answer its pings. */
+/* Handles a suspect or dead message. If the message is about the local member, an alive message goes directly
+ * to the sender, even if the accusation was refuted before. Gossip alone might not reach the sender, which
+ * would then declare us dead although we answer its pings. */
 static void on_accusation(struct swim *s, const struct swim_addr *from, const struct gossip_msg *m)
 {
         struct gossip_msg answer;
@@ -85,7 +90,7 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
                 break;
         case GOSSIP_SUSPECT:
         case GOSSIP_DEAD: on_accusation(s, a->from, &m); break;
-        default: s->counts.ignored++; break; /* user messages: this ring has none */
+        default: s->counts.ignored++; break; /* for example user messages, which speakers do not use */
         }
 }
 
@@ -103,12 +108,13 @@ void swim_packet(
         s->counts.bad_messages += bad;
 }
 
-/* ---- push/pull ---- */
+/* ---- Push/pull ---- */
 
 #define VERSIONS 6
 enum { PMIN, PMAX, PCUR, DMIN, DMAX, DCUR };
 
-struct spans { /* in which everybody's versions must lie */
+/* The protocol and delegate version ranges that every member's current versions must lie in. */
+struct spans {
         uint8_t pmin, pmax, dmin, dmax;
 };
 
@@ -125,13 +131,15 @@ static bool spans_have(const struct spans *v, const uint8_t vsn[static VERSIONS]
         return v->pmin <= vsn[PCUR] && vsn[PCUR] <= v->pmax && v->dmin <= vsn[DCUR] && vsn[DCUR] <= v->dmax;
 }
 
-/* Some Go members pass on entries without versions, and refuse each other over them; here they are passed over. */
+/* Some Go members forward entries without a version vector, and then reject each other's state because of
+ * them. Such entries are skipped here. */
 static bool entry_is_sane(const struct gossip_entry *e)
 {
         return e->vsn.n == VERSIONS && e->vsn.p[PMIN] != 0 && e->vsn.p[PMAX] != 0;
 }
 
-/* memberlist's verifyProtocol(): nothing is merged when the versions of all cannot meet. */
+/* Equivalent to memberlist's verifyProtocol(). Returns -EPROTO if the members' versions are incompatible, in
+ * which case nothing is merged. */
 static int verify(const struct swim *s, struct gossip_reader r, size_t n)
 {
         struct spans v = { 0, 255, 0, 255 };
@@ -181,7 +189,8 @@ static void merge_entry(struct swim *s, const struct gossip_entry *e)
                 m.from = e->name;
                 swim_dead(s, &m);
                 break;
-        case GOSSIP_STATE_DEAD: /* another's death is only a suspicion here: it may answer for itself */
+        case GOSSIP_STATE_DEAD:
+                /* A dead entry only makes the member suspect, which gives it a chance to refute. */
         case GOSSIP_STATE_SUSPECT:
                 m.type = GOSSIP_SUSPECT;
                 swim_suspect(s, &m);

@@ -1,54 +1,63 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* swim_int - what the files of the core share; nobody else includes it. Pure.
+/* swim_internal - declarations shared by the files of the SWIM state machine, and private to them. Pure: no
+ * I/O, clock or logging.
  *
- * swim.c: birth, time, orders, questions. swim_node.c: the table of members. swim_rules.c: what a message does to it.
- * swim_input.c: from datagrams and push/pulls to rules. swim_send.c: from rules to datagrams. swim_probe.c: pings in
- * flight and the probe loop. swim_watch.c: the close watch. */
+ * - swim.c: lifecycle, timers, commands and queries.
+ * - swim_node.c: the member table.
+ * - swim_rules.c: the state changes caused by alive, suspect and dead messages.
+ * - swim_input.c: decoding and dispatch of datagrams and push/pull messages.
+ * - swim_send.c: building outgoing datagrams, and gossip rounds.
+ * - swim_probe.c: in-flight pings and the periodic probe.
+ * - swim_fast_ping.c: frequent pings to chosen members. */
 #include "common/base/table.h"
 #include "common/base/tree.h"
 #include "speaker/memberlist/swim.h"
 #include "speaker/memberlist/swim_queue.h"
 #include "speaker/memberlist/swim_suspicion.h"
 
-#define SWIM_NAME_MAX    255 /* bytes; Kubernetes allows 253 */
-#define SWIM_QUEUE_MAX   4096 /* broadcasts waiting */
-#define SWIM_RELAYS_MAX  1024 /* pings in flight for others */
+#define SWIM_NAME_MAX    255 /* maximum name length in bytes; Kubernetes allows 253 */
+#define SWIM_QUEUE_MAX   4096 /* maximum queued broadcasts */
+#define SWIM_RELAYS_MAX  1024 /* maximum pings in flight on behalf of other members */
 #define SWIM_PINGS_SLOTS 256
 #define SWIM_GRAVES      64
-#define SWIM_PARTS_MAX   255 /* a compound counts them in one byte */
+#define SWIM_PARTS_MAX   255 /* a compound message stores its part count in one byte */
 
 enum swim_timer_kind {
-        TIMER_PROBE, /* the ordinary probe's next turn */
+        TIMER_PROBE, /* the next periodic probe */
         TIMER_GOSSIP,
         TIMER_PUSH_PULL,
-        TIMER_WATCH, /* a watched member's next ping */
-        TIMER_VERDICTS, /* from here on: something is held against somebody when it fires */
+        TIMER_WATCH, /* the next fast ping to one target */
+        /* Kinds from this value on are timeouts that count against another member. They are extended once
+         * after a stall. */
+        TIMER_VERDICTS,
         TIMER_PING = TIMER_VERDICTS,
         TIMER_SUSPICION,
 };
 
 struct swim_timer {
         struct tree_node node;
-        uint64_t at, seq; /* seq orders what is due at the same time */
+        uint64_t at, seq; /* seq orders timers that are due at the same time */
         uint8_t kind;
-        bool armed, spared; /* spared: it fired late once, and was given more time */
+        bool armed, spared; /* extended: the timer fired late once and was given more time */
 };
 
 struct swim_node {
-        UT_hash_handle hh; /* by name */
-        struct swim_node *older, *newer; /* among the gone (dead, left), by when that was */
-        struct swim_item *item; /* what is being told about it */
-        struct swim_accused *accused; /* while suspected */
+        UT_hash_handle hh; /* hashed by name */
+        /* Links in the list of dead and left members, ordered by the time of the state change. */
+        struct swim_node *older, *newer;
+        struct swim_item *item; /* the queued broadcast about this member, or NULL */
+        struct swim_accused *accused; /* NULL unless the member is suspect */
         struct swim_watched *watched;
         uint8_t *meta;
-        uint64_t changed_ms; /* state */
-        uint64_t told_ms; /* that it is held for gone, though it lives */
-        size_t index; /* in nodes[] */
+        uint64_t changed_ms; /* time of the last state change */
+        /* When this member was last told that it is marked dead or left although it is running. */
+        uint64_t told_ms;
+        size_t index; /* position in swim.nodes[] */
         uint32_t incarnation, n_meta;
-        uint32_t refs; /* probes in flight; not forgotten while there are some */
+        uint32_t refs; /* Probes in flight to this member. The member is not reaped while this is nonzero. */
         uint16_t port;
-        uint8_t n_addr, addr[16], vsn[GOSSIP_VSN_LEN], state; /* enum swim_status */
+        uint8_t n_addr, addr[16], vsn[GOSSIP_VSN_LEN], state; /* state is an enum swim_status. */
         char name[];
 };
 
@@ -56,49 +65,53 @@ struct swim_accused {
         struct swim_timer timer;
         struct swim_suspicion s;
         struct swim_node *of;
-        uint64_t ask_ms, gap_ms; /* it is asked then, and after twice as long, up to min_ms */
+        /* When to ping the suspect next, and the interval, which doubles each time up to suspicion.min_ms. */
+        uint64_t ask_ms, gap_ms;
 };
 
 enum swim_ping_kind {
-        PING_PROBE, /* the ordinary one, or one that a watch's miss brought forward */
+        PING_PROBE, /* a periodic probe, or a probe triggered by a missed fast ping */
         PING_WATCH,
-        PING_WATCH_VIA, /* through others */
-        PING_RELAY, /* for another member */
+        PING_WATCH_VIA, /* a fast ping sent through other members */
+        PING_RELAY, /* sent on behalf of another member's indirect ping */
 };
 
-struct swim_ping { /* in flight, until answered or too late */
+struct swim_ping { /* A ping in flight. It exists until it is acked or times out. */
         struct swim_timer timer;
-        struct swim_ping *next; /* in its slot */
+        struct swim_ping *next; /* next ping in the same hash slot */
         uint32_t seq;
         uint8_t kind;
-        bool by_turn; /* probe: the ordinary one; scores */
+        bool by_turn; /* This is the periodic probe, whose outcome updates the health score. */
         bool asked_others, stream_ok;
         unsigned nacks_due, nacks;
-        struct swim_node *of; /* probe */
+        struct swim_node *of; /* probe only: the probed member */
         struct swim_watched *watched;
         uint64_t sent_ms, ends_ms;
-        uint64_t round; /* watch */
-        struct swim_addr asker; /* relay */
+        uint64_t round; /* fast ping only: the target's round number */
+        struct swim_addr asker; /* relay only: the member that sent the indirect ping */
         uint32_t asker_seq;
         bool nack;
 };
 
 struct swim_watched {
-        UT_hash_handle hh; /* by name */
+        UT_hash_handle hh; /* hashed by name */
         struct swim_timer timer;
-        struct swim_node *of; /* NULL: not known, or forgotten */
-        struct swim_addr at; /* where it was seen last */
+        struct swim_node *of; /* NULL: the member is unknown or was reaped */
+        struct swim_addr at; /* last known address */
         bool has_at, missing, by_others, listed, fresh;
-        uint32_t incarnation; /* of then */
+        uint32_t incarnation; /* last known incarnation */
         unsigned n_missed, n_heals;
-        uint32_t rtt_ms; /* smoothed, times 8 */
-        uint64_t round, answered, direct; /* pings are numbered; the last answered, by itself */
+        uint32_t rtt_ms; /* smoothed round-trip time, in eighths of a millisecond */
+        /* Round numbers of the last ping sent, the last ping acked, and the last ping acked directly. */
+        uint64_t round, answered, direct;
         uint64_t probed_ms, healed_ms;
         char name[];
 };
 
-struct swim_grave { /* a dead member that was forgotten: whoever is told to watch it finds it here */
-        uint64_t hash; /* of its name; 0: none */
+/* The record of a dead member that was reaped. It supplies the address if the member later becomes a fast
+ * ping target. */
+struct swim_grave {
+        uint64_t hash; /* hash of the member's name; 0: unused entry */
         struct swim_addr at;
         uint32_t incarnation;
 };
@@ -111,7 +124,7 @@ struct swim {
         struct swim_node *by_name, **nodes, *self, *gone_first, *gone_last;
         size_t n_nodes, cap_nodes, n_gone;
         char *name;
-        uint32_t incarnation, seq; /* last used */
+        uint32_t incarnation, seq; /* the last values used */
         unsigned health;
         bool leaving;
 
@@ -120,17 +133,17 @@ struct swim {
         struct swim_timer probe_timer, gossip_timer, push_pull_timer;
         uint64_t gossip_phase_ms;
         size_t probe_index;
-        struct swim_ping *probing; /* the ordinary probe */
-        bool probe_held; /* its next turn came while it was under way */
+        struct swim_ping *probing; /* the periodic probe in flight, or NULL */
+        bool probe_held; /* The next periodic probe became due while the previous one was in flight. */
 
-        struct swim_ping *pings[SWIM_PINGS_SLOTS]; /* by seq */
+        struct swim_ping *pings[SWIM_PINGS_SLOTS]; /* hashed by sequence number */
         size_t n_relays, n_watch_pings;
         struct swim_watched *watched;
         uint32_t watch_every_ms, watch_timeout_ms, watch_stretched_ms;
         size_t n_watched, n_missing;
         uint64_t healed_ms, conflict_ms;
         struct swim_grave graves[SWIM_GRAVES];
-        size_t n_graves; /* used so far; beyond SWIM_GRAVES the oldest goes */
+        size_t n_graves; /* Tombstones created so far. Beyond SWIM_TOMBSTONES, the oldest is overwritten. */
 
         struct swim_queue queue;
         struct buf out, msg;
@@ -146,15 +159,18 @@ void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim
 
 /* swim_node.c */
 struct swim_node *swim_node_find(const struct swim *s, const void *name, size_t n);
-/* As dead, with incarnation 0. NULL: no memory, or the table is full of members that live. */
+/* Adds a member in state dead with incarnation 0. Returns NULL if out of memory, if the name is invalid, or
+ * if the table is full of live members. */
 struct swim_node *swim_node_new(struct swim *s, const struct gossip_msg *alive);
 void swim_node_drop(struct swim *s, struct swim_node *n);
 void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status state);
 int swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len);
 void swim_node_set_addr(struct swim_node *n, struct gossip_bytes addr, uint16_t port);
-void swim_nodes_reap(struct swim *s); /* forgets those that are gone long enough */
+/* Removes members that have been dead or left for longer than gossip_to_dead. */
+void swim_nodes_reap(struct swim *s);
 void swim_nodes_shuffle(struct swim *s);
-/* Up to @k different ones, at random. */
+/* Picks up to @k distinct random members that are @eligible, excluding @except and the local member. Returns
+ * their number. */
 size_t swim_nodes_pick(struct swim *s, size_t k, bool (*fits)(const struct swim *, const struct swim_node *),
         const struct swim_node *except, struct swim_node **ret);
 uint64_t swim_hash(const struct swim *s, const void *name, size_t n);
@@ -166,21 +182,21 @@ struct gossip_bytes swim_name_of(const struct swim_node *n);
 void swim_alive(struct swim *s, const struct gossip_msg *m);
 void swim_suspect(struct swim *s, const struct gossip_msg *m);
 void swim_dead(struct swim *s, const struct gossip_msg *m);
-void swim_self_changed(struct swim *s); /* a new incarnation of us goes out */
+void swim_self_changed(struct swim *s); /* Broadcasts the local member's new incarnation. */
 void swim_suspicion_expired(struct swim *s, struct swim_accused *a);
 void swim_health(struct swim *s, int delta);
 
 /* swim_send.c */
-/* One message; @piggyback: with as many broadcasts as fit. */
+/* Sends one message. With @piggyback, as many queued broadcasts as fit are added to the datagram. */
 void swim_send(struct swim *s, const struct swim_addr *to, const struct gossip_msg *m, bool piggyback);
 void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct gossip_msg *a,
         const struct gossip_msg *b, bool crc);
 void swim_broadcast(struct swim *s, struct swim_node *about, const struct gossip_msg *m);
-struct gossip_msg swim_self_msg(const struct swim *s); /* that we are alive */
+struct gossip_msg swim_self_msg(const struct swim *s); /* Returns the local member's alive message. */
 void swim_gossip(struct swim *s);
 void swim_push_pull_due(struct swim *s);
 unsigned swim_push_pull_scale(size_t members);
-bool swim_is_alive(const struct swim *s, const struct swim_node *n); /* for swim_nodes_pick() */
+bool swim_is_alive(const struct swim *s, const struct swim_node *n); /* predicate for swim_nodes_pick() */
 struct gossip_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct gossip_bytes node);
 struct gossip_msg swim_suspect_msg(const struct swim *s, struct gossip_bytes node, uint32_t incarnation);
 
@@ -194,15 +210,18 @@ void swim_ping_due(struct swim *s, struct swim_ping *p);
 struct swim_ping *swim_ping_new(struct swim *s, enum swim_ping_kind kind, uint64_t due_ms);
 void swim_ping_drop(struct swim *s, struct swim_ping *p);
 struct swim_ping *swim_ping_find(struct swim *s, uint32_t seq);
-void swim_ask_suspect(struct swim *s, const struct swim_node *n); /* it is told, and may answer */
-/* Asks up to indirect_checks others to ping @n under @seq; returns how many will say so when they fail. */
+/* Sends @n a ping and a suspect message, so that it can refute. */
+void swim_ask_suspect(struct swim *s, const struct swim_node *n);
+/* Asks up to indirect_checks other members to ping @n, using sequence number @seq. Returns how many of them
+ * will send a nack on failure. */
 unsigned swim_ask_others(struct swim *s, const struct swim_node *n, uint32_t seq);
 
-/* swim_watch.c */
+/* swim_fast_ping.c */
 void swim_watch_due(struct swim *s, struct swim_watched *w);
 void swim_watch_acked(struct swim *s, struct swim_ping *p);
 void swim_watch_missed(struct swim *s, struct swim_ping *p);
-/* New, alive again or elsewhere, gone. @joined: a new life. */
+/* Called when @n was added, became alive again, moved to another address, died or left. @joined is true if @n
+ * was unknown, dead or left and is now alive. */
 void swim_watch_known(struct swim *s, struct swim_node *n, bool joined);
 void swim_watch_forget(struct swim *s, struct swim_node *n);
 void swim_watch_fini(struct swim *s);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* swim_node - the table of members: by name, in the order of probing, and the gone ones by age. Pure.
- * Names are hashed with a seed, so that a stranger cannot choose names that collide. */
+/* The SWIM member table: a hash table by name, an array in probe order, and a list of dead and left members
+ * by age. Pure: no I/O, clock or logging.
+ *
+ * Names are hashed with a random seed, so that an attacker cannot choose colliding names. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,7 +29,8 @@ struct gossip_bytes swim_name_of(const struct swim_node *n)
         return (struct gossip_bytes){ (const uint8_t *)n->name, n->hh.keylen };
 }
 
-/* Go keeps IPv4 in four bytes, or mapped into sixteen. */
+/* Converts an address from a message. Go encodes IPv4 either as 4 bytes or as a 16-byte IPv4-mapped
+ * address. */
 bool swim_addr_of(struct swim_addr *ret, struct gossip_bytes addr, uint16_t port)
 {
         static const uint8_t mapped[12] = { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff };
@@ -117,7 +120,7 @@ void swim_node_set_addr(struct swim_node *n, struct gossip_bytes addr, uint16_t 
         n->port = port;
 }
 
-/* One more place in the table. Those that live are never pushed out, whatever names a stranger invents. */
+/* Makes room for one more member. Live members are never evicted, however many names an attacker invents. */
 static bool make_room(struct swim *s)
 {
         struct swim_node **bigger, *n = s->gone_first;
@@ -211,7 +214,9 @@ void swim_nodes_shuffle(struct swim *s)
                 swap_nodes(s, i - 1, rng_below(&s->rng, i));
 }
 
-#define PICK_ALL   64 /* up to so many, all are looked at: random draws would leave some out too often */
+/* Up to this many members, picking scans the whole table, because random draws would miss eligible members
+ * too often. */
+#define PICK_ALL   64
 #define PICK_DRAWS 300
 
 size_t swim_nodes_pick(struct swim *s, size_t k, bool (*fits)(const struct swim *, const struct swim_node *),

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* swim_probe - pings in flight and what becomes of them: the ordinary probe of one member a turn, and pings for others.
- * Pure. Source: memberlist's state.go (probeNode), net.go (handleIndirectPing).
+/* In-flight pings and their outcomes: the periodic probe of one member per interval, and pings relayed for
+ * other members. Pure: no I/O, clock or logging. Source: memberlist's state.go (probeNode) and net.go
+ * (handleIndirectPing).
  *
- * A ping lives in a table by its number and has one timer. A probe's timer fires twice: when the direct ack is late, and
- * when judgement falls. */
+ * Each ping is stored in a table by sequence number and has one timer. A probe's timer fires twice: when the
+ * direct ack is overdue, and when the probe ends. */
 #include <stdlib.h>
 
 #include "speaker/memberlist/swim_internal.h"
 
 #define VSN_PMAX       1
-#define PMAX_STREAM    3 /* answers pings over TCP */
+#define PMAX_STREAM    3 /* lowest maximum protocol version that supports TCP pings */
 #define PMAX_NACK      4
 #define PMAX_CRC       5
 #define ASK_OTHERS_MAX 16
@@ -67,7 +68,7 @@ static bool at_of(const struct swim_node *n, struct swim_addr *ret)
         return swim_addr_of(ret, (struct gossip_bytes){ n->addr, n->n_addr }, n->port);
 }
 
-/* ---- probes ---- */
+/* ---- Probes ---- */
 
 void swim_probe(struct swim *s, struct swim_node *n, bool by_turn)
 {
@@ -93,11 +94,12 @@ void swim_probe(struct swim *s, struct swim_node *n, bool by_turn)
                 swim_send(s, &at, &ping, true);
                 return;
         }
-        suspect = swim_suspect_msg(s, swim_name_of(n), n->incarnation); /* so that it answers at once */
+        /* Include the suspect message, so that the member can refute at once. */
+        suspect = swim_suspect_msg(s, swim_name_of(n), n->incarnation);
         swim_send_pair(s, &at, &ping, &suspect, n->vsn[VSN_PMAX] >= PMAX_CRC);
 }
 
-/* Nothing waits for the ack: only a refutation ends a suspicion. */
+/* The ping is not tracked, because only a refutation ends a suspicion; an ack does not. */
 void swim_ask_suspect(struct swim *s, const struct swim_node *n)
 {
         struct gossip_msg ping = swim_ping_msg(s, ++s->seq, swim_name_of(n));
@@ -125,7 +127,8 @@ static struct swim_node *next_in_turn(struct swim *s)
         return NULL;
 }
 
-/* A turn that comes while the probe before is under way waits for its end; one, not more. */
+/* Starts the next periodic probe. If the previous probe is still in flight, the next one is deferred until it
+ * ends. At most one probe is deferred. */
 void swim_probe_due(struct swim *s)
 {
         struct swim_node *n;
@@ -189,12 +192,13 @@ static void probe_due(struct swim *s, struct swim_ping *p)
                                 s->conf.ctx, &at, n->name, p->seq, (uint32_t)(p->ends_ms - s->now_ms));
                 return;
         }
-        if (p->stream_ok) { /* lives, though no datagram gets through */
+        if (p->stream_ok) { /* The member is alive, although no datagram got through. */
                 probe_end(s, p, -1);
                 return;
         }
         s->counts.probe_failures++;
-        /* When those who were asked do not even say that they failed, the fault may well be here. */
+        /* Suspect the member. Each missing nack also worsens the local health score, because it suggests a
+         * local problem. */
         swim_suspect(s,
                 &(struct gossip_msg){ .type = GOSSIP_SUSPECT,
                         .incarnation = n->incarnation,
@@ -203,7 +207,7 @@ static void probe_due(struct swim *s, struct swim_ping *p)
         probe_end(s, p, p->nacks_due > 0 ? (int)(p->nacks_due - MIN(p->nacks, p->nacks_due)) : 1);
 }
 
-/* ---- pings for others ---- */
+/* ---- Pings relayed for other members ---- */
 
 void swim_relay(struct swim *s, const struct swim_addr *from, const struct gossip_msg *m)
 {
@@ -217,7 +221,8 @@ void swim_relay(struct swim *s, const struct swim_addr *from, const struct gossi
                 return;
         }
         if (m->source_addr.n > 0 && m->source_port != 0)
-                (void)swim_addr_of(&asker, m->source_addr, m->source_port); /* else where it came from */
+                /* If the source address is invalid, reply to the datagram's sender. */
+                (void)swim_addr_of(&asker, m->source_addr, m->source_port);
         p = swim_ping_new(s, PING_RELAY, s->now_ms + s->tuning->probe_timeout);
         if (!p)
                 return;
@@ -238,7 +243,7 @@ static void relay_end(struct swim *s, struct swim_ping *p, enum gossip_type type
         swim_send(s, &asker, &m, true);
 }
 
-/* ---- what comes back ---- */
+/* ---- Acks, nacks and timeouts ---- */
 
 void swim_ping_due(struct swim *s, struct swim_ping *p)
 {

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* swim_queue - one tree ordered by (urgent, times sent, longest, newest). Pure. */
+/* Implements the broadcast queue as one tree, ordered by urgency, transmit count, descending length and
+ * descending id. Pure: no I/O, clock or logging. */
 #include "speaker/memberlist/swim_queue.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define RANK_PLAIN (UINT32_C(1) << 16) /* added to how often an item that is not urgent was sent */
+#define RANK_PLAIN (UINT32_C(1) << 16) /* added to the transmit count of a non-urgent item */
 
 struct place {
         uint32_t rank;
@@ -79,7 +80,7 @@ int swim_queue_add(struct swim_queue *q, struct swim_item **slot, bool urgent, c
         i->rank = urgent ? 0 : RANK_PLAIN;
         i->n = (uint32_t)n;
         memcpy(i->bytes, bytes, n);
-        (void)tree_insert(&q->order, &i->node, item_cmp); /* ids are unique */
+        (void)tree_insert(&q->order, &i->node, item_cmp); /* cannot fail, because ids are unique */
         *slot = i;
         return 0;
 }
@@ -99,7 +100,8 @@ size_t swim_queue_take(
                 if (!node)
                         break;
                 i = item_of(node);
-                if (i->n > p.n) { /* nothing more fits from the tier before; look into this one */
+                if (i->n > p.n) {
+                        /* Nothing more fits from the previous tier, so search the tier of this item. */
                         p.rank = i->rank;
                         continue;
                 }
@@ -130,7 +132,7 @@ unsigned swim_queue_limit(unsigned mult, size_t members)
 {
         unsigned digits = 0;
 
-        for (size_t n = 1; n < members + 1; n *= 10) /* ceil(log10(members + 1)) */
+        for (size_t n = 1; n < members + 1; n *= 10) /* computes ceil(log10(members + 1)) */
                 digits++;
         return mult * digits;
 }

@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* swim_rules - what alive, suspect and dead do to a member. Incarnations decide: only a member raises its own, and a
- * message of an older one is void. Pure. Source: memberlist's state.go (aliveNode, suspectNode, deadNode, refute).
+/* The state changes caused by alive, suspect and dead messages. Pure: no I/O, clock or logging. Source:
+ * memberlist's state.go (aliveNode, suspectNode, deadNode, refute).
  *
- * Nothing here fails: a message that finds no memory is as if it had been lost, which the protocol survives. */
+ * Incarnation numbers order the messages. Only a member itself raises its incarnation, and a message with an
+ * older incarnation is ignored. No function here fails: if memory runs out, the message is treated as lost,
+ * which the protocol tolerates. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "speaker/memberlist/swim_internal.h"
 
-#define CONFLICT_EVERY_MS 1000 /* events of conflicts; the messages come with every gossip */
+/* Minimum time between conflict events. The conflicting messages arrive with every gossip round. */
+#define CONFLICT_EVERY_MS 1000
 
 enum { VSN_PMIN, VSN_PMAX, VSN_PCUR, VSN_DMIN, VSN_DMAX, VSN_DCUR };
 
@@ -68,7 +71,8 @@ static void conflict(struct swim *s, const struct swim_node *n, const struct swi
         swim_emit(s, SWIM_CONFLICT, n, 0, text);
 }
 
-/* memberlist crashes on shorter vectors and refuses every push/pull over the empty one: neither is kept nor passed on. */
+/* Invalid alive messages are neither stored nor forwarded. Go's memberlist crashes on a short version vector,
+ * and rejects every push/pull that contains an empty one. */
 static bool alive_is_sane(const struct gossip_msg *m, struct swim_addr *at)
 {
         return m->vsn.n == GOSSIP_VSN_LEN && m->vsn.p[VSN_PMIN] != 0 && m->vsn.p[VSN_PMAX] != 0 &&
@@ -76,7 +80,7 @@ static bool alive_is_sane(const struct gossip_msg *m, struct swim_addr *at)
                 swim_addr_of(at, m->addr, m->port);
 }
 
-/* Copies what @m says. False: no memory, nothing changed. */
+/* Applies the alive message @m to @n. Returns false, with nothing changed, if out of memory. */
 static bool alive_take(struct swim *s, struct swim_node *n, const struct gossip_msg *m)
 {
         bool same_meta = bytes_equal(m->meta, n->meta, n->n_meta);
@@ -147,8 +151,9 @@ void swim_alive(struct swim *s, const struct gossip_msg *m)
                 swim_node_drop(s, n);
 }
 
-/* Until the time is over, or until it is asked again. A confirmation may put the end into the past, where the accused could
- * not answer it any more: it is given the time of one ping then. */
+/* Arms the timer for the end of the suspicion or the next ping to the suspect, whichever comes first. A
+ * confirmation can move the end into the past, which would leave the suspect no time to refute, so at least
+ * one probe timeout is allowed after a confirmation. */
 static void suspicion_arm(struct swim *s, struct swim_accused *a, bool confirmed)
 {
         uint64_t ends = swim_suspicion_ends(&a->s);
@@ -190,8 +195,9 @@ void swim_suspect(struct swim *s, const struct gossip_msg *m)
         swim_suspicion_init(&a->s, s->tuning, s->n_nodes, swim_hash(s, m->from.p, m->from.n), s->now_ms);
         n->accused = a;
         a->gap_ms = s->tuning->probe_interval;
-        if (!bytes_equal(
-                    m->from, s->self->name, s->self->hh.keylen)) /* later, and not all at the same time */
+        /* For another member's suspicion, ping the suspect after a random delay, so that not all members ping
+         * it at once. */
+        if (!bytes_equal(m->from, s->self->name, s->self->hh.keylen))
                 a->gap_ms = a->s.min_ms / 4 + rng_below(&s->rng, a->s.min_ms / 2 + 1);
         a->ask_ms = s->now_ms + a->gap_ms;
         suspicion_arm(s, a, false);
@@ -206,7 +212,9 @@ void swim_suspicion_expired(struct swim *s, struct swim_accused *a)
 {
         struct swim_node *n = a->of;
 
-        if (s->now_ms < swim_suspicion_ends(&a->s)) { /* what we sent may have been lost, as may its answer */
+        if (s->now_ms < swim_suspicion_ends(&a->s)) {
+                /* The suspicion has not expired yet. Ping the suspect again, because the suspect message or
+                 * its refutation may have been lost. */
                 swim_ask_suspect(s, n);
                 a->gap_ms = MIN(a->gap_ms * 2, MAX(a->s.min_ms, 1u));
                 a->ask_ms = s->now_ms + a->gap_ms;

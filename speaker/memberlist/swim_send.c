@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* swim_send - messages into datagrams, with what else is to be told; the gossip round, the turn of a push/pull. Pure. */
+/* Builds outgoing datagrams with piggybacked broadcasts, and runs the gossip rounds and periodic push/pulls.
+ * Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <string.h>
 
 #include "speaker/memberlist/swim_internal.h"
 
-#define COMPOUND_HEAD 2 /* type, count */
-#define COMPOUND_PART 2 /* length */
+#define COMPOUND_HEAD 2 /* type byte and part count */
+#define COMPOUND_PART 2 /* size of each part's length field */
 #define VSN_PMAX      1
 #define PMAX_CRC      5
 
@@ -30,7 +31,7 @@ struct gossip_msg swim_suspect_msg(const struct swim *s, struct gossip_bytes nod
                 .from = swim_name_of(s->self) };
 }
 
-/* Begins a compound of @n messages in s->out; the lengths are filled in by compound_add(). */
+/* Starts a compound message of @n parts in s->out. compound_add() fills in the part lengths. */
 static void compound_begin(struct swim *s, size_t n)
 {
         static const uint8_t none[COMPOUND_PART * SWIM_PARTS_MAX];
@@ -56,7 +57,8 @@ static void hand_over(struct swim *s, const struct swim_addr *to, const struct b
                 s->conf.send(s->conf.ctx, to, (const uint8_t *)b->p, b->len, crc);
 }
 
-/* What is to be told, as many as fit into @budget, behind @first (may be NULL). */
+/* Sends @first (which may be NULL), followed by as many queued broadcasts as fit into @budget bytes. Returns
+ * false if there was nothing to send. */
 static bool send_told(
         struct swim *s, const struct swim_addr *to, const struct buf *first, size_t budget, bool crc)
 {
@@ -116,7 +118,8 @@ void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct gos
         hand_over(s, to, &s->out, crc);
 }
 
-/* The gossip round rests while there is nothing to tell; it wakes on its own beat. */
+/* The gossip timer is stopped while the queue is empty. This restarts it at the next multiple of the gossip
+ * interval, keeping the member's random phase. */
 static void gossip_wake(struct swim *s)
 {
         uint64_t every = s->tuning->gossip_interval, since;
@@ -158,7 +161,7 @@ static bool hears_gossip(const struct swim *s, const struct swim_node *n)
 
 bool swim_is_alive(const struct swim *s, const struct swim_node *n)
 {
-        (void)s; /* of the signature */
+        (void)s; /* unused, but required by the predicate signature */
         return n->state == SWIM_ALIVE;
 }
 
@@ -183,7 +186,7 @@ void swim_gossip(struct swim *s)
                 gossip_wake(s);
 }
 
-/* 1 up to 32 members; one more for every doubling. */
+/* Returns the push/pull interval multiplier: 1 for up to 32 members, plus 1 for each doubling. */
 unsigned swim_push_pull_scale(size_t members)
 {
         unsigned f = 1;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* swim_suspicion - min = mult x max(1, log10(members)) x probe interval, max = max_mult x min; a confirmation shortens on a
- * logarithmic scale. Pure. */
+/* Implements Lifeguard's suspicion timeout. Pure: no I/O, clock or logging.
+ *
+ * min = suspicion_mult * max(1, log10(members)) * probe_interval, and max = suspicion_max_mult * min.
+ * Confirmations reduce the timeout from max to min on a logarithmic scale. */
 #include "speaker/memberlist/swim_suspicion.h"
 
 #include <math.h>
@@ -13,7 +15,8 @@ void swim_suspicion_init(
         uint64_t max = min * t->suspicion_max_mult;
         unsigned wanted = t->suspicion_mult > 2 ? t->suspicion_mult - 2 : 0;
 
-        if (members < (size_t)wanted + 2) /* so many others are not there to confirm */
+        /* There are too few other members to provide that many confirmations. */
+        if (members < (size_t)wanted + 2)
                 wanted = 0;
         *ret = (struct swim_suspicion){
                 .since_ms = now_ms,

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Connections: one question and at most one answer each. Whoever dialled closes after the answer; whoever answers says that
- * there is nothing more to come and waits a moment for the other side to close, since closing with unread bytes resets the
- * connection and can take the answer with it. A deadline ends what takes too long. */
+/* The TCP side of the memberlist transport: push/pull and TCP pings.
+ *
+ * Each connection carries one request and at most one response. The client closes after the response. The
+ * server shuts down its sending side and waits briefly for the client to close, because closing with unread
+ * data resets the connection and can discard the response. Every connection has a deadline. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,8 +15,8 @@
 #define LINGER_MS 1000
 #define READ_SIZE 65536
 #define BACKLOG   128
-#define RETRY_MS  100 /* to take a connection for which there was no memory */
-#define SAY_MS    60000 /* "partial join" at most so often */
+#define RETRY_MS  100 /* delay before accepting again after running out of memory */
+#define SAY_MS    60000 /* minimum time between "partial join" log messages */
 
 enum role { ACCEPTED, DIALLED_PUSH_PULL, DIALLED_PING };
 
@@ -27,21 +29,21 @@ struct gossip_conn {
         struct gossip *g;
         struct gossip_conn *next, **link;
         enum role role;
-        bool join; /* joins_done() is to be told */
-        bool met; /* it is connected */
-        bool ok; /* the exchange is complete */
-        unsigned form; /* how what was said is sealed, see keyring.h */
-        bool lingering; /* answered: what comes is thrown away */
+        bool join; /* The connection is a join attempt, so its outcome goes to join_done(). */
+        bool met; /* the outbound connection was established */
+        bool ok; /* the exchange completed */
+        unsigned form; /* KEYRING_VARIANT_* flags of the key that encrypted the sent message. */
+        bool lingering; /* A complete message was received; further input is discarded. */
         bool closing;
         unsigned n_open;
         struct swim_addr peer;
-        uint32_t seq; /* of a ping */
+        uint32_t seq; /* sequence number of an outbound ping */
         struct buf in, out;
-        size_t held; /* of g->held */
+        size_t held; /* this connection's share of memberlist.buffered, in bytes */
         struct packet_stream stream;
 };
 
-/* ---- the end ---- */
+/* ---- Connection lifecycle ---- */
 
 static void on_closed(uv_handle_t *h)
 {
@@ -124,7 +126,7 @@ static struct gossip_conn *conn_new(struct gossip *g, enum role role)
         c->g = g;
         c->role = role;
         c->stream.dialer = role != ACCEPTED;
-        (void)uv_tcp_init(g->loop, &c->tcp); /* makes no socket yet: cannot fail */
+        (void)uv_tcp_init(g->loop, &c->tcp); /* cannot fail, because no socket is created yet */
         (void)uv_timer_init(g->loop, &c->timer);
         c->tcp.data = c->timer.data = c;
         c->n_open = 2;
@@ -138,11 +140,11 @@ static struct gossip_conn *conn_new(struct gossip *g, enum role role)
         return c;
 }
 
-/* ---- writing ---- */
+/* ---- Sending ---- */
 
 static void on_shutdown(uv_shutdown_t *r, int status)
 {
-        (void)r, (void)status; /* the other side's end, or the deadline, closes */
+        (void)r, (void)status; /* The connection is closed later, on EOF or at the deadline. */
 }
 
 static void on_written(uv_write_t *w, int status)
@@ -163,7 +165,7 @@ static void on_written(uv_write_t *w, int status)
         gossip_settle(g);
 }
 
-/* Remembers @n more bytes that are held for @c. False: there are too many already. */
+/* Accounts for @n more bytes buffered for @c. Returns false if that would exceed MEMBERLIST_BUFFERED_MAX. */
 static bool hold(struct gossip_conn *c, size_t n)
 {
         if (c->g->held + n > GOSSIP_HELD_MAX)
@@ -173,7 +175,7 @@ static bool hold(struct gossip_conn *c, size_t n)
         return true;
 }
 
-/* Wraps @plain and begins to write it. */
+/* Wraps @plain in the packet layers and starts writing it. */
 static int say(struct gossip_conn *c, const struct buf *plain)
 {
         struct packet_conf layers = gossip_layers(c->g, &c->peer.ip);
@@ -213,7 +215,7 @@ static int say_state(struct gossip_conn *c, bool join)
         return r < 0 ? r : say(c, &plain);
 }
 
-/* ---- what has come ---- */
+/* ---- Receiving ---- */
 
 static int merge(struct gossip_conn *c, struct gossip_bytes state)
 {
@@ -227,7 +229,7 @@ static int merge(struct gossip_conn *c, struct gossip_bytes state)
         return r;
 }
 
-/* Somebody asks. Not zero: close. */
+/* Handles the request on an inbound connection. A nonzero result means that the connection must be closed. */
 static int take_question(struct gossip_conn *c, struct gossip_bytes plain)
 {
         struct gossip_reader reader = { plain.p, plain.n, 1 };
@@ -245,15 +247,15 @@ static int take_question(struct gossip_conn *c, struct gossip_bytes plain)
                 return say_msg(c, &(struct gossip_msg){ .type = GOSSIP_ACK, .seq = m.seq });
         }
         if (plain.p[0] != GOSSIP_PUSH_PULL)
-                return -ENOTSUP; /* a user message, too: nobody is here to hear it */
+                return -ENOTSUP; /* This includes user messages, which speakers do not use. */
         if (gossip_push_pull_get(&head, &reader) < 0)
                 return -EBADMSG;
-        r = say_state(c, head.join); /* as it is before merging */
-        (void)merge(c, plain); /* has said it */
+        r = say_state(c, head.join); /* send the local state from before the merge */
+        (void)merge(c, plain); /* merge() issues its own warning */
         return r;
 }
 
-/* The answer to our question. */
+/* Handles the response on an outbound connection. */
 static int take_answer(struct gossip_conn *c, struct gossip_bytes plain)
 {
         struct gossip_msg m;
@@ -273,7 +275,8 @@ static int take_answer(struct gossip_conn *c, struct gossip_bytes plain)
         return 0;
 }
 
-/* It is not for us; if it is worth an answer, one is on its way. */
+/* Rejects a stream. If @message is set, it is issued as a warning and, on an inbound connection, sent as an
+ * error reply. The connection is closed at once if no reply is sent. */
 static void refuse(struct gossip_conn *c, const char *words)
 {
         struct gossip_msg m = { .type = GOSSIP_ERR };
@@ -291,7 +294,8 @@ static void refuse(struct gossip_conn *c, const char *words)
         conn_close(c);
 }
 
-/* The peer refused what it cannot read, under the key that it knows: once more, under that one. */
+/* The peer could not decrypt our request, and its error reply revealed which key variant it uses. Retries the
+ * push/pull once with that variant. */
 static void dial_again(struct gossip_conn *c)
 {
         uint64_t timeout = c->g->conf.tuning.tcp_timeout;
@@ -312,7 +316,7 @@ static void look(struct gossip_conn *c)
 
         if (r == -EAGAIN)
                 return;
-        c->lingering = true; /* whatever comes now, we have seen enough */
+        c->lingering = true; /* the message is complete, so discard any further input */
         if (r < 0) {
                 refuse(c, words);
                 return;
@@ -336,7 +340,8 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
 {
         struct gossip_conn *c = h->data;
 
-        (void)suggested; /* one block for all: it is read from before anything else is */
+        /* All connections share one read buffer, because each read is consumed before the next starts. */
+        (void)suggested;
         *ret = uv_buf_init(c->g->tcp_in, READ_SIZE);
 }
 
@@ -367,7 +372,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
         gossip_settle(g);
 }
 
-/* ---- accepting ---- */
+/* ---- Inbound connections ---- */
 
 static size_t from_same_ip(const struct gossip *g, const struct ip *ip)
 {
@@ -392,7 +397,7 @@ void gossip_tcp_accept(struct gossip *g)
 {
         struct gossip_conn *c = conn_new(g, ACCEPTED);
 
-        if (!c) { /* libuv waits until it is taken */
+        if (!c) { /* libuv keeps the connection pending until it is accepted, so retry later. */
                 g->accept_due_ms = uv_now(g->loop) + RETRY_MS;
                 return;
         }
@@ -416,7 +421,7 @@ static void on_connection(uv_stream_t *s, int status)
         struct gossip *g = s->data;
 
         if (g->closing || status < 0)
-                return; /* no descriptors left, say: the other side tries again */
+                return; /* For example, no file descriptors are left. The peer will retry. */
         gossip_tcp_accept(g);
         gossip_settle(g);
 }
@@ -443,7 +448,7 @@ int gossip_tcp_open(struct gossip *g)
         return uv_listen((uv_stream_t *)&g->server, BACKLOG, on_connection);
 }
 
-/* ---- dialling ---- */
+/* ---- Outbound connections ---- */
 
 static void on_connected(uv_connect_t *r, int status)
 {

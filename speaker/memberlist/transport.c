@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the core says inside a call is queued and told later, from the loop: the owner may call anything then. Each callback of
- * the loop ends with gossip_settle(). */
+/* Connects the SWIM state machine to the libuv loop: its timer, its events and the join schedule.
+ *
+ * Events that the state machine emits during a call are queued and delivered later from the loop, so the
+ * event callback may call any function. Every libuv callback ends with memberlist_finish_callback(). */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,17 +13,17 @@
 #include "speaker/memberlist/crypto.h"
 #include "speaker/memberlist/transport_internal.h"
 
-#define EVENTS_AT_ONCE 256 /* before the sockets get their turn */
-#define EVENTS_MAX     4096 /* waiting; beyond that the owner is told to look for itself */
+#define EVENTS_AT_ONCE 256 /* events delivered before the loop polls the sockets again */
+#define EVENTS_MAX     4096 /* Queue limit. On overflow, the caller is told to re-read all members. */
 
 struct gossip_queued {
         struct gossip_queued *next;
         struct swim_event ev;
         struct swim_member member;
-        char bytes[]; /* name, words, meta */
+        char bytes[]; /* storage for the member name, the message and the metadata */
 };
 
-/* ---- events ---- */
+/* ---- Events ---- */
 
 static void queue_event(void *ctx, const struct swim_event *ev)
 {
@@ -78,7 +80,8 @@ static void tell_events(struct gossip *g)
                         gossip_warn(g, GOSSIP_WARN_CONFLICT, "memberlist: two of the name %s: %s",
                                 q->ev.member->name, q->ev.words);
                 if (g->conf.event)
-                        g->conf.event(g->conf.ctx, &q->ev); /* may close us; q is still ours */
+                        /* The callback may close the member; q stays valid. */
+                        g->conf.event(g->conf.ctx, &q->ev);
                 free(q);
         }
         if (g->events_lost && !g->closing) {
@@ -88,7 +91,7 @@ static void tell_events(struct gossip *g)
         }
 }
 
-/* ---- the timer ---- */
+/* ---- Timer ---- */
 
 static void on_timer(uv_timer_t *t);
 
@@ -112,7 +115,7 @@ static void arm(struct gossip *g)
                 timer_at(&g->timer, on_timer, due);
 }
 
-/* Done leaving: the ring knows, or time is up. */
+/* Completes a leave once the broadcast is done or the timeout has expired. */
 static void tell_left(struct gossip *g)
 {
         void (*left)(void *ctx) = g->left;
@@ -157,7 +160,7 @@ static bool is_member(void *ctx, const struct swim_addr *at)
         return a->n > 0 && bsearch(at, a->list, a->n, sizeof(*at), by_address) != NULL;
 }
 
-/* Dials who is not in the ring. Without memory they are dialled a second later. */
+/* Dials the peers that are not members. If memory runs out, they are dialed one second later. */
 static void run_joins(struct gossip *g)
 {
         uint64_t now = uv_now(g->loop), timeout = MAX(g->conf.tuning.tcp_timeout / 5, 1u);
@@ -180,7 +183,8 @@ static void run_joins(struct gossip *g)
                 if (gossip_tcp_push_pull(g, &to, true, timeout) < 0)
                         joins_done(&g->joins, &to, JOINS_SILENT, now);
         if (g->n_dialled >= GOSSIP_CONNS_MAX)
-                g->joins.look_ms = now + JOINS_LOOK_MS / 10; /* when some of them are through */
+                /* Scan again soon, when some connections have finished. */
+                g->joins.look_ms = now + JOINS_LOOK_MS / 10;
         free(a.list);
 }
 
@@ -199,7 +203,7 @@ static void on_timer(uv_timer_t *t)
         gossip_settle(g);
 }
 
-/* ---- what the core wants ---- */
+/* ---- Callbacks from the SWIM state machine ---- */
 
 static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
 {
@@ -223,7 +227,7 @@ static void on_stream_ping(
                 series_add(g->stat.unsent, 1);
 }
 
-/* ---- life ---- */
+/* ---- Lifecycle ---- */
 
 static void destroy(struct gossip *g)
 {
@@ -252,7 +256,7 @@ void gossip_on_handle_closed(struct gossip *g)
                 return;
         destroy(g);
         if (closed)
-                closed(ctx); /* last: the owner may free ctx or stop the loop */
+                closed(ctx); /* Called last, because the callback may free ctx or stop the loop. */
 }
 
 static void on_closed(uv_handle_t *h)
@@ -297,7 +301,7 @@ static int new_core(struct gossip *g)
                 .at = { g->conf.at, g->conf.port },
                 .delegate = { g->conf.delegate[0], g->conf.delegate[1], g->conf.delegate[2] },
                 .tuning = &g->conf.tuning,
-                /* As if encrypted: a key may come at any time. */
+                /* Always reserve room for encryption, because a key may be set at any time. */
                 .label_and_crypt_overhead =
                         ENVELOPE_OVERHEAD + (g->label[0] ? 2 + (unsigned)strlen(g->label) : 0),
                 .send = on_send,
@@ -380,7 +384,7 @@ int gossip_new(struct gossip **ret, uv_loop_t *loop, const struct gossip_conf *c
         return 0;
 }
 
-/* ---- orders ---- */
+/* ---- Commands ---- */
 
 void gossip_begin(struct gossip *g)
 {

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Datagrams. They leave from the socket that is listened on, since answers without an address go back to where a question
- * came from. Nothing is queued here: what the kernel does not take at once is lost, as on any wire. */
+/* The UDP side of the memberlist transport.
+ *
+ * Datagrams are sent from the listening socket, because a peer replies to the source address if a request
+ * names no other. Nothing is queued here: a datagram that the kernel does not accept at once is lost, like
+ * any other dropped packet. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +14,7 @@
 #include "speaker/memberlist/transport_internal.h"
 
 #define DATAGRAM 65536
-#define BATCH    8 /* datagrams for one recvmmsg(2); untouched memory costs nothing */
+#define BATCH    8 /* Datagrams per recvmmsg(2) call. Buffer pages that are never touched use no memory. */
 #define RCVBUF   (2 << 20)
 
 bool gossip_addr_from(struct swim_addr *ret, const struct sockaddr *sa)
@@ -94,7 +97,7 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
 {
         struct gossip *g = h->data;
 
-        (void)suggested; /* several datagrams at once: libuv cuts the block into pieces of 64 KiB */
+        (void)suggested; /* libuv splits the buffer into 64 KiB chunks, one per datagram. */
         *ret = uv_buf_init(g->udp_in, DATAGRAM * BATCH);
 }
 
@@ -104,9 +107,11 @@ static void on_recv(uv_udp_t *u, ssize_t n, const uv_buf_t *b, const struct sock
         struct swim_addr from;
 
         if (g->closing || n == 0 || g->conf.quiet)
-                return; /* nothing more for now, or an empty datagram */
+                return; /* n == 0 means no more data for now, or an empty datagram. */
         if (n < 0 || !sa)
-                return; /* an ICMP error of something sent before: its absence is noticed anyway */
+                /* An ICMP error for an earlier datagram. The missing response is detected by its timeout
+                 * anyway. */
+                return;
         if (flags & UV_UDP_PARTIAL || !gossip_addr_from(&from, sa))
                 series_add(g->stat.drops[PACKET_MALFORMED], 1);
         else
@@ -114,13 +119,14 @@ static void on_recv(uv_udp_t *u, ssize_t n, const uv_buf_t *b, const struct sock
         gossip_settle(g);
 }
 
-/* The address may come later: an interface that is not up yet must not keep the program from starting. */
+/* Allows binding to an address that the node does not have yet. An interface that is still down must not keep
+ * the speaker from starting. */
 void gossip_free_bind(uv_handle_t *h, enum ip_family family)
 {
         int one = 1;
         uv_os_fd_t fd;
 
-        if (uv_fileno(h, &fd) == 0) /* else binding says what is wrong */
+        if (uv_fileno(h, &fd) == 0) /* If this fails, the bind reports the error. */
                 (void)setsockopt(fd, family == IP_V6 ? IPPROTO_IPV6 : IPPROTO_IP,
                         family == IP_V6 ? IPV6_FREEBIND : IP_FREEBIND, &one, sizeof(one));
 }
@@ -152,7 +158,7 @@ int gossip_udp_open(struct gossip *g)
         }
         if (r < 0)
                 return r;
-        (void)uv_recv_buffer_size((uv_handle_t *)&g->udp, &size); /* as much as the kernel allows */
+        (void)uv_recv_buffer_size((uv_handle_t *)&g->udp, &size); /* best effort; the kernel caps the size */
         return uv_udp_recv_start(&g->udp, on_alloc, on_recv);
 }
 
