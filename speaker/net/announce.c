@@ -1,24 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. Two kinds of walk: of an address over the ports of its family, and of a port over the addresses of its family. A job
- * keeps a cursor, so a walk can stop wherever the pace says and go on later, also when addresses and ports came or went in
- * between. Each address and each port has two jobs side by side: the first for the pairs at home, so that these wait for no other
- * ones, and the second for the rest, and for refreshes of all. A burst is walked in parts: at home a first word and the other form,
- * then each further round. Jobs wait in a heap until they are due, and then in one of some queues, by what matters more. */
+/* Implements the announcement scheduler. Pure: no socket, clock or logging.
+ *
+ * A VIP's job iterates over the interfaces of its family, and an interface's job iterates over the VIPs of
+ * its family. Each job keeps a cursor, so it can pause at the rate limit and resume later, even if VIPs and
+ * interfaces were added or removed meanwhile.
+ *
+ * Every VIP and every interface has two adjacent jobs. The primary job covers the pairs on a VIP's primary
+ * interface, so that these never wait for other pairs. The secondary job covers the remaining pairs, and the
+ * refreshes of all pairs.
+ *
+ * A burst runs in phases. Phase 0 sends the first form and phase 1 the second form on primary interfaces; the
+ * secondary job starts at phase 1 and sends both forms. Each later phase is one repeat. A job waits in a heap
+ * until it is due, and then in the ready queue of its priority. */
 #include "speaker/net/announce.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define SCAN_MAX 1024 /* pairs looked at in one announce_pop() */
-#define STEP_MS  10 /* frames are waited for by so much, not one by one */
-#define ITEM     2000 /* thousandths of frames in the largest item */
-#define AGAIN_MS 10 /* until what could not be sent is tried again; doubles ... */
-#define AGAINS   4u /* ... so many times */
-#define TRIES    6 /* then an address goes on to its other ports */
+#define SCAN_MAX 1024 /* maximum pairs examined in one announce_pop() call */
+/* When rate-limited, wait for this many milliseconds' worth of tokens instead of waking for every frame. */
+#define STEP_MS  10
+#define ITEM     2000 /* cost of the largest item (two frames), in thousandths of a frame */
+#define AGAIN_MS 10 /* initial delay before a failed send is retried */
+#define AGAINS   4u /* how many times the retry delay doubles */
+#define TRIES    6 /* After this many retries, a VIP moves on to its other interfaces. */
 #define PARTS    (ANNOUNCE_ROUNDS + 1)
 
-enum turn { /* first come first */
+enum turn { /* The ready queues, highest priority first. */
         ADDRESSES,
         PORTS,
         SECONDS,
@@ -32,53 +41,57 @@ enum turn { /* first come first */
 
 enum where { IDLE, QUEUED, HEAPED };
 
-struct job { /* two for each address: kept small */
+struct job { /* Every VIP has two jobs, so this struct is kept small. */
         union {
-                struct { /* QUEUED */
+                struct { /* valid in state JOB_READY */
                         struct job *prev, *next;
                 };
-                struct { /* HEAPED */
+                struct { /* valid in state JOB_WAITING */
                         uint64_t due_ms;
                         size_t heap_at;
                 };
         };
-        uint64_t seq; /* start order of bursts */
-        unsigned ifindex; /* a port's own; of an address: the last port looked at */
-        int frames; /* of this part */
-        struct ip ip; /* an address' own; of a port: its family, and the last address looked at */
+        uint64_t seq; /* orders bursts by their start */
+        /* Interface job: its own ifindex. VIP job: the cursor, which is the last interface visited. */
+        unsigned ifindex;
+        int frames; /* frames sent in the current phase */
+        /* VIP job: its own address. Interface job: its family, and the cursor, which is the last VIP
+         * visited. */
+        struct ip ip;
         bool is_port;
-        bool away; /* the second of the two */
-        bool midway; /* a part is under way: what was looked at last counts */
-        bool stuck; /* that pair is to be tried again */
-        uint8_t tries; /* ... not for the first time */
-        uint8_t part; /* parts behind us; PARTS: the burst is over */
-        uint8_t where; /* enum where */
+        bool away; /* this is the secondary job of the two */
+        bool midway; /* a phase is in progress, so the cursor is valid */
+        bool stuck; /* the pair at the cursor must be sent again */
+        uint8_t tries; /* retries of that pair so far */
+        uint8_t part; /* completed phases; N_PHASES: the burst is over */
+        uint8_t where; /* enum announce_job_state */
 };
 
-struct pace { /* a bucket */
+struct pace { /* A token bucket. */
         uint32_t rate_s;
-        uint32_t full_ms; /* what may be sent at once: so much time's worth */
-        int64_t millis; /* thousandths of frames that may be sent */
+        uint32_t full_ms; /* bucket size, as milliseconds' worth of rate_s */
+        int64_t millis; /* available tokens, in thousandths of a frame */
 };
 
 struct jobs {
-        struct job **v; /* sorted; each owned, and two */
+        struct job **v; /* Sorted. Each element is an owned array of two jobs. */
         size_t n, cap;
 };
 
 struct announce {
         struct announce_conf conf;
-        struct jobs vips; /* by ip */
-        struct jobs ports; /* by family and ifindex */
+        struct jobs vips; /* sorted by address */
+        struct jobs ports; /* sorted by family and ifindex */
         struct {
                 struct job *head, *tail;
         } ready[N_TURNS];
-        struct job **heap; /* by due time; room for every job */
+        struct job **heap; /* min-heap by due time, with capacity for every job */
         size_t n_heap, heap_cap;
         uint64_t seq;
-        struct pace all, firsts, others; /* a frame takes of the first, and of one of the two */
-        uint64_t filled_ms; /* when they were last right */
-        struct job *last; /* of the last item */
+        /* Each frame takes tokens from total, and from either first_rounds or repeats. */
+        struct pace all, firsts, others;
+        uint64_t filled_ms; /* when the buckets were last refilled */
+        struct job *last; /* the job that produced the last item */
 };
 
 int announce_new(struct announce **ret, const struct announce_conf *conf)
@@ -199,7 +212,7 @@ static void burst(struct announce *a, struct job both[static 2])
         }
 }
 
-static struct job *jobs_new(const struct ip *ip, unsigned ifindex) /* 0: of an address */
+static struct job *jobs_new(const struct ip *ip, unsigned ifindex) /* @ifindex is 0 for the jobs of a VIP. */
 {
         struct job *both = calloc(2, sizeof(*both));
 
@@ -210,7 +223,7 @@ static struct job *jobs_new(const struct ip *ip, unsigned ifindex) /* 0: of an a
         return both;
 }
 
-/* Room for @n of them. */
+/* Grows the array *@v to hold at least @n pointers. */
 static int array_room(struct job ***v, size_t *cap, size_t n)
 {
         size_t next = MAX(*cap, (size_t)16);
@@ -256,7 +269,8 @@ static int port_cmp(const struct job *j, unsigned family, unsigned ifindex)
         return j->ifindex < ifindex ? -1 : j->ifindex > ifindex;
 }
 
-/* The first port of @family with an ifindex of at least @ifindex, or where it would be. */
+/* Returns the position of the first interface of @family whose ifindex is at least @ifindex, or the insertion
+ * point. */
 static size_t port_position(const struct announce *a, unsigned family, unsigned ifindex)
 {
         size_t lo = 0, hi = a->ports.n;
@@ -272,7 +286,7 @@ static size_t port_position(const struct announce *a, unsigned family, unsigned 
         return lo;
 }
 
-/* The first address that is @ip or behind it. */
+/* Returns the position of the first VIP that is not less than @ip. */
 static size_t vip_position(const struct announce *a, const struct ip *ip)
 {
         size_t lo = 0, hi = a->vips.n;
@@ -368,13 +382,13 @@ static struct pace *pace_of(struct announce *a, const struct job *j)
         return j->part <= 1 ? &a->firsts : &a->others;
 }
 
-/* The pair belongs to the burst that started later. */
+/* Returns whether the interface's burst covers the pair. A pair belongs to the burst that started later. */
 static bool port_leads(const struct job *port, const struct job *vip)
 {
         return port->part < PARTS && port->seq > vip->seq;
 }
 
-/* What is to be said of a pair in this part; 0: nothing. */
+/* Returns the forms that @j must send for a pair in its current phase, or 0 for none. */
 static unsigned forms(
         const struct announce *a, const struct job *j, const struct ip *ip, unsigned ifindex, bool at_home)
 {
@@ -413,7 +427,8 @@ static bool next_vip(const struct announce *a, struct job *port, unsigned *budge
 {
         size_t i = vip_position(a, &port->ip);
 
-        /* Only the all-zero address, at which a walk begins, is never announced. */
+        /* Skip the VIP at the cursor, which was already visited. The initial cursor is the all-zero address,
+         * which is therefore the only address that is never announced. */
         if (!port->stuck && i < a->vips.n && ip_equal(&a->vips.v[i]->ip, &port->ip))
                 i++;
         for (; i < a->vips.n && a->vips.v[i]->ip.family == port->ip.family && *budget > 0; i++) {
@@ -431,7 +446,7 @@ static bool next_vip(const struct announce *a, struct job *port, unsigned *budge
         return false;
 }
 
-/* The next pair of @j's part; false: the part is over, or @budget is. */
+/* Finds the next pair in @j's current phase. Returns false if the phase is complete or @budget is used up. */
 static bool next_pair(const struct announce *a, struct job *j, unsigned *budget, struct announce_item *ret)
 {
         bool found;
@@ -452,7 +467,8 @@ static bool next_pair(const struct announce *a, struct job *j, unsigned *budget,
         return found;
 }
 
-/* So that refreshes of all take a fifth of the rate at most, if the others have as many ports. */
+/* Returns the refresh interval. It is stretched so that all refreshes use at most a fifth of the rate,
+ * assuming that every VIP has as many interfaces as this one. */
 static uint64_t refresh_ms(const struct announce *a, const struct job *j)
 {
         return MAX(a->conf.refresh_ms, (uint64_t)j->frames * a->vips.n * 5000 / a->conf.rate_s);
@@ -463,8 +479,10 @@ static void part_over(struct announce *a, struct job *j, uint64_t now_ms)
         park(a, j);
         j->midway = false;
         if (j->part < PARTS && ++j->part == PARTS && j->away)
-                j->frames += (j - 1)->frames; /* refreshes are of all */
-        if (j->part == 1 && j->frames == 0) /* no first word, no second one */
+                /* Refreshes cover all pairs, so add the frames of the primary job. */
+                j->frames += (j - 1)->frames;
+        /* If the first form was not sent anywhere, skip the second form. */
+        if (j->part == 1 && j->frames == 0)
                 j->part++;
         if (j->part == 1)
                 enqueue(a, j);
@@ -474,13 +492,13 @@ static void part_over(struct announce *a, struct job *j, uint64_t now_ms)
                 schedule(a, j, now_ms + rng_jitter(a->conf.rng, refresh_ms(a, j), 10));
 }
 
-/* What @j may use of what was saved: half is for frames at home, whatever the others cost. */
+/* Returns the tokens of the total bucket that @j may use. Half of the bucket is reserved for primary jobs. */
 static int64_t saved(const struct announce *a, const struct job *j)
 {
         return a->all.millis - (j->away ? (int64_t)a->all.rate_s * a->all.full_ms / 2 : 0);
 }
 
-/* The first one that may send now. */
+/* Returns the highest-priority ready job that has enough tokens to send now, or NULL. */
 static struct job *first_ready(struct announce *a)
 {
         for (unsigned t = 0; t < N_TURNS; t++) {
@@ -492,7 +510,7 @@ static struct job *first_ready(struct announce *a)
         return NULL;
 }
 
-/* @frames of @j more than before; negative: fewer. */
+/* Charges @frames to @j and its buckets. A negative number is a refund. */
 static void spend(struct announce *a, struct job *j, int frames)
 {
         j->frames += frames;
@@ -547,7 +565,7 @@ void announce_again(struct announce *a, const struct announce_item *item, uint64
                 j->tries++;
 }
 
-/* Until there is enough for a few frames. */
+/* Returns the time until a bucket holds enough tokens for a few frames. */
 static uint64_t wait_ms(uint32_t rate_s, int64_t millis)
 {
         int64_t lack = MAX((int64_t)rate_s * STEP_MS, (int64_t)ITEM) - millis;

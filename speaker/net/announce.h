@@ -1,23 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* announce - when is which address announced on which interface, without being asked? Pure: no socket, clock or
- * log. The caller passes monotonic milliseconds in and sends what announce_pop() says.
+/* announce - schedules gratuitous ARP and unsolicited neighbor advertisements: which VIP, on which interface,
+ * and when. Pure: no socket, clock or logging. The caller passes in monotonic milliseconds and sends what
+ * announce_pop() returns.
  *
- * An address that is new (or taken again after a loss) and a port that is new (or has carrier again, or another MAC)
- * start a burst: round one at once, then ANNOUNCE_ROUNDS - 1 more, ANNOUNCE_GAP_MS apart, for all their pairs. A pair
- * of a new address and a new port belongs to the burst that started later, so it is not sent twice. After its burst an
- * address is announced again every refresh_ms (10% jitter), for those who missed everything; less often where that would
- * be more than a fifth of rate_s: every host of the LAN has to look at each frame.
+ * Bursts. A VIP that is added (or regained) and an interface that is added (or regains carrier, or changes
+ * its MAC) start a burst for all their VIP/interface pairs. The first round is sent at once, followed by
+ * ANNOUNCE_ROUNDS - 1 repeats, ANNOUNCE_GAP_MS apart. If both the VIP and the interface are in a burst, the
+ * pair belongs to the later burst, so that it is not sent twice.
  *
- * What matters most goes first: one frame for each new address, at home, that is where its clients ask; the same for the
- * addresses of a new port; the rest of their first round, and their repeats, at home; then first rounds and repeats on all other
- * ports; refreshes. So an address is heard at home as soon as if that were the only port.
+ * Refreshes. After its burst, a VIP is announced every refresh_ms (with 10% jitter) for hosts that missed the
+ * burst. The interval is stretched so that refreshes use at most a fifth of rate_s, because every host on the
+ * LAN must process each frame.
  *
- * Switches and receivers bear only so many frames. Repeats and refreshes: rate_s a second, and a fifth of a second's worth at
- * once. First rounds: ANNOUNCE_HASTE times as many, from what was saved while there was little to say, ANNOUNCE_SAVED_S
- * seconds' worth at most, of which half is kept for frames at home. So in t seconds there are never more than
- * rate_s * (t + ANNOUNCE_SAVED_S) frames, whatever flaps. Memory is two small records an address and two a port, never one a
- * pair. */
+ * Priority. A VIP's primary interface is the one on which its clients' requests arrive. Frames are sent in
+ * this order, so other interfaces never delay the primary interface:
+ * - one frame for each new VIP on its primary interface;
+ * - the same for the VIPs of a new interface;
+ * - the rest of the first round, then the repeats, on primary interfaces;
+ * - first rounds, then repeats, on all other interfaces;
+ * - refreshes.
+ *
+ * Rate limits. Switches and hosts tolerate only so many frames. Repeats and refreshes are limited to rate_s
+ * per second, and to 200 ms worth of frames at once. First rounds may be ANNOUNCE_FIRST_ROUND_FACTOR times
+ * faster, using tokens saved while idle. At most ANNOUNCE_BUCKET_S seconds of tokens are saved, half of them
+ * reserved for primary interfaces. So at most rate_s * (t + ANNOUNCE_BUCKET_S) frames are sent in any t
+ * seconds, even if VIPs or links flap.
+ *
+ * Memory use is two small structs per VIP and two per interface; nothing is stored per pair. */
 #include "common/base/ip.h"
 #include "common/base/rng.h"
 
@@ -29,46 +39,56 @@
 struct announce;
 
 struct announce_conf {
-        uint32_t refresh_ms; /* UINT32_MAX: never again after the burst; at least 1000 */
-        uint32_t rate_s; /* frames a second, 10 or more */
+        uint32_t refresh_ms; /* At least 1000. UINT32_MAX: no refreshes after the burst. */
+        uint32_t rate_s; /* frames per second, at least 10 */
         struct rng *rng; /* borrowed */
-        /* False: this pair must stay silent now (not allowed there, another port of the segment speaks, no
-         * socket). Asked for each pair each time. */
+        /* Called before every announcement of a pair. Returns false to skip the pair, for example if the VIP
+         * is not allowed on the interface, another interface on the same segment announces it, or there is no
+         * socket. */
         bool (*wants)(void *ctx, const struct ip *ip, unsigned ifindex);
-        unsigned (*home)(void *ctx, const struct ip *ip); /* the port where its clients ask; 0: none */
+        /* Returns the ifindex on which the clients' requests for @ip arrive, or 0 if there is none. */
+        unsigned (*home)(void *ctx, const struct ip *ip);
         void *ctx;
 };
 
-/* A port is one interface for one family. @conf is copied. 0, -EINVAL or -ENOMEM. */
+/* Creates a scheduler, copying @conf. An interface is tracked separately for each IP family. Returns 0,
+ * -EINVAL or -ENOMEM. */
 int announce_new(struct announce **ret, const struct announce_conf *conf) MUST_CHECK;
 struct announce *announce_free(struct announce *a);
 DEFINE_CLEANUP(struct announce, announce_free);
 
-/* An address from now on, which starts a burst, and no more. One that is there already keeps its state. 0, or -ENOMEM and
- * nothing has changed. */
+/* Adds a VIP and starts its burst. A VIP that is already present keeps its state. Returns 0, or -ENOMEM with
+ * nothing changed. */
 int announce_add(struct announce *a, const struct ip *ip) MUST_CHECK;
-void announce_remove(struct announce *a, const struct ip *ip); /* unknown: nothing */
-void announce_restart(struct announce *a, const struct ip *ip); /* unknown: nothing */
-/* Adds a port, or starts its burst again. 0 or -ENOMEM. */
+void announce_remove(struct announce *a, const struct ip *ip); /* an unknown VIP is ignored */
+/* Starts a new burst for the VIP. An unknown VIP is ignored. */
+void announce_restart(struct announce *a, const struct ip *ip);
+/* Adds an interface and starts its burst, or restarts the burst of a known interface. Returns 0 or
+ * -ENOMEM. */
 int announce_port(struct announce *a, enum ip_family family, unsigned ifindex) MUST_CHECK;
-void announce_port_gone(struct announce *a, enum ip_family family, unsigned ifindex); /* unknown: nothing */
+/* An unknown interface is ignored. */
+void announce_port_gone(struct announce *a, enum ip_family family, unsigned ifindex);
 
 enum announce_form {
+        /* An IPv4 VIP is announced both as an ARP request and as an ARP reply. IPv6 has a single form,
+         * ANNOUNCE_AS_REQUEST. */
         ANNOUNCE_ASK = 1,
         ANNOUNCE_TELL = 2
-}; /* IPv4: as an ARP request, as a reply. IPv6 has one form */
+};
 
 struct announce_item {
         struct ip ip;
         unsigned ifindex;
-        unsigned forms; /* a frame for each; at least one */
-        bool first; /* of the first round of a burst */
+        unsigned forms; /* enum announce_form flags, at least one; send one frame for each */
+        bool first; /* the item belongs to the first round of a burst */
 };
 
-/* True: announce *ret now. False: nothing until announce_deadline(). Work per call is bounded. */
+/* Returns true if *ret must be announced now, or false if nothing is due until announce_deadline(). The work
+ * per call is bounded. */
 bool announce_pop(struct announce *a, uint64_t now_ms, struct announce_item *ret);
-/* What announce_pop() has just given could not be sent, for want of room in a queue: it comes again in a moment, while others
- * go on. An address whose port stays stuck for half a second goes on to its other ports. */
+/* Reports that the item just returned by announce_pop() could not be sent because a queue was full. The item
+ * is retried shortly, while other jobs continue. If the interface stays blocked for half a second, the VIP
+ * moves on to its other interfaces. */
 void announce_again(struct announce *a, const struct announce_item *item, uint64_t now_ms);
-/* When announce_pop() may have something: monotonic milliseconds, UINT64_MAX: never. */
+/* Returns when announce_pop() should be called next, in monotonic milliseconds, or UINT64_MAX for never. */
 uint64_t announce_deadline(struct announce *a);

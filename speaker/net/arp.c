@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements the ARP frame codec. Pure: no I/O, clock or logging. */
 #include "speaker/net/arp.h"
 
-#define ARP_LEN 42 /* Ethernet header and the 28 bytes of ARP */
+#define ARP_LEN 42 /* the Ethernet header plus 28 bytes of ARP */
 
-/* Hardware type Ethernet, protocol type IPv4, lengths 6 and 4: the only form we speak. */
+/* The only supported ARP header: hardware type Ethernet, protocol type IPv4, address lengths 6 and 4. */
 static const uint8_t preamble[6] = { 0x00, 0x01, 0x08, 0x00, 6, 4 };
 
 int arp_parse(struct arp_msg *ret, const uint8_t *frame, size_t len)
@@ -80,7 +80,7 @@ void arp_answer(uint8_t out[static ARP_FRAME_LEN], const struct heard *h, const 
         memcpy(m.sha, mac, 6);
         memcpy(m.spa, h->ask.b, 4);
         memcpy(m.tha, h->sender_mac, 6);
-        memcpy(m.tpa, h->sender.b, 4); /* zeros for a probe */
+        memcpy(m.tpa, h->sender.b, 4); /* 0.0.0.0 when replying to a probe */
         arp_build(out, &m);
 }
 

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. Jumps of classic BPF reach 255 instructions, so a search is laid out depth first: each inner node skips its left
- * half, each leaf ends the program or leaves the search by an unconditional jump, which reaches anywhere. */
+/* Generates the BPF program. Pure: no I/O, clock or logging.
+ *
+ * Conditional jumps in classic BPF reach at most 255 instructions, so the search tree is laid out depth
+ * first. An inner node jumps over its left subtree. A leaf either accepts the frame or leaves the search with
+ * an unconditional jump, which has no range limit. */
 #include "speaker/net/bpf.h"
 
 #include <assert.h>
@@ -9,7 +12,8 @@
 
 #include "speaker/net/eth.h"
 
-#define ACCEPT 0xffff /* bytes to keep: all, the ring's frame size cuts */
+/* Bytes to keep of an accepted frame: all of them. The capture buffer's frame size truncates it. */
+#define ACCEPT 0xffff
 
 enum {
         ARP_OP = 20,
@@ -63,7 +67,7 @@ static void load(struct filter *f, unsigned size, uint32_t at)
         put(f, (uint16_t)(BPF_LD | BPF_ABS | size), at, 0, 0);
 }
 
-/* Drops the frame unless the loaded value is @k. */
+/* Emits code that drops the frame unless the loaded value equals @k. */
 static void require(struct filter *f, uint32_t k)
 {
         put(f, BPF_JMP | BPF_JEQ | BPF_K, k, 1, 0);
@@ -80,8 +84,8 @@ static size_t search_size(size_t n)
         return size + search_size(n - left) + (size <= 255 ? 1 : 2);
 }
 
-/* Lets the frame through if the loaded value is in one of the ranges; else goes on at instruction @miss. The value
- * is known to be at least v[0].first. */
+/* Emits code that accepts the frame if the loaded value is in one of the ranges, and otherwise jumps to
+ * instruction @miss. The value is known to be at least v[0].first. */
 static void search(struct filter *f, const struct filter_range *v, size_t n, size_t miss)
 {
         size_t left = n / 2;
@@ -145,7 +149,8 @@ void filter_build(struct filter *ret, enum ip_family family, const struct filter
         head(ret, family);
         if (family == IP_V4) {
                 load(ret, BPF_W, ARP_SENDER);
-                put(ret, BPF_JMP | BPF_JEQ | BPF_K, 0, 0, 1); /* a probe: who asks has no address yet */
+                /* Sender address 0 marks a probe; match its target address instead. */
+                put(ret, BPF_JMP | BPF_JEQ | BPF_K, 0, 0, 1);
                 load(ret, BPF_W, ARP_TARGET);
                 let_through(ret, ours);
                 load(ret, BPF_H, ARP_OP);
@@ -155,9 +160,10 @@ void filter_build(struct filter *ret, enum ip_family family, const struct filter
         } else {
                 unsigned jump;
 
-                put(ret, BPF_JMP | BPF_JEQ | BPF_K, 136, 3, 0); /* head() has loaded the type */
+                /* emit_prologue() left the ICMPv6 type in the accumulator. */
+                put(ret, BPF_JMP | BPF_JEQ | BPF_K, 136, 3, 0);
                 load(ret, BPF_W, IP6_SOURCE);
-                put(ret, BPF_JMP | BPF_JEQ | BPF_K, 0, 1, 0); /* a probe, from :: */
+                put(ret, BPF_JMP | BPF_JEQ | BPF_K, 0, 1, 0); /* source :: marks a probe */
                 jump = ret->n;
                 put(ret, BPF_JMP | BPF_JA, 0, 0, 0);
                 load(ret, BPF_W, ND_TARGET_END);

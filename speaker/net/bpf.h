@@ -1,21 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* filter - the program (classic BPF) that each packet socket runs in the kernel, so that only frames about our
- * addresses wake us. Pure: builds instructions, installs nothing.
+/* bpf - builds the classic BPF filter for a packet socket, so that only frames about VIPs wake the speaker.
+ * Pure: it generates instructions and does not attach them.
  *
- * Let through: ARP frames whose sender protocol address is ours and neighbour advertisements for ours (somebody claims it),
- * probes of both families for ours (somebody is about to claim it), other requests and solicitations only for those that we
- * answer for; of IPv6 only hop limit 255. So of all nodes that hear a question the owner is woken. "Ours" is looked up by binary
- * search over ranges of the last 32 bits: exact while there are few, then neighbouring addresses share a range, widest gaps
- * kept, so that a program never has more than FILTER_MAX instructions. It may let through too much, never too little.
+ * The filter accepts:
+ * - claims of any VIP: ARP frames with that sender protocol address, and neighbor advertisements for it;
+ * - ARP and duplicate address detection probes for any VIP, because the sender is about to claim it;
+ * - other requests and solicitations only for VIPs that this node answers for, so that they wake only the
+ *   owner.
  *
- * Dropped always: frames that the kernel marks as meant for somebody else. That is also how a frame with the tag of a
- * VLAN that has no interface here looks (its tag is gone by then), which must not be answered on the parent. */
+ * IPv6 frames must have hop limit 255. Addresses are matched by binary search over ranges of their last 32
+ * bits. The match is exact for few VIPs. With more, the closest ranges are merged to keep the program within
+ * BPF_FILTER_INSNS_MAX instructions. The filter may accept too much, but never too little.
+ *
+ * Frames that the kernel marks as addressed to another host (PACKET_OTHERHOST) are always dropped. This
+ * includes frames tagged for a VLAN that has no interface on this node. Their tag is already stripped, and
+ * they must not be answered on the parent interface. */
 #include <linux/filter.h>
 
 #include "common/base/ip.h"
 
-/* The kernel charges a program against net.core.optmem_max, 20 KB on older ones: about 600 instructions. */
+/* The kernel charges a program against net.core.optmem_max. That is 20 KB on older kernels, or about 600
+ * instructions. */
 #define FILTER_MAX 560
 
 struct filter {
@@ -23,21 +29,25 @@ struct filter {
         struct sock_filter v[FILTER_MAX];
 };
 
-#define FILTER_RANGES 54 /* two searches, 5 instructions a range at the most */
+#define FILTER_RANGES 54 /* A program has two searches, each with at most 5 instructions per range. */
 
 struct filter_range {
         uint32_t first, last;
 };
 
-struct filter_ranges { /* of addresses of one family; n 0: none */
+/* A set of addresses of one family, as ranges of their last 32 bits. Empty if n is 0. */
+struct filter_ranges {
         struct filter_range v[FILTER_RANGES + 1];
         size_t n;
 };
 
-void filter_add(struct filter_ranges *r, const struct ip *ip); /* of its family; quickest in their order */
+/* Adds @ip, which must be of the set's family. Adding in ascending order is fastest. */
+void filter_add(struct filter_ranges *r, const struct ip *ip);
 
-/* @asked: those of @ours that we answer for. None: nothing is let through. */
+/* Builds the filter. @active is the subset of @vips that this node answers for. With empty sets the filter
+ * accepts nothing. */
 void filter_build(struct filter *ret, enum ip_family family, const struct filter_ranges *ours,
         const struct filter_ranges *asked);
-/* For a kernel that refuses the program above: every ARP frame, or every solicitation and advertisement. */
+/* Builds a short filter for a kernel that rejects the full one. It accepts all ARP frames, or all neighbor
+ * solicitations and advertisements. */
 void filter_all(struct filter *ret, enum ip_family family);

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* eth - Ethernet header fields and MAC addresses, as bytes. Pure. */
+/* eth - helpers for Ethernet header fields and MAC addresses in byte arrays. Pure: no I/O, clock or
+ * logging. */
 #include <string.h>
 
 #include "common/base/base.h"
 
-#define ETH_HEADER    14 /* destination, source, type */
-#define ETH_FRAME_MIN 60 /* IEEE 802.3 minimum without the check sequence; shorter frames are padded */
+#define ETH_HEADER 14 /* destination MAC, source MAC and EtherType */
+/* IEEE 802.3 minimum length without the frame check sequence. Shorter frames are padded. */
+#define ETH_FRAME_MIN 60
 #define ETH_ARP       0x0806
 #define ETH_IPV6      0x86dd
 
@@ -36,14 +38,14 @@ static inline bool mac_is_broadcast(const uint8_t mac[static 6])
         return memcmp(mac, "\xff\xff\xff\xff\xff\xff", 6) == 0;
 }
 
-/* Could be one host's own address: neither zero nor a group (the low bit of the first byte, which the
- * broadcast address has too). */
+/* Returns whether @mac can belong to a single host. It must not be zero or have the group bit set (the low
+ * bit of the first byte, which is also set for broadcast). */
 static inline bool mac_is_host(const uint8_t mac[static 6])
 {
         return !(mac[0] & 1) && memcmp(mac, "\0\0\0\0\0\0", 6) != 0;
 }
 
-/* Header of a frame; the caller has room for ETH_HEADER bytes. */
+/* Writes an Ethernet header to @out, which must have room for ETH_HEADER_LEN bytes. */
 static inline void eth_build(
         uint8_t *out, const uint8_t dst[static 6], const uint8_t src[static 6], uint16_t type)
 {

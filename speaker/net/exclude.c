@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. PCRE2 finds a match in two ways; this is its automaton, which never tries anything twice, as RE2 never does. */
+/* Implements interface exclusion with PCRE2's DFA matcher, which like RE2 never backtracks. Pure: no I/O,
+ * clock or logging. */
 #include "speaker/net/exclude.h"
 
 #include <errno.h>
@@ -14,16 +15,17 @@
 #include "common/base/yaml.h"
 
 #define KEY      "announcedInterfacesToExclude"
-#define TEXT_MAX (EXCLUDE_PATTERN_MAX * 3) /* of a pattern and what is put into it */
+#define TEXT_MAX (EXCLUDE_PATTERN_MAX * 3) /* maximum length of a pattern after rewrite_for_pcre2() */
 #define OPTIONS  (PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_DUPNAMES | PCRE2_NEVER_BACKSLASH_C)
 
-/* Only look-arounds and the like call the automaton within itself, and only that takes memory beyond the stack. */
+/* Matcher limits. Only lookarounds and similar constructs make the DFA matcher recurse, and only recursion
+ * uses heap memory. */
 #define CALLS_MAX 10000
 #define DEPTH_MAX 100
 #define HEAP_KIB  256
 
 struct exclude {
-        pcre2_match_data *data; /* where a match would be, which nobody asks */
+        pcre2_match_data *data; /* receives the match position, which is not used */
         pcre2_match_context *limits;
         size_t n;
         pcre2_code *v[];
@@ -48,7 +50,8 @@ static void insert(char *text, size_t *len, size_t at, const char *what, size_t 
         *len += n;
 }
 
-/* Errors are told where they are or, by some versions, behind that: back from there to one of @marks. */
+/* Searches backwards from @at for one of @chars. Some PCRE2 versions report an error offset after the
+ * offending character. */
 static size_t back_to(const char *marks, const char *text, size_t at)
 {
         while (at > 0 && (text[at] == '\0' || !strchr(marks, text[at])))
@@ -56,8 +59,9 @@ static size_t back_to(const char *marks, const char *text, size_t at)
         return at;
 }
 
-/* PCRE2 takes for mistakes what Go reads as it stands: repeated anchors (^*), and brackets like [\w-.] and [:ab:]. A group or
- * a backslash says that it is meant. False: it is another error. */
+/* Rewrites a construct that Go accepts but PCRE2 rejects: a repeated anchor (^*), or a bracket expression
+ * such as [\w-.] or [:ab:]. Adding a group or a backslash makes PCRE2 read it as Go does. Returns false for
+ * any other error. */
 static bool insist(char *text, size_t *len, size_t at, int error)
 {
         size_t anchor;
@@ -122,7 +126,7 @@ static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
 
         if (!cJSON_IsNull(tree) && !cJSON_IsObject(tree))
                 return err_set(e, ERR_MALFORMED, "a mapping with the list " KEY " is expected");
-        list = cJSON_GetObjectItem(tree, KEY); /* in any letter case, as MetalLB reads it */
+        list = cJSON_GetObjectItem(tree, KEY); /* The lookup is case-insensitive, as in MetalLB. */
         if (cJSON_IsNull(list))
                 list = NULL;
         if (list && !cJSON_IsArray(list))
@@ -142,7 +146,8 @@ static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
         (void)pcre2_set_heap_limit(x->limits, HEAP_KIB);
         cJSON_ArrayForEach (item, list) {
                 CLEANUP(freep) char *plain = NULL;
-                bool bare = cJSON_IsNumber(item) || cJSON_IsBool(item); /* without quotes it is a text, too */
+                /* An unquoted number or boolean is treated as a string too. */
+                bool bare = cJSON_IsNumber(item) || cJSON_IsBool(item);
 
                 if (!bare && !cJSON_IsString(item))
                         return err_set(e, ERR_MALFORMED, KEY "[%zu] is no text", x->n);
@@ -167,8 +172,8 @@ int exclude_parse(struct exclude **ret, const char *yaml, size_t len, struct err
 
 bool exclude_matches(const struct exclude *x, const char *name)
 {
-        char text[64]; /* Linux's names have 15 bytes at most */
-        int space[4096]; /* enough for the states of any pattern that does not repeat groups */
+        char text[64]; /* Linux interface names have at most 15 bytes */
+        int space[4096]; /* Large enough for the states of any pattern without repeated groups. */
         size_t len, n;
 
         if (!x)
@@ -177,7 +182,9 @@ bool exclude_matches(const struct exclude *x, const char *name)
         len = strlen(text);
         for (size_t i = 0; i < len; i += n) {
                 n = buf_utf8_len((const unsigned char *)text + i, len - i);
-                if (n == 0) { /* to Go a character that nobody writes, too */
+                if (n == 0) {
+                        /* Replace an invalid UTF-8 byte with a character that patterns do not use, as Go
+                         * does. */
                         text[i] = '\x1a';
                         n = 1;
                 }

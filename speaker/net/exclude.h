@@ -1,25 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* exclude - interfaces by name that are left alone entirely: the patterns of /etc/metallb/excludel2.yaml. Pure.
+/* exclude - matches interface names against the patterns in /etc/metallb/excludel2.yaml. The speaker ignores
+ * a matching interface entirely. Pure: no I/O, clock or logging.
  *
- * Patterns are Go regular expressions (RE2), searched anywhere in the name. PCRE2 reads them, to the same effect but for this:
- *   - more is taken, above all look-arounds and repetitions above 1000. Back-references and \C are refused, as in Go;
- *   - refused with words are names of groups that begin with a digit or have more than 32 characters, and what takes more
- *     than 64 KiB when compiled.
- * No pattern makes PCRE2 try one thing twice, so none takes long. One that needs more memory for a name than there is
- * (groups repeated hundreds of times, look-arounds within each other) counts as matching: the interface is left alone. */
+ * The patterns are unanchored Go regular expressions (RE2). They are compiled with PCRE2, which differs as
+ * follows:
+ * - It accepts more, notably lookarounds and repeat counts above 1000. Backreferences and \C are rejected, as
+ *   in Go.
+ * - It rejects, with an error message, group names that start with a digit or exceed 32 characters, and
+ *   patterns that compile to more than 64 KiB.
+ *
+ * Matching never backtracks, so no pattern takes long. If a pattern exceeds the memory limit on a name
+ * (groups repeated hundreds of times, or nested lookarounds), it counts as a match and the interface is
+ * excluded. */
 #include "common/base/err.h"
 
-#define EXCLUDE_PATTERN_MAX 512 /* bytes */
-#define EXCLUDE_COUNT_MAX   256 /* patterns */
+#define EXCLUDE_PATTERN_MAX 512 /* maximum length of a pattern, in bytes */
+#define EXCLUDE_COUNT_MAX   256 /* maximum number of patterns */
 
 struct exclude;
 
-/* The text of the file: a YAML mapping; the list announcedInterfacesToExclude may be missing or empty. 0; ERR_MALFORMED
- * or ERR_TOO_BIG with words; -ENOMEM. */
+/* Parses the file's content, a YAML mapping. The list announcedInterfacesToExclude may be missing or empty.
+ * Returns 0, -ENOMEM, or ERR_MALFORMED or ERR_TOO_BIG with a message in @e. */
 int exclude_parse(struct exclude **ret, const char *yaml, size_t len, struct err *e) MUST_CHECK;
 struct exclude *exclude_free(struct exclude *x);
 DEFINE_CLEANUP(struct exclude, exclude_free);
 
-/* One thread at a time. NULL: nothing is excluded. */
+/* Returns whether any pattern matches @name. A NULL @x excludes nothing. Only one thread at a time may use
+ * @x. */
 bool exclude_matches(const struct exclude *x, const char *name);

@@ -1,24 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* heard - what one received frame says, in the same words for ARP and NDP. Pure.
+/* frame - the meaning of a received ARP or NDP frame, in a form common to both protocols. Pure: no I/O, clock
+ * or logging.
  *
- * A frame can do two things: ask for an address, and claim one for its sender (an ARP request does both). Whether
- * the address is ours to answer for, and on that interface, is decided elsewhere. */
+ * A frame can request the link-layer address of an IP address, and it can claim an IP address for its sender.
+ * An ARP request does both. The caller decides whether this node answers for the address on that
+ * interface. */
 #include "common/base/ip.h"
 
 enum heard_verdict {
         HEARD_OK,
-        HEARD_MALFORMED, /* breaks the layout or a rule that its RFC says "MUST" about */
-        HEARD_BAD_SENDER, /* the sender's hardware address is zero, a group, or the interface's own */
-        HEARD_NOT_FOR_US, /* sent to another host */
-        HEARD_NOTHING, /* well-formed, but neither asks nor claims */
+        HEARD_MALFORMED, /* The frame violates the format or a MUST rule of its RFC. */
+        HEARD_BAD_SENDER, /* The sender's MAC is zero, multicast, or the receiving interface's own. */
+        HEARD_NOT_FOR_US, /* The frame is addressed to another host. */
+        HEARD_NOTHING, /* The frame is well-formed, but neither requests nor claims an address. */
         HEARD_VERDICTS
 };
 
 struct heard {
-        struct ip ask; /* family IP_NONE: no question */
-        struct ip claim; /* what the sender says is its own; IP_NONE: nothing */
-        struct ip sender; /* where an answer goes; IP_NONE: the sender has no address yet (a probe) */
-        uint8_t sender_mac[6]; /* the hardware address an answer goes to, and that a claim names */
-        uint8_t eth_src[6]; /* who put the frame on the wire */
+        struct ip ask; /* the requested address; family IP_NONE: not a request */
+        struct ip claim; /* the address that the sender claims; IP_NONE: none */
+        /* Destination IP of a reply. IP_NONE: the frame is a probe, and the sender has no address yet. */
+        struct ip sender;
+        uint8_t sender_mac[6]; /* Destination MAC of a reply, and the MAC that a claim maps the address to. */
+        uint8_t eth_src[6]; /* source address in the Ethernet header */
 };

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Parses rtnetlink link, address and route messages, and maintains the interface table. Pure: no I/O, clock
+ * or logging. */
 #include "speaker/net/linktab.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@
 #include "speaker/net/eth.h"
 
 struct linktab {
-        struct link **v; /* by index; each owned */
+        struct link **v; /* owned entries, sorted by ifindex */
         size_t n, cap;
 };
 
@@ -89,7 +90,7 @@ const struct link *linktab_at(const struct linktab *t, size_t i)
         return t->v[i];
 }
 
-/* Position of @index, or where it would go. */
+/* Returns the position of the interface with ifindex @index, or its insertion point. */
 static size_t position(const struct linktab *t, unsigned index)
 {
         size_t lo = 0, hi = t->n;
@@ -164,7 +165,8 @@ struct attr {
         size_t len;
 };
 
-/* The next attribute of *@p, *@left; false at the end or at the first that does not fit. */
+/* Parses the next attribute and advances *@p and *@left. Returns false at the end of the input or at a
+ * truncated attribute. */
 static bool attr_next(struct attr *ret, const uint8_t **p, size_t *left)
 {
         struct rtattr head;
@@ -208,8 +210,9 @@ static bool is_stirring(const struct attr *event)
 }
 
 struct kinds {
-        bool is_stacked; /* on another interface: VLAN, macvlan, macvtap, ipvlan */
-        bool shares_lan; /* ... with which it is on one LAN: all but the first */
+        bool is_stacked; /* The interface is stacked on another one: VLAN, macvlan, macvtap or ipvlan. */
+        /* The interface is on the same LAN as the underlying one: all of those kinds except VLAN. */
+        bool shares_lan;
         bool vrf_slave, bond_slave;
         unsigned vlan;
 };
@@ -240,7 +243,8 @@ static void kinds_parse(struct kinds *ret, const struct attr *info)
                                 attr_is(&a, "macvlan") || attr_is(&a, "macvtap") || attr_is(&a, "ipvlan");
                         is_vlan = attr_is(&a, "vlan");
                         ret->is_stacked = ret->shares_lan || is_vlan;
-                } else if (a.type == IFLA_INFO_DATA && is_vlan) { /* which the kernel puts behind the kind */
+                } else if (a.type == IFLA_INFO_DATA && is_vlan) {
+                        /* The kernel sends IFLA_INFO_DATA after IFLA_INFO_KIND. */
                         ret->vlan = vlan_parse(&a);
                 } else if (a.type == IFLA_INFO_SLAVE_KIND) {
                         ret->vrf_slave = attr_is(&a, "vrf");
@@ -249,7 +253,8 @@ static void kinds_parse(struct kinds *ret, const struct attr *info)
         }
 }
 
-/* Everything but addresses. False: nothing we could use. */
+/* Parses a link message into @l, which fills everything but the addresses. Returns false if the message must
+ * be ignored. */
 static bool link_parse(struct link *l, const uint8_t *p, size_t left)
 {
         struct kinds kinds = { .shares_lan = false };
@@ -261,7 +266,8 @@ static bool link_parse(struct link *l, const uint8_t *p, size_t left)
         if (left < sizeof(head))
                 return false;
         memcpy(&head, p, sizeof(head));
-        /* A bridge reports its ports with family AF_BRIDGE, and a deleted port is no deleted interface. */
+        /* A bridge reports its members with family AF_BRIDGE. Ignore those messages: removing a member does
+         * not delete the interface. */
         if (head.ifi_family != 0 || head.ifi_index <= 0)
                 return false;
         l->index = (unsigned)head.ifi_index;
@@ -286,11 +292,13 @@ static bool link_parse(struct link *l, const uint8_t *p, size_t left)
                 case IFLA_LINK: below = attr_u32(&a); break;
                 case IFLA_LINK_NETNSID: elsewhere = true; break;
                 case IFLA_LINKINFO: kinds_parse(&kinds, &a); break;
-                case IFLA_WIRELESS: return false; /* an event of its radio, without MAC and all else */
+                /* A wireless event lacks the MAC and the other attributes. */
+                case IFLA_WIRELESS: return false;
                 default: break;
                 }
         }
-        l->below = kinds.is_stacked && !elsewhere ? below : 0; /* of a veth it is the other end */
+        /* For a veth, IFLA_LINK is the peer, not an underlying interface. */
+        l->below = kinds.is_stacked && !elsewhere ? below : 0;
         l->parent = kinds.shares_lan ? l->below : 0;
         l->in_vrf = l->master != 0 && kinds.vrf_slave;
         l->in_bond = l->master != 0 && kinds.bond_slave;
@@ -313,8 +321,10 @@ static void forget_addrs(struct link *l)
         l->n_addrs = 0;
 }
 
-/* A port's neighbours may look for the MAC of its bridge where it was, as after a bond's failover. The kernel tells that of the
- * port, and of what is stacked on the port, but neither of the bridge nor of what is stacked on that. */
+/* After a notify event on a bridge member, such as a bond failover, switches may still forward the bridge's
+ * MAC to the old port. The kernel reports the event for the member and the interfaces stacked on it, but not
+ * for the bridge or the interfaces stacked on the bridge. This marks the bridge for
+ * linktab_propagate_notify(). */
 static void shake_master(struct linktab *t, const struct link *port)
 {
         struct link *master = port->stirred ? find(t, port->master) : NULL;
@@ -327,7 +337,7 @@ void linktab_settle(struct linktab *t)
 {
         bool more;
 
-        do { /* once for each storey, and the kernel allows eight */
+        do { /* One pass per level of stacking, and the kernel allows eight levels. */
                 more = false;
                 for (size_t i = 0; i < t->n; i++) {
                         struct link *l = t->v[i], *below = l->below ? find(t, l->below) : NULL, *master;
@@ -373,8 +383,9 @@ static int new_link(struct linktab *t, const uint8_t *p, size_t len, struct link
         fresh->n_addrs = old->n_addrs;
         if (!link_speaks(fresh))
                 forget_addrs(fresh);
+        /* The addresses of this interface were not stored until now. */
         else if (!link_speaks(old))
-                news->again = true; /* its addresses were not kept so far */
+                news->again = true;
         free(old->addrs);
         *old = *fresh;
         fresh->addrs = NULL;
@@ -416,7 +427,8 @@ static struct ip_prefix prefix_of(const struct ip *ip, unsigned len)
         return p;
 }
 
-/* AF_INET and AF_INET6 by number: their names live in <sys/socket.h>, which a pure file leaves alone. */
+/* Parses an address message. AF_INET and AF_INET6 are written as numbers, because a pure file must not
+ * include <sys/socket.h>. */
 static bool addr_parse(struct link_addr *ret, unsigned *ret_index, const uint8_t *p, size_t left)
 {
         struct ip local = { .family = IP_NONE }, address = { .family = IP_NONE };
@@ -496,7 +508,7 @@ static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct lin
         if (!old)
                 return;
         if (l->n_addrs == LINK_ADDRS_MAX)
-                news->again = true; /* one that was left out fits now */
+                news->again = true; /* An address that was ignored at the limit fits now. */
         *old = l->addrs[--l->n_addrs];
         news->changed = true;
 }
@@ -528,7 +540,8 @@ static int feed_one(
         }
 }
 
-/* The next message of *@p, *@left, and its body; false at the end or at the first that does not fit. */
+/* Parses the next message header, locates its body and advances *@p and *@left. Returns false at the end of
+ * the input or at a truncated message. */
 static bool message_next(struct nlmsghdr *ret, const uint8_t **ret_body, const uint8_t **p, size_t *left)
 {
         size_t step;

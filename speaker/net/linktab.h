@@ -1,48 +1,55 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* linktab - the node's network interfaces, kept from rtnetlink messages. Pure: takes bytes, opens nothing.
+/* linktab - a table of the node's network interfaces, built from rtnetlink messages. Pure: it parses bytes
+ * and opens no socket.
  *
- * The kernel's messages are read with bounds like anybody's. A dump is folded in between linktab_mark() and
- * linktab_sweep(): what the dump did not mention is gone. */
+ * Kernel messages are bounds-checked like any other input. Apply a dump between linktab_mark() and
+ * linktab_sweep(); the sweep removes the entries that the dump did not contain. */
 #include "common/base/ip.h"
 
 #define LINK_NAME_MAX  16 /* IFNAMSIZ */
-#define LINK_ADDRS_MAX 256 /* kept for one interface; more are ignored */
+#define LINK_ADDRS_MAX 256 /* addresses stored per interface; further ones are ignored */
 
 struct link_addr {
-        struct ip ip; /* the node's own */
-        struct ip_prefix subnet; /* on a point-to-point interface: the peer's */
+        struct ip ip; /* the local address */
+        struct ip_prefix subnet; /* on a point-to-point interface, the peer's prefix */
         bool stale;
 };
 
 struct link {
         unsigned index;
         char name[LINK_NAME_MAX];
-        uint8_t mac[6]; /* zero when it has none of six bytes */
-        unsigned flags; /* IFF_* */
-        unsigned type; /* ARPHRD_* */
+        uint8_t mac[6]; /* all zero if the interface has no 6-byte hardware address */
+        unsigned flags; /* IFF_* flags */
+        unsigned type; /* ARPHRD_* hardware type */
         unsigned mtu; /* 0: unknown */
-        unsigned master; /* interface it is enslaved to (bridge, bond, team, VRF); 0: none */
-        bool in_vrf; /* ... and that is a VRF: frames still arrive here, not at the master */
-        bool in_bond; /* ... and that is a bond */
-        unsigned below; /* VLAN, macvlan, ipvlan: the interface that it is stacked on; 0: none here */
-        unsigned parent; /* the same, if both are on one LAN, as macvlan and ipvlan are; else 0 */
-        unsigned ups; /* how often the carrier came, as the kernel counts */
-        /* Another number than before: the LAN may have forgotten who is here, also when nothing else differs. The carrier was
-         * gone for a moment, a bond goes on with another member, or a virtual machine has moved. */
+        unsigned master; /* ifindex of the master (bridge, bond, team or VRF); 0: none */
+        bool in_vrf; /* The master is a VRF. Frames then still arrive on this interface, not on the master. */
+        bool in_bond; /* the master is a bond */
+        /* For a VLAN, macvlan or ipvlan, the ifindex of the underlying interface. 0: none in this network
+         * namespace. */
+        unsigned below;
+        /* Equal to lower if both interfaces are on the same LAN (macvlan, ipvlan), otherwise 0. */
+        unsigned parent;
+        unsigned ups; /* the kernel's count of carrier-up transitions */
+        /* Changes whenever the LAN may have lost track of this interface's MAC, even if no other field
+         * changes. The causes are a brief carrier loss, a bond failover and a virtual machine migration. */
         unsigned stirred;
-        bool shaken; /* by a port of it: for linktab_settle() */
-        unsigned vlan; /* its tag's number, of a VLAN interface; 0: frames are untagged */
-        struct link_addr *addrs; /* only for interfaces that link_speaks() */
+        /* A member of this master had a notify event that linktab_propagate_notify() has yet to apply. */
+        bool shaken;
+        unsigned vlan; /* VLAN ID of a VLAN interface; 0: frames are untagged */
+        struct link_addr *addrs; /* stored only if linktab_link_can_announce() */
         size_t n_addrs;
         bool stale;
 };
 
-/* Ethernet with a host's MAC, no loopback, broadcast-capable, ARP not switched off. */
+/* True for an Ethernet interface that has a unicast MAC, supports broadcast, is not a loopback and has ARP
+ * enabled. */
 bool link_speaks(const struct link *l);
-bool link_is_up(const struct link *l); /* administratively */
-bool link_is_running(const struct link *l); /* up, with carrier */
-bool link_has_ip(const struct link *l, const struct ip *ip); /* the kernel itself answers for it here */
+bool link_is_up(const struct link *l); /* administratively up */
+bool link_is_running(const struct link *l); /* up and has carrier */
+/* True if @ip is assigned to the interface, so that the kernel itself answers for it. */
+bool link_has_ip(const struct link *l, const struct ip *ip);
 bool link_subnet_has(const struct link *l, const struct ip *ip);
 
 struct linktab;
@@ -52,27 +59,31 @@ struct linktab *linktab_free(struct linktab *t);
 DEFINE_CLEANUP(struct linktab, linktab_free);
 
 struct linktab_news {
-        bool changed; /* something in the table differs now */
-        bool done; /* the end of a dump went by */
-        bool again; /* the dump was inconsistent, or messages were lost: ask for another */
-        int error; /* the kernel's answer to a request: -errno, 0 for none */
+        bool changed; /* the table was modified */
+        bool done; /* the end of a dump was reached */
+        bool again; /* The dump was inconsistent or messages were lost, so request another dump. */
+        int error; /* the kernel's error response to a request, as -errno; 0: none */
 };
 
-/* One datagram of rtnetlink messages. 0, or -ENOMEM (the table is whole, but a message was not taken: ask again).
- * Malformed messages are skipped. @news is always filled. */
+/* Applies one datagram of rtnetlink messages, skipping malformed ones. @result is always filled. Returns 0,
+ * or -ENOMEM if a message could not be applied; the table is then still consistent, but needs another
+ * dump. */
 int linktab_feed(struct linktab *t, const void *bytes, size_t len, struct linktab_news *news) MUST_CHECK;
-/* What stirred the port of a bridge stirs the bridge, and all that is stacked on that, however deep. Before anybody looks, and
- * not after each message: it goes through the whole table. */
+/* Propagates a notify event from a bridge member to the bridge and to all interfaces stacked on it, at any
+ * depth, by changing their notify_seq. This scans the whole table, so call it once before the table is read,
+ * not after each message. */
 void linktab_settle(struct linktab *t);
-/* The answer to a question for a route: the interface that has the address itself; 0: none of this node. */
+/* Parses the response to a route lookup. Returns the ifindex of the local interface that has the address, or
+ * 0 if the address is not local. */
 unsigned linktab_local_route(const void *bytes, size_t len);
 void linktab_mark(struct linktab *t);
-bool linktab_sweep(struct linktab *t); /* true: something was removed */
+bool linktab_sweep(struct linktab *t); /* returns true if anything was removed */
 
 size_t linktab_count(const struct linktab *t);
-const struct link *linktab_at(const struct linktab *t, size_t i); /* by ascending index */
-const struct link *linktab_find(const struct linktab *t, unsigned index); /* NULL: none */
-/* An interface with this MAC; NULL: none. */
+const struct link *linktab_at(const struct linktab *t, size_t i); /* entries are sorted by ifindex */
+const struct link *linktab_find(const struct linktab *t, unsigned index); /* NULL: not found */
+/* Returns an interface with this MAC, or NULL. */
 const struct link *linktab_by_mac(const struct linktab *t, const uint8_t mac[static 6]);
-/* A bond's member with a MAC of its own: the kernel may put that into what the bond sends (mode balance-alb). */
+/* True if @l is a bond member whose MAC differs from the bond's. In balance-alb mode, the kernel may put that
+ * MAC into frames that the bond sends. */
 bool linktab_lends_mac(const struct linktab *t, const struct link *l);

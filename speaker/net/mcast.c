@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The lists and sockets below "pool" belong to the worker while `busy`, to the loop otherwise. A wish that comes in
- * between waits in `next`, where a newer one replaces it. */
+/* Applies multicast memberships in libuv's thread pool.
+ *
+ * The worker state in struct mcast belongs to the worker thread while `busy` is set, and to the loop
+ * otherwise. A desired set that arrives meanwhile waits in `next`, where a newer set replaces it. */
 #include "speaker/net/mcast.h"
 
 #include <errno.h>
@@ -14,13 +16,13 @@
 
 struct joined {
         struct membership m;
-        size_t socket; /* NO_SOCKET: could not be joined */
+        size_t socket; /* index in mcast.sockets; NO_SOCKET: the join failed */
 };
 
 struct holder {
         int fd;
         unsigned n;
-        bool full; /* the kernel said so, below our own limit */
+        bool full; /* The kernel rejected a join before MCAST_PER_SOCKET_MAX was reached. */
 };
 
 struct groups {
@@ -33,10 +35,10 @@ struct groups {
         void *ctx;
         void (*closed)(void *ctx);
         void *closed_ctx;
-        /* pool */
+        /* Worker state: the fields below belong to the worker thread while busy is set. */
         struct membership *want;
         size_t n_want;
-        struct joined *v; /* sorted, unique */
+        struct joined *v; /* current memberships, sorted and unique */
         size_t n;
         struct holder *holders;
         size_t n_holders;
@@ -64,7 +66,7 @@ static int membership_set(int fd, int option, const struct membership *m)
         return setsockopt(fd, IPPROTO_IPV6, option, &req, sizeof(req)) < 0 ? -errno : 0;
 }
 
-/* A socket with room, made if there is none. */
+/* Stores the index of a socket with room for another membership in *ret, creating a socket if needed. */
 static int holder_get(struct groups *g, size_t *ret)
 {
         struct holder *v;
@@ -102,7 +104,7 @@ static int join_on(struct groups *g, struct joined *j)
                 j->socket = at;
                 h->n++;
         } else if ((r == -ENOBUFS || r == -ENOMEM) && h->n > 0) {
-                h->full = true; /* optmem_max is smaller than we thought: the next socket */
+                h->full = true; /* optmem_max is smaller than assumed, so try the next socket. */
                 return -EAGAIN;
         }
         return r;
@@ -115,7 +117,7 @@ static void join(struct groups *g, struct joined *j)
         j->socket = NO_SOCKET;
         do {
                 r = join_on(g, j);
-        } while (r == -EAGAIN); /* ends: a fresh socket never gives it */
+        } while (r == -EAGAIN); /* This terminates, because an empty socket never returns -EAGAIN. */
         if (r < 0) {
                 g->n_failed++;
                 g->code = r;
@@ -126,13 +128,14 @@ static void leave(struct groups *g, const struct joined *j)
 {
         if (j->socket == NO_SOCKET)
                 return;
-        /* Fails only when the interface has gone, and then the kernel has forgotten the membership itself. */
+        /* This fails only if the interface was deleted, and then the kernel has already dropped the
+         * membership. */
         (void)membership_set(g->holders[j->socket].fd, IPV6_LEAVE_GROUP, &j->m);
         g->holders[j->socket].n--;
         g->holders[j->socket].full = false;
 }
 
-/* What becomes of a wanted membership, given the one there is (NULL: none). */
+/* Joins or rejoins @desired as needed and returns its entry. @old is the existing entry, or NULL. */
 static struct joined settle(struct groups *g, const struct membership *want, const struct joined *old)
 {
         struct joined j = { .m = *want, .socket = old ? old->socket : NO_SOCKET };
@@ -146,7 +149,8 @@ static struct joined settle(struct groups *g, const struct membership *want, con
         return j;
 }
 
-/* Sorts @v, drops repetitions (two addresses with the same low 24 bits) and what is beyond the limit. */
+/* Sorts @v, and drops duplicates (from addresses with the same low 24 bits) and entries beyond the limit.
+ * Returns the new length. */
 static size_t tidy(struct groups *g, struct membership *v, size_t n)
 {
         size_t out = 0;
@@ -176,7 +180,7 @@ static void sync_work(uv_work_t *w)
                 return;
         }
         g->n_want = tidy(g, g->want, g->n_want);
-        while (i < g->n_want || old < g->n) { /* both are sorted: one walk over the two */
+        while (i < g->n_want || old < g->n) { /* Both lists are sorted, so one merge pass compares them. */
                 int c = i == g->n_want ? 1 : old == g->n ? -1 : cmp(&g->want[i], &g->v[old].m);
 
                 if (c > 0) {
@@ -209,7 +213,7 @@ static void close_work(uv_work_t *w)
         struct groups *g = container_of(w, struct groups, work);
 
         for (size_t i = 0; i < g->n_holders; i++)
-                (void)close(g->holders[i].fd); /* leaves its groups */
+                (void)close(g->holders[i].fd); /* closing a socket leaves its groups */
 }
 
 static void after_close(uv_work_t *w, int status)
@@ -218,7 +222,7 @@ static void after_close(uv_work_t *w, int status)
         void (*closed)(void *ctx) = g->closed;
         void *ctx = g->closed_ctx;
 
-        (void)status; /* never cancelled */
+        (void)status; /* the work is never cancelled */
         (void)groups_free(g);
         closed(ctx);
 }
@@ -232,8 +236,8 @@ static void after_sync(uv_work_t *w, int status)
         (void)status;
         g->busy = false;
         if (g->closing)
-                (void)uv_queue_work(
-                        g->loop, &g->work, close_work, after_close); /* fails only without a function */
+                /* fails only if the work callback is NULL */
+                (void)uv_queue_work(g->loop, &g->work, close_work, after_close);
         else if (g->has_next)
                 start(g);
         else
@@ -266,7 +270,8 @@ int groups_new(struct groups **ret, uv_loop_t *loop, void (*on_done)(void *ctx, 
 
 void groups_sync(struct groups *g, struct membership *v, size_t n)
 {
-        if (g->closing || (!g->busy && n == 0 && g->n == 0)) { /* g->n is the pool's while busy */
+        if (g->closing || (!g->busy && n == 0 && g->n == 0)) {
+                /* g->n must not be read while busy, because the worker owns it. */
                 free(v);
                 return;
         }

@@ -1,35 +1,40 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* groups - membership in the solicited-node groups of the owned IPv6 addresses, so that the interface's own filter lets
- * their solicitations in, and the kernel tells snooping switches about it (MLD). Joined through ordinary sockets, which
- * nothing ever arrives at: it needs no capability.
+/* mcast - joins the solicited-node multicast groups of the IPv6 VIPs that this node owns.
  *
- * A socket holds a bounded number of memberships (net.core.optmem_max), so they are spread. Each change takes a lock of
- * the kernel that others may hold for long (network plug-ins creating interfaces), so it happens in libuv's thread
- * pool. Only the newest wish counts. */
+ * Membership makes the NIC's filter accept neighbor solicitations for these VIPs, and makes the kernel report
+ * the groups to MLD-snooping switches. The groups are joined on ordinary sockets that never receive data,
+ * which needs no capability.
+ *
+ * One socket can hold only a limited number of memberships (net.core.optmem_max), so several sockets are
+ * used. Each change takes a kernel lock that other processes may hold for long (such as CNI plugins creating
+ * interfaces), so changes run in libuv's thread pool. Only the latest desired set is applied. */
 #include <uv.h>
 
 #include "common/base/ip.h"
 
-#define GROUPS_MAX        16384 /* memberships; what is beyond is counted as failed */
-#define GROUPS_SOCKET_MAX 300 /* of one socket */
+#define GROUPS_MAX        16384 /* limit on memberships; any excess is counted as failed */
+#define GROUPS_SOCKET_MAX 300 /* limit on the memberships of one socket */
 
 struct groups;
 
 struct membership {
         unsigned ifindex;
-        unsigned
-                generation; /* another one than before: leave and join again (the interface lost its groups) */
+        /* When this value changes, the group is left and joined again, because the interface lost its
+         * groups. */
+        unsigned generation;
         struct ip group;
 };
 
-/* @on_done: the newest wish is fulfilled but for @n_failed memberships; @code is the reason of one of them. What failed
- * is tried again with the next wish. 0 or -ENOMEM. */
+/* @on_done is called when the latest desired set has been applied, except for @n_failed memberships. @code is
+ * the error of one of those. Failed memberships are retried on the next mcast_sync(). Returns 0 or
+ * -ENOMEM. */
 int groups_new(struct groups **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code),
         void *ctx) MUST_CHECK;
-/* For one that has had no groups_sync() yet. NULL is fine; returns NULL. */
+/* Frees an instance on which mcast_sync() was never called. Accepts NULL and returns NULL. */
 struct groups *groups_free(struct groups *g);
 void groups_close(struct groups *g, void (*closed)(void *ctx), void *ctx);
 
-/* The memberships from now on; takes @v (from malloc(), in any order, repetitions are fine). */
+/* Sets the desired memberships. Takes ownership of @v, which must come from malloc(). It may be unsorted and
+ * contain duplicates. */
 void groups_sync(struct groups *g, struct membership *v, size_t n);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements the Neighbor Discovery frame codec. Pure: no I/O, clock or logging. */
 #include "speaker/net/ndp.h"
 
-#define IP6       ETH_HEADER /* offsets into the frame */
+#define IP6       ETH_HEADER /* IP6, ICMP6 and OPTIONS are byte offsets in the frame. */
 #define ICMP6     (IP6 + 40)
 #define OPTIONS   (ICMP6 + 24)
-#define NDP_FIXED 24 /* type, code, checksum, flags, target */
+#define NDP_FIXED 24 /* length of the fixed fields: type, code, checksum, flags and target */
 #define NEXT_ICMP 58
 #define HOPS      255
 
@@ -16,7 +16,8 @@ static const uint8_t all_nodes_mac[6] = { 0x33, 0x33, 0, 0, 0, 1 };
 static const uint8_t group_prefix[13] = { 0xff, 0x02, [11] = 1, [12] = 0xff };
 static const uint8_t unspecified[16];
 
-/* RFC 1071 over the pseudo-header of RFC 8200 section 8.1 and @len bytes of ICMPv6; 0 when a stored sum is right. */
+/* Computes the RFC 1071 checksum over the pseudo-header (RFC 8200 section 8.1) and @len bytes of ICMPv6. The
+ * result is 0 if the message already contains a correct checksum. */
 static uint16_t checksum(const uint8_t *ip6, const uint8_t *icmp, size_t len)
 {
         uint32_t sum = (uint32_t)len + NEXT_ICMP;
@@ -32,7 +33,8 @@ static uint16_t checksum(const uint8_t *ip6, const uint8_t *icmp, size_t len)
         return (uint16_t)~sum;
 }
 
-/* Options tile their space exactly; the one of @want, if there, gives the link-layer address. */
+/* Parses the options, which must fill the remaining bytes exactly. The option of type @want, if present,
+ * supplies the link-layer address. */
 static bool options_parse(struct ndp_msg *m, const uint8_t *p, size_t left, uint8_t want)
 {
         while (left > 0) {
@@ -52,7 +54,7 @@ static bool options_parse(struct ndp_msg *m, const uint8_t *p, size_t left, uint
         return true;
 }
 
-/* RFC 4861 section 7.1.1 and 7.1.2, the rules that need more than one field. */
+/* Checks the rules of RFC 4861 sections 7.1.1 and 7.1.2 that involve more than one field. */
 static bool rules_hold(const struct ndp_msg *m)
 {
         if (m->target[0] == 0xff || m->src[0] == 0xff)
@@ -169,7 +171,7 @@ static void advertise(uint8_t *out, const struct ip *ip, const uint8_t *mac, con
         memcpy(m.src, ip->b, 16);
         memcpy(m.target, ip->b, 16);
         memcpy(m.lladdr, mac, 6);
-        (void)ndp_build(out, &m); /* always NDP_FRAME_LEN: there is an option */
+        (void)ndp_build(out, &m); /* The length is always NDP_FRAME_LEN, because the option is present. */
 }
 
 void ndp_answer(uint8_t out[static NDP_FRAME_LEN], const struct heard *h, const uint8_t mac[static 6])

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Dumps the kernel's neighbor table over rtnetlink. */
 #include "speaker/net/neigh.h"
 
 #include <errno.h>
@@ -8,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define DATAGRAM_MAX 32768 /* the kernel fills a dump's datagrams up to this */
+#define DATAGRAM_MAX 32768 /* the largest datagram that the kernel sends in a dump */
 #define KNOWN        (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT)
 
 static void one(const uint8_t *p, size_t left, ringneigh_cb found, void *ctx)
@@ -91,7 +92,7 @@ static int read_all(int fd, ringneigh_cb found, void *ctx)
 
                 if (len < 0)
                         return -errno;
-                if (from.nl_pid == 0) /* only the kernel is believed */
+                if (from.nl_pid == 0) /* accept messages from the kernel only */
                         r = ringneigh_parse(bytes, (size_t)len, found, ctx);
         }
         return r < 0 ? r : 0;
@@ -104,6 +105,6 @@ int ringneigh_read(ringneigh_cb found, void *ctx)
         if (fd < 0)
                 return -errno;
         r = read_all(fd, found, ctx);
-        (void)close(fd); /* only read from */
+        (void)close(fd); /* the socket was only used for the dump, so errors do not matter */
         return r;
 }

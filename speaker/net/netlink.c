@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A dump is two requests, interfaces and then addresses, on the socket that also brings the notifications, so nothing
- * falls between them. Old entries stay usable while it runs and are swept at its end. A dump that failed or was
- * disturbed is asked for again after a pause. Where messages were lost, since we were too slow (ENOBUFS), the interfaces are
- * read again before anybody else gets his turn: nothing may be said with the MAC that one had before. */
+/* Implements the rtnetlink interface monitor and the lookup of local addresses.
+ *
+ * A dump consists of two requests, for interfaces and then for addresses. They use the socket that also
+ * receives the notifications, so no change is missed. Old entries stay usable during a dump and are swept at
+ * its end. A failed or interrupted dump is repeated after a delay.
+ *
+ * If messages were lost because the socket was read too slowly (ENOBUFS), the interfaces are dumped again
+ * before returning to the loop, so that no frame is sent with an outdated MAC. */
 #include "speaker/net/netlink.h"
 
 #include <errno.h>
@@ -13,22 +17,24 @@
 #include <unistd.h>
 
 #define AGAIN_MS 100
-#define BATCH    500 /* datagrams read before others get their turn: more than the socket holds */
-#define BATCH_ADDRS \
-        16 /* ... of a dump of addresses: kube-ipvs0 may have thousands, which concern nobody here */
-#define TURN_MS      20 /* ... and no longer: the kernel may make each of them wait */
-#define DATAGRAM_MAX 32768 /* the kernel fills a dump's datagrams up to this */
+/* Datagrams read before returning to the loop. This is more than the socket buffer holds. */
+#define BATCH 500
+/* The same limit during an address dump. kube-ipvs0 may have thousands of addresses, none of them
+ * relevant. */
+#define BATCH_ADDRS  16
+#define TURN_MS      20 /* Time limit of one batch, because the kernel may delay each read. */
+#define DATAGRAM_MAX 32768 /* the largest datagram that the kernel sends in a dump */
 
 enum dump { DUMP_NONE, DUMP_LINKS, DUMP_ADDRS };
 
 struct links {
         uv_poll_t poll;
         uv_timer_t timer;
-        int fd; /* rtnetlink */
+        int fd; /* the rtnetlink socket */
         struct linktab *tab;
         enum dump dump;
         bool again, ready;
-        bool lost; /* messages, since the last dump began */
+        bool lost; /* messages were lost since the last dump started */
         bool closing;
         unsigned n_open;
         void (*on_change)(void *ctx);
@@ -55,7 +61,7 @@ static int request(struct links *l, uint16_t type)
 {
         struct {
                 struct nlmsghdr h;
-                struct ifinfomsg body; /* the longer of the two that are asked for */
+                struct ifinfomsg body; /* the larger of the two request bodies */
         } ask = { .h = { .nlmsg_len = sizeof(ask),
                           .nlmsg_type = type,
                           .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP } };
@@ -85,7 +91,7 @@ static void on_timer(uv_timer_t *t)
                 dump(l, DUMP_LINKS);
 }
 
-/* Returns whether the owner should look. */
+/* Handles the end of a dump phase. Returns true if the table is now complete and on_change must be called. */
 static bool dump_done(struct links *l)
 {
         if (l->dump == DUMP_LINKS && !l->again) {
@@ -102,7 +108,7 @@ static bool dump_done(struct links *l)
         return true;
 }
 
-/* One datagram. Returns -EAGAIN when there is none. */
+/* Receives and applies one datagram. Returns -EAGAIN if none is waiting. */
 static int receive(struct links *l, bool *changed)
 {
         struct sockaddr_nl from = { .nl_family = AF_NETLINK };
@@ -115,11 +121,12 @@ static int receive(struct links *l, bool *changed)
 
         if (len < 0 && (errno == EAGAIN || errno == EINTR))
                 return -EAGAIN;
-        if (len < 0 || (msg.msg_flags & MSG_TRUNC)) { /* ENOBUFS: messages were lost */
+        if (len < 0 || (msg.msg_flags & MSG_TRUNC)) {
+                /* ENOBUFS or truncation means that messages were lost. */
                 l->again = l->lost = true;
                 return 0;
         }
-        if (from.nl_pid != 0) /* only the kernel is believed */
+        if (from.nl_pid != 0) /* accept messages from the kernel only */
                 return 0;
         if (linktab_feed(l->tab, l->bytes, (size_t)len, &news) < 0 || news.again)
                 l->again = true;
@@ -141,7 +148,9 @@ static void on_readable(uv_poll_t *p, int status, int events)
         (void)events;
         if (l->closing)
                 return;
-        if (status < 0) { /* libuv stopped polling on a socket error, which is ENOBUFS; reading clears it */
+        if (status < 0) {
+                /* libuv stops polling on a socket error. Here the error is ENOBUFS, and the next read clears
+                 * it. */
                 l->again = l->lost = true;
                 (void)uv_poll_start(&l->poll, UV_READABLE, on_readable);
         }
@@ -151,7 +160,7 @@ static void on_readable(uv_poll_t *p, int status, int events)
                         continue;
                 if (!l->lost || l->dump != DUMP_NONE || uv_is_active((uv_handle_t *)&l->timer))
                         break;
-                dump(l, DUMP_LINKS); /* which the kernel answers as fast as it is read */
+                dump(l, DUMP_LINKS); /* The kernel produces the dump as fast as this loop reads it. */
         }
         if (l->again && l->dump == DUMP_NONE && !uv_is_active((uv_handle_t *)&l->timer))
                 retry(l);
@@ -166,7 +175,7 @@ static struct links *links_free(struct links *l)
         if (!l)
                 return NULL;
         if (l->fd >= 0)
-                (void)close(l->fd); /* nothing to do about a failure */
+                (void)close(l->fd); /* a failure cannot be handled */
         (void)linktab_free(l->tab);
         free(l);
         return NULL;
@@ -226,7 +235,7 @@ void links_close(struct links *l, void (*closed)(void *ctx), void *ctx)
         uv_close((uv_handle_t *)&l->timer, on_handle_closed);
 }
 
-/* ---- without a table ---- */
+/* ---- Local address lookup (without a monitor) ---- */
 
 static unsigned find_local(int fd, const struct ip *ip)
 {
@@ -254,8 +263,8 @@ int links_find_local(unsigned *ret, const struct ip *ips, size_t n)
         if (fd < 0 || connect(fd, (const struct sockaddr *)&kernel, sizeof(kernel)) < 0)
                 r = -errno;
         for (size_t i = 0; i < n && r == 0; i++)
-                ret[i] = find_local(fd, &ips[i]); /* answered before send() returns */
+                ret[i] = find_local(fd, &ips[i]); /* The kernel queues the response before send() returns. */
         if (fd >= 0)
-                (void)close(fd); /* nothing to do about a failure */
+                (void)close(fd); /* a failure cannot be handled */
         return r;
 }

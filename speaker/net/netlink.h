@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* links - keeps a linktab true with rtnetlink: one dump, then every change as the kernel tells it. No polling; when the
- * kernel says that messages were lost, another dump. */
+/* netlink - keeps a linktab up to date over rtnetlink.
+ *
+ * The monitor requests one dump and then applies the kernel's change notifications, without polling. If the
+ * kernel reports lost messages, another dump is requested. */
 #include <uv.h>
 
 #include "common/base/err.h"
@@ -9,13 +11,15 @@
 
 struct links;
 
-/* Opens the socket and asks for the first dump. @on_change comes from the loop: once when the table is complete, then
- * after every change. Pointers from the table are good until the next call. 0, or a negative code with words. */
+/* Opens the socket and requests the first dump. @on_change is called from the loop when the table is first
+ * complete, and after every later change. Pointers into the table are valid until the next such call. Returns
+ * 0, or a negative error code with a message in @e. */
 int links_new(struct links **ret, uv_loop_t *loop, void (*on_change)(void *ctx), void *ctx,
         struct err *e) MUST_CHECK;
 void links_close(struct links *l, void (*closed)(void *ctx), void *ctx);
-/* NULL until the first dump is through. Borrowed. */
+/* Returns the table (borrowed), or NULL until the first dump is complete. */
 const struct linktab *links_table(const struct links *l);
-/* For each of these IPv4 addresses the interface of this node that has it, whether that can speak or not; 0: none. Needs no
- * struct links, and takes the same time however many addresses the node has. 0 or a negative code. */
+/* For each IPv4 address in @ips, stores in @ret the ifindex of the local interface that has it, or 0.
+ * Interfaces that cannot announce are included. This needs no monitor, and its cost does not depend on how
+ * many addresses the node has. Returns 0 or a negative error code. */
 int links_find_local(unsigned *ret, const struct ip *ips, size_t n) MUST_CHECK;

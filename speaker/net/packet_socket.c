@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One life: OPENING (pool) -> OPEN -> SHUTTING (poll handle closes) -> CLOSING (pool) -> WAITING (timer) -> OPENING.
- * A failure to open goes straight to WAITING. responder_close() may come in every state: it only sets the flag, and the
- * step under way ends in finish() instead of the next one. */
+/* Implements the packet socket as a state machine:
+ *
+ *   OPENING (thread pool) -> OPEN -> STOPPING (poll handle closes) -> CLOSING (thread pool)
+ *   -> BACKOFF (timer) -> OPENING
+ *
+ * A failure to open leads directly to BACKOFF. packet_socket_close() may be called in any state. It sets the
+ * closing flag, and the step in progress then ends in finish_close() instead of starting the next step. */
 #include "speaker/net/packet_socket.h"
 
 #include <errno.h>
@@ -19,12 +23,12 @@
 #include "speaker/net/eth.h"
 #include "speaker/net/ndp.h"
 
-#define BATCH      64 /* frames read before others get their turn */
-#define BATCH_MAX  32 /* sockets opened or closed side by side */
-#define STACK      (256 << 10) /* of a thread that does one of them */
-#define DRAIN_MAX  16 /* one is enough unless a flood goes on */
-#define REVIVALS   5 /* in one second; a socket that needs more is dead */
-#define WAIT_FIRST 1000 /* ms until a failed socket is tried again; doubles */
+#define BATCH      64 /* frames read before returning to the loop */
+#define BATCH_MAX  32 /* sockets opened or closed in parallel in one batch */
+#define STACK      (256 << 10) /* stack size of each thread in a batch */
+#define DRAIN_MAX  16 /* Maximum reads to discard unfiltered frames. One is enough except during a flood. */
+#define REVIVALS   5 /* A socket that needs more recoveries than this in one second is reopened. */
+#define WAIT_FIRST 1000 /* initial delay before a failed socket is retried; doubles each time */
 #define WAIT_MAX   30000
 #define SNAP_ARP   64
 #define SNAP_NDP   NDP_SEEN_MAX
@@ -32,30 +36,31 @@
 enum state { OPENING, OPEN, SHUTTING, CLOSING, WAITING };
 
 struct responder {
-        uv_poll_t
-                poll; /* exists in OPEN and SHUTTING; it and the fields behind it are what every frame needs */
-        pcap_t *pcap; /* the pool's in OPENING and CLOSING, ours else */
-        int fd; /* of pcap, -1 when not OPEN */
+        /* Initialised in states OPEN and STOPPING. This field and the next few are used for every frame. */
+        uv_poll_t poll;
+        pcap_t *pcap; /* Owned by the thread pool in states OPENING and CLOSING, and by the loop otherwise. */
+        int fd; /* pcap's file descriptor; -1 unless OPEN */
         enum state state;
         bool closing, told;
-        bool has_changed; /* the interface, while we opened; the pool's in OPENING */
+        /* The interface changed during the open. Owned by the thread pool in state OPENING. */
+        bool has_changed;
         void (*on_frame)(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns);
         void *ctx;
         void (*on_state)(void *ctx, bool open, const char *words);
         uv_loop_t *loop;
         uv_timer_t timer;
         struct responder_gate *gate;
-        struct responder *next; /* at the gate, or in a batch */
+        struct responder *next; /* next socket in the batcher's queue or in a batch */
         char name[IFNAMSIZ];
-        char open_name[IFNAMSIZ]; /* the pool's copy in OPENING */
+        char open_name[IFNAMSIZ]; /* copy of name for the thread pool in state OPENING */
         unsigned ifindex;
         enum ip_family family;
         uint32_t ring_bytes;
         const struct filter *filter;
         uint64_t wait_ms;
-        uint64_t revived_ms; /* revivals counts those since then */
+        uint64_t revived_ms; /* start of the one-second window that recoveries counts in */
         unsigned revivals, lost_seen;
-        struct err why; /* of the last failure; the pool's in OPENING */
+        struct err why; /* The last failure. Owned by the thread pool in state OPENING. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -94,7 +99,8 @@ static void wait_open(struct responder *r)
         r->wait_ms = MIN(r->wait_ms * 2, (uint64_t)WAIT_MAX);
 }
 
-/* The name may have gone to another interface while we opened by name: ask what the socket is bound to. */
+/* Checks the ifindex that the socket is bound to. libpcap opens by name, and the name may have moved to
+ * another interface meanwhile. */
 static bool bound_right(int fd, unsigned ifindex)
 {
         struct sockaddr_ll at;
@@ -103,7 +109,8 @@ static bool bound_right(int fd, unsigned ifindex)
         return getsockname(fd, (struct sockaddr *)&at, &len) == 0 && at.sll_ifindex == (int)ifindex;
 }
 
-/* It is gone, down or has another name since we were told of it: the news is on the way. */
+/* Returns true if the interface was removed, taken down or renamed since the open was requested. A netlink
+ * notification will follow in that case. */
 static bool has_changed(const struct responder *r, int status)
 {
         char name[IF_NAMESIZE];
@@ -112,7 +119,8 @@ static bool has_changed(const struct responder *r, int status)
                 strcmp(name, r->open_name) != 0;
 }
 
-/* In the pool. Leaves r->pcap, or NULL, r->why and r->has_changed. */
+/* Opens one socket; runs in the thread pool. Sets ps->pcap on success and ps->error on failure, and updates
+ * ps->iface_changed. */
 static void *open_one(void *responder)
 {
         struct responder *r = responder;
@@ -124,8 +132,8 @@ static void *open_one(void *responder)
                 (void)err_set(&r->why, 0, "%s: %s", r->open_name, text);
                 return NULL;
         }
-        (void)pcap_set_snaplen(
-                p, r->family == IP_V4 ? SNAP_ARP : SNAP_NDP); /* setters fail only after activation */
+        /* The setters fail only after activation. */
+        (void)pcap_set_snaplen(p, r->family == IP_V4 ? SNAP_ARP : SNAP_NDP);
         (void)pcap_set_promisc(p, 0);
         (void)pcap_set_immediate_mode(p, 1);
         (void)pcap_set_buffer_size(p, (int)r->ring_bytes);
@@ -158,24 +166,25 @@ static void *close_one(void *responder)
         return NULL;
 }
 
-/* In the pool: all of the list at the same time, each in a thread of its own that lives for this one call. */
+/* Runs @operation on all sockets in @list at the same time, using short-lived threads. Runs in the thread
+ * pool. */
 static void side_by_side(struct responder *list, void *(*one)(void *responder))
 {
         pthread_t threads[BATCH_MAX];
         pthread_attr_t small;
         size_t n = 0;
 
-        (void)pthread_attr_init(&small); /* cannot fail, as the next, on Linux */
+        (void)pthread_attr_init(&small); /* this call and the next cannot fail on Linux */
         (void)pthread_attr_setstacksize(&small, STACK);
         for (struct responder *r = list->next; r; r = r->next) {
                 if (pthread_create(&threads[n], &small, one, r) == 0)
                         n++;
                 else
-                        (void)one(r); /* no thread to be had: it only takes longer */
+                        (void)one(r); /* No thread is available, so run it here, which is only slower. */
         }
         (void)one(list);
         while (n > 0)
-                (void)pthread_join(threads[--n], NULL); /* ours, joined once */
+                (void)pthread_join(threads[--n], NULL); /* cannot fail: each thread is joined once */
         (void)pthread_attr_destroy(&small);
 }
 
@@ -194,7 +203,7 @@ static int attach(int fd, const struct filter *f)
         struct sock_filter v[FILTER_MAX];
         struct sock_fprog prog = { .len = (unsigned short)f->n, .filter = v };
 
-        memcpy(v, f->v, f->n * sizeof(v[0])); /* sock_fprog wants it writable */
+        memcpy(v, f->v, f->n * sizeof(v[0])); /* sock_fprog needs a non-const pointer */
         return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &prog, sizeof(prog)) < 0 ? -errno : 0;
 }
 
@@ -205,8 +214,8 @@ static int attach_some(struct responder *r)
 
         if (e == 0)
                 return 0;
-        filter_all(&all,
-                r->family); /* too big for this kernel's optmem_max: a short one that lets more through */
+        /* The filter is too large for this kernel's optmem_max, so use a short one that accepts more. */
+        filter_all(&all, r->family);
         return attach(r->fd, &all);
 }
 
@@ -221,7 +230,7 @@ static void take_frame(u_char *user, const struct pcap_pkthdr *h, const u_char *
 {
         struct responder *r = (struct responder *)(void *)user;
 
-        if (!r->closing) /* the precision asked for puts nanoseconds into tv_usec */
+        if (!r->closing) /* With nanosecond precision, tv_usec holds nanoseconds. */
                 r->on_frame(r->ctx, frame, h->caplen,
                         (uint64_t)h->ts.tv_sec * 1000000000u + (uint64_t)h->ts.tv_usec);
 }
@@ -244,8 +253,9 @@ static void shut(struct responder *r)
 
 static void on_readable(uv_poll_t *p, int status, int events);
 
-/* libpcap and libuv both stop at the socket error that an interface going down leaves behind. If the socket is still
- * bound it will deliver again when the interface comes up, and frames waiting in the ring are still good. */
+/* Resumes polling after a socket error. An interface that goes down leaves an error on the socket, which
+ * stops both libpcap and libuv. If the socket is still bound, it will deliver again when the interface comes
+ * up, and the frames in the ring buffer are still valid. */
 static bool revive(struct responder *r)
 {
         socklen_t len = sizeof(int);
@@ -255,7 +265,7 @@ static bool revive(struct responder *r)
                 r->revived_ms = uv_now(r->loop);
                 r->revivals = 0;
         }
-        (void)getsockopt(r->fd, SOL_SOCKET, SO_ERROR, &code, &len); /* reading clears it */
+        (void)getsockopt(r->fd, SOL_SOCKET, SO_ERROR, &code, &len); /* reading SO_ERROR clears the error */
         if (++r->revivals > REVIVALS || (code != 0 && code != ENETDOWN) || !bound_right(r->fd, r->ifindex))
                 return false;
         return uv_poll_start(&r->poll, UV_READABLE, on_readable) == 0;
@@ -308,7 +318,8 @@ static void opened(struct responder *r)
                 return;
         }
         r->fd = -1;
-        is_news = r->has_changed && r->wait_ms == WAIT_FIRST; /* a second time it is a fault */
+        /* A first failure is expected if the interface changed. A second failure is reported. */
+        is_news = r->has_changed && r->wait_ms == WAIT_FIRST;
         if (r->pcap)
                 start_close(r);
         else
@@ -340,7 +351,7 @@ static void after_open(uv_work_t *w, int status)
         struct responder_batch *b = container_of(w, struct responder_batch, work);
         struct responder *list = TAKE(b->list);
 
-        (void)status; /* never cancelled */
+        (void)status; /* the work is never cancelled */
         pass_gate(b->gate);
         while (list)
                 opened(gate_take(&list));
@@ -363,7 +374,7 @@ static void after_close(uv_work_t *w, int status)
         }
 }
 
-/* As many of those waiting as fit. */
+/* Moves as many sockets from @waiting into the batch as fit. */
 static void fill(struct responder_batch *b, struct responder_gate *g, struct responder **waiting)
 {
         unsigned n = 0;
@@ -372,7 +383,7 @@ static void fill(struct responder_batch *b, struct responder_gate *g, struct res
         while (*waiting && n < BATCH_MAX) {
                 struct responder *r = gate_take(waiting);
 
-                if (waiting == &g->opens && r->closing) { /* it had no socket yet */
+                if (waiting == &g->opens && r->closing) { /* The socket was closed before it was opened. */
                         finish(r);
                         continue;
                 }
@@ -387,7 +398,7 @@ static void pass_gate(struct responder_gate *g)
         for (unsigned i = 0; i < RESPONDER_BATCHES; i++) {
                 struct responder_batch *open = &g->opening[i], *close = &g->closing[i];
 
-                /* uv_queue_work() fails only without a function. */
+                /* uv_queue_work() fails only if the work callback is NULL. */
                 if (!open->list && g->opens) {
                         fill(open, g, &g->opens);
                         if (open->list)
@@ -423,7 +434,8 @@ int responder_new(struct responder **ret, uv_loop_t *loop, const struct responde
         r->loop = loop;
         r->gate = conf->gate;
         r->fd = -1;
-        (void)snprintf(r->name, sizeof(r->name), "%s", conf->name); /* names are shorter by definition */
+        /* An interface name always fits into IFNAMSIZ. */
+        (void)snprintf(r->name, sizeof(r->name), "%s", conf->name);
         r->ifindex = conf->ifindex;
         r->family = conf->family;
         r->ring_bytes = conf->ring_bytes;
@@ -453,7 +465,8 @@ void responder_close(struct responder *r, void (*closed)(void *ctx), void *ctx)
 
 bool responder_is_forbidden(void)
 {
-        int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0); /* of no protocol: it receives nothing */
+        /* with protocol 0 the socket receives nothing */
+        int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
 
         if (fd < 0)
                 return errno == EPERM || errno == EACCES;
@@ -475,7 +488,7 @@ void responder_filter(struct responder *r, const struct filter *f)
 {
         r->filter = f;
         if (r->state == OPEN && !r->closing && attach_some(r) < 0)
-                shut(r); /* the old program does not know the new addresses */
+                shut(r); /* Reopen the socket, because the old filter does not match the new addresses. */
 }
 
 int responder_send(struct responder *r, const uint8_t *frame, size_t len)

@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* responder - one packet socket: the frames of one family on one interface, through libpcap (immediate mode, not
- * promiscuous), and a way to send.
+/* packet_socket - receives and sends the ARP or NDP frames of one interface. It uses libpcap in immediate
+ * mode, without promiscuous mode.
  *
- * The kernel needs 10-30 ms to set up or take down a capture ring (it waits for all CPUs to pass by), so both are done in
- * libuv's thread pool and the loop goes on answering. Those who wait together go on together, so a gate gathers what comes
- * meanwhile into batches: hundreds of sockets take tenths of a second, and never more than a few threads of the pool, which
- * others need. A socket that cannot be opened is tried again, 1 s up to
- * 30 s later; one that dies is closed and opened again. An interface that goes down and up again keeps its socket.
+ * The kernel needs 10-30 ms to set up or tear down a capture ring buffer, because it waits for an RCU grace
+ * period. Both operations therefore run in libuv's thread pool while the loop keeps answering. Concurrent
+ * operations share one wait, so a batcher groups pending sockets into batches. Hundreds of sockets then take
+ * a few tenths of a second and occupy only a few pool threads, which other work also needs.
  *
- * What arrives has passed a kernel filter; see filter.h. Frames that came before the filter was in place are thrown
- * away, since only the kernel can tell a frame of another VLAN from an untagged one. */
+ * A socket that cannot be opened is retried after 1 to 30 s. A socket that fails later is closed and
+ * reopened. An interface that goes down and up again keeps its socket.
+ *
+ * Every delivered frame has passed a kernel filter (see bpf.h). Frames that arrived before the filter was
+ * attached are discarded, because only the kernel can distinguish a frame of another VLAN from an untagged
+ * frame. */
 #include <uv.h>
 
 #include "common/base/ip.h"
@@ -18,48 +21,56 @@
 
 struct responder;
 
-#define RESPONDER_BATCHES 2 /* at a time, of each kind; libuv's pool has four threads */
+/* Concurrent open batches, and likewise close batches. libuv's pool has four threads. */
+#define RESPONDER_BATCHES 2
 
 struct responder_batch {
         uv_work_t work;
         struct responder_gate *gate;
-        struct responder *list; /* NULL: idle */
+        struct responder *list; /* the sockets in this batch; NULL: the batch is idle */
 };
 
-struct responder_gate { /* shared by all responders of a loop, which it outlives; zero-initialised */
-        struct responder *opens, *closes; /* waiting, first come first */
+/* Shared by all packet sockets of a loop, and must outlive them. Initialise it to zero. */
+struct responder_gate {
+        struct responder *opens, *closes; /* FIFO queues of sockets waiting for a batch */
         struct responder_batch opening[RESPONDER_BATCHES], closing[RESPONDER_BATCHES];
 };
 
 struct responder_conf {
         struct responder_gate *gate;
-        const char *name; /* of the interface; copied */
+        const char *name; /* interface name; copied */
         unsigned ifindex;
         enum ip_family family;
-        uint32_t ring_bytes; /* of the capture ring */
-        const struct filter
-                *filter; /* borrowed until replaced by responder_filter() or the responder is closed */
-        /* A frame, and when the kernel received it (nanoseconds since 1970). */
+        uint32_t ring_bytes; /* size of the capture ring buffer */
+        /* Borrowed until packet_socket_set_filter() replaces it or the socket is closed. */
+        const struct filter *filter;
+        /* Called for each frame. @at_ns is the kernel's receive time in nanoseconds since the Unix epoch. */
         void (*on_frame)(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns);
-        /* After every change. Open: true. It died and will be opened again: false, no words. It could not be opened
-         * and will be tried again: false with words, once for a run of failures; where the interface went or changed
-         * meanwhile, from the second failure on. */
+        /* Called after every state change:
+         * - The socket is open: @open is true.
+         * - The socket failed and will be reopened: @open is false and @error is NULL.
+         * - The socket could not be opened and will be retried: @open is false and @error is set. This is
+         *   reported once per series of failures. The first failure is not reported if the interface was
+         *   removed or changed meanwhile. */
         void (*on_state)(void *ctx, bool open, const char *words);
         void *ctx;
 };
 
-/* Starts opening; never calls back synchronously. 0 or -ENOMEM. */
+/* Starts opening the socket. Callbacks never run inside this call. Returns 0 or -ENOMEM. */
 int responder_new(struct responder **ret, uv_loop_t *loop, const struct responder_conf *conf) MUST_CHECK;
 void responder_close(struct responder *r, void (*closed)(void *ctx), void *ctx);
 
-/* The interface's name now; the socket stays as it is. */
+/* Records the interface's new name. An open socket is not affected. */
 void responder_rename(struct responder *r, const char *name);
 bool responder_is_open(const struct responder *r);
-/* Another program from now on, swapped without losing a frame. */
+/* Replaces the filter without losing a frame. */
 void responder_filter(struct responder *r, const struct filter *f);
-/* 0 or -errno: -ENOTCONN (not open), -ENETDOWN, -ENOBUFS, -EAGAIN and what else send(2) says. Never blocks. */
+/* Sends a frame without blocking. Returns 0, -ENOTCONN if the socket is not open, or an error of send(2) such
+ * as -ENETDOWN, -ENOBUFS or -EAGAIN. */
 int responder_send(struct responder *r, const uint8_t *frame, size_t len);
-/* Frames the kernel could not put into the ring, since the last call. */
+/* Returns the number of frames that the kernel dropped since the last call because the ring buffer was
+ * full. */
 unsigned responder_lost(struct responder *r);
-/* This process will never get a packet socket. Takes some milliseconds: for its start. */
+/* Returns true if this process lacks permission to open packet sockets. The check takes a few milliseconds,
+ * so use it at startup only. */
 bool responder_is_forbidden(void);

@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements the per-sender rate limit as a set-associative table of token buckets. Pure: no I/O, clock or
+ * logging. */
 #include "speaker/net/ratelimit.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define ROWS 256 /* a power of two */
+#define ROWS 256 /* must be a power of two */
 #define WAYS 4
 
 struct bucket {
-        uint64_t mac; /* 0: free */
+        uint64_t mac; /* 0: the bucket is unused */
         uint64_t heard_ms;
-        uint64_t millis; /* thousandths of a request */
+        uint64_t millis; /* in thousandths of a request */
 };
 
 struct limit {
@@ -59,7 +60,8 @@ static struct bucket *bucket_of(struct limit *l, uint64_t mac, uint64_t now_ms)
 
 bool limit_ok(struct limit *l, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        uint64_t full = (uint64_t)l->rate_s * 1000, key = 1; /* never 0 */
+        /* The leading 1 keeps the key from being 0, which marks an unused bucket. */
+        uint64_t full = (uint64_t)l->rate_s * 1000, key = 1;
         struct bucket *b;
 
         for (unsigned i = 0; i < 6; i++)

@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* limit - how many requests one sender gets answered: a token bucket for each hardware address, in a table of fixed
- * size. Pure.
+/* ratelimit - limits how many requests from one sender are answered, with a token bucket per MAC address in a
+ * fixed-size table. Pure: no I/O, clock or logging.
  *
- * A sender may use a whole second's worth at once, so over any time of t seconds it gets at most rate * (t + 1). When
- * the table's row for a new sender is full, the one heard longest ago is forgotten. A flood with ever new addresses is
- * not slowed down by this: it also cannot push out a sender's bucket to that sender's harm, since a forgotten sender
- * starts with a full one. */
+ * A sender may use one second's worth of tokens at once, so it gets at most rate * (t + 1) replies in any t
+ * seconds. If the table row for a new sender is full, the least recently seen sender is evicted. A flood from
+ * ever-changing addresses is therefore not limited. It cannot harm other senders either, because an evicted
+ * sender restarts with a full bucket. */
 #include "common/base/base.h"
 
 struct limit;
 
-/* @salt: any random number, so that nobody can choose addresses that share a row. 0, -EINVAL (rate 0) or -ENOMEM. */
+/* @salt is a random number that keeps an attacker from choosing addresses that share a row. Returns 0,
+ * -EINVAL if @rate_s is 0, or -ENOMEM. */
 int limit_new(struct limit **ret, uint32_t rate_s, uint64_t salt) MUST_CHECK;
 struct limit *limit_free(struct limit *l);
 DEFINE_CLEANUP(struct limit, limit_free);
 
-/* Takes one token of @mac's bucket; false: it is empty. @now_ms is monotonic. */
+/* Takes one token from the bucket of @mac. Returns false if the bucket is empty. @now_ms is monotonic. */
 bool limit_ok(struct limit *l, const uint8_t mac[static 6], uint64_t now_ms);

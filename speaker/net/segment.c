@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. Pairs are few (a node has a handful of LAN interfaces), so a plain list and a small walk do. */
+/* Implements LAN segment tracking. A node has only a few LAN interfaces, so an array of pairs and linear
+ * scans are enough. Pure: no I/O, clock or logging. */
 #include "speaker/net/segment.h"
 
 #include <errno.h>
@@ -8,10 +9,10 @@
 
 struct pair {
         unsigned from, on;
-        unsigned label; /* equal for all pairs of one LAN: the lowest index on it */
-        bool stacked; /* known, not learnt */
-        unsigned missed; /* announcements from @from since @on last heard one */
-        uint64_t missed_ms; /* when the first of them was sent */
+        unsigned label; /* Identifies the LAN by its lowest ifindex; equal for all pairs on that LAN. */
+        bool stacked; /* known from interface stacking, not learned from frames */
+        unsigned missed; /* announcements sent on `from` since `on` last received one */
+        uint64_t missed_ms; /* when the first of the missed announcements was sent */
 };
 
 struct segment {
@@ -40,7 +41,8 @@ static bool touch(const struct pair *x, const struct pair *y)
         return x->from == y->from || x->from == y->on || x->on == y->from || x->on == y->on;
 }
 
-/* After every change: lets the lowest index run along pairs that touch, until nothing moves. */
+/* Recomputes the labels after a change, by propagating the lowest ifindex across pairs that share an
+ * interface until no label changes. */
 static void label_all(struct segment *s)
 {
         bool moved = true;
@@ -93,8 +95,8 @@ bool segment_stacked(struct segment *s, unsigned upper, unsigned lower)
         return add(s, (struct pair){ .from = upper, .on = lower, .stacked = true });
 }
 
-/* What @on heard of @from, and the other way round: of two on one LAN only one speaks, so nothing would ever show that the
- * other is not heard any more. */
+/* Removes a learned pair in both directions. Only one of two interfaces on a LAN sends, so the reverse pair
+ * would never expire on its own. */
 static void forget(struct segment *s, unsigned from, unsigned on)
 {
         for (size_t i = s->n; i-- > 0;)
@@ -104,7 +106,7 @@ static void forget(struct segment *s, unsigned from, unsigned on)
                         s->v[i] = s->v[--s->n];
 }
 
-/* A pair from @from of which too much was missed; NULL: none. */
+/* Returns a pair with sender @from that has missed too many announcements, or NULL. */
 static const struct pair *overdue(const struct segment *s, unsigned from, uint64_t now_ms)
 {
         for (size_t i = 0; i < s->n; i++)
