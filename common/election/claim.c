@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements claim.h: derives the election input of a Service from its status, annotations and
+ * EndpointSlices. */
 #include "common/election/claim.h"
 
 enum elect_reason claim_addresses(
@@ -17,7 +19,7 @@ enum elect_reason claim_addresses(
         for (size_t i = 0; i < s->n_ingress; i++) {
                 bool seen = false;
 
-                if (!*s->ingress[i].ip) /* a host name, which is somebody else's to serve */
+                if (!*s->ingress[i].ip) /* An entry with only a hostname belongs to another load balancer. */
                         continue;
                 if (ip_parse(&ips[n], s->ingress[i].ip) < 0)
                         return ELECT_INVALID_IP;
@@ -81,7 +83,7 @@ const struct cluster_pool *claim_pool(
 
                 is_given |= name != NULL;
                 if (named && (!broken || named < broken))
-                        broken = named; /* the oldest, as every speaker finds */
+                        broken = named; /* Pick the oldest pool, so that all speakers agree. */
         }
         if (is_node && !is_given)
                 return NULL;

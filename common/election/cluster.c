@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cluster - Pure. What a kubelet reports about its Node every few minutes, and the controller's counters in a
- * pool's status, are no change here: only labels, conditions and specs that an election reads are. */
+/* Implements cluster.h. Pure: no I/O, clock or logging.
+ *
+ * An update marks the tables as changed only if it affects labels, conditions or specs that an election
+ * reads. The kubelet's periodic Node status updates and the counters that the controller writes to a pool's
+ * status therefore cause no rebuild. */
 #include "common/election/cluster.h"
 
 #include <errno.h>
@@ -11,27 +14,31 @@
 #include "common/base/table.h"
 
 #define FORMER_MS 10000
-#define FORMER_MAX \
-        20000 /* ranges of them: of large pools that change all the time the newest versions count */
+/* Limit on the total number of ranges in old pool versions. If large pools change often, only their most
+ * recent versions are kept. */
+#define FORMER_MAX 20000
 
-struct item { /* a pool or an advertisement */
-        UT_hash_handle hh; /* by name */
-        const struct object *o; /* the newest */
-        struct object *good; /* of an advertisement with an error: the version before it, kept; else NULL */
-        const struct object *used; /* good, or o */
-        uint64_t
-                gone_ms; /* of an advertisement that the API no longer has: when it stops counting. 0: it is there */
+struct item { /* An IPAddressPool or an L2Advertisement. */
+        UT_hash_handle hh; /* Keyed by name. */
+        const struct object *o; /* The most recently received version. */
+        /* Reference to the last valid version of an L2Advertisement that is now invalid or deleted; otherwise
+         * NULL. */
+        struct object *good;
+        const struct object *used; /* The version in effect: last_valid if set, otherwise latest. */
+        /* Time at which a deleted L2Advertisement stops being used; 0 if the object still exists. */
+        uint64_t gone_ms;
         char name[];
 };
 
-struct former { /* a pool as it was */
+struct former { /* A previous version of a pool that was changed or deleted. */
         TAILQ_ENTRY(former) next;
         struct object *kept;
         const struct object *o;
         uint64_t until_ms;
 };
 
-struct known_node { /* owns what it knows, since it outlives the object by the hold */
+/* A Node. The entry owns copies of all its data, because it outlives the Node object by the grace period. */
+struct known_node {
         UT_hash_handle hh;
         struct arena *arena;
         const char *name;
@@ -39,14 +46,14 @@ struct known_node { /* owns what it knows, since it outlives the object by the h
         struct ip *addresses;
         size_t n_addresses;
         bool network_unavailable, excluded, unready;
-        bool gone; /* the API no longer has it */
-        uint64_t gone_ms; /* when it then stops counting */
-        size_t index; /* in the tables */
+        bool gone; /* The Node was deleted from the API server. */
+        uint64_t gone_ms; /* Time at which a deleted Node is removed from the tables. */
+        size_t index; /* Index in cluster_tables.nodes. */
 };
 
 struct cluster_range {
         struct ip_range range;
-        struct ip reach; /* the largest last address of this and all ranges before it */
+        struct ip reach; /* The highest last IP of this range and all ranges sorted before it. */
         size_t pool;
 };
 
@@ -57,7 +64,8 @@ struct cluster {
         bool ignore_exclude, changed;
         struct known_node *nodes;
         struct item *pools, *ads;
-        TAILQ_HEAD(formers, former) former; /* newest first: what covered an address last counts */
+        /* Newest first, so that the version that most recently contained an IP takes precedence. */
+        TAILQ_HEAD(formers, former) former;
         size_t n_former, n_former_ranges;
         struct cluster_tables t;
 };
@@ -139,7 +147,7 @@ struct cluster *cluster_free(struct cluster *c)
         return NULL;
 }
 
-/* ---- what is fed ---- */
+/* ---- Applying object updates ---- */
 
 static bool labels_equal(const struct kv_list *a, const struct kv_list *b)
 {
@@ -151,7 +159,8 @@ static bool labels_equal(const struct kv_list *a, const struct kv_list *b)
         return true;
 }
 
-/* The generation counts changes of the spec; labels do not move it. */
+/* metadata.generation changes with the spec but not with the labels, so the labels are compared
+ * separately. */
 static bool spec_is_same(const struct object *a, const struct object *b)
 {
         return a->generation != 0 && a->generation == b->generation && strcmp(a->uid, b->uid) == 0 &&
@@ -163,8 +172,8 @@ static bool is_bad_ad(const struct cluster *c, struct item *const *all, const st
         return all == &c->ads && (l2adv_of(o)->error || l2adv_of(o)->is_cut);
 }
 
-/* A mistake while editing an advertisement shall not silence what it announces: until it is mended the last good version
- * counts. */
+/* Replaces the object of @entry with @cur. If an edit makes an L2Advertisement invalid, its last valid
+ * version stays in effect until the error is fixed, so that a typo does not stop announcements. */
 static void replace(struct cluster *c, struct item *const *all, struct item *it, const struct object *now)
 {
         bool same = strcmp(it->used->uid, now->uid) == 0;
@@ -212,8 +221,9 @@ static int feed_item(struct cluster *c, struct item **all, const struct object *
         return 0;
 }
 
-/* Its Services keep their addresses until another pool covers them, or the controller has moved them. No memory: they are
- * silent for that long. */
+/* Keeps the previous version of a pool for OLD_POOL_GRACE_MS. Its Services keep their IPs until another pool
+ * contains those IPs or the controller reassigns them. If memory allocation fails, the IPs are not announced
+ * during that time. */
 static void remember(struct cluster *c, const struct object *old, uint64_t now_ms)
 {
         struct former *f = pool_of(old)->n_ranges > 0 ? malloc(sizeof(*f)) : NULL;
@@ -235,7 +245,8 @@ int cluster_pool(struct cluster *c, const struct object *old, const struct objec
         return feed_item(c, &c->pools, old, now);
 }
 
-/* Those that the API no longer has; @due_ms UINT64_MAX: all of them. */
+/* Removes the deleted L2Advertisements that expire at or before @due_ms. UINT64_MAX removes all deleted
+ * ones. */
 static void drop_gone_ads(struct cluster *c, uint64_t due_ms)
 {
         struct item *it, *after;
@@ -253,7 +264,9 @@ int cluster_ad(struct cluster *c, const struct object *old, const struct object 
         struct item *it;
 
         HASH_FIND_STR(c->ads, (now ? now : old)->name, it);
-        if (now && !it) /* another one: what is gone was not deleted to be made again */
+        /* A new name has appeared, so the deleted L2Advertisements were replaced and will not be
+         * re-created. */
+        if (now && !it)
                 drop_gone_ads(c, UINT64_MAX);
         if (now || !it || c->hold_ms == 0)
                 return feed_item(c, &c->ads, old, now);
@@ -316,7 +329,8 @@ static int node_new(struct known_node **ret, const struct node *from)
         return 0;
 }
 
-/* With a ring nobody asks what the kubelet has to say. */
+/* Returns true if no Node field that an election reads has changed. The Ready condition is ignored when
+ * memberlist provides liveness. */
 static bool node_is_same(const struct cluster *c, const struct known_node *n, const struct node *now)
 {
         return (c->members->has || n->unready == now->unready) &&
@@ -392,7 +406,7 @@ void cluster_expire(struct cluster *c, uint64_t now_ms)
                 former_drop(c);
 }
 
-/* ---- what is built from it ---- */
+/* ---- Building the tables ---- */
 
 static int by_name(const void *a, const void *b)
 {
@@ -417,7 +431,7 @@ static int by_age(const void *a, const void *b)
         return strcmp(x->name, y->name);
 }
 
-/* The nodes by name, in @t and in @ret. */
+/* Fills t->nodes, sorted by name, and returns the node entries in the same order in @ret. */
 static int build_nodes(struct cluster *c, struct cluster_tables *t, struct known_node ***ret)
 {
         size_t n = HASH_COUNT(c->nodes), i = 0;
@@ -470,7 +484,7 @@ static int build_own(struct cluster_tables *t, struct known_node *const *nodes)
 
 static int64_t score_of(const struct l2adv *ad, const struct kv_list *labels)
 {
-        uint64_t sum = 0; /* wraps, as MetalLB's does */
+        uint64_t sum = 0; /* The sum wraps around on overflow, as it does in MetalLB. */
 
         for (size_t i = 0; i < ad->n_preferences; i++)
                 if (selector_matches(ad->preferences[i].nodes, labels))
@@ -504,7 +518,7 @@ static int build_ad(struct cluster_ad *ret, struct cluster_tables *t, struct kno
         return 0;
 }
 
-/* The advertisements that may be used, by name. */
+/* Builds the list of usable L2Advertisements, sorted by name. */
 static int build_ads(struct cluster *c, struct cluster_tables *t, struct known_node *const *nodes,
         struct cluster_ad **ret, size_t *ret_n)
 {
@@ -611,7 +625,7 @@ int cluster_build(struct cluster *c)
         arena_free(c->t.arena);
         c->t = t;
         c->changed = false;
-        (void)TAKE(arena); /* the tables own it now */
+        (void)TAKE(arena); /* The tables now own the arena. */
         return 0;
 }
 
@@ -620,7 +634,9 @@ const struct cluster_tables *cluster_tables(const struct cluster *c)
         return &c->t;
 }
 
-/* The older pool counts; but of two that are there with the same range, as while one is renamed, the one that is advertised. */
+/* Returns true if range @a takes precedence over range @b. The older pool normally wins. If two current pools
+ * have an identical range, as they do while a pool is being renamed, the pool that has an L2Advertisement
+ * wins. */
 static bool counts_before(
         const struct cluster_tables *t, const struct cluster_range *a, const struct cluster_range *b)
 {
@@ -637,7 +653,7 @@ const struct cluster_pool *cluster_pool_of(const struct cluster *c, const struct
         const struct cluster_range *ranges = c->t.ranges, *best = NULL;
         size_t lo = 0, hi = c->t.n_ranges;
 
-        while (lo < hi) { /* the first range that starts behind @ip */
+        while (lo < hi) { /* Binary search for the first range that starts after @ip. */
                 size_t mid = lo + (hi - lo) / 2;
 
                 if (ip_cmp(&ranges[mid].range.first, ip) <= 0)

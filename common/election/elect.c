@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* elect - Pure. One linear pass decides who is able, a second one hashes only those that can still win.
- * Digests are kept in the places, so that ranking everybody later hashes nobody twice. */
+/* Implements elect.h. Pure: no I/O, clock or logging.
+ *
+ * A first linear pass finds the eligible nodes. A second pass hashes only the nodes that can still win.
+ * Digests are cached in the per-node results, so that ranking all nodes later does not hash any node
+ * twice. */
 #include "common/election/elect.h"
 
 #include <errno.h>
@@ -9,7 +12,7 @@
 #include <string.h>
 
 struct elect {
-        EVP_MD *sha256; /* fetched once: the implicit fetch costs more than the digest */
+        EVP_MD *sha256; /* Fetched once, because OpenSSL's implicit fetch costs more than the digest. */
         EVP_MD_CTX *ctx;
 };
 
@@ -114,7 +117,8 @@ enum elect_reason elect_claim_reason(const struct elect_claim *c)
         return c->n_ads > 0 ? ELECT_ANNOUNCED : ELECT_NO_ADVERTISEMENT;
 }
 
-/* What keeps node @i from serving this claim, and its score. Sums wrap, as they do in MetalLB. */
+/* Returns the status that prevents node @i from serving the claim, or ELECT_ELIGIBLE, and computes the node's
+ * score. The score wraps around on overflow, as it does in MetalLB. */
 static enum elect_why claim_node(const struct elect_claim *c, size_t i, int64_t *ret_score)
 {
         bool covered = false;
@@ -142,7 +146,8 @@ enum elect_why elect_node_refusal(const struct elect_node *node)
         return node->excluded ? ELECT_EXCLUDED : ELECT_RUNNER_UP;
 }
 
-/* The node alone, then the claims that take part. @n_taking is their number. */
+/* Evaluates node @i, first on its own properties and then against each claim that takes part in the election.
+ * @n_active_claims is the number of such claims. */
 static struct elect_place place_node(const struct elect_input *in, size_t i, size_t n_taking)
 {
         const struct elect_node *node = &in->nodes[i];
@@ -160,7 +165,8 @@ static struct elect_place place_node(const struct elect_input *in, size_t i, siz
                         p.serves++;
                         p.score = MAX(p.score, score);
                 } else {
-                        refusal = MAX(refusal, why); /* of several, the one that is asked last */
+                        /* If claims fail for different reasons, report the check that comes last. */
+                        refusal = MAX(refusal, why);
                 }
         }
         if (p.serves == 0)
@@ -188,7 +194,8 @@ static int hash_place(struct elect *e, const struct elect_input *in, size_t i, s
         return 0;
 }
 
-/* Nobody takes part: of several reasons always the same one, whatever the order of claims. */
+/* Returns the reason to report when no claim takes part. Taking the highest enum value makes the result
+ * independent of the order of the claims. */
 static enum elect_reason common_refusal(const struct elect_input *in)
 {
         enum elect_reason r = ELECT_ANNOUNCED;
@@ -198,7 +205,7 @@ static enum elect_reason common_refusal(const struct elect_input *in)
         return r == ELECT_ANNOUNCED ? ELECT_NO_IP : r;
 }
 
-/* Leaves out those that are only able while nobody else is. */
+/* Marks the last-resort nodes as ELECT_NOT_READY if any other node is eligible. */
 static void leave_last(const struct elect_input *in, struct elect_place *places)
 {
         bool others = false;
@@ -210,7 +217,8 @@ static void leave_last(const struct elect_input *in, struct elect_place *places)
                         places[i].why = ELECT_NOT_READY;
 }
 
-/* Of the able nodes keeps those that serve the most claims; finds the best score and how many have it. */
+/* Keeps only the eligible nodes that serve the most claims, and returns their number. Also returns the
+ * highest score and the number of candidates that have it. */
 static size_t narrow(struct elect_place *places, size_t n, int64_t *ret_score, size_t *ret_best)
 {
         size_t n_candidates = 0;
@@ -254,7 +262,7 @@ int elect_run(
         for (size_t i = 0; i < in->n_nodes; i++) {
                 if (places[i].why != ELECT_RUNNER_UP || places[i].score != score)
                         continue;
-                if (n_best > 1) { /* a single one wins without a digest */
+                if (n_best > 1) { /* A node that alone has the highest score wins without hashing. */
                         r = hash_place(e, in, i, &places[i]);
                         if (r < 0)
                                 return r;
@@ -282,7 +290,8 @@ static int by_order(const void *a, const void *b)
         return memcmp(x->digest, y->digest, sizeof(x->digest));
 }
 
-/* The first in order of those that are not in @line yet; SIZE_MAX: none. Equal scores need digests. */
+/* Finds the best candidate that is not yet in @list, or SIZE_MAX if none is left. Digests break ties between
+ * equal scores. */
 static int next_in_line(struct elect *e, const struct elect_input *in, struct elect_place *places,
         const size_t *line, size_t n_line, size_t *ret)
 {

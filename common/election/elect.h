@@ -1,76 +1,83 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* elect - which node announces one address, and why every other node does not. Pure.
+/* elect - decides which node announces an IP, and why each other node does not. Pure: no I/O, clock or
+ * logging.
  *
- * The unit of an election is an address, not a Service: all Services that hold the address are its claims
- * and are decided together, so that two nodes never answer for it. The order of candidates is MetalLB's:
- * score descending, then SHA-256 of "<node>#<address>" ascending. With one claim, or with claims that agree,
- * candidates and winner are the same as there. Where claims differ (another namespace's endpoints under
- * policy Local, say), those nodes are candidates that serve the most claims.
+ * An election is held per IP, not per Service. Every Service that has the IP is a "claim", and all claims are
+ * decided together, so that two nodes never reply for the same IP.
  *
- * The result is one record for events, status, metrics, logs and the command-line tool. It does not depend on
- * the order of nodes, claims or advertisements, and removing a node that is not chosen does not move it. */
+ * Candidates are ordered as in MetalLB: by score descending, then by the SHA-256 of "<node>#<address>"
+ * ascending. With one claim, or with claims that agree, the candidates and the winner are the same as in
+ * MetalLB. If the claims differ (for example, Services in different namespaces with externalTrafficPolicy
+ * Local and different endpoints), the candidates are the nodes that can serve the most claims.
+ *
+ * Events, status, metrics, logs and the CLI all use the same result. The result does not depend on the order
+ * of nodes, claims or L2Advertisements, and removing a node other than the winner does not move the IP. */
 #include "common/base/base.h"
 #include "common/base/err.h"
 
-/* Why an address, or one Service's part in it, is or is not announced. */
+/* Why an IP, or one Service's claim on an IP, is or is not announced. */
 enum elect_reason {
-        ELECT_ANNOUNCED, /* somebody is chosen; for one claim: it takes part */
-        ELECT_NOT_OWNER, /* another node is chosen */
+        ELECT_ANNOUNCED, /* A node was elected. For a single claim: the claim takes part in the election. */
+        ELECT_NOT_OWNER, /* Another node was elected. */
         ELECT_SERVICE_DELETED,
-        ELECT_NOT_LOAD_BALANCER, /* spec.type */
-        ELECT_OTHER_CLASS, /* spec.loadBalancerClass is not ours */
-        ELECT_NO_IP, /* status.loadBalancer.ingress is empty */
-        ELECT_IP_CHANGED, /* the Service holds another address now */
-        ELECT_INVALID_IP, /* an ingress entry is no address */
-        ELECT_IP_NOT_ALLOWED, /* no pool holds the address, or it is a node's own */
-        ELECT_NO_ENDPOINTS, /* the Service has no usable endpoint */
-        ELECT_SHARED_WITH_SELECTOR, /* sharing annotation, and an advertisement with serviceSelectors */
-        ELECT_NO_ADVERTISEMENT, /* none serves this pool and Service */
-        ELECT_NO_CANDIDATE, /* every node has a reason of its own */
-        ELECT_NOT_COVERED_HERE, /* no advertisement of it selects the asking node */
-        /* Chosen, but nobody can hear this node: */
-        ELECT_NO_INTERFACE, /* it has none of the interfaces that the address may be announced on */
-        ELECT_NO_CARRIER, /* none of them has a carrier */
-        ELECT_NO_SOCKET, /* a packet socket cannot be had there */
-        ELECT_CONFLICT, /* chosen, but a host that is no node has the address */
+        ELECT_NOT_LOAD_BALANCER, /* spec.type is not LoadBalancer. */
+        ELECT_OTHER_CLASS, /* This installation does not handle the spec.loadBalancerClass. */
+        ELECT_NO_IP, /* status.loadBalancer.ingress has no IP. */
+        ELECT_IP_CHANGED, /* The Service now has a different IP. */
+        ELECT_INVALID_IP, /* An ingress entry is not a valid IP. */
+        ELECT_IP_NOT_ALLOWED, /* No pool contains the IP, or it is a node's own IP. */
+        ELECT_NO_ENDPOINTS, /* The Service has no usable endpoint. */
+        /* The Service has the allow-shared-ip annotation, and one of its L2Advertisements has
+         * serviceSelectors. */
+        ELECT_SHARED_WITH_SELECTOR,
+        ELECT_NO_ADVERTISEMENT, /* No L2Advertisement selects both this pool and this Service. */
+        ELECT_NO_CANDIDATE, /* No node is eligible; each node has its own elect_node_status. */
+        ELECT_NOT_COVERED_HERE, /* None of the applicable L2Advertisements selects the local node. */
+        /* In the next three cases the local node was elected but cannot reach the network. */
+        ELECT_NO_INTERFACE, /* The node has none of the interfaces allowed for the IP. */
+        ELECT_NO_CARRIER, /* None of the allowed interfaces has a carrier. */
+        ELECT_NO_SOCKET, /* No packet socket can be opened on the allowed interfaces. */
+        ELECT_CONFLICT, /* The local node was elected, but a foreign host uses the IP. */
         ELECT_N_REASONS,
 };
-/* One word for metrics: "noEndpoints". Static. */
+/* Returns the reason as a metric label value, such as "noEndpoints". The string is static. */
 const char *elect_reason_name(enum elect_reason r);
-/* MetalLB's word for it in its log line of a withdrawal: "notOwner", "ipNotAllowed", ... Static. */
+/* Returns the reason that MetalLB logs when it withdraws an announcement, such as "notOwner" or
+ * "ipNotAllowed". The string is static. */
 const char *elect_reason_metallb(enum elect_reason r);
-/* Half a sentence for a human. Static. */
+/* Returns a human-readable clause that describes the reason. The string is static. */
 const char *elect_reason_words(enum elect_reason r);
 
-/* What one node is to one address. */
+/* The status of one node in the election for one IP. */
 enum elect_why {
         ELECT_CHOSEN,
-        ELECT_RUNNER_UP, /* able, but ordered behind the chosen one */
-        ELECT_NO_SPEAKER, /* no living speaker is known on it */
-        ELECT_NETWORK_UNAVAILABLE, /* Node condition NetworkUnavailable is True */
-        ELECT_EXCLUDED, /* label node.kubernetes.io/exclude-from-external-load-balancers */
-        ELECT_NOT_COVERED, /* no advertisement of the address selects it */
-        ELECT_NO_LOCAL_ENDPOINT, /* policy Local, and no usable endpoint on it */
-        ELECT_SERVES_FEWER, /* other nodes serve more of the Services that share the address */
-        ELECT_NOT_READY, /* elect_node.last, and others are able */
-        ELECT_NOT_ASKED, /* able, but the address is not announced at all: see the reason */
+        ELECT_RUNNER_UP, /* The node could announce the IP but ranks below the chosen node. */
+        ELECT_NO_SPEAKER, /* No live speaker is known on the node. */
+        ELECT_NETWORK_UNAVAILABLE, /* The Node condition NetworkUnavailable is True. */
+        ELECT_EXCLUDED, /* The node has the label node.kubernetes.io/exclude-from-external-load-balancers. */
+        ELECT_NOT_COVERED, /* No L2Advertisement for the IP selects the node. */
+        ELECT_NO_LOCAL_ENDPOINT, /* externalTrafficPolicy is Local and the node has no usable endpoint. */
+        ELECT_SERVES_FEWER, /* Other nodes can serve more of the Services that share the IP. */
+        ELECT_NOT_READY, /* elect_node.last_resort is set and other nodes are eligible. */
+        ELECT_NOT_ASKED, /* The node is usable, but no node announces the IP; see elect_result.reason. */
         ELECT_N_WHYS,
 };
 const char *elect_why_words(enum elect_why w);
 
-struct elect_node { /* the same for every address; names are unique */
+struct elect_node { /* Node properties that are the same for every IP. Node names must be unique. */
         const char *name;
         bool has_speaker;
         bool network_unavailable;
-        bool excluded; /* false where --ignore-exclude-lb says so */
-        bool last; /* only while nobody else is able */
+        bool excluded; /* The node has the exclude label. Always false with --ignore-exclude-lb. */
+        bool last; /* The node is a candidate only if no other node is eligible. */
 };
 
-/* What the API says against the node, whichever address it is; ELECT_RUNNER_UP: nothing. */
+/* Checks the Node's conditions and labels, which apply to every IP. Returns the status that disqualifies the
+ * node, or ELECT_ELIGIBLE. */
 enum elect_why elect_node_refusal(const struct elect_node *node);
 
-/* Bitmaps over the nodes: bit i % 64 of word i / 64. */
+/* Number of 64-bit words in a bitmap of nodes. Node i is bit i % 64 of word i / 64. */
 #define ELECT_WORDS(n_nodes) (((n_nodes) + 63) / 64)
 static inline bool elect_bit(const uint64_t *map, size_t i)
 {
@@ -81,59 +88,69 @@ static inline void elect_set_bit(uint64_t *map, size_t i)
         map[i / 64] |= (uint64_t)1 << (i % 64);
 }
 
-struct elect_ad { /* an L2Advertisement that serves the address's pool */
-        const uint64_t *covers; /* nodes its nodeSelectors select */
-        const int64_t *
-                scores; /* by node, from preferredNodeSelectors; NULL: none. Those not covered do not count */
-        bool selects_services; /* it has serviceSelectors */
+struct elect_ad { /* An L2Advertisement that selects the pool of the IP. */
+        const uint64_t *covers; /* Bitmap of the nodes that match its nodeSelectors. */
+        /* Score of each node from preferredNodeSelectors, or NULL if there are no preferences. Scores of
+         * nodes that are not in selected_nodes are ignored. */
+        const int64_t *scores;
+        bool selects_services; /* The L2Advertisement has serviceSelectors. */
 };
 
-struct elect_claim { /* one Service that holds the address */
-        bool shares; /* carries an allow-shared-ip annotation, whatever its value */
-        bool any_endpoint; /* a usable one anywhere */
-        bool local_policy; /* externalTrafficPolicy Local */
-        const uint64_t *local; /* nodes with a usable endpoint; read only under local_policy */
-        const struct elect_ad *const *ads; /* those that match the Service */
+struct elect_claim { /* One Service that has the IP in its status. */
+        bool shares; /* The Service has an allow-shared-ip annotation, with any value. */
+        bool any_endpoint; /* The Service has a usable endpoint on any node. */
+        bool local_policy; /* externalTrafficPolicy is Local. */
+        /* Bitmap of the nodes with a usable endpoint. Read only if local_policy is set. */
+        const uint64_t *local;
+        const struct elect_ad *const *ads; /* The L2Advertisements that select the Service. */
         size_t n_ads;
 };
 
 struct elect_input {
-        const char *key; /* canonical text of the first address in the Service's status: what is hashed */
+        /* The text that is hashed with each node name: the first IP in the Service's status, in canonical
+         * form. */
+        const char *key;
         const struct elect_node *nodes;
         size_t n_nodes;
         const struct elect_claim *claims;
         size_t n_claims;
 };
 
-struct elect_place { /* one a node, in the order of the input */
+struct elect_place { /* The result for one node. Arrays of this type are parallel to elect_input.nodes. */
         enum elect_why why;
-        uint32_t rank; /* after elect_rank(): 1 chosen, 2 next in line, ...; 0: no candidate */
+        /* Set by elect_rank(): 1 for the chosen node, 2 for its successor, and so on; 0 if the node is not a
+         * candidate. */
+        uint32_t rank;
         int64_t score;
-        uint32_t serves; /* claims that this node could serve */
+        uint32_t serves; /* Number of claims that this node could serve. */
         bool hashed;
-        uint8_t digest[32]; /* when hashed */
+        uint8_t digest[32]; /* Valid only if hashed is set. */
 };
 
 struct elect_result {
-        enum elect_reason reason; /* ELECT_ANNOUNCED: nodes[chosen] announces */
-        size_t chosen; /* SIZE_MAX: nobody */
+        enum elect_reason reason; /* ELECT_ANNOUNCED if nodes[chosen] announces the IP. */
+        size_t chosen; /* Index of the elected node; SIZE_MAX if there is none. */
         size_t n_candidates;
 };
 
-struct elect; /* holds the digest state, so that an election allocates nothing */
+struct elect; /* Reusable SHA-256 state, so that an election does not allocate memory. */
 
-int elect_new(struct elect **ret) MUST_CHECK; /* 0 or -ENOMEM */
+int elect_new(struct elect **ret) MUST_CHECK; /* Returns 0 or -ENOMEM. */
 struct elect *elect_free(struct elect *e);
 DEFINE_CLEANUP(struct elect, elect_free);
 
-/* Elects. @places has room for in->n_nodes. At most one digest a candidate. 0 or -ENOMEM (OpenSSL's). */
+/* Runs the election. @node_results must have room for in->n_nodes entries. At most one digest is computed per
+ * candidate. Returns 0, or -ENOMEM if OpenSSL fails. */
 int elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
         struct elect_place *places) MUST_CHECK;
-/* Fills the ranks of what elect_run() left in @places. 0 or -ENOMEM. */
+/* Sets the rank of every candidate in the @node_results that elect_run() produced. Returns 0 or -ENOMEM. */
 int elect_rank(struct elect *e, const struct elect_input *in, struct elect_place *places) MUST_CHECK;
-/* The places of the first @max in order, out of what elect_run() left. At most ELECT_LINE_MAX. 0 or -ENOMEM. */
+/* elect_candidate_list() writes the node indexes of the first @max candidates to @ret_list, in rank order,
+ * using the @node_results that elect_run() produced. It writes at most ELECT_CANDIDATES_MAX entries and
+ * returns 0 or -ENOMEM. */
 #define ELECT_LINE_MAX 8
 int elect_line(struct elect *e, const struct elect_input *in, struct elect_place *places, size_t max,
         size_t *ret_line, size_t *ret_n) MUST_CHECK;
-/* Whether this claim takes part: ELECT_ANNOUNCED, or why not, in MetalLB's order of questions. */
+/* Returns ELECT_ANNOUNCED if the claim takes part in the election, otherwise the reason why it does not. The
+ * checks run in the same order as in MetalLB. */
 enum elect_reason elect_claim_reason(const struct elect_claim *c);

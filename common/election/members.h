@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* members - which nodes have a living speaker: what an election asks of whoever knows. Pure. */
+/* members - the callback through which an election learns which nodes have a live speaker. Pure: no I/O,
+ * clock or logging. */
 #include "common/base/base.h"
 
 struct members {
-        /* True when a living speaker is known on @node. NULL: nobody knows, so every Node of the API counts,
-         * those that are not Ready last; there must then be a speaker on each. */
+        /* Returns true if a live speaker is known on @node. If the callback is NULL, liveness is unknown:
+         * every Node in the API is a candidate, and Nodes that are not Ready are used only as a last resort.
+         * Every node must then run a speaker. */
         bool (*has)(void *ctx, const char *node);
         void *ctx;
 };

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests for common/election/elect.h: known SHA-256 orderings, the eligibility rules, and properties of random
+ * inputs. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,9 +11,9 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-#define MAX_NODES 70 /* more than one word of bitmap */
+#define MAX_NODES 70 /* Large enough to need more than one bitmap word. */
 
-/* ---- known answers ---- */
+/* ---- Known-answer vectors ---- */
 
 static const char *const five[] = { "n1", "n2", "n3", "worker-a", "worker-b", NULL };
 static const char *const abc[] = { "node-a", "node-b", "node-c", NULL };
@@ -22,7 +24,9 @@ static const struct {
         const char *key;
         const char *const *nodes;
         const char *order;
-        const char *digests; /* first four bytes of each, or of the owner all 32; NULL: not known */
+        /* The first four bytes of each node's digest, or all 32 bytes of the winner's digest; NULL if not
+         * known. */
+        const char *digests;
 } vectors[] = {
         { "192.168.1.200", five, "n1 worker-b worker-a n2 n3",
                 "061da392 5b42b173 63f98853 9b38ee21 db3cb55f" },
@@ -88,10 +92,15 @@ START_TEST(ranks_as_recorded)
 }
 END_TEST
 
-/* ---- who may, and why not: nodes n1 n2 n3 worker-a worker-b and 192.168.1.200, so the order above ---- */
+/* ---- Eligibility rules, using the nodes and the IP of the first vector ---- */
 
-/* A claim as text: "e" has endpoints, "s" shares, "lMASK" policy Local with endpoints on the nodes of the digits;
- * then each advertisement: "aMASK", with "!" when it selects services, "+NODE=SCORE" for preferences. */
+/* The test cases describe a claim as text, in which MASK is a list of node indexes:
+ *   e            the Service has endpoints
+ *   s            the Service allows a shared IP
+ *   lMASK        externalTrafficPolicy Local, with endpoints on these nodes
+ *   aMASK        an L2Advertisement that selects these nodes, optionally followed by:
+ *   !            the L2Advertisement has serviceSelectors
+ *   +NODE=SCORE  the L2Advertisement prefers this node */
 struct built_ad {
         uint64_t covers[1];
         int64_t scores[8];
@@ -145,14 +154,16 @@ static void build_claim(struct built *b, size_t c, const char *text)
         }
 }
 
-/* Per node: C chosen, r runner-up, s no speaker, u network unavailable, x excluded, c not covered, l no local endpoint,
- * f serves fewer, n not ready, - able but not asked. */
+/* One letter per elect_node_status: C chosen, r eligible (runner-up), s no speaker, u network unavailable, x
+ * excluded, c not covered, l no local endpoint, f serves fewer claims, n not ready, - the IP is not announced
+ * at all. */
 static const char letters[] = "Crsuxclfn-";
 
 static const struct {
         const char *name;
-        const char *
-                nodes; /* per node: . fine, s u x n as above, any of them together by upper case S: "s" and "x" */
+        /* One character per node: "." is healthy; s, u, x and n are as in status_letters; S means both s and
+         * x. */
+        const char *nodes;
         const char *claims[4];
         enum elect_reason reason;
         const char *places;
@@ -242,7 +253,7 @@ START_TEST(judges_every_node)
                 strcmp(got, cases[_i].places) == 0, "%s: %s, not %s", cases[_i].name, got, cases[_i].places);
         ck_assert((res.chosen == SIZE_MAX) == (strchr(got, 'C') == NULL));
 
-        /* The order of claims changes nothing. */
+        /* Reversing the order of the claims must not change the result. */
         for (size_t c = 0; c < in.n_claims / 2; c++) {
                 struct elect_claim t = b.claims[c];
 
@@ -256,7 +267,7 @@ START_TEST(judges_every_node)
 }
 END_TEST
 
-/* ---- properties ---- */
+/* ---- Properties of random inputs ---- */
 
 struct world {
         char names[MAX_NODES][32];
@@ -307,7 +318,7 @@ static void random_world(struct world *w, struct rng *rng)
         }
 }
 
-/* Exchanges two nodes everywhere: another order of the same input. */
+/* Swaps two nodes in all arrays and bitmaps, which gives the same input in a different order. */
 static void swap_nodes(struct world *w, size_t a, size_t b)
 {
         struct elect_node n = w->nodes[a];
@@ -354,7 +365,8 @@ START_TEST(order_and_losers_change_nothing)
                 ck_assert_uint_eq(again.n_candidates, first.n_candidates);
                 ck_assert(winner == (again.chosen == SIZE_MAX ? NULL : w.nodes[again.chosen].name));
 
-                /* Take out somebody else: to the end of the list, then one node less. */
+                /* Remove a node other than the winner: swap it to the end of the list and shorten the
+                 * list. */
                 out = rng_below(&rng, w.in.n_nodes);
                 if (!winner || w.nodes[out].name == winner)
                         continue;
