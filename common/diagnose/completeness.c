@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements completeness.h: detects truncated or incomplete cluster dumps. */
 #include "common/diagnose/completeness.h"
 
 #include <string.h>
@@ -7,7 +8,7 @@
 #include "common/api/service.h"
 #include "common/diagnose/namespace.h"
 
-#define FILE_MAX 48 /* of its name in words, for which there is little room */
+#define FILE_MAX 48 /* Longest file name that fits into an error message. */
 
 bool whole_list(const cJSON *tree)
 {

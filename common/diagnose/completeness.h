@@ -1,24 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* whole - whether files that somebody saved of a cluster hold what an answer needs. Pure.
- * `kubectl get ... > FILE` leaves a file also when it fails. */
+/* completeness - checks that files saved from a cluster contain the objects that a command needs. The check
+ * is necessary because `kubectl get ... > FILE` creates the file even when kubectl fails. Pure: no I/O, clock
+ * or logging. */
 #include "common/diagnose/snapshot.h"
 
-/* What saves a cluster; people put "> FILE" behind it. */
+/* The command that saves a cluster for offline use. The user appends "> FILE". */
 #define WHOLE_SAVE \
         "kubectl get -A -o yaml svc,endpointslices,nodes,ns,ipaddresspools,l2advertisements,servicel2statuses," \
         "configurationstates"
 
-/* kubectl writes the members of a List in order, so "kind" behind "items": without it the text was cut off. */
+/* Returns false if a List in @tree was truncated. kubectl writes keys in alphabetical order, so "kind"
+ * follows "items", and a List that has "items" but no "kind" was cut off. */
 bool whole_list(const cJSON *tree);
 
-/* Of the asked @kinds (bits: 1u << enum snapshot_kind) those that no cluster is without must be there: Services and Nodes.
- * 0, or ERR_MISSING with words that say what @file lacks and how it is saved. @file NULL: several. */
+/* Checks that the snapshot contains Services and Nodes, which every cluster has. Only the kinds in @kinds (a
+ * bitmask of 1u << enum snapshot_kind) are checked. Returns 0, or ERR_MISSING with a message that says what
+ * @file lacks and how to save a cluster. @file is NULL if several files were read. */
 int whole_cluster(const struct snapshot *s, unsigned kinds, const char *file, struct err *e) MUST_CHECK;
 
-/* Of this kind there is nothing in the files, which is no word about the cluster. */
+/* Returns true if the snapshot was loaded from files that contain no object of @kind. The cluster itself may
+ * still have such objects. */
 bool whole_has_none(const struct snapshot *s, enum snapshot_kind kind);
-/* A cluster may be without any pool, but not where a Service has its address from one. 0, or ERR_MISSING with words. */
+/* Checks that the files contain a pool if any Service has an IP that was allocated from a pool. Otherwise a
+ * cluster without pools is valid. Returns 0, or ERR_MISSING with a message. */
 int whole_pools(const struct snapshot *s, struct err *e) MUST_CHECK;
-/* Whom a pool serves may depend on labels of namespaces. 0, or ERR_MISSING with words: those are not known. */
+/* Checks that the Namespace labels are known if any pool has namespaceSelectors. Returns 0, or ERR_MISSING
+ * with a message. */
 int whole_labels(const struct snapshot *s, struct err *e) MUST_CHECK;

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements condition.h by wrapping the controller's lists in a snapshot and running diagnose_service() on
+ * it. */
 #include "common/diagnose/condition.h"
 
 #include <errno.h>
@@ -15,7 +17,7 @@
 #define STATE_PREFIX "speaker-"
 
 struct announced {
-        struct snapshot s; /* its lists are the caller's */
+        struct snapshot s; /* The object arrays are borrowed from the caller. */
         struct outlook w;
 };
 
@@ -56,8 +58,10 @@ int announced_new(struct announced **ret, const struct announced_lists *l)
         lend(a, SNAP_AD, &l->ads);
         lend(a, SNAP_CONFSTATE, &l->states);
         lend(a, SNAP_POD, &l->pods);
-        a->s.lists[SNAP_SERVICE].partial = true; /* so that no addresses are given out in play */
-        a->s.lists[SNAP_L2STATUS].have = SNAP_KNOWN; /* nobody announces what is asked about */
+        /* Marking the list as partial prevents a simulated IP allocation. */
+        a->s.lists[SNAP_SERVICE].partial = true;
+        /* A known, empty list: only Services that no node announces are diagnosed. */
+        a->s.lists[SNAP_L2STATUS].have = SNAP_KNOWN;
         r = snapshot_seal(&a->s);
         if (r == 0)
                 r = outlook_init(&a->w, &a->s);
@@ -76,16 +80,18 @@ struct announced *announced_free(struct announced *a)
         return NULL;
 }
 
-/* ---- words ---- */
+/* ---- Condition messages ---- */
 
-/* Adds words, printable and cut: what stands in a condition must be read back equal. */
+/* Appends to the message, truncating it and replacing unprintable characters. A condition must be identical
+ * when it is read back from the API server. */
 static void PRINTF_LIKE(2, 3) add(struct announced_why *w, const char *fmt, ...)
 {
         size_t n = strlen(w->message);
         va_list ap;
 
         va_start(ap, fmt);
-        (void)vsnprintf(w->message + n, sizeof(w->message) - n, fmt, ap); /* cut is fine: words for a human */
+        /* Truncation is acceptable in a human-readable message. */
+        (void)vsnprintf(w->message + n, sizeof(w->message) - n, fmt, ap);
         va_end(ap);
         for (char *c = w->message + n; *c; c++)
                 if (*c < ' ' || *c > '~')
@@ -109,7 +115,8 @@ static bool selects_any(const struct l2adv *l, const struct announced_list *node
         return any;
 }
 
-/* @nodes NULL: whatever it selects. */
+/* Returns true if a valid L2Advertisement selects @pool, the Service and at least one of @nodes. If @nodes is
+ * NULL, the node selectors are ignored. */
 static bool is_taken(const struct service *s, const struct object *pool, const struct announced_list *ads,
         const struct announced_list *nodes)
 {
@@ -133,7 +140,8 @@ static bool pool_has(const struct pool *p, const struct ip *ip)
         return i < p->n_ranges;
 }
 
-/* The pool whose address nobody takes; NULL: it is taken, or in no pool (any more), which is the controller's to mend. */
+/* Returns the pool of @ip if no L2Advertisement announces the IP. Returns NULL if the IP is advertised, or if
+ * it is no longer in any pool, which the controller must fix. */
 static const struct object *idle_pool(
         const struct service *s, const struct ip *ip, const struct announced_lists *l)
 {
@@ -182,7 +190,9 @@ int announced_why(struct announced *a, const struct service *s, struct announced
                 return -ENOMEM;
         if (!o)
                 return -ENOENT;
-        a->w.a = mine; /* of ten thousand judgements one is kept at a time */
+        /* Use a scratch arena, so that diagnosing ten thousand Services keeps only one diagnosis in memory at
+         * a time. */
+        a->w.a = mine;
         r = judge_service(&v, &a->w, o);
         if (r == 0) {
                 *ret = (struct announced_why){ .reason = v.findings[0].reason,
@@ -194,7 +204,7 @@ int announced_why(struct announced *a, const struct service *s, struct announced
         return r;
 }
 
-/* ---- what speakers say ---- */
+/* ---- Speaker reports ---- */
 
 static int by_name(const void *x, const void *y)
 {
@@ -340,7 +350,7 @@ bool announced_lives(const struct announced_speakers *s, const char *node)
         return !s->nodes || (n && n->lives);
 }
 
-/* The first entry of the address or of a later one. */
+/* Returns the index of the first failure whose IP is not less than @ip. */
 static size_t find_heard(const struct announced_speakers *s, const struct ip *ip)
 {
         size_t lo = 0, hi = s->n_heard;
@@ -356,7 +366,7 @@ static size_t find_heard(const struct announced_speakers *s, const struct ip *ip
         return lo;
 }
 
-/* Which of the nodes the entry is about, NULL: none, the address has moved since. */
+/* Returns the node in @nodes that the failure applies to, or NULL if the IP has moved since the report. */
 static const char *about(const struct announced_heard *h, const char *const *nodes, size_t n)
 {
         for (size_t i = 0; i < n; i++)
@@ -374,7 +384,8 @@ static bool is_on(const struct announced_node *n, const struct ip *ip)
         return i < n->n_subnets;
 }
 
-/* Not if only one of them is on the subnet of the address: then no LAN hears both. */
+/* Returns true if the announcing nodes @a and @b cannot reach each other. Returns false if only one of them
+ * is on the subnet of @ip, because then no network segment sees both announcements. */
 static bool are_twins(
         const struct announced_speakers *said, const struct ip *ip, const char *a, const char *b)
 {

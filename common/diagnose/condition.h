@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* announced - the words of the Service condition metallb.io/Announced: who announces it, and if nobody does, or the LAN hears
- * somebody else, why. Pure.
+/* condition - builds the reason and message of the Service condition metallb.io/Announced. The message names
+ * the announcing nodes, or explains why no node announces the Service or why another host replies for its IP.
+ * Pure: no I/O, clock or logging.
  *
- * Which speakers live, and what is wrong, is what `kubectl metallb why` says in its first line: both ask common/diagnose/service.h. */
+ * The message agrees with the first line of `kubectl metallb why`, because both use
+ * common/diagnose/service.h. common/diagnose/model.c parses these messages (see infer_announcers()), so
+ * rewording them changes behaviour. */
 #include "common/api/nodereport.h"
 #include "common/api/service.h"
 
@@ -11,85 +14,99 @@
 #define ANNOUNCED_TEXT_MAX  1024
 
 struct announced_list {
-        const struct object **v; /* each object once; put in order here */
+        const struct object **v; /* Each object appears once. announced_new() sorts the array in place. */
         size_t n;
-        bool known; /* false: it may not be read, and is blamed for nothing */
+        /* False if the list may not be read. An unknown list is never reported as the cause of a problem. */
+        bool known;
 };
 
-struct announced_lists { /* borrowed until announced_free() */
-        struct announced_list services; /* those that will be asked about */
-        struct announced_list slices; /* theirs; of others they do no harm */
+struct announced_lists { /* The input objects. They are borrowed until announced_free(). */
+        struct announced_list services; /* The Services that will be diagnosed. */
+        /* The EndpointSlices of those Services. Additional EndpointSlices are ignored. */
+        struct announced_list slices;
         struct announced_list nodes, pools, ads;
-        struct announced_list states; /* ConfigurationStates, as metadata_decode() leaves them */
-        struct announced_list pods; /* of speakers */
-        const char *ns; /* of the installation */
-        const char *lb_class; /* the flag --lb-class; "" */
-        int64_t now_s; /* wall clock */
+        struct announced_list states; /* ConfigurationStates, as decoded by metadata_decode(). */
+        struct announced_list pods; /* Speaker Pods. */
+        const char *ns; /* The install namespace. */
+        const char *lb_class; /* Value of --lb-class; "" if not set. */
+        int64_t now_s; /* Wall-clock time in seconds. */
 };
 
 struct announced_why {
-        const char *reason; /* one CamelCase word */
-        bool is_passing; /* somebody is elected, and may just not have begun */
-        bool is_unknown; /* somebody is elected who may well announce it: his speaker never tells */
-        char message[ANNOUNCED_TEXT_MAX]; /* printable, one line */
+        const char *reason; /* Condition reason, one CamelCase word. */
+        bool is_passing; /* A node is elected and may simply not have started to announce yet. */
+        /* A node is elected and may be announcing, but its speaker never reports what it announces. */
+        bool is_unknown;
+        char message[ANNOUNCED_TEXT_MAX]; /* One line of printable ASCII. */
 };
 
 struct announced;
 
-/* 0 or -ENOMEM. */
+/* Builds the cluster model that announced_diagnose() uses. Returns 0 or -ENOMEM. */
 int announced_new(struct announced **ret, const struct announced_lists *l) MUST_CHECK;
-struct announced *announced_free(struct announced *a); /* NULL is fine; returns NULL */
+struct announced *announced_free(struct announced *a); /* Accepts NULL. Returns NULL. */
 DEFINE_CLEANUP(struct announced, announced_free);
 
-/* Why no node announces this Service of the list, which has an address. 0, -ENOENT: it is not in the list; -ENOMEM. */
+/* Explains why no node announces @s, which must have an IP. Returns 0, -ENOENT if @s is not in the list of
+ * Services, or -ENOMEM. */
 int announced_why(struct announced *a, const struct service *s, struct announced_why *ret) MUST_CHECK;
-/* By these nodes (sorted, at least one). */
+/* Sets @ret to the reason "Announced" and a message that names @nodes, which must be sorted and not empty. */
 void announced_by(struct announced_why *ret, const char *const *nodes, size_t n);
-/* True, and added to what announced_by() said, if no advertisement takes one of the Service's addresses, or none that selects
- * a node. Asks for nodes, pools and advertisements alone. */
+/* Checks whether one of the Service's IPs has no L2Advertisement, or none that selects a node. If so, changes
+ * the reason, appends the cause to the message from announced_format_nodes() and returns true. Reads only the
+ * nodes, pools and L2Advertisements in @l. */
 bool announced_in_part(struct announced_why *ret, const struct service *s, const struct announced_lists *l);
 
-struct announced_heard { /* instead of the announcer of an address alone */
+/* A speaker's report that the announcing node is not the only host that replies for an IP, or does not
+ * reply. */
+struct announced_heard {
         struct ip ip;
         enum nodereport_why why;
-        const char *node; /* that announces it; "": unknown. Of NODEREPORT_KERNEL: that does not */
+        /* The announcing node, or "" if unknown. For NODEREPORT_KERNEL: the node whose kernel replies
+         * although it does not announce the IP. */
+        const char *node;
         const char *words;
 };
 
 struct announced_node {
         const char *name;
-        bool lives; /* its speaker */
-        bool is_untold; /* it has a speaker that has not told all its interfaces */
-        struct str_list links; /* interfaces that it can announce on */
-        struct ip_prefix *subnets; /* of those */
+        bool lives; /* The node's speaker is alive. */
+        bool is_untold; /* The node has a speaker that has not reported all its interfaces. */
+        struct str_list links; /* Interfaces on which the node can announce. */
+        struct ip_prefix *subnets; /* Subnets of those interfaces. */
         size_t n_subnets;
 };
 
-struct announced_speakers { /* what speakers say of each other, of themselves and of the LAN */
-        struct arena *arena; /* all of it */
-        bool is_any; /* one has ever reported, or nobody may see whether */
-        bool is_none; /* there is no Pod of one */
-        struct announced_node
-                *nodes; /* by name; NULL: nobody knows which speakers live, so all are taken to */
+/* A summary of the speakers' reports about each other, their own nodes and the network. */
+struct announced_speakers {
+        struct arena *arena; /* Owns all memory of this struct. */
+        /* At least one speaker has published a ConfigurationState, or ConfigurationStates may not be read. */
+        bool is_any;
+        bool is_none; /* Pods could be listed and there is no speaker Pod. */
+        /* Sorted by name. NULL if liveness is unknown, in which case all speakers are assumed to be alive. */
+        struct announced_node *nodes;
         size_t n_nodes;
-        uint64_t **hears; /* as outlook.hears, one a node */
-        uint64_t links; /* hash of all nodes' */
-        struct announced_heard *heard; /* by address, causes first and silence last */
+        uint64_t **hears; /* One bitmap per node, with the same meaning as model.reachable. */
+        uint64_t links; /* Hash of the interface names of all nodes. */
+        /* Sorted by IP. For each IP, causes come first and missing replies last. */
+        struct announced_heard *heard;
         size_t n_heard;
 };
-/* From nodes, states and pods of @l. 0 or -ENOMEM. */
+/* Fills @ret from the nodes, ConfigurationStates and Pods in @l. Returns 0 or -ENOMEM. */
 int announced_ask(struct announced_speakers *ret, const struct announced_lists *l) MUST_CHECK;
-struct outlook; /* common/diagnose/model.h, for those who may include it */
+struct outlook; /* Defined in common/diagnose/model.h, for callers that may include that header. */
 int announced_ask_outlook(struct announced_speakers *ret, struct outlook *w) MUST_CHECK;
-void announced_speakers_fini(struct announced_speakers *s); /* idempotent */
-const struct announced_node *announced_node(
-        const struct announced_speakers *s, const char *name); /* NULL: none */
+void announced_speakers_fini(struct announced_speakers *s); /* Idempotent. */
+/* Returns the node called @name, or NULL. */
+const struct announced_node *announced_node(const struct announced_speakers *s, const char *name);
 bool announced_lives(const struct announced_speakers *s, const char *node);
-/* True, and instead of what announced_by() said, if speakers say something else of one of the Service's addresses, which these
- * nodes announce, or if two of them do so since they do not hear each other. */
+/* Checks the speakers' reports about a Service that @nodes announce. Returns true, and replaces the result of
+ * announced_format_nodes(), if a self-test failed for one of its IPs or if two of the nodes announce it
+ * because they cannot reach each other (split brain). */
 bool announced_misheard(struct announced_why *ret, const struct service *s,
         const struct announced_speakers *said, const char *const *nodes, size_t n);
 
-/* The node that the ConfigurationState @o is about, or NULL: it is no speaker's. */
+/* Returns the name of the node that the ConfigurationState @o describes, or NULL if @o does not belong to a
+ * speaker. */
 const char *announced_node_of(const struct object *o);
 bool announced_is_speaker(const struct object *pod);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements foreign_lb.h. diagnose_service() looks for "ServiceLB" in the messages built here. */
 #include "common/diagnose/foreign_lb.h"
 
 #include <errno.h>
 #include <string.h>
 
-/* ---- who is noted ---- */
+/* ---- Evidence from managedFields ---- */
 
 static int fill(struct object *o, const cJSON *json)
 {
@@ -22,7 +23,8 @@ int writer_decode(struct object **ret, const cJSON *json)
 }
 
 static const struct {
-        const char *part, *name; /* of the manager; what people call it, NULL: as it says itself */
+        /* A substring of the field manager, and the display name (NULL to show the field manager itself). */
+        const char *part, *name;
 } balancers[] = {
         { "k3s", "ServiceLB of k3s" },
         { "kube-vip", NULL },
@@ -33,7 +35,8 @@ static const struct {
         { "cilium", NULL },
 };
 
-/* Ours, MetalLB's and those that nobody noted are "". */
+/* Returns the field manager of the Service's status. Returns "" if it is this controller, MetalLB or not
+ * recorded. */
 static const char *manager_of(const struct snapshot *s, const struct object *o)
 {
         const struct object *f = snapshot_find(s, SNAP_WRITER, o->ns, o->name);
@@ -41,7 +44,8 @@ static const char *manager_of(const struct snapshot *s, const struct object *o)
         return f ? fact_of(f)->text : "";
 }
 
-/* A load balancer by its name; others who write a status restore it, say. */
+/* Returns the display name if @manager is a known load balancer, otherwise NULL. Other programs write the
+ * status too, for example when they restore a backup. */
 static const char *balancer_of(const char *manager)
 {
         for (size_t i = 0; i < ARRAY_LEN(balancers); i++)
@@ -58,7 +62,7 @@ bool writer_is_known(const struct service *s)
                 (c && strcmp(c->status, "True") == 0);
 }
 
-/* ---- what is there ---- */
+/* ---- Evidence from the status ---- */
 
 static bool is_of_node(const struct snapshot *s, const char *text)
 {

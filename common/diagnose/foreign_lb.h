@@ -1,13 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* writer - what another load balancer left in a Service's status, and who that was. Pure.
- * The API server notes who wrote which field (metadata.managedFields); where it is not there, what stands in the status tells. */
+/* foreign_lb - detects that another load balancer wrote a Service's status, and identifies it. The field
+ * manager in metadata.managedFields is used if it is available; otherwise the content of the status is the
+ * evidence. Pure: no I/O, clock or logging. */
 #include "common/diagnose/model.h"
 
-/* A struct fact of a Service: its text is service_ingress_manager(), or "". */
+/* Decodes a Service into a struct snapshot_summary whose text is service_ingress_manager(), or "" if that is
+ * NULL. */
 int writer_decode(struct object **ret, const cJSON *json) MUST_CHECK;
 
-/* "its status holds 10.0.0.1, which kube-vip wrote"; NULL: what is there may well be this installation's. In w->a. */
+/* Returns a clause such as "its status holds 10.0.0.1, which kube-vip wrote", or NULL if this installation
+ * may have written the status. The string is allocated in m->arena.
+ *
+ * check_foreign_lb() in common/diagnose/service.c searches the clause for "ServiceLB", so rewording it
+ * changes behaviour. */
 const char *writer_other(struct outlook *w, const struct outlook_service *s);
-/* The controller of this installation has taken notice of the Service's addresses, as far as it says so there. */
+/* Returns true if the Service's annotation or condition shows that this installation's controller has
+ * processed its IPs. */
 bool writer_is_known(const struct service *s);

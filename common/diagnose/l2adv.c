@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements l2adv.h. Pure: no I/O, clock or logging. */
 #include "common/diagnose/l2adv.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-#define NAMES_MAX 8 /* in one message; names of Kubernetes objects have at most 253 bytes */
+/* Maximum number of names in one list. The list must be limited because a Kubernetes name can have 253
+ * bytes. */
+#define NAMES_MAX 8
 #define SHOWN_MAX 63
 
-/* ---- texts ---- */
+/* ---- Building messages ---- */
 
 static void PRINTF_LIKE(2, 3) add(struct advert_verdict *v, const char *fmt, ...)
 {
@@ -17,11 +19,13 @@ static void PRINTF_LIKE(2, 3) add(struct advert_verdict *v, const char *fmt, ...
         va_list ap;
 
         va_start(ap, fmt);
-        (void)vsnprintf(v->message + len, sizeof(v->message) - len, fmt, ap); /* cut when longer */
+        /* A message that is too long is truncated. */
+        (void)vsnprintf(v->message + len, sizeof(v->message) - len, fmt, ap);
         va_end(ap);
 }
 
-/* What is written must come back equal, or it would be written again and again. */
+/* Replaces unprintable characters. A condition that differs when it is read back would be rewritten
+ * forever. */
 static void clean(struct advert_verdict *v)
 {
         for (char *c = v->message; *c; c++)
@@ -29,7 +33,9 @@ static void clean(struct advert_verdict *v)
                         *c = '?';
 }
 
-struct names { /* a list in the making: the first few by name, the rest by number */
+/* A list that is being appended to a message. The first NAMES_MAX names are shown and the others are only
+ * counted. */
+struct names {
         struct advert_verdict *v;
         size_t n;
 };
@@ -47,7 +53,7 @@ static void end_names(struct names *l)
                 add(l->v, " and %zu more", l->n - NAMES_MAX);
 }
 
-/* A fault: the first one gives the reason. */
+/* Starts the description of a problem. The first problem determines the reason. */
 static void fail(struct advert_verdict *v, const char *reason)
 {
         if (!v->ok)
@@ -57,7 +63,7 @@ static void fail(struct advert_verdict *v, const char *reason)
         v->ok = false;
 }
 
-/* ---- an advertisement ---- */
+/* ---- Evaluating an L2Advertisement ---- */
 
 static bool selects_some_node(const struct advert_world *w, const struct l2adv *a)
 {
@@ -99,7 +105,8 @@ static void add_unknown(struct advert_verdict *v, const struct advert_world *w, 
         end_names(&l);
 }
 
-/* All speakers of the nodes that it selects have told, and none has the interface. */
+/* Returns true if the speakers of all selected nodes have reported their interfaces and none of them has
+ * @interface. */
 static bool is_nowhere(const struct advert_world *w, const struct l2adv *a, const char *interface)
 {
         bool any = false;
@@ -166,7 +173,8 @@ void advert_judge(struct advert_verdict *ret, const struct advert_world *w, cons
         }
         add_unknown(ret, w, a);
         add_nowhere(ret, w, a);
-        if (ret->ok && a->pools.n == 0 && a->pool_selectors.n == 0) { /* words that no new pool changes */
+        if (ret->ok && a->pools.n == 0 && a->pool_selectors.n == 0) {
+                /* Do not list the pools, so that the message stays the same when a pool is added. */
                 add(ret, "announces the addresses of all pools");
                 return;
         }
@@ -177,7 +185,7 @@ void advert_judge(struct advert_verdict *ret, const struct advert_world *w, cons
         clean(ret);
 }
 
-/* ---- what may come ---- */
+/* ---- Selectors that match nothing yet ---- */
 
 void advert_add_idle(struct advert_verdict *v, const struct advert_idle *idle)
 {
@@ -200,7 +208,7 @@ void advert_add_idle(struct advert_verdict *v, const struct advert_idle *idle)
         clean(v);
 }
 
-/* ---- a pool ---- */
+/* ---- Evaluating a pool ---- */
 
 enum how { WORKS, INVALID, NO_NODE, NO_INTERFACE, N_HOW };
 

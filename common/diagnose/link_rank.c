@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements link_rank.h. A node may use the interfaces of every L2Advertisement that takes part in the
+ * election and selects that node. */
 #include "common/diagnose/link_rank.h"
 
 #include <errno.h>
 #include <string.h>
 
-/* ---- interfaces that a node may use: those of all advertisements that take part and select it ---- */
+/* ---- Allowed interfaces ---- */
 
 static const struct l2adv *ad_of(const struct elect_ad *ad)
 {
-        return l2adv_of(*((const struct cluster_ad *)(const void *)ad)->object); /* its first member */
+        /* The cast is valid because the election data is the first member of struct cluster_l2adv. */
+        return l2adv_of(*((const struct cluster_ad *)(const void *)ad)->object);
 }
 
 static bool may_use(const struct outlook_election *e, size_t node, const char *name)
@@ -43,15 +46,16 @@ const char *links_allowed(struct outlook *w, const struct outlook_election *e)
                         if (l->n == 0)
                                 return "";
                         for (size_t k = 0; k < l->n; k++)
-                                if (!strstr(text,
-                                            l->v[k])) /* a part of another name may be lost: these are words */
+                                /* A name that is a substring of another name may be omitted, which is
+                                 * acceptable in a message. */
+                                if (!strstr(text, l->v[k]))
                                         text = arena_printf(
                                                 w->a, "%s%s%s", text, text[0] ? ", " : "", l->v[k]);
                 }
         return text;
 }
 
-/* ---- what a node has of them ---- */
+/* ---- Link state of a node ---- */
 
 static bool is_on(const struct nodereport_link *l, const struct ip *ip)
 {
@@ -61,7 +65,9 @@ static bool is_on(const struct nodereport_link *l, const struct ip *ip)
         return false;
 }
 
-struct seen { /* of the links that a node may use; [1]: on the address's subnet */
+/* Number of allowed interfaces (n) and of those that are up (up). Index 1 counts the interfaces on the IP's
+ * subnet, index 0 the others. */
+struct seen {
         size_t n[2], up[2];
 };
 
@@ -124,7 +130,7 @@ const char *links_heir(const struct outlook *w, const struct outlook_election *e
         return best == SIZE_MAX ? NULL : w->t->nodes[best].name;
 }
 
-/* @ip NULL: any subnet will do. */
+/* Returns true if a reported subnet contains @ip. If @ip is NULL, returns true if any subnet is reported. */
 static bool has_subnet(const struct nodereport *r, const struct ip *ip)
 {
         for (size_t i = 0; r && i < r->n_links; i++)
@@ -159,7 +165,7 @@ bool links_is_near(const struct outlook *w, const struct ip *ip)
         return find_subnet(w, ip);
 }
 
-/* ---- the order ---- */
+/* ---- Reordering the candidates ---- */
 
 enum { NEAR, OFF, THEIRS };
 
@@ -175,7 +181,7 @@ int links_arrange(
         if (!by_rank)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++)
-                by_rank[places[i].rank] = i; /* [0]: somebody who is no candidate */
+                by_rank[places[i].rank] = i; /* Slot 0 receives the non-candidates and is never read. */
         for (int group = NEAR; group <= THEIRS; group++)
                 for (size_t rank = 1; rank <= e->result.n_candidates; rank++) {
                         size_t i = by_rank[rank];
@@ -189,8 +195,8 @@ int links_arrange(
                                                         : l == LINKS_OFF_SUBNET ? OFF
                                                                                 : NEAR))
                                 continue;
-                        if (group == THEIRS &&
-                                next == 1) /* they leave it to the first of ours, though in vain */
+                        /* Legacy speakers defer to the election winner even if it cannot announce. */
+                        if (group == THEIRS && next == 1)
                                 places[first].rank = next++;
                         if (next == 1)
                                 e->result.chosen = i;

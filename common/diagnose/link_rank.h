@@ -1,36 +1,45 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* links - which candidates of an election have a link for the address, by what their speakers report. Pure.
- * Speakers settle the same among themselves (speaker/failover/failover.h): who has none of the interfaces that he may use is passed over,
- * and who is on the address's subnet goes before who is not. MetalLB's speakers know nothing of that: one of theirs that is first
- * has the address, and else none of them. */
+/* link_rank - uses the interfaces in the speakers' reports to decide which election candidates can reach the
+ * network of an IP. Pure: no I/O, clock or logging.
+ *
+ * The rules mirror those that the speakers apply (speaker/failover/failover.h). A node that has none of the
+ * allowed interfaces is skipped, and a node on the IP's subnet ranks above a node that is not. Legacy
+ * (MetalLB Go) speakers do not know these rules: a legacy speaker announces the IP if it wins the election,
+ * and never otherwise. */
 #include "common/diagnose/model.h"
 
 enum links {
-        LINKS_FINE, /* or nothing is known of them */
-        LINKS_OFF_SUBNET, /* there is one, but the address is in none of its subnets */
-        LINKS_DOWN, /* without carrier */
-        LINKS_NONE, /* it has none of the interfaces that it may use */
+        LINKS_FINE, /* An allowed interface is up on the IP's subnet, or the interfaces are unknown. */
+        LINKS_OFF_SUBNET, /* An allowed interface is up, but the IP is in none of its subnets. */
+        LINKS_DOWN, /* The interfaces that would be used have no carrier. */
+        LINKS_NONE, /* The node has none of the allowed interfaces. */
 };
 
-/* What the node has for @ip, whose election @e is. */
+/* Returns the link state of @node for @ip. @e is the election for that IP. */
 enum links links_of(
         const struct outlook *w, const struct outlook_election *e, const struct ip *ip, size_t node);
-/* LINKS_DOWN: the names of those, "eth0, eth1"; else "". In w->a. */
+/* Returns the names of the interfaces without carrier ("eth0, eth1") if the state is LINK_RANK_DOWN,
+ * otherwise "". The string is allocated in m->arena. */
 const char *links_down(struct outlook *w, const struct outlook_election *e, const struct ip *ip, size_t node);
-/* Who has the address if the chosen one has no link with carrier: the next of ours that has one; NULL: nobody. */
+/* Returns the node that takes over the IP when the chosen node has no carrier: the highest-ranked non-legacy
+ * speaker with a working interface. Returns NULL if there is none. */
 const char *links_heir(const struct outlook *w, const struct outlook_election *e, const struct ip *ip);
-/* The interfaces that advertisements allow on some node, "eth7"; "": every one. In w->a. */
+/* Returns the interfaces that the L2Advertisements allow on any node ("eth7"), or "" if all interfaces are
+ * allowed. The string is allocated in m->arena. */
 const char *links_allowed(struct outlook *w, const struct outlook_election *e);
 
-/* Some speaker tells subnets; and @ip is in one of any node. */
+/* link_rank_subnets_known() returns true if any speaker reports a subnet. link_rank_on_node_subnet() returns
+ * true if @ip is in a subnet of any node. */
 bool links_any_subnet(const struct outlook *w);
 bool links_is_near(const struct outlook *w, const struct ip *ip);
 
-/* Whether one LAN hears @ip from both: not if only one of them is on its subnet. */
+/* Returns true if one network segment may see announcements of @ip from both speakers. Returns false if only
+ * one of them is on the IP's subnet. */
 bool links_share_lan(const struct outlook_speaker *a, const struct outlook_speaker *b, const struct ip *ip);
 
-/* Puts the candidates of @e, whose places are @places, in that order: ranks, and who is chosen. Who has none of the interfaces
- * is none: rank 0. Where that is everybody, the first one stays chosen, though in vain. 0 or -ENOMEM. */
+/* Applies the rules at the top of this file to the election @e: updates the ranks in @node_results and the
+ * chosen node. A node with none of the allowed interfaces gets rank 0. If that applies to all candidates, the
+ * original winner stays chosen although it cannot announce. Returns 0 or -ENOMEM. */
 int links_arrange(struct outlook *w, struct outlook_election *e, struct elect_place *places,
         const struct ip *ip) MUST_CHECK;

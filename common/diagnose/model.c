@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements model.h: estimates which speakers are alive, indexes Services by name and IP, and runs the real
+ * election and allocator on the snapshot. */
 #include "common/diagnose/model.h"
 
 #include <errno.h>
@@ -9,7 +11,7 @@
 #include "common/diagnose/condition.h"
 #include "common/diagnose/link_rank.h"
 
-/* ---- what speakers say ---- */
+/* ---- Speaker liveness ---- */
 
 const struct outlook_speaker *outlook_speaker(const struct outlook *w, const char *node)
 {
@@ -47,7 +49,8 @@ static int read_report(struct outlook *w, struct outlook_speaker *s)
         return r == -ENOMEM || !arena_ok(w->a) ? -ENOMEM : 0;
 }
 
-/* The speaker itself says that it does not hear @node, either: then something is between the two, and neither is gone. */
+/* Returns true if @s reports @node as dead. If two speakers report each other as dead, the network between
+ * them is partitioned and neither is down. */
 static bool is_deaf_to(const struct outlook_speaker *s, const char *node)
 {
         const struct nodereport *r = s->report;
@@ -58,8 +61,9 @@ static bool is_deaf_to(const struct outlook_speaker *s, const char *node)
         return false;
 }
 
-/* What the ring of @from says of the others; itself it always sees alive. Of a ring too large to be listed only those are
- * named that do not live. */
+/* Counts the membership view of @from as votes on the other speakers. Its view of itself is skipped, because
+ * that is always alive. If the cluster is too large to list in a report, only the members that are not alive
+ * are listed. */
 static void take_votes(struct outlook *w, const struct outlook_speaker *from)
 {
         const struct nodereport *r = from->report;
@@ -108,7 +112,7 @@ static void take_hearing(struct outlook *w, size_t from)
                 return;
         for (size_t i = 0; i < NODEREPORT_LIVES; i++)
                 total += r->lives[i];
-        if (total > r->n_members) /* too many to be listed: who is not, lives */
+        if (total > r->n_members) /* The member list is abbreviated, so unlisted members are alive. */
                 memset(hears, 0xff, words * sizeof(*hears));
         for (size_t i = 0; i < r->n_members; i++) {
                 const struct outlook_speaker *x = outlook_speaker(w, r->members[i].name);
@@ -133,8 +137,9 @@ static void take_reports(struct outlook *w)
         }
 }
 
-/* @pods: those of speakers are known. A Node whose kubelet has ended is not ready, and the API server then says the same of
- * all its Pods, whatever they do. Where that is every Node, it is not the Nodes: whoever asks runs on one of them. */
+/* Sets is_running for every speaker. @pods_known is true if speaker Pods were found. When a kubelet stops,
+ * its Node becomes unready and the API server marks all its Pods unready, even if they still run. If every
+ * Node is unready, readiness is ignored, because the caller itself runs on one of those Nodes. */
 static void vouch(struct outlook *w, bool pods)
 {
         size_t lost = 0;
@@ -197,12 +202,13 @@ static int read_speakers(struct outlook *w)
                 w->n_speakers += s->lives;
                 w->t->nodes[i].has_speaker = s->lives || !w->speakers_known;
                 w->t->nodes[i].excluded &= !w->all_nodes;
-                w->t->nodes[i].last = false; /* its Pod says more */
+                /* Node readiness is already included in the liveness estimate, which also uses the Pod. */
+                w->t->nodes[i].last = false;
         }
         return 0;
 }
 
-/* ---- arranging ---- */
+/* ---- Indexing Services and IPs ---- */
 
 static struct outlook_service *service_at(struct outlook *w, const char *ns, const char *name, bool make)
 {
@@ -283,7 +289,8 @@ static int add_claims(struct outlook *w, struct outlook_service *s)
         return 0;
 }
 
-/* The names in quotes that follow each other: what comes after them may quote a pool. */
+/* Parses node names from a condition or event message: the first run of quoted names that are separated by ",
+ * " or " and ". Parsing stops there, because later text may quote a pool name. */
 static void add_announcers(struct outlook *w, struct outlook_service *s, const char *text)
 {
         const char *end;
@@ -292,12 +299,18 @@ static void add_announcers(struct outlook *w, struct outlook_service *s, const c
                 text = end + 1 + strspn(end + 1, ", and")) {
                 end = strchr(++text, '"');
                 if (!end)
-                        return; /* cut */
+                        return; /* The message was truncated. */
                 s->announcers[s->n_announcers++] = arena_dup_n(w->a, text, (size_t)(end - text));
         }
 }
 
-/* The controller may read what we may not, and says it in a condition. Without that there is what a speaker said last. */
+/* Finds the announcing nodes when ServiceL2Statuses cannot be read. The controller can read them and
+ * summarises them in the Announced condition. Without that condition, the speakers' latest nodeAssigned event
+ * is used.
+ *
+ * This function parses user-facing text. It looks for "announced by " and " is announced by " in the messages
+ * of condition.c and service.c, and for "layer2" and the quoted node name in the event. Rewording those
+ * messages changes behaviour. */
 static void take_hearsay(struct outlook *w)
 {
         SNAPSHOT_FOREACH(o, w->s, SNAP_EVENT)
@@ -413,7 +426,7 @@ void outlook_fini(struct outlook *w)
         w->a = arena_free(w->a);
 }
 
-/* ---- elections ---- */
+/* ---- Elections ---- */
 
 static const struct service *next_service(void *ctx)
 {
@@ -438,7 +451,7 @@ static int fill_claims(struct outlook *w, const struct outlook_address *p, const
                 if (!arena_ok(w->a))
                         return -ENOMEM;
                 claim_fill(&claims[n], c->s->o, c->s->any_endpoint, pool, ads, local);
-                /* Without slices nobody knows where endpoints are: they are taken to be everywhere. */
+                /* If EndpointSlices are unknown, assume that every node has an endpoint. */
                 if (!snapshot_knows(w->s, SNAP_SLICE)) {
                         claims[n].any_endpoint = true;
                         memset(local, 0xff, ELECT_WORDS(w->t->n_nodes) * sizeof(*local));
@@ -510,14 +523,15 @@ const char *outlook_announcer(const struct outlook *w, const struct outlook_serv
                 const struct outlook_speaker *sp = outlook_speaker(w, s->announcers[i]);
 
                 if (!sp || (w->speakers_known && !sp->lives))
-                        continue; /* left over from a node that is gone */
+                        /* Skip a stale status from a node that was deleted or whose speaker is down. */
+                        continue;
                 if (best[0] == '\0' || strcmp(s->announcers[i], elected) == 0)
                         best = s->announcers[i];
         }
         return best;
 }
 
-/* ---- allocation ---- */
+/* ---- Simulated allocation ---- */
 
 static int fill_ipam(struct outlook *w)
 {
@@ -543,7 +557,8 @@ static int fill_ipam(struct outlook *w)
         return MIN(r, 0);
 }
 
-/* Why it goes without: asked of the ipam once more, which changes nothing then. */
+/* Records why the Service got no IP by repeating the allocation. The allocation fails again, so it does not
+ * change the ipam. */
 static int keep_refusals(struct outlook *w, struct outlook_service *s, const struct plan_in *in)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
@@ -556,7 +571,8 @@ static int keep_refusals(struct outlook *w, struct outlook_service *s, const str
         if (q.fault != REQUEST_OK)
                 return 0;
         r = ipam_allocate(w->ipam, &q, 0, why);
-        for (size_t i = 0; i < why->n; i++) { /* names outlive the next change of the ipam */
+        for (size_t i = 0; i < why->n; i++) {
+                /* Copy the names, because the next change to the ipam may free them. */
                 why->v[i].pool = arena_dup(w->a, why->v[i].pool);
                 why->v[i].other = arena_dup(w->a, why->v[i].other);
         }
@@ -594,12 +610,13 @@ int outlook_replan(struct outlook *w, struct outlook_service *s)
                 return 0;
         if (p.condition && p.state != PLAN_ASSIGNED)
                 s->why = arena_dup(w->a, p.condition->message);
-        if (p.state == PLAN_ASSIGNED && (s->o->cluster_ips.n < 2 || p.n_ingress > 1)) /* it has all */
+        /* The Service has an IP for each of its families. */
+        if (p.state == PLAN_ASSIGNED && (s->o->cluster_ips.n < 2 || p.n_ingress > 1))
                 return 0;
         return keep_refusals(w, s, &in);
 }
 
-/* What was given to the Service in play is taken back: @held is what it has. */
+/* Undoes a trial allocation by restoring the Service's real IPs from @allocation. */
 static int give_back(struct outlook *w, const struct outlook_service *s, const struct ipam_held *held)
 {
         CLEANUP(arena_freep) struct arena *a = NULL;
@@ -622,7 +639,8 @@ static int try_service(struct outlook *w, struct outlook_service *s)
         struct ipam_held held = { .n = 0 };
         int r;
 
-        (void)ipam_get(w->ipam, s->key, &held); /* unknown: it holds nothing */
+        /* If the ipam does not know the Service, the allocation stays empty. */
+        (void)ipam_get(w->ipam, s->key, &held);
         r = outlook_replan(w, s);
         return r < 0 ? r : give_back(w, s, &held);
 }

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* outlook - a snapshot arranged for questions: who claims an address, who is elected for it, who says to announce it, what
- * speakers report, and what the allocator would do. Pure. Decides nothing itself: elections are elect's over
- * cluster and claim, allocation is plan's over ipam, as in the speaker and the controller. */
+/* model - a snapshot indexed for diagnosis. It shows which Services claim an IP, which node is elected for
+ * it, which node reports that it announces it, what the speakers report, and what the allocator would do.
+ * Pure: no I/O, clock or logging.
+ *
+ * The model has no rules of its own. It runs the same election code (common/election) as the speaker and the
+ * same allocation code (common/ipam) as the controller. */
 #include "common/api/misc.h"
 #include "common/api/nodereport.h"
 #include "common/api/pool.h"
@@ -12,11 +15,11 @@
 #include "common/election/claim.h"
 #include "common/ipam/plan.h"
 
-struct outlook_claim { /* one address of one Service */
+struct outlook_claim { /* One IP of one Service. */
         struct ip ip;
         struct outlook_service *s;
         struct outlook_address *address;
-        struct outlook_claim *next; /* of the same address, in the order of the snapshot */
+        struct outlook_claim *next; /* The next claim on the same IP, in reverse snapshot order. */
 };
 
 struct outlook_endpoints {
@@ -25,25 +28,31 @@ struct outlook_endpoints {
 };
 
 struct outlook_service {
-        UT_hash_handle hh; /* by key */
-        const char *key; /* "namespace/name" */
-        const struct service *o; /* NULL: only slices name it */
+        UT_hash_handle hh; /* Keyed by key. */
+        const char *key; /* "namespace/name". */
+        const struct service *o; /* The Service; NULL if only EndpointSlices refer to this name. */
         struct outlook_endpoints *slices;
-        enum elect_reason reason; /* ELECT_ANNOUNCED: it claims addresses */
+        /* ELECT_ANNOUNCED if the Service claims IPs, otherwise the reason why it does not. */
+        enum elect_reason reason;
         struct outlook_claim *claims;
         size_t n_claims;
         bool any_endpoint;
-        /* Nodes of its ServiceL2Statuses; where those cannot be read, of its condition or its last event. */
+        /* The nodes named by the Service's ServiceL2Statuses. If those cannot be read, the nodes named by its
+         * Announced condition or by its latest nodeAssigned event. */
         const char *announcers[4];
         size_t n_announcers;
-        const struct event *assigned; /* that one, NULL */
-        bool is_told; /* by the condition: nobody announces it */
-        const char *misheard; /* its words, if they say that somebody announces an address in vain; NULL */
-        /* after outlook_allocate() */
+        const struct event *assigned; /* The latest nodeAssigned event, or NULL. */
+        bool is_told; /* The Announced condition says that no node announces the Service. */
+        /* The message of the Announced condition if it says that an IP is announced but has a problem on the
+         * network; otherwise NULL. */
+        const char *misheard;
+        /* The following fields are set by model_simulate_allocation(). */
         enum plan_state state;
-        const char *why; /* words for what it goes without; "" */
-        const struct ipam_why *refusals; /* NULL: none */
-        const char *due; /* the addresses that it would be given; NULL: those that it has */
+        const char *why; /* Explains why the Service does not get what it requests; otherwise "". */
+        /* Why each pool rejected the request; NULL if there are no rejections. */
+        const struct ipam_why *refusals;
+        /* The IPs that the controller would assign, as text; NULL if they are the current IPs. */
+        const char *due;
 };
 
 struct outlook_address {
@@ -52,74 +61,84 @@ struct outlook_address {
         struct outlook_claim *claims;
 };
 
-struct outlook_speaker { /* of one node */
+struct outlook_speaker { /* What is known about the speaker on one node. */
         const char *node;
-        const struct pod *pod; /* NULL: none is known */
-        const struct object *state; /* its ConfigurationState, NULL */
-        const struct nodereport *report; /* NULL: it has not said */
-        bool is_vouched; /* Kubernetes says that it runs, and hears its node */
-        unsigned alive, gone; /* how many other speakers that are vouched for see it so */
-        bool lives; /* as far as can be told */
-        bool theirs; /* one of MetalLB's */
+        const struct pod *pod; /* NULL if no speaker Pod is known on the node. */
+        const struct object *state; /* The speaker's ConfigurationState, or NULL. */
+        const struct nodereport *report; /* NULL if the speaker has not published a report. */
+        bool is_vouched; /* According to Kubernetes, the speaker is running and its node is Ready. */
+        /* Number of other running speakers that see this speaker as alive, and as dead or left. */
+        unsigned alive, gone;
+        bool lives; /* Best estimate, from is_running and the votes. */
+        bool theirs; /* The speaker is MetalLB's Go speaker. */
 };
 
 struct outlook {
         const struct snapshot *s;
-        struct arena *a; /* everything here, and texts of answers */
+        struct arena *a; /* Owns the model's memory and the strings of all diagnoses. */
         struct cluster *cluster;
         const struct cluster_tables *t;
         struct elect *elect;
         struct members members;
-        struct outlook_speaker *speakers; /* one a Node, in the order of t->nodes */
-        uint64_t **
-                hears; /* one a speaker: whom in its ring, a bit a Node; NULL: it is dead, or tells of no ring */
-        bool speakers_known; /* else every Node is taken to have one */
-        size_t n_speakers, n_pods; /* that live; pods of speakers */
-        bool all_nodes; /* the speakers take no notice of the label that excludes a node */
-        struct outlook_service *services; /* hash; in the order of the snapshot */
-        struct outlook_address *addresses; /* hash */
-        struct ipam *ipam; /* after outlook_claim() */
+        struct outlook_speaker *speakers; /* One entry per Node, parallel to tables->nodes. */
+        /* For each speaker, a bitmap of the nodes that it can reach over memberlist. An entry is NULL if the
+         * speaker is down or reports no membership. */
+        uint64_t **hears;
+        bool speakers_known; /* If false, every Node is assumed to have a speaker. */
+        size_t n_speakers, n_pods; /* Number of live speakers, and of speaker Pods. */
+        bool all_nodes; /* The speakers ignore the exclude-from-external-load-balancers label. */
+        struct outlook_service *services; /* Hash table. Iteration follows the snapshot order. */
+        struct outlook_address *addresses; /* Hash table, keyed by IP. */
+        struct ipam *ipam; /* Set by model_load_ipam(). */
         bool is_allocated;
-        const struct outlook_service *only; /* not NULL: only its state is asked for */
+        const struct outlook_service *only; /* If not NULL, allocation is simulated for this Service only. */
 };
 
-/* Borrows @s, which must be sealed. 0 or -ENOMEM. */
+/* Builds the model. @s is borrowed and must be sealed. Returns 0 or -ENOMEM. */
 int outlook_init(struct outlook *ret, const struct snapshot *s) MUST_CHECK;
-void outlook_fini(struct outlook *w); /* idempotent */
+void outlook_fini(struct outlook *w); /* Idempotent. */
 
 struct outlook_service *outlook_service(const struct outlook *w, const char *ns, const char *name);
 struct outlook_address *outlook_address(const struct outlook *w, const struct ip *ip);
 
 struct outlook_election {
-        const struct cluster_pool *pool; /* NULL: in none */
+        const struct cluster_pool *pool; /* NULL if the IP is in no pool. */
         struct elect_result result;
-        const struct elect_place *places; /* one a node, with ranks; NULL without a pool */
-        const struct elect_claim *claims; /* in the order of the address's */
+        const struct elect_place *places; /* One ranked result per node; NULL if pool is NULL. */
+        const struct elect_claim *claims; /* In the same order as model_address.claims. */
         size_t n_claims;
 };
 
-/* Who announces @p, by the rules of the speaker, links among them (links.h). Memory is the outlook's. 0 or -ENOMEM. */
+/* Runs the speaker's election for @address, including the link ranking of link_rank.h. The result is
+ * allocated in the model's arena. Returns 0 or -ENOMEM. */
 int outlook_elect(
         struct outlook *w, const struct outlook_address *p, struct outlook_election *ret) MUST_CHECK;
-/* What came of it for one of its claims: ELECT_ANNOUNCED, or why it is not announced by anybody. */
+/* Returns the result of the election for one claim: ELECT_ANNOUNCED, or the reason why no node announces
+ * it. */
 enum elect_reason outlook_outcome(const struct outlook_election *e, const struct outlook_claim *c);
 
-/* Fills w->ipam with what every status says, as the controller does after a start; again: anew. Needs all Services. 0 or
- * -ENOMEM. */
+/* Loads the IPs from every Service's status into m->ipam, as the controller does at startup. Calling it again
+ * resets m->ipam. The snapshot must contain all Services. Returns 0 or -ENOMEM. */
 int outlook_claim(struct outlook *w) MUST_CHECK;
 
-/* Lets the controller's rules try what each Service would get: fills its state, why and refusals. In w->ipam it holds
- * afterwards what it really has. Once; later calls are free. Needs all Services. 0 or -ENOMEM. */
+/* Runs the controller's allocation rules for each Service and sets its state, message and rejections. Each
+ * trial allocation is undone, so m->ipam ends up with the IPs that the Services really have. Only the first
+ * call does any work. The snapshot must contain all Services. Returns 0 or -ENOMEM. */
 int outlook_allocate(struct outlook *w) MUST_CHECK;
 
-/* Gives the Service its turn in w->ipam, as its object says, and lets it keep what it gets. 0 or -ENOMEM. */
+/* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or -ENOMEM. */
 int outlook_replan(struct outlook *w, struct outlook_service *s) MUST_CHECK;
 
-/* A node that says to announce the Service, @elected if it is among several; "": nobody does. */
+/* Returns a node that reports announcing the Service, preferring @elected if there are several. Returns "" if
+ * there is none. */
 const char *outlook_announcer(const struct outlook *w, const struct outlook_service *s, const char *elected);
 
-/* The speaker of a Node, NULL if there is no such Node. */
+/* Returns the speaker entry of @node, or NULL if there is no such Node. */
 const struct outlook_speaker *outlook_speaker(const struct outlook *w, const char *node);
-/* Whether gossip is cut between two speakers that live, by their places in @hears, an outlook's. Who alone has lost the other
- * may be the first to know that it has died: the other, or if that one tells nothing all who hear it, must have lost him, too. */
+/* Returns true if memberlist is partitioned between the live speakers with the indexes @a and @b. @reachable
+ * is model.reachable and has @n entries.
+ *
+ * A speaker that alone has lost its peer may just be the first to notice that the peer died. The loss must
+ * therefore be mutual. If the peer publishes no membership, every speaker that reaches the peer must have
+ * lost the first speaker instead. */
 bool outlook_is_cut(uint64_t *const *hears, size_t n, size_t a, size_t b);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements namespace.h: picks the install namespace by counting objects, and filters the snapshot by it. */
 #include "common/diagnose/namespace.h"
 
 #include <string.h>
@@ -19,7 +20,7 @@ static size_t count(const struct snapshot_list *l, enum snapshot_kind kind, cons
         return n;
 }
 
-/* Where most objects of the kind are; NULL: there is none. */
+/* Returns the namespace that has the most objects of @kind, or NULL if there are no such objects. */
 static const char *where_most(const struct snapshot *s, enum snapshot_kind kind)
 {
         const struct snapshot_list *l = &s->lists[kind];
@@ -31,7 +32,8 @@ static const char *where_most(const struct snapshot *s, enum snapshot_kind kind)
                 size_t n;
 
                 if (!tells(kind, l->v[i]) || (last && strcmp(last, ns) == 0))
-                        continue; /* lists are by namespace, or nearly */
+                        /* Lists are mostly sorted by namespace, so this avoids most repeated counting. */
+                        continue;
                 last = ns;
                 n = count(l, kind, ns);
                 if (n > best_n || (n == best_n && strcmp(ns, HOME_NAMESPACE) == 0)) {
@@ -78,7 +80,8 @@ int home_clear(struct snapshot *s)
                 size_t n = 0;
 
                 for (size_t i = 0; i < l->n; i++) {
-                        struct object *o = (struct object *)(uintptr_t)l->v[i]; /* the snapshot's own */
+                        /* The snapshot owns the object, so casting away const is safe. */
+                        struct object *o = (struct object *)(uintptr_t)l->v[i];
 
                         if (is_at_home(s, k, o))
                                 l->v[n++] = o;
@@ -88,7 +91,9 @@ int home_clear(struct snapshot *s)
                                 (void)object_free(o);
                 }
                 if (k == SNAP_POD && n == 0 && l->n > 0)
-                        l->have = SNAP_UNKNOWN; /* a file with pods of others alone says nothing of ours */
+                        /* A file that has only unrelated Pods says nothing about the Pods of this
+                         * installation. */
+                        l->have = SNAP_UNKNOWN;
                 l->n = n;
         }
         return r;

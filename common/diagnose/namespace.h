@@ -1,20 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* home - the namespace of the installation: found from who runs there, and what is elsewhere left out. Pure.
- * Pools and advertisements count only where the programs are; anybody may have left some in another namespace. */
+/* namespace - detects the install namespace and removes objects in other namespaces from a snapshot. Pure: no
+ * I/O, clock or logging.
+ *
+ * Pools and L2Advertisements take effect only in the namespace of the controller and the speakers. Any that a
+ * user has created in another namespace are called "misplaced". */
 #include "common/diagnose/snapshot.h"
 
-#define HOME_NAMESPACE "metallb-system" /* unless it is found or told */
+#define HOME_NAMESPACE "metallb-system" /* Used if the namespace is neither specified nor detected. */
 
-/* Where ConfigurationStates, pods of the programs or ServiceL2Statuses are; else where most pools are, then
- * advertisements. Borrowed from @s, or HOME_NAMESPACE. */
+/* Returns the namespace with the most ConfigurationStates. If there are none, the following are tried in
+ * order: controller and speaker Pods, ServiceL2Statuses, pools, L2Advertisements. The result is borrowed from
+ * @s or is NAMESPACE_DEFAULT_INSTALL. */
 const char *home_find(const struct snapshot *s);
-/* Puts down @ns (cut to what has room) as that of the installation. */
+/* Sets the install namespace of @s, truncating @ns if it does not fit. */
 void home_set(struct snapshot *s, const char *ns);
-/* Takes out what does not count: objects of our kinds, and pods, of other namespaces than s->ns. Which pools and advertisements
- * those were is remembered. 0 or -ENOMEM. */
+/* Removes the metallb.io objects and Pods that are outside s->ns. Removed pools and L2Advertisements are
+ * moved to s->misplaced. Returns 0 or -ENOMEM. */
 int home_clear(struct snapshot *s) MUST_CHECK;
-/* There is none of this kind (SNAP_POOL or SNAP_AD) but in other namespaces: one of those. Else NULL. */
+/* If objects of @kind (SNAP_POOL or SNAP_AD) exist only in other namespaces, returns one of them. Otherwise
+ * returns NULL. */
 const struct object *home_only_stray(const struct snapshot *s, enum snapshot_kind kind);
-/* One of this kind, namespace and name was taken out. */
+/* Returns true if namespace_filter() removed an object of @kind with the namespace and name of @o. */
 bool home_has_stray(const struct snapshot *s, enum snapshot_kind kind, const struct object *o);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements pods.h, using the labels of both the Helm chart and the plain manifests. */
 #include "common/diagnose/pods.h"
 
 #include <string.h>
@@ -12,8 +13,9 @@ static const char *label(const struct pod *p, const char *key)
         return value ? value : "";
 }
 
-/* Other programs have controllers too, ingress-nginx one with the very label of ours. Ours say whose they are by label, which
- * a chart's value may change, or by image. */
+/* Returns true if the Pod belongs to another application. Other applications have controllers too, and
+ * ingress-nginx even uses the same component label. A MetalLB Pod is recognised by its name label or, because
+ * a chart value can change that label, by its image. */
 static bool is_anothers(const struct pod *p)
 {
         const char *name = label(p, "app.kubernetes.io/name"), *app = label(p, "app");
@@ -45,7 +47,7 @@ const char *pod_flag(const struct pod *p, const char *name)
 {
         size_t n = strlen(name);
 
-        for (size_t i = p->args.n; i-- > 0;) { /* the last of several wins */
+        for (size_t i = p->args.n; i-- > 0;) { /* If a flag is repeated, the last occurrence wins. */
                 const char *arg = p->args.v[i];
 
                 if (arg[0] != '-')
@@ -75,7 +77,8 @@ bool pod_ignores_exclude(const struct pod *p)
         return flag && strcmp(flag, "false") != 0;
 }
 
-/* By the flags of a pod. */
+/* Returns the --lb-class of a controller or speaker Pod, "" if none of them has the flag, or NULL if there
+ * are no such Pods. */
 static const char *class_by_pods(const struct snapshot *s)
 {
         const char *class = NULL;
@@ -93,7 +96,8 @@ static const char *class_by_pods(const struct snapshot *s)
         return class;
 }
 
-/* By the Services that have an address of this installation; NULL: there is none, or they differ. */
+/* Returns the class of the Services that have an IP from this installation. Returns NULL if there are no such
+ * Services or if their classes differ. */
 static const char *class_by_services(const struct snapshot *s, bool *any)
 {
         const char *class = NULL;

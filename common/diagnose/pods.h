@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* programs - the pods of controller and speakers: which they are, and what their flags and images tell. Pure. */
+/* pods - recognises controller and speaker Pods, and reads settings from their arguments and images. Pure: no
+ * I/O, clock or logging. */
 #include "common/api/misc.h"
 #include "common/diagnose/snapshot.h"
 
 bool pod_is_speaker(const struct pod *p);
 bool pod_is_controller(const struct pod *p);
-/* What stands behind "--name=" or "--name VALUE" in the arguments, NULL: not there; "true" for a bare flag. */
+/* Returns the value of "--name=VALUE" or "--name VALUE" in the Pod's arguments. Returns "true" for a flag
+ * without a value, and NULL if the flag is absent. */
 const char *pod_flag(const struct pod *p, const char *name);
-/* A speaker's --ignore-exclude-lb; for those that do not report. */
+/* Returns true if a speaker Pod runs with --ignore-exclude-lb. Needed for speakers that publish no report. */
 bool pod_ignores_exclude(const struct pod *p);
-/* The tag of the image, "" when there is none. */
+/* Returns the tag of the Pod's image, or "" if it has none. */
 const char *pod_version(const struct pod *p);
 
-/* Which loadBalancerClass the installation serves: @told by the user (NULL: not), else what the programs are told, else that of
- * Services which have an address from a pool. */
+/* Sets the loadBalancerClass that the installation handles in @s. Uses @user_class if it is not NULL,
+ * otherwise the --lb-class flag of the Pods, otherwise the class of the Services that have an IP from a
+ * pool. */
 void programs_read_class(struct snapshot *s, const char *told);

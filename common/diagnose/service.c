@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements service.h. The describe_*() functions build the text of one cause, and the diagnose_*()
+ * functions choose the findings. */
 #include "common/diagnose/service.h"
 
 #include <errno.h>
@@ -13,15 +15,15 @@
 #include "common/diagnose/link_rank.h"
 #include "common/diagnose/namespace.h"
 
-#define NAMES_MAX 6 /* of a list of names */
+#define NAMES_MAX 6 /* Maximum number of entries shown in one list. */
 
 struct judge {
         struct verdict *v;
         struct outlook *w;
         const struct service *o;
-        const char *reason; /* of the next findings */
-        const struct outlook_claim *claim; /* the same */
-        bool is_settled; /* nothing more is to be said */
+        const char *reason; /* Reason given to the findings that are added next. */
+        const struct outlook_claim *claim; /* Claim given to the findings that are added next. */
+        bool is_settled; /* The diagnosis is complete; further findings are dropped. */
 };
 
 static void add(struct judge *j, enum level level, const char *text)
@@ -48,7 +50,7 @@ const char *mac_text(struct arena *a, const uint8_t m[static 6])
 
 const char *pool_ranges(struct outlook *w, const struct pool *p)
 {
-        size_t len = 1; /* there may be thousands */
+        size_t len = 1; /* Compute the length first, because a pool may have thousands of ranges. */
         char *text, *end;
 
         for (size_t i = 0; i < p->addresses.n; i++)
@@ -68,7 +70,7 @@ const char *judge_stray(struct outlook *w, enum snapshot_kind kind)
                  : "";
 }
 
-/* ---- lists of nodes ---- */
+/* ---- Lists of nodes ---- */
 
 struct names {
         struct outlook *w;
@@ -100,7 +102,7 @@ static struct names nodes_that(struct outlook *w, const struct elect_place *plac
         return l;
 }
 
-/* What keeps these nodes out, as a clause. */
+/* Returns a clause that explains why the nodes in @l are not candidates. */
 static const char *clause(struct outlook *w, enum elect_why why, const struct names *l)
 {
         const char *who = names_text(l);
@@ -149,9 +151,9 @@ static const char *no_candidate(struct outlook *w, const struct elect_place *pla
         return arena_printf(w->a, "no node can: %s", text);
 }
 
-/* ---- links, and who else answers ---- */
+/* ---- Link problems and replies from other hosts ---- */
 
-/* Candidates that have none of the interfaces: as a clause. */
+/* Returns a clause saying that the candidates have none of the allowed interfaces. */
 static const char *no_interface(struct outlook *w, const struct judged_address *a)
 {
         const char *allowed = links_allowed(w, &a->election);
@@ -167,13 +169,15 @@ static const char *no_interface(struct outlook *w, const struct judged_address *
                 allowed);
 }
 
-/* What keeps the node from announcing, or NULL. */
+/* Describes the link problem that prevents @node from announcing the IP, or returns NULL. */
 static const char *link_text(struct outlook *w, const struct judged_address *a, size_t node)
 {
         const char *down, *name = w->t->nodes[node].name;
 
         if (links_of(w, &a->election, &a->claim->ip, node) == LINKS_NONE)
-                return a->election.places[node].rank > 0 /* MetalLB's speakers pass nobody over */
+                /* The node keeps its rank when legacy speakers are involved, because they do not skip
+                 * nodes. */
+                return a->election.places[node].rank > 0
                         ? arena_printf(w->a, "node %s has none of the interfaces it may use", name)
                         : arena_printf(
                                   w->a, "%s%s", a->announcer[0] ? "" : "no node can: ", no_interface(w, a));
@@ -181,7 +185,7 @@ static const char *link_text(struct outlook *w, const struct judged_address *a, 
         return down[0] ? arena_printf(w->a, "link %s of node %s is down", down, name) : NULL;
 }
 
-/* Whose MAC this is. */
+/* Formats a MAC address together with the node and interface that own it, or marks it as foreign. */
 static const char *mac_owner(struct outlook *w, const uint8_t mac[static 6])
 {
         for (size_t i = 0; i < w->t->n_nodes; i++) {
@@ -214,7 +218,8 @@ const char *judge_heard(
                 x->why == NODEREPORT_MORE ? " too" : " instead of the announcing node", heard_by(w, s, x));
 }
 
-/* Who keeps a node from announcing the address that is its to announce, unless @announcer does now; NULL: nobody. */
+/* Describes the foreign host that blocks a node from announcing @ip, or returns NULL. If @announcer is not
+ * "", only the report of that node is considered. */
 static const char *stranger(struct outlook *w, const struct ip *ip, const char *announcer)
 {
         for (size_t i = 0; i < w->t->n_nodes; i++) {
@@ -233,7 +238,8 @@ static const char *stranger(struct outlook *w, const struct ip *ip, const char *
         return NULL;
 }
 
-/* The address has moved since, or it is its own now. */
+/* Returns true if a self-test failure no longer applies now that @node announces the IP: the IP has moved, or
+ * the node whose kernel replied has become the announcer. */
 static bool is_over(const struct outlook_speaker *s, const struct nodereport_address *x, const char *node)
 {
         if (x->why == NODEREPORT_KERNEL)
@@ -241,7 +247,8 @@ static bool is_over(const struct outlook_speaker *s, const struct nodereport_add
         return x->node[0] != '\0' && strcmp(x->node, node) != 0;
 }
 
-/* The worst that speakers say of an address of @node, and a cause before what follows from it; NULL: nothing. */
+/* Describes the most significant self-test failure for @ip, which @node announces. A cause is preferred over
+ * its symptoms. Returns NULL if there is no failure. */
 static const char *misheard(struct outlook *w, const struct ip *ip, const char *node)
 {
         const struct nodereport_address *worst = NULL;
@@ -270,14 +277,14 @@ const char *judge_isolation(struct outlook *w, const struct outlook_speaker *s, 
         if (!r || !r->has_ring)
                 return NULL;
         heard = r->lives[NODEREPORT_ALIVE] + r->lives[NODEREPORT_SUSPECT];
-        heard -= heard > 0; /* itself */
+        heard -= heard > 0; /* Do not count the speaker itself. */
         return 2 * heard < others
                 ? arena_printf(w->a, "%s hears %zu of %zu other speakers: TCP and UDP 7946 open?", who, heard,
                           others)
                 : NULL;
 }
 
-/* ---- addresses ---- */
+/* ---- Diagnosing one IP ---- */
 
 static const char *endpoints_text(struct judge *j)
 {
@@ -293,7 +300,8 @@ static const char *endpoints_text(struct judge *j)
         return "the Service has no endpoint: no running pod matches its selector";
 }
 
-/* An advertisement that may be for the pool, and of which something cannot be read; else "". */
+/* Returns a clause that names an invalid or partly invalid L2Advertisement that may apply to @pool, or "" if
+ * there is none. */
 static const char *invalid_text(struct outlook *w, const struct cluster_pool *pool)
 {
         SNAPSHOT_FOREACH(o, w->s, SNAP_AD)
@@ -364,7 +372,7 @@ bool judge_is_seeking(const struct nodereport *r)
         return r->has_ring && !r->joined && r->lives[NODEREPORT_ALIVE] + r->lives[NODEREPORT_SUSPECT] <= 1;
 }
 
-/* What the elected one says that keeps it from announcing. */
+/* Uses the elected speaker's report to explain why it does not announce @ip yet. */
 static const char *hesitation(struct outlook *w, const struct nodereport *r, const struct ip *ip)
 {
         for (size_t i = 0; r && i < r->n_held; i++)
@@ -380,7 +388,8 @@ static const char *hesitation(struct outlook *w, const struct nodereport *r, con
         return "no speaker says yet that it announces it";
 }
 
-/* Another node that announces the address to the same LAN, since the two do not hear each other; NULL: none. */
+/* Returns another node that announces the IP on the same network segment because it cannot reach the
+ * announcer (split brain), or NULL. */
 static const char *rival(const struct judge *j, const struct judged_address *a)
 {
         const struct outlook_speaker *by = outlook_speaker(j->w, a->announcer);
@@ -398,7 +407,8 @@ static const char *rival(const struct judge *j, const struct judged_address *a)
         return NULL;
 }
 
-/* A speaker of MetalLB's before 0.14.6 says nowhere what it announces. */
+/* Returns true for a ready speaker without a ConfigurationState. MetalLB speakers before 0.14.6 do not report
+ * what they announce. */
 static bool is_mute(const struct outlook *w, const struct outlook_speaker *s)
 {
         return s && s->pod && s->pod->ready && !s->state && snapshot_knows(w->s, SNAP_CONFSTATE);
@@ -411,7 +421,11 @@ static bool is_about_address(const char *words, const char *address)
         return words && strncmp(words, address, n) == 0 && words[n] == ' ';
 }
 
-/* Somebody is elected: does he answer? */
+/* Diagnoses an IP for which a node was elected, by checking whether that node really announces it.
+ *
+ * These messages can end up in the Announced condition, which is parsed back: infer_announcers() in model.c
+ * looks for "announced by ", and starts_with_address() expects the IP first. Rewording them changes
+ * behaviour. */
 static void judge_announced(struct judge *j, const struct judged_address *a)
 {
         struct outlook *w = j->w;
@@ -469,7 +483,7 @@ static void judge_announced(struct judge *j, const struct judged_address *a)
                                 a->text, a->announcer, a->elected));
 }
 
-/* Nodes that do not take part although they could. */
+/* Adds notes about nodes that would be candidates if they were not excluded, down or without a link. */
 static void judge_bystanders(struct judge *j, const struct judged_address *a)
 {
         static const enum elect_why whys[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE, ELECT_NO_SPEAKER };
@@ -514,7 +528,9 @@ static const char *reason_of(const struct outlook *w, const struct judged_addres
         return reasons[a->reason] ? reasons[a->reason] : "Unknown";
 }
 
-/* Speakers go by the last good version of an advertisement that cannot be read any more. */
+/* Diagnoses an IP for which no node was elected. The IP may still be announced, because running speakers keep
+ * using the last valid version of an L2Advertisement that has become invalid. infer_announcers() in model.c
+ * looks for "announced by " in these messages. */
 static void judge_silence(struct judge *j, struct judged_address *a)
 {
         struct outlook *w = j->w;
@@ -546,7 +562,8 @@ static int judge_address(struct judge *j, struct judged_address *a, const struct
         a->reason = outlook_outcome(&a->election, c);
         if (a->election.result.chosen != SIZE_MAX)
                 a->elected = w->t->nodes[a->election.result.chosen].name;
-        if (a->reason == ELECT_ANNOUNCED) /* else they speak of another address of it */
+        /* Otherwise the reported announcers refer to another IP of the Service. */
+        if (a->reason == ELECT_ANNOUNCED)
                 a->announcer = outlook_announcer(w, j->v->s, a->elected);
         j->reason = reason_of(w, a);
         j->claim = c;
@@ -584,7 +601,7 @@ const char *judge_place(struct outlook *w, const struct judged_address *a, size_
         return link ? arena_printf(w->a, "%s, but %s", text, link) : text;
 }
 
-/* ---- allocation ---- */
+/* ---- Diagnosing the allocation ---- */
 
 static const char *refusal_text(struct judge *j, const struct ipam_refusal *f)
 {
@@ -619,7 +636,8 @@ static const char *refusals_text(struct judge *j)
         const char *text = "";
         size_t n = 0;
 
-        for (int pass = 0; pass < 2; pass++) /* what is full is what most people can do something about */
+        /* List full pools first, because that is the cause that most users can fix. */
+        for (int pass = 0; pass < 2; pass++)
                 for (size_t i = 0; i < why->n && n < NAMES_MAX; i++) {
                         bool full = why->v[i].reason == IPAM_FULL || why->v[i].reason == IPAM_WITHHELD;
 
@@ -670,11 +688,13 @@ static const char *pending_text(struct judge *j)
         return arena_printf(j->w->a, "an address is free for it, but %s", controller_text(j->w));
 }
 
-/* It has another address than the rules give it now: its request or a pool was changed, and nobody has acted on that. */
+/* Describes a Service whose IP differs from what the allocator would assign now, because its request or a
+ * pool has changed and the controller has not acted yet. Returns NULL otherwise. */
 static const char *overdue_text(struct judge *j)
 {
         const struct outlook_service *s = j->v->s;
-        bool lone = j->w->s->lists[SNAP_SERVICE].lone; /* others may have that one */
+        /* Other Services were not fetched, so the planned IP may already be in use. */
+        bool lone = j->w->s->lists[SNAP_SERVICE].lone;
 
         if (!s->due || whole_labels(j->w->s, NULL) < 0)
                 return NULL;
@@ -703,7 +723,8 @@ static void judge_class(struct judge *j)
                         ours[0] ? "\"" : "", ours[0] ? ours : "those without one", ours[0] ? "\"" : ""));
 }
 
-/* Another load balancer serves it, and nobody here: then there is nothing to say of each address. */
+/* Reports a Service that another load balancer manages and that no speaker announces, and returns true in
+ * that case. Findings about individual IPs are then suppressed. */
 static bool judge_writer(struct judge *j)
 {
         const char *other =
@@ -712,7 +733,9 @@ static bool judge_writer(struct judge *j)
         if (!other)
                 return false;
         j->reason = "OtherLoadBalancer";
-        /* ServiceLB empties the status of Services of any class. */
+        /* k3s ServiceLB clears the status of Services of any class, so it has to be disabled. It is
+         * recognised by searching the user-facing text from foreign_lb.c for "ServiceLB"; rewording that text
+         * changes behaviour. */
         add(j, LEVEL_BAD,
                 arena_printf(j->w->a, "not ours: %s; %s", other,
                         strstr(other, "ServiceLB") ? "turn it off (k3s server --disable servicelb)"
@@ -746,7 +769,7 @@ int judge_service(struct verdict *ret, struct outlook *w, struct outlook_service
         else if (s->reason == ELECT_OTHER_CLASS)
                 judge_class(&j);
         else if (judge_writer(&j))
-                r = 0; /* there is no more to say */
+                r = 0; /* check_foreign_lb() has added the only finding. */
         else if (s->reason == ELECT_NO_IP)
                 add(&j, LEVEL_BAD, arena_printf(w->a, "no address: %s", pending_text(&j)));
         else if (s->reason == ELECT_INVALID_IP) {
@@ -785,14 +808,16 @@ const char *judge_headline_of(
         size_t n = 0;
 
         *ret = LEVEL_GOOD;
-        for (size_t i = v->n_findings; i-- > 0;) /* the worst is the first */
+        /* Iterate backwards to end on the first match, which is the most severe. */
+        for (size_t i = v->n_findings; i-- > 0;)
                 if (is_about(&v->findings[i], c)) {
                         *ret = v->findings[i].level;
                         text = v->findings[i].text;
                 }
         if (*ret >= LEVEL_WARN)
                 return text;
-        for (int pass = 0; pass < 2; pass++) /* what works, then the notes */
+        /* The first pass adds the successes and the second pass adds the notes. */
+        for (int pass = 0; pass < 2; pass++)
                 for (size_t i = 0; i < v->n_findings; i++)
                         if ((v->findings[i].level == LEVEL_GOOD) == (pass == 0) &&
                                 is_about(&v->findings[i], c))

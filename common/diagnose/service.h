@@ -1,71 +1,85 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* judge - what is the matter with one Service, worst first, in words for its owner. Pure. What `kubectl metallb why` says, and
- * the Service's condition metallb.io/Announced (common/diagnose/condition.h).
- * Each cause is one row of what can be seen: an election's outcome, an allocation's refusal, or what speakers report. */
+/* service - diagnoses one Service and describes its problems to the user, most severe first. Pure: no I/O,
+ * clock or logging.
+ *
+ * The findings are shown by `kubectl metallb why` and in the Service condition metallb.io/Announced
+ * (common/diagnose/condition.h). Each finding comes from one observable fact: an election result, a rejected
+ * allocation or a speaker's report. */
 #include "common/diagnose/model.h"
 
 enum level { LEVEL_GOOD, LEVEL_NOTE, LEVEL_WARN, LEVEL_BAD };
 
 struct finding {
         enum level level;
-        const char *reason; /* one CamelCase word; static */
+        const char *reason; /* Condition reason, one CamelCase word. The string is static. */
         const char *text;
-        const struct outlook_claim *claim; /* NULL: it is not about one address alone */
+        /* The claim that the finding is about; NULL if it is not specific to one IP. */
+        const struct outlook_claim *claim;
 };
 
 struct judged_address {
         const struct outlook_claim *claim;
-        const char *text; /* of the address */
+        const char *text; /* The IP as text. */
         struct outlook_election election;
-        enum elect_reason reason; /* for this Service */
-        const char *elected; /* node, "" */
-        const char *announcer; /* the node that says so itself, "" */
+        enum elect_reason reason; /* The election result for this Service's claim. */
+        const char *elected; /* Name of the elected node, or "". */
+        const char *announcer; /* Name of the node that reports announcing the IP, or "". */
 };
 
 #define JUDGE_FINDINGS 16
 
 struct verdict {
         const struct outlook_service *s;
-        enum level level; /* of the worst finding */
-        struct finding findings[JUDGE_FINDINGS]; /* worst first; at least one */
+        enum level level; /* Level of the most severe finding. */
+        struct finding findings[JUDGE_FINDINGS]; /* Most severe first. There is at least one finding. */
         size_t n_findings;
         struct judged_address *addresses;
         size_t n_addresses;
 };
 
-/* Texts are in w->a. With all Services known, outlook_allocate() is called. 0 or -ENOMEM. */
+/* Diagnoses @s. Strings are allocated in m->arena. If the snapshot contains all Services, this calls
+ * model_simulate_allocation(). Returns 0 or -ENOMEM. */
 int judge_service(struct verdict *ret, struct outlook *w, struct outlook_service *s) MUST_CHECK;
 
-/* The first line: the worst finding; where all is well, what works, and what is unusual about it. In w->a. */
+/* Returns a one-line summary: the most severe finding or, if there is no warning or error, the successes
+ * followed by the notes. The string is allocated in m->arena. */
 const char *judge_headline(struct outlook *w, const struct verdict *v);
-/* The same of one of its addresses, with how bad that is. */
+/* Like diagnose_summary(), but leaves out the findings about IPs other than that of @c. Stores the level in
+ * @ret. */
 const char *judge_headline_of(
         struct outlook *w, const struct verdict *v, const struct outlook_claim *c, enum level *ret);
 
-/* Why this node is, or is not, in line for the address: "chosen", "next in line", "excluded by label ...", with what its
- * speaker says of its links and of others who answer. In w->a. */
+/* Describes the status of @node in the election for the IP, such as "next in line" or "excluded by label
+ * ...". Link problems that its speaker reports are included. The string is allocated in m->arena. */
 const char *judge_place(struct outlook *w, const struct judged_address *a, size_t node);
 
-/* What the self-test of @s heard of an address, one of its report's wrong[], as a clause: "foreign MAC ... answers for it too
- * (heard by n2 on eth0)". In w->a. */
+/* Describes a failed self-test from the report of @s as a clause, such as "foreign MAC ... answers for it too
+ * (heard by n2 on eth0)". The string is allocated in m->arena. */
 const char *judge_heard(
         struct outlook *w, const struct outlook_speaker *s, const struct nodereport_address *x);
 
-/* It looks for other speakers, and none has found it: one that may not list pods is found all the same. */
+/* Returns true if the speaker has not joined memberlist and no peer has contacted it. A speaker that may not
+ * list Pods cannot look for peers, but peers can still find it. */
 bool judge_is_seeking(const struct nodereport *r);
 
-/* Where port 7946 is closed, each part of the ring announces everything: "@who hears 0 of 2 other speakers ...", of a living speaker
- * in the smaller part; else NULL. In w->a. */
+/* Detects a live speaker in the smaller part of a partitioned memberlist cluster. This happens when port 7946
+ * is blocked, and each part then announces all IPs. Returns "@subject hears 0 of 2 other speakers ..." in
+ * m->arena, or NULL if the speaker is not isolated. */
 const char *judge_isolation(struct outlook *w, const struct outlook_speaker *s, const char *who);
 
-/* "; IPAddressPool lan is in namespace default, where it counts for nothing", if there is no other one of the kind; else "". In w->a. */
+/* If objects of @kind exist only outside the install namespace, returns a clause such as "; IPAddressPool lan
+ * is in namespace default, where it counts for nothing". Otherwise returns "". The string is allocated in
+ * m->arena. */
 const char *judge_stray(struct outlook *w, enum snapshot_kind kind);
 
-/* An address and two nodes whose speakers do not hear each other, so that each takes it for its own. */
+/* Message for a split brain. Its arguments are an IP and two nodes that both announce it because they cannot
+ * reach each other. infer_announcers() in model.c looks for " is announced by " in this text, and
+ * starts_with_address() in service.c expects the IP first. */
 #define JUDGE_TWINS \
         "%s is announced by %s and %s at once, so connections may break: they do not hear each other, TCP and UDP 7946 open?"
 
 const char *mac_text(struct arena *a, const uint8_t mac[static 6]);
-/* "10.0.0.1-10.0.0.9,fd00::/64": as written. In w->a. */
+/* Returns the ranges of the pool as written in its spec, such as "10.0.0.1-10.0.0.9,fd00::/64". The string is
+ * allocated in m->arena. */
 const char *pool_ranges(struct outlook *w, const struct pool *p);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements snapshot.h, including the decoders for struct snapshot_summary. */
 #include "common/diagnose/snapshot.h"
 
 #include <errno.h>
@@ -15,7 +16,7 @@
 #include "common/base/buf.h"
 #include "common/diagnose/foreign_lb.h"
 
-/* ---- facts ---- */
+/* ---- Decoding summaries ---- */
 
 static const char *arena_text(struct arena *a, const struct buf *b)
 {
@@ -58,7 +59,8 @@ static int fill_configmap(struct object *o, const cJSON *json)
         return 0;
 }
 
-/* kube-vip may serve the control plane alone: then it gives Services nothing. What a ConfigMap tells it is not known. */
+/* Returns true for a kube-vip container that handles only the control plane and assigns no IPs to Services.
+ * Settings from a ConfigMap (envFrom) are unknown, so such a container is assumed to handle Services. */
 static bool serves_no_service(const cJSON *container)
 {
         const cJSON *env = json_at(container, "env"), *item;
@@ -80,7 +82,7 @@ static bool takes_port(const cJSON *pod, int64_t port)
         const cJSON *c, *item;
         bool host = false;
 
-        (void)json_bool(pod, "hostNetwork", &host); /* absent: no */
+        (void)json_bool(pod, "hostNetwork", &host); /* An absent field means false. */
         cJSON_ArrayForEach (c, json_at(pod, "containers")) {
                 cJSON_ArrayForEach (item, json_at(c, "ports"))
                         if (json_int_clamped(item, host ? "containerPort" : "hostPort", 0) == port)
@@ -168,10 +170,10 @@ const struct snapshot_type snapshot_types[SNAP_KINDS] = {
         [SNAP_WORKLOAD] = { "DaemonSet", "daemonsets", "apps", "v1", decode_workload, false },
         [SNAP_CIDR] = { "ServiceCIDR", "servicecidrs", "networking.k8s.io", "v1", decode_cidr, false },
         [SNAP_WRITER] = { "Service", "services", "", "v1", writer_decode,
-                false }, /* comes with SNAP_SERVICE */
+                false }, /* Decoded from the same objects as SNAP_SERVICE. */
 };
 
-/* ---- lists ---- */
+/* ---- Object lists ---- */
 
 static void list_fini(struct snapshot_list *l)
 {
@@ -252,7 +254,8 @@ static enum snapshot_kind kind_of(const cJSON *json, const char *suffix)
         return SNAP_KINDS;
 }
 
-/* An empty "ServiceList" says that there are none. */
+/* Marks the kind of a typed List as known. An empty "ServiceList", for example, means that there are no
+ * Services. */
 static void note_list(struct snapshot *s, const cJSON *json)
 {
         enum snapshot_kind kind = kind_of(json, "List");
@@ -271,7 +274,7 @@ int snapshot_add_json(struct snapshot *s, const cJSON *json)
                 items = json;
         else if (json_arr(json, "items", &items) == 0)
                 note_list(s, json);
-        if (items) { /* nesting was bounded when it was parsed */
+        if (items) { /* The recursion is bounded, because the parser limits the nesting depth. */
                 cJSON_ArrayForEach (item, items) {
                         r = snapshot_add_json(s, item);
                         if (r < 0)

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* snapshot - a cluster at one moment, as far as it could be read: lists of decoded objects, and for each list whether it is
- * known at all. Pure. Filled from the API or from files; everything that explains works on it alone. */
+/* snapshot - the state of a cluster at one moment, as far as it could be read. It has one list of decoded
+ * objects per kind and records whether each list is known. Pure: no I/O, clock or logging.
+ *
+ * A snapshot is filled from the API server or from files, and is the only input of all diagnostics. */
 #include "common/api/object.h"
 
+/* The lists of a snapshot. SNAP_SLICE is EndpointSlice, SNAP_AD is L2Advertisement, SNAP_L2STATUS is
+ * ServiceL2Status and SNAP_CONFSTATE is ConfigurationState. */
 enum snapshot_kind {
         SNAP_SERVICE,
         SNAP_SLICE,
@@ -13,53 +17,61 @@ enum snapshot_kind {
         SNAP_AD,
         SNAP_L2STATUS,
         SNAP_CONFSTATE,
-        SNAP_POD, /* of the installation */
+        SNAP_POD, /* Pods in the install namespace. */
         SNAP_EVENT,
-        SNAP_WEBHOOK, /* ValidatingWebhookConfigurations, as struct fact */
-        SNAP_CONFIGMAP, /* of kube-system, as struct fact */
-        SNAP_WORKLOAD, /* Deployments and DaemonSets, as struct fact */
-        SNAP_CIDR, /* ServiceCIDRs, which newer API servers have, as struct fact */
-        SNAP_WRITER, /* who wrote the status of a Service, as struct fact */
+        SNAP_WEBHOOK, /* ValidatingWebhookConfigurations, as struct snapshot_summary. */
+        SNAP_CONFIGMAP, /* ConfigMaps in kube-system, as struct snapshot_summary. */
+        SNAP_WORKLOAD, /* Deployments and DaemonSets, as struct snapshot_summary. */
+        SNAP_CIDR, /* ServiceCIDRs (newer API servers only), as struct snapshot_summary. */
+        SNAP_WRITER, /* The field manager of each Service's status, as struct snapshot_summary. */
         SNAP_KINDS
 };
 
-struct snapshot_type { /* what the API calls it */
+struct snapshot_type { /* The API names and the decoder of one kind. */
         const char *kind, *plural, *group, *version;
         object_decode_fn decode;
-        bool is_ours; /* a kind of metallb.io */
+        bool is_ours; /* The kind is in the metallb.io API group. */
 };
 extern const struct snapshot_type snapshot_types[SNAP_KINDS];
 
 enum snapshot_have {
-        SNAP_UNKNOWN, /* not asked for */
+        SNAP_UNKNOWN, /* The list was not requested. */
         SNAP_KNOWN,
-        SNAP_DENIED, /* the user may not read it */
-        SNAP_UNSERVED, /* the API server has no such kind */
-        SNAP_FAILED, /* the list ended in an error */
+        SNAP_DENIED, /* The user is not permitted to read the list. */
+        SNAP_UNSERVED, /* The API server does not serve this kind. */
+        SNAP_FAILED, /* The list request failed. */
 };
 
 struct snapshot_list {
-        const struct object **v; /* after snapshot_seal(): by namespace and name, each once */
+        /* After snapshot_seal(): sorted by namespace and name, without duplicates. */
+        const struct object **v;
         size_t n, cap;
         enum snapshot_have have;
-        bool partial; /* only some objects were asked for */
-        bool lone; /* of Services one alone, which has all that it asked for */
-        char words[256]; /* why it is not known */
+        bool partial; /* The list contains only some of the objects of its kind. */
+        /* Services only: just one Service was fetched, because it already has all the IPs that it
+         * requested. */
+        bool lone;
+        char words[256]; /* Message that explains why the list is not known. */
 };
 
 struct snapshot {
         struct snapshot_list lists[SNAP_KINDS];
-        struct snapshot_list
-                strays[2]; /* pools, advertisements: in other namespaces, where nothing reads them */
-        char ns[256]; /* of the installation */
-        const char *lb_class; /* the flag --lb-class of the programs; "" */
-        bool class_unknown; /* nothing here tells it, and there are Services of some class */
-        bool ignore_exclude; /* the flag --ignore-exclude-lb of the speakers, as the user tells it; else they do */
-        int64_t now_s; /* wall clock, for ages; 0: unknown */
-        bool from_files; /* somebody saved it: what is missing here may well be in the cluster */
-        bool is_hearsay; /* only the Service asked about may be read, not what decides about it */
-        size_t n_odd; /* objects that could not be decoded, and were left out */
-        size_t n_other; /* of kinds that are not for us */
+        /* Pools (index 0) and L2Advertisements (index 1) outside the install namespace, where they have no
+         * effect. */
+        struct snapshot_list strays[2];
+        char ns[256]; /* The install namespace. */
+        const char *lb_class; /* The --lb-class of the controller and the speakers; "" if not set. */
+        /* The class could not be determined, and some Services have a loadBalancerClass. */
+        bool class_unknown;
+        /* The user specified --ignore-exclude-lb. If false, the speakers' own setting is used. */
+        bool ignore_exclude;
+        int64_t now_s; /* Wall-clock time in seconds, used to compute ages; 0 if unknown. */
+        /* The snapshot was loaded from files, so a missing object may still exist in the cluster. */
+        bool from_files;
+        /* The user may read the requested Service but not all of pools, L2Advertisements and Nodes. */
+        bool is_hearsay;
+        size_t n_odd; /* Number of objects that were skipped because they could not be decoded. */
+        size_t n_other; /* Number of objects that were skipped because their kind is not used. */
 };
 
 #define SNAPSHOT_INIT \
@@ -67,16 +79,18 @@ struct snapshot {
                 .lb_class = "" \
         }
 
-void snapshot_fini(struct snapshot *s); /* idempotent; keeps ns, flags and time */
+/* Frees all lists, but keeps the namespace, flags and time. Idempotent. */
+void snapshot_fini(struct snapshot *s);
 
-/* Takes @o, also when it fails. 0 or -ENOMEM. */
+/* Adds @o to the list of @kind. Takes ownership of @o even on failure. Returns 0 or -ENOMEM. */
 int snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o) MUST_CHECK;
-/* The same for one that does not count; SNAP_POOL or SNAP_AD. */
+/* Like snapshot_add(), for an object outside the install namespace. @kind must be SNAP_POOL or SNAP_AD. */
 int snapshot_add_stray(struct snapshot *s, enum snapshot_kind kind, struct object *o) MUST_CHECK;
-/* What a file holds: one object, or a List of them however deep; the kind it says it has decides. An object that
- * cannot be used is left out and counted. Lists of kinds that occur become SNAP_KNOWN. 0 or -ENOMEM. */
+/* Adds the content of a file: one object, or Lists nested to any depth. Each object goes into the list for
+ * its "kind" field, and that list becomes SNAP_KNOWN. Unusable objects are skipped and counted. Returns 0 or
+ * -ENOMEM. */
 int snapshot_add_json(struct snapshot *s, const cJSON *json) MUST_CHECK;
-/* Sorts; of an object that was added twice the later counts. 0 or -ENOMEM. */
+/* Sorts all lists. If an object was added twice, the later version is kept. Returns 0 or -ENOMEM. */
 int snapshot_seal(struct snapshot *s) MUST_CHECK;
 
 const struct object *snapshot_find(
@@ -91,16 +105,22 @@ static inline bool snapshot_knows(const struct snapshot *s, enum snapshot_kind k
                 pos##_at && pos##_at < (s)->lists[kind].v + (s)->lists[kind].n && ((pos = *pos##_at), true); \
                 pos##_at++)
 
-/* Everything else that `check` looks at: a few texts of an object, by kind of list. */
+/* The few fields that the diagnostics need from kinds that have no full decoder. Their meaning depends on the
+ * list. */
 struct fact {
         struct object meta;
-        /* webhook: namespace/name of its Service; ConfigMap: what "config.conf" says; workload: images that may serve
-         * Services; ServiceCIDR: its prefixes, a comma between; writer: who wrote the addresses */
+        /* The text depends on the list:
+         * - SNAP_WEBHOOK: "namespace/name" of the webhook's Service.
+         * - SNAP_CONFIGMAP: "config.conf" of kube-proxy, or "ClusterConfiguration" of kubeadm-config.
+         * - SNAP_WORKLOAD: the container images that may handle Services.
+         * - SNAP_CIDR: the prefixes, separated by commas.
+         * - SNAP_STATUS_MANAGER: the field manager that wrote the IPs. */
         const char *text;
-        /* webhook: failurePolicy is Ignore, or a CA bundle is there; workload: it leaves the node's port 7946 alone */
+        /* SNAP_WEBHOOK: every webhook has a CA bundle or failurePolicy Ignore. SNAP_WORKLOAD: the Pods do not
+         * use host port 7946. */
         bool is_fine;
-        int64_t wanted, ready; /* workload: pods */
-        const char *account; /* workload: of its pods */
+        int64_t wanted, ready; /* SNAP_WORKLOAD: number of desired and of ready Pods. */
+        const char *account; /* SNAP_WORKLOAD: the ServiceAccount of the Pods. */
 };
 static inline const struct fact *fact_of(const struct object *o)
 {
