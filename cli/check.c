@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements `kubectl metallb check`, except for the checks of pool ranges in check_ranges.c. */
 #include "cli/check.h"
 
 #include <errno.h>
@@ -17,7 +18,7 @@ void check_row(struct check *c, enum mark mark, const char *what, const char *fm
         va_list ap;
 
         va_start(ap, fmt);
-        (void)vsnprintf(text.text, sizeof(text.text), fmt, ap); /* cut is fine */
+        (void)vsnprintf(text.text, sizeof(text.text), fmt, ap); /* Truncation is acceptable. */
         va_end(ap);
         grid_row(&c->g);
         grid_cell(&c->g, tints[mark], "%s", words[mark]);
@@ -31,9 +32,9 @@ static const char *listed(struct check *c, const char *list, const char *name)
         return arena_printf(c->w->a, "%s%s%s", list, list[0] ? ", " : "", name);
 }
 
-/* ---- the installation ---- */
+/* ---- The installation ---- */
 
-/* "list, watch": those that are missing of the right; "": none. */
+/* Returns the denied verbs of an RBAC rule, such as "list, watch", or "" if none is denied. */
 static const char *missing(struct check *c, const struct check_asked *asked, size_t right)
 {
         const char *verb, *text = "";
@@ -95,7 +96,8 @@ static void check_pods(struct check *c)
                 "speakers", "%zu of %zu ready, on %zu nodes", n_ready, speakers, c->w->t->n_nodes);
 }
 
-/* A pool that is wrong was offered: who refuses it? */
+/* Evaluates the response to the dry run that creates an invalid pool. The API server's message is searched
+ * for "denied the request" to tell MetalLB's webhook apart from other webhooks and from other errors. */
 static void check_admission(struct check *c, const struct check_asked *asked, bool has_hook)
 {
         const char *words = asked ? asked->refusal : "";
@@ -114,7 +116,8 @@ static void check_admission(struct check *c, const struct check_asked *asked, bo
                         "a wrong pool would be stored: the webhook does not answer");
 }
 
-/* True: there is one of this installation. */
+/* Checks the ValidatingWebhookConfigurations. Returns true if this installation has one, or if they cannot be
+ * read. */
 static bool check_webhooks(struct check *c)
 {
         const struct snapshot *s = c->w->s;
@@ -150,9 +153,10 @@ static bool check_webhooks(struct check *c)
         return n > 0;
 }
 
-/* ---- who answers ARP ---- */
+/* ---- Other sources of ARP replies and IPs ---- */
 
-/* A kernel that answers for an address of another node, as its speaker says; NULL: none. */
+/* Describes a node whose speaker reports that the kernel replies for an IP that another node announces.
+ * Returns NULL if there is no such report. */
 static const char *kernel_heard(struct outlook *w)
 {
         for (size_t i = 0; i < w->t->n_nodes; i++) {
@@ -167,7 +171,8 @@ static const char *kernel_heard(struct outlook *w)
         return NULL;
 }
 
-/* What speakers see counts before what is configured: there may be no such ConfigMap, or kube-proxy has not read it yet. */
+/* Checks kube-proxy's strictARP setting. A speaker's observation overrides a configuration that looks
+ * correct, because the ConfigMap may not exist or kube-proxy may not have loaded it yet. */
 static void check_kube_proxy(struct check *c)
 {
         const struct object *o = snapshot_find(c->w->s, SNAP_CONFIGMAP, "kube-system", "kube-proxy");
@@ -191,7 +196,8 @@ static void check_kube_proxy(struct check *c)
                         strcmp(mode, "ipvs") == 0 ? " with strictARP" : "");
 }
 
-/* In the namespace of the installation, which may be kube-system with all that runs there. */
+/* Returns true if @o is in the install namespace. That namespace may be kube-system, so @o may still be
+ * unrelated to MetalLB. */
 static bool is_beside_us(const struct check *c, const struct object *o)
 {
         return !c->is_early && strcmp(o->ns, c->w->s->ns) == 0;
@@ -232,7 +238,7 @@ static void check_rivals(struct check *c)
                 check_row(c, MARK_OK, "other controllers", "none is known to this check");
 }
 
-/* ---- nodes ---- */
+/* ---- Nodes ---- */
 
 static void check_labels(struct check *c)
 {
@@ -256,7 +262,8 @@ static void check_labels(struct check *c)
                         names);
 }
 
-/* Before speakers run nothing shows whether the port is open, but who else would take it. */
+/* Looks for other workloads that use host port 7946. Whether a firewall blocks the port cannot be seen until
+ * speakers are running. */
 static void check_port(struct check *c)
 {
         size_t n = 0;
@@ -276,7 +283,7 @@ static void check_port(struct check *c)
                         "speakers will need it: open TCP and UDP 7946 between all nodes");
 }
 
-/* Gossip is what port 7946 is for; whether it is open shows in who sees whom. */
+/* Infers from the speakers' membership reports whether the memberlist port 7946 is open between the nodes. */
 static void check_gossip(struct check *c)
 {
         size_t reports = 0, apart = 0;

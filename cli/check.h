@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* check - what in this cluster would keep layer 2 from working, one row a question: check.c, and check_ranges.c for what pools
- * overlap. Pure. What the API cannot show is said to be unknown, never guessed. */
+/* check - internal interface of `kubectl metallb check`, which looks for anything in the cluster that would
+ * prevent layer 2 mode from working and prints one row per result. check_ranges.c checks the pool ranges;
+ * check.c has all other checks. Pure: no I/O, clock or logging.
+ *
+ * Anything that the API cannot show is reported as unknown and is never guessed. */
 #include "cli/commands.h"
 
 enum mark { MARK_OK, MARK_UNKNOWN, MARK_WARN, MARK_FAIL };
@@ -10,7 +13,7 @@ struct check {
         struct outlook *w;
         struct grid g;
         enum mark worst;
-        bool is_early; /* nothing is installed: the API server does not know the kinds */
+        bool is_early; /* MetalLB is not installed yet: the API server does not serve its CRDs. */
 };
 
 void check_row(struct check *c, enum mark mark, const char *what, const char *fmt, ...) PRINTF_LIKE(4, 5);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Everything in the cluster that has addresses is one list; each range of each pool is held against it. */
+/* The range checks of `kubectl metallb check`. All IPs and networks that the cluster uses are collected in
+ * one list, and each range of each pool is compared with that list and with the node subnets. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,15 +8,16 @@
 #include "common/base/yaml.h"
 #include "common/diagnose/link_rank.h"
 
-#define ROWS_MAX 5 /* of one pool; there may be thousands of ranges */
+#define ROWS_MAX 5 /* Maximum number of rows per pool, because a pool may have thousands of ranges. */
 
 enum kind { POD_NET, POD_CIDR, SERVICE_NET, CLUSTER_IP, NODE_IP, KINDS };
 
 struct taken {
         enum kind kind;
         struct ip_range range;
-        const struct object *by; /* Service or node; NULL: all of them */
-        const char *net; /* as people write it; NULL: it is one address */
+        /* The Service or Node that uses the range; NULL for a cluster-wide network. */
+        const struct object *by;
+        const char *net; /* The range in CIDR notation; NULL for a single IP. */
 };
 
 struct takens {
@@ -24,7 +26,7 @@ struct takens {
         size_t n, room;
 };
 
-/* ---- what is taken ---- */
+/* ---- Collecting the ranges in use ---- */
 
 static void take_net(struct takens *t, enum kind kind, const struct ip_prefix *net, const struct object *by)
 {
@@ -41,7 +43,7 @@ static void take_ip(struct takens *t, enum kind kind, const struct ip *ip, const
                 t->v[t->n++] = (struct taken){ kind, { *ip, *ip }, by, NULL };
 }
 
-/* "10.96.0.0/12", or several with a comma. */
+/* Adds a comma-separated list of prefixes, such as "10.96.0.0/12". */
 static void take_nets(struct takens *t, enum kind kind, const char *text)
 {
         while (text[0] != '\0') {
@@ -55,7 +57,8 @@ static void take_nets(struct takens *t, enum kind kind, const char *text)
         }
 }
 
-/* What kubeadm was told, and what newer API servers say themselves. */
+/* Adds the Pod and Service networks from the kubeadm configuration, and the ServiceCIDRs that newer API
+ * servers provide. */
 static void take_cluster(struct takens *t)
 {
         const struct snapshot *s = t->c->w->s;
@@ -109,9 +112,9 @@ static void take_all(struct takens *t)
         take_service(t, o);
 }
 
-/* ---- words ---- */
+/* ---- Messages ---- */
 
-/* As it is written, if every one of the pool's could be read. */
+/* Formats range @i of the pool. The text from the spec is used if all entries of the spec could be parsed. */
 static const char *range_text(struct outlook *w, const struct pool *p, size_t i)
 {
         char a[IP_TEXT_MAX], b[IP_TEXT_MAX];
@@ -138,7 +141,7 @@ static const char *taken_text(struct outlook *w, const struct taken *t)
         }
 }
 
-struct rows { /* about one pool */
+struct rows { /* Counts and limits the output rows for one pool. */
         struct check *c;
         const struct pool *p;
         const char *what;
@@ -160,9 +163,10 @@ static void end_rows(struct rows *r)
                         r->c, MARK_WARN, r->what, "pool %s: and %zu more", r->p->meta.name, r->n - ROWS_MAX);
 }
 
-/* ---- ranges ---- */
+/* ---- Checking the pools ---- */
 
-/* One row each for pods, Services and nodes: the first thing found, and how many more of its kind. */
+/* Adds at most one row each for overlaps with Pods, Services and nodes. A row names the first overlap and
+ * counts the others of the same kind. */
 static void check_range(struct rows *rows, const struct takens *t, size_t range)
 {
         const struct taken *first[KINDS] = { NULL };
@@ -214,7 +218,7 @@ static void check_subnets(struct check *c)
                 check_row(c, MARK_OK, "subnets", "every range is in a subnet of some node");
 }
 
-/* Before there is a pool: where it must not be. */
+/* Reports that there is no pool yet, and lists the networks that a new pool must avoid. */
 static void say_taken(struct check *c, const struct takens *t)
 {
         const char *text = "";

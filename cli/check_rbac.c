@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The table of required RBAC permissions. test/unit/cli/check_cli_rbac.c verifies that it matches the
+ * manifests. */
 #include "cli/check_rbac.h"
 
 #include <string.h>

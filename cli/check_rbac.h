@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* rights - what the roles of the two programs must allow, and what is missing without it. Pure. Secrets and the Deployment are left
- * out: what they are called depends on the installation. */
+/* check_rbac - the RBAC permissions that the controller and the speaker need, and the impact of each missing
+ * permission. Secrets and the Deployment are omitted, because their names depend on the installation. Pure:
+ * no I/O, clock or logging. */
 #include "common/base/base.h"
 
 struct right {
-        const char *who; /* "controller" or "speaker" */
-        const char *verbs; /* "list watch" */
-        const char *group, *resource; /* "", "services/status" */
-        const char *name; /* of the one object; NULL: any */
-        bool at_home; /* in the namespace of the installation; else everywhere */
-        const char *without; /* what is so without it; NULL: the program cannot do its work */
+        const char *who; /* "controller" or "speaker". */
+        const char *verbs; /* Space-separated verbs, such as "list watch". */
+        const char *group, *resource; /* API group and resource, such as "" and "services/status". */
+        const char *name; /* The resource name that the rule is limited to; NULL for all objects. */
+        bool at_home; /* The permission is needed only in the install namespace, not cluster-wide. */
+        /* Describes the effect if the permission is missing; NULL if the component cannot work without it. */
+        const char *without;
 };
 
 #define RIGHTS 39
 extern const struct right rights[RIGHTS];
 
-/* The @i-th of its verbs and its length; NULL: it has fewer. */
+/* Returns verb number @i of the rule and stores its length in @ret_len. Returns NULL if the rule has fewer
+ * verbs. */
 const char *right_verb(const struct right *r, unsigned i, size_t *ret_len);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements cli.h: loads a snapshot from the API server or from files, runs one command on it and prints the
+ * output. With --watch these steps repeat. */
 #include "cli/cli.h"
 
 #include <errno.h>
@@ -18,9 +20,10 @@
 #include "common/kube/execrun.h"
 #include "common/runtime/log.h"
 
-#define IN_POD     "/var/run/secrets/kubernetes.io/"
-#define WATCH_S    2
-#define WORDS_MAX  80 /* beside the command that saves a cluster there is room for no more */
+#define IN_POD  "/var/run/secrets/kubernetes.io/"
+#define WATCH_S 2
+/* Longest error text that still fits into a message together with COMPLETENESS_SAVE_COMMAND. */
+#define WORDS_MAX  80
 #define KIND(k)    (1u << SNAP_##k)
 #define CONFIGURED (KIND(POOL) | KIND(AD) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
 #define CLUSTER    (CONFIGURED | KIND(SERVICE) | KIND(SLICE) | KIND(NAMESPACE) | KIND(L2STATUS))
@@ -39,23 +42,24 @@ struct explain {
         const char *program;
         struct options o;
         struct kube_conf kube;
-        int64_t login_until_s; /* of credentials that a program gave */
+        int64_t login_until_s; /* Expiry time of the credentials from a kubeconfig exec plugin. */
         struct snapshot now, change;
-        char ns[256], name[256]; /* of the Service that is asked about */
-        char first_ns
-                [16]; /* "svc": if there is such a namespace with a Service of that name, it is meant; "" */
+        char ns[256], name[256]; /* Namespace and name of the Service given to `why`. */
+        /* For an argument like "svc/web", the prefix "svc"; otherwise "". If a namespace of that name
+         * contains the Service, the prefix is taken as the namespace and not as the resource type. */
+        char first_ns[16];
 };
 
-/* ---- what is asked about ---- */
+/* ---- The Service argument ---- */
 
-/* "name", "ns/name", "svc/name". */
+/* Parses the argument of `why`: "name", "namespace/name" or "svc/name". */
 static int split_service(struct explain *x, struct err *e)
 {
         const char *word = x->o.word, *slash = strchr(word, '/'), *ns = x->o.ns;
         size_t n = slash ? (size_t)(slash - word) : 0;
 
         if (slash && options_is_type(word, n)) {
-                if (!ns && !memchr(word, '.', n)) /* no namespace has a dot */
+                if (!ns && !memchr(word, '.', n)) /* A prefix that contains a dot cannot be a namespace. */
                         (void)snprintf(x->first_ns, sizeof(x->first_ns), "%.*s", (int)n, word);
                 word = slash + 1;
         } else if (slash) {
@@ -75,7 +79,7 @@ static int split_service(struct explain *x, struct err *e)
                 : 0;
 }
 
-/* ---- where it is read from ---- */
+/* ---- Loading the snapshot ---- */
 
 static int read_files(struct snapshot *s, const char *const *files, size_t n, bool to_apply, struct err *e)
 {
@@ -86,10 +90,11 @@ static int read_files(struct snapshot *s, const char *const *files, size_t n, bo
         return r;
 }
 
-/* NULL: there are several. */
+/* Returns the name of the file that holds the saved cluster, or NULL if there are several files. */
 static const char *only_file(const struct explain *x)
 {
-        bool too = x->o.command != COMMAND_PLAN; /* its other files are the change */
+        /* For `plan`, the -f files are the change to apply, not the saved cluster. */
+        bool too = x->o.command != COMMAND_PLAN;
 
         if (x->o.n_from + (too ? x->o.n_files : 0) != 1)
                 return NULL;
@@ -154,7 +159,7 @@ static int gather_online(struct explain *x, struct check_asked *asked, struct er
         if (r == 0)
                 r = gather_cluster(&x->now, &conf, e);
         if (r == ERR_DENIED)
-                x->login_until_s = 0; /* for a watch */
+                x->login_until_s = 0; /* Make the next --watch iteration fetch new credentials. */
         return r;
 }
 
@@ -163,7 +168,7 @@ static bool is_offline(const struct options *o)
         return o->n_from > 0 || (o->command != COMMAND_PLAN && o->n_files > 0);
 }
 
-/* ---- answering ---- */
+/* ---- Running commands ---- */
 
 static int answer(struct explain *x, struct page *p, const struct check_asked *asked, struct err *e)
 {
@@ -229,12 +234,13 @@ static int show(const struct explain *x, const struct buf *out)
 {
         if (fwrite(buf_str(out), 1, out->len, stdout) == out->len && fflush(stdout) == 0)
                 return 0;
-        if (errno != EPIPE) /* "| head" has what it wants */
+        if (errno != EPIPE) /* A closed pipe, as with "| head", needs no error message. */
                 (void)fprintf(stderr, "%s: cannot write the answer: %s\n", x->program, strerror(errno));
         return ANSWER_ERROR;
 }
 
-/* One more answer, or why there is none. Documents go to a program: as kubectl prints them, and nothing between them. */
+/* Prints the next output or error in --watch mode. JSON and YAML are read by programs, so the documents are
+ * separated as kubectl separates them and errors go to stderr. */
 static int show_next(struct explain *x, const struct buf *out, bool failed)
 {
         if (failed && x->o.format > FORMAT_WIDE)
@@ -246,7 +252,8 @@ static int show_next(struct explain *x, const struct buf *out, bool failed)
         return show(x, out);
 }
 
-/* Again and again; what fails now may work later. */
+/* Repeats the command every WATCH_INTERVAL_S seconds and prints the output when it changes. Only an error in
+ * the first run is fatal, because later errors may be temporary. */
 static int watch(struct explain *x)
 {
         CLEANUP(buf_fini) struct buf last = BUF_INIT;
@@ -326,10 +333,12 @@ int explain_main(const char *program, int argc, char *const *argv)
         int r;
 
         (void)signal(SIGPIPE, SIG_IGN);
-        /* Trees of JSON are freed as fast as they are made: without glibc's lists of freed small chunks, which it goes
-         * through again and again, a look at 10,000 Services takes a quarter less. It returns 1: nothing to check. */
+        /* Disable glibc's fastbins. JSON trees are freed as fast as they are built, and glibc would walk its
+         * lists of small free chunks repeatedly. Disabling them makes a run on 10,000 Services 25% faster.
+         * This call always returns 1, so the result is not checked. */
         (void)mallopt(M_MXFAST, 0);
-        if (log_set_level("none") < 0) /* what is to be said goes to stderr, once */
+        /* Disable logging, because the CLI prints each error to stderr itself, once. */
+        if (log_set_level("none") < 0)
                 return ANSWER_ERROR;
         r = options_read(&x.o, argc, argv, &e);
         if (r < 0)

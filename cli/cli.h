@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* explain - the command that answers "why?": `kubectl metallb ...`, and `controller explain ...` inside the image. */
+/* cli - entry point of the diagnostic tool, which runs as `kubectl metallb ...` and, inside the controller
+ * image, as `controller explain ...`. */
 #include "common/base/base.h"
 
-/* The whole program: reads the command line (argv[0] is skipped), asks, prints, returns the exit code. @program: how
- * it was called, for help texts. */
+/* Runs the tool: parses the command line (skipping argv[0]), reads the cluster, prints the result and returns
+ * the exit code. @program is the command name to show in help texts and errors. */
 int explain_main(const char *program, int argc, char *const *argv);

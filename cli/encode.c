@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements encode.h. The printers are recursive, which is safe because they see only the CLI's own
+ * documents, and those are a few levels deep. */
 #include "cli/encode.h"
 
 #include <errno.h>
@@ -49,7 +51,7 @@ void doc_bool(struct doc *d, const char *key, bool b)
         buf_adds(&d->text, b ? "true" : "false");
 }
 
-/* ---- showing; what we wrote ourselves nests a few levels deep ---- */
+/* ---- Pretty-printing ---- */
 
 static void add_scalar(struct buf *out, const cJSON *v)
 {
@@ -86,7 +88,8 @@ static void add_json(struct buf *out, const cJSON *v, int indent)
         buf_addf(out, "\n%*s%s", indent, "", is_object ? "}" : "]");
 }
 
-/* @at_dash: the cursor stands behind "- ", where the first member goes. */
+/* Prints the members of @v as YAML. @at_dash means that "- " was just written, so the first member continues
+ * on that line. */
 static void add_yaml(struct buf *out, const cJSON *v, int indent, bool at_dash)
 {
         const cJSON *item;

@@ -1,19 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* doc - answers for programs: JSON written member by member, then shown as JSON or YAML for people to read too. Pure. */
+/* encode - machine-readable output. A document is built as JSON, one member at a time, and then
+ * pretty-printed as JSON or YAML. Pure: no I/O, clock or logging. */
 #include "cli/commands.h"
 #include "common/base/buf.h"
 
 struct doc {
-        struct buf text; /* compact JSON */
-        bool first; /* no comma before what comes next */
+        struct buf text; /* The document so far, as compact JSON. */
+        bool first; /* The next member is the first in its container and needs no comma. */
 };
 
-void doc_open(struct doc *d, const char *key, char bracket); /* '{' or '['; @key NULL inside a list */
-void doc_close(struct doc *d, char bracket); /* '}' or ']' */
-void doc_text(struct doc *d, const char *key, const char *text); /* left out when NULL */
+/* Opens an object ('{') or an array ('['). @key is NULL inside an array. */
+void doc_open(struct doc *d, const char *key, char bracket);
+void doc_close(struct doc *d, char bracket); /* Closes an object ('}') or an array (']'). */
+/* Adds a string, or nothing if @text is NULL. */
+void doc_text(struct doc *d, const char *key, const char *text);
 void doc_int(struct doc *d, const char *key, int64_t n);
 void doc_bool(struct doc *d, const char *key, bool b);
 
-/* The whole into @out, and empties @d. 0 or -ENOMEM. */
+/* Pretty-prints the document to @out in format @f and empties @d. Returns 0 or -ENOMEM. */
 int doc_print(struct doc *d, struct buf *out, enum format f) MUST_CHECK;

@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One look at the cluster, in rounds, each of requests at once over one connection: every list; the other Services, where the
- * one that is asked about lacks something that they may have; pods, once it is known where they are; rights. Where a user
- * may not list kinds of MetalLB in all namespaces, its own namespace is tried. */
+/* Reads one snapshot from the API server. The requests are sent in rounds, and the requests of one round run
+ * concurrently over one connection:
+ * - the Service in the preferred namespace, if there is one;
+ * - the lists of all requested kinds except Pods;
+ * - all other Services, if the target Service lacks an IP that they may be using;
+ * - Pods, once the install namespace is known, and all EndpointSlices if the target shares an IP;
+ * - the field managers of Services that are not announced;
+ * - for `check`, the RBAC and admission probes.
+ *
+ * If the user may not list a MetalLB kind in all namespaces, the list is retried in the default install
+ * namespace. */
 #include "cli/fetch.h"
 
 #include <errno.h>
@@ -17,20 +25,20 @@
 #include "common/kube/kube.h"
 #include "common/kube/stream.h"
 
-#define WRITERS_MAX 8 /* Services that share one address */
-#define OBJECT_MAX  (2u << 20) /* bytes of one object's JSON */
+#define WRITERS_MAX 8 /* Maximum number of Services on one shared IP whose field manager is fetched. */
+#define OBJECT_MAX  (2u << 20) /* Maximum size of one object's JSON, in bytes. */
 
 struct gather;
 
-struct item { /* one list */
+struct item { /* One list request. */
         struct gather *g;
         enum snapshot_kind kind;
         struct stream *stream;
-        bool narrowed; /* asked for again in one namespace */
+        bool narrowed; /* This request is the retry in a single namespace. */
         char path[1024];
 };
 
-struct review { /* one question about rights */
+struct review { /* One SubjectAccessReview, for one verb of one RBAC rule. */
         struct gather *g;
         size_t right;
         unsigned verb;
@@ -46,11 +54,11 @@ struct gather {
         uv_timer_t timer;
         struct kube *kube;
         struct item items[SNAP_KINDS + 1];
-        const char *service_ns; /* of the Service that is asked about */
+        const char *service_ns; /* Namespace of the target Service. */
         struct review reviews[RIGHTS][VERBS_MAX];
         size_t n_open;
-        size_t round; /* the next one */
-        int code; /* why it ends early */
+        size_t round; /* Index of the next round to start. */
+        int code; /* The first error that ended the fetch, or 0. */
         bool ending;
 };
 
@@ -58,7 +66,7 @@ static void step(struct gather *g);
 
 static void on_kube_closed(void *ctx)
 {
-        (void)ctx; /* the loop ends by itself then */
+        (void)ctx; /* Nothing to do: the event loop exits once the client is closed. */
 }
 
 static void end(struct gather *g, int code)
@@ -72,7 +80,7 @@ static void end(struct gather *g, int code)
         kube_close(g->kube, on_kube_closed, NULL);
 }
 
-/* ---- one list ---- */
+/* ---- List requests ---- */
 
 static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
 {
@@ -107,7 +115,8 @@ static void keep_words(struct snapshot_list *l, enum snapshot_have have, const c
 
 static int ask(struct gather *g, enum snapshot_kind kind, const char *ns, bool narrowed);
 
-/* True: asked for again in a namespace. */
+/* Retries a forbidden cluster-wide list of a MetalLB kind in the default install namespace. Returns true if
+ * the retry was sent. */
 static bool try_narrower(struct item *it)
 {
         struct gather *g = it->g;
@@ -136,14 +145,15 @@ static void on_list(void *ctx, const struct kube_response *res)
                 return end(g,
                         err_set(g->e, ERR_DENIED, "the API server at %s does not know who is asking: %s",
                                 kube_server(g->kube), res->error));
+        /* The user may read only the target Service, so continue without the others. */
         else if (r == ERR_DENIED && it->kind == SNAP_SERVICE && l->n > 0)
-                l->partial = true; /* the others: it goes without them */
+                l->partial = true;
         else if (r == ERR_DENIED) {
                 if (!try_narrower(it))
                         keep_words(l, SNAP_DENIED, res->error);
         } else if (r == ERR_MISSING)
                 keep_words(l, SNAP_UNSERVED, res->error);
-        else if (r == ERR_MALFORMED) /* a page of a proxy, or of something to log in at */
+        else if (r == ERR_MALFORMED) /* The response is probably a proxy's error page or a login page. */
                 return end(g,
                         err_set(g->e, r, "what answers at %s is no API server of Kubernetes",
                                 kube_server(g->kube)));
@@ -190,8 +200,10 @@ static void add_query(struct buf *b, const char *text, const char *word)
         buf_add_url(b, word);
 }
 
-/* Configuration and Services are asked for as they are this moment. What follows them, and is much, as the API server
- * remembers it, a moment ago at most: reading ten thousand custom resources anew costs it seconds. */
+/* Starts listing @kind in @ns, or in all namespaces if @ns is NULL. The configuration and Services are read
+ * consistently. The large derived lists (EndpointSlices, ServiceL2Statuses, Events) come from the API
+ * server's cache (resourceVersion=0) and may be slightly stale, because a consistent read of ten thousand
+ * custom resources takes the server seconds. */
 static int ask(struct gather *g, enum snapshot_kind kind, const char *ns, bool narrowed)
 {
         const struct snapshot_type *t = &snapshot_types[kind];
@@ -217,7 +229,7 @@ static int ask(struct gather *g, enum snapshot_kind kind, const char *ns, bool n
         return set_path(it, &b) < 0 ? -ENOMEM : ask_path(g, it);
 }
 
-/* Deployments go into the list of DaemonSets. */
+/* Lists Deployments. They are stored in SNAP_WORKLOAD together with the DaemonSets. */
 static int ask_deployments(struct gather *g)
 {
         struct item *it = &g->items[SNAP_KINDS];
@@ -228,7 +240,7 @@ static int ask_deployments(struct gather *g)
         return set_path(it, &b) < 0 ? -ENOMEM : ask_path(g, it);
 }
 
-/* ---- rights ---- */
+/* ---- RBAC probes ---- */
 
 static void on_review(void *ctx, const struct kube_response *res)
 {
@@ -242,7 +254,8 @@ static void on_review(void *ctx, const struct kube_response *res)
         if (kube_response_code(res) == 0 && json_parse(&json, res->body, res->len) == 0) {
                 bool allowed = false;
 
-                (void)json_bool(json_at(json, "status"), "allowed", &allowed); /* absent: no */
+                /* An absent field means denied. */
+                (void)json_bool(json_at(json, "status"), "allowed", &allowed);
                 g->conf->asked->rights[v->right].known |= 1u << v->verb;
                 g->conf->asked->rights[v->right].allowed |= (unsigned)allowed << v->verb;
         }
@@ -254,7 +267,9 @@ static bool is_of(const struct pod *p, const char *role)
         return p->account[0] != '\0' && (role[0] == 's' ? pod_is_speaker(p) : pod_is_controller(p));
 }
 
-/* What the pods of @role run as, or would if there were any; NULL: nothing tells. Each chart and release has its own name. */
+/* Returns the ServiceAccount of @component from its Pods or, if there are none, from its Deployment or
+ * DaemonSet. Returns NULL if it is unknown. The name cannot be assumed, because it depends on the chart and
+ * the release. */
 static const char *account_of(const struct snapshot *s, const char *role)
 {
         SNAPSHOT_FOREACH(o, s, SNAP_POD)
@@ -317,7 +332,7 @@ static int ask_review(struct gather *g, struct review *v, const char *account)
         return r;
 }
 
-/* ---- admission ---- */
+/* ---- Admission probe ---- */
 
 static void on_offered(void *ctx, const struct kube_response *res)
 {
@@ -327,12 +342,13 @@ static void on_offered(void *ctx, const struct kube_response *res)
         if (g->ending)
                 return;
         g->conf->asked->offered = res->status;
-        (void)snprintf(
-                g->conf->asked->refusal, sizeof(g->conf->asked->refusal), "%s", res->error); /* cut is fine */
+        /* Truncation is acceptable. */
+        (void)snprintf(g->conf->asked->refusal, sizeof(g->conf->asked->refusal), "%s", res->error);
         step(g);
 }
 
-/* A pool that the definition lets through, and no webhook: its range runs backwards. */
+/* Creates a pool with a reversed range as a dry run. The CRD schema accepts such a pool, but a working
+ * webhook must reject it. */
 static int offer_pool(struct gather *g)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT, body = BUF_INIT;
@@ -356,7 +372,7 @@ static int offer_pool(struct gather *g)
         return r;
 }
 
-/* ---- the Service that is asked about ---- */
+/* ---- The target Service ---- */
 
 static const struct service *asked_about(const struct gather *g)
 {
@@ -369,7 +385,9 @@ static const struct service *asked_about(const struct gather *g)
         return NULL;
 }
 
-/* It has what it asked for, and to itself, as the controller says: all of that stands in it, and in the pools. */
+/* Returns true if the controller reports that the Service has the IPs it requested, and the Service does not
+ * allow sharing. Such a Service can be diagnosed from itself and the pools, without fetching other
+ * Services. */
 static bool is_settled(const struct service *v)
 {
         const struct condition *c = condition_get(&v->conditions, PLAN_CONDITION);
@@ -379,7 +397,8 @@ static bool is_settled(const struct service *v)
                         !service_annotation(&v->meta, REQUEST_SHARE_SUFFIX));
 }
 
-/* Another Service has an address of it: that one's endpoints count too. */
+/* Returns true if another Service has one of the target's IPs. The endpoints of that Service then affect the
+ * election too. */
 static bool is_shared(const struct gather *g)
 {
         const struct snapshot_list *l = &g->s->lists[SNAP_SERVICE];
@@ -395,7 +414,7 @@ static bool is_shared(const struct gather *g)
         return false;
 }
 
-/* ---- who wrote the status of a Service that nobody announces: lists come without that ---- */
+/* ---- Field managers of unannounced Services (decoded lists do not include them) ---- */
 
 static void on_service(void *ctx, const struct kube_response *res)
 {
@@ -413,7 +432,7 @@ static void on_service(void *ctx, const struct kube_response *res)
                 r = writer_decode(&o, json);
         if (r == 0)
                 r = snapshot_add(g->s, SNAP_WRITER, o);
-        if (r == -ENOMEM) /* else it stays unknown */
+        if (r == -ENOMEM) /* After any other error the field manager just stays unknown. */
                 return end(g, r);
         step(g);
 }
@@ -455,7 +474,8 @@ static int ask_writers(struct gather *g)
 
                 if (s != mine && !(by_ip && service_ingress_of(s->ingress, s->n_ingress, &ip)))
                         continue;
-                if (s->n_ingress == 0 || is_announced(g->s, l->v[i])) /* goes through all statuses */
+                /* is_announced() scans all ServiceL2Statuses, so it is called last. */
+                if (s->n_ingress == 0 || is_announced(g->s, l->v[i]))
                         continue;
                 r = ask_service(g, l->v[i]);
                 n++;
@@ -463,9 +483,10 @@ static int ask_writers(struct gather *g)
         return r;
 }
 
-/* ---- from round to round ---- */
+/* ---- Rounds ---- */
 
-/* "svc/web" is how kubectl says it, and may be a namespace. */
+/* In "svc/web", "svc" is normally kubectl's resource type but may also be a namespace. This round looks for
+ * the Service in that namespace. */
 static int ask_meant(struct gather *g)
 {
         const char *ns = g->conf->service_first_ns;
@@ -514,7 +535,8 @@ static int ask_where(struct gather *g)
         return r;
 }
 
-/* Whose accounts are known by now. */
+/* Sends the probes of `check`. This round is last because it needs the ServiceAccounts from the Pod and
+ * workload lists. */
 static int ask_beside(struct gather *g)
 {
         size_t len;
@@ -555,7 +577,8 @@ static void on_timeout(uv_timer_t *t)
                         kube_server(g->kube), g->conf->timeout_s));
 }
 
-/* Who may read no more than the Service of his own still reads on it what the controller says. */
+/* Returns true if RBAC lets the user read the Service but not the pools, L2Advertisements or Nodes. `why`
+ * then prints the conditions that the controller wrote on the Service. */
 static bool is_hearsay(const struct snapshot *s, const struct gather_conf *conf)
 {
         static const enum snapshot_kind deciding[] = { SNAP_POOL, SNAP_AD, SNAP_NODE };
@@ -566,7 +589,8 @@ static bool is_hearsay(const struct snapshot *s, const struct gather_conf *conf)
         return any && conf->service_name && snapshot_knows(s, SNAP_SERVICE);
 }
 
-/* @early: before anything is installed. */
+/* Fails if a list that the command cannot work without is unavailable. @allow_not_installed accepts missing
+ * CRDs, so that `check` can run before the installation. */
 static int check_whole(const struct snapshot *s, unsigned kinds, bool early, struct err *e)
 {
         static const enum snapshot_kind vital[] = { SNAP_POOL, SNAP_AD, SNAP_SERVICE, SNAP_NODE };

@@ -1,30 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* gather - fills a snapshot: from the API server, or from files. Blocks until it is done. */
+/* fetch - fills a snapshot from the API server (fetch.c) or from files (load.c). Both functions block until
+ * they are done. */
 #include "cli/commands.h"
 #include "common/kube/conf.h"
 
-#define GATHER_FILE_MAX ((size_t)512 << 20) /* bytes of one file; as YAML a tenth of it */
+/* Maximum size of a JSON file in bytes. The limit for YAML is one tenth of this. */
+#define GATHER_FILE_MAX ((size_t)512 << 20)
 
-/* What a file, or those of a folder, hold (YAML or JSON, "-" is stdin), added to @s, which the caller seals. @to_apply: an API server is to take it,
- * so what it would refuse is an error. 0 or a negative code with words; -ENODATA: it ends in the middle. */
+/* Adds the objects in a YAML or JSON file, or in the files of a directory, to @s. The path "-" means stdin.
+ * The caller must seal @s. If @to_apply is set, anything that the API server would reject is an error.
+ * Returns 0, or a negative error code with a message; -ENODATA means that the file is truncated. */
 int gather_file(struct snapshot *s, const char *path, bool to_apply, struct err *e) MUST_CHECK;
 
 struct gather_conf {
         const struct kube_conf *kube;
-        const char *installation; /* namespace of pools and speakers; NULL: to be found */
-        const char *lb_class; /* as the user tells it; NULL: to be found */
-        unsigned kinds; /* bits: 1u << enum snapshot_kind */
-        /* The Service that is asked about; NULL: none. Its Events are listed; of ServiceL2Statuses its own alone, of
-         * EndpointSlices too, unless it shares an address, and of Services, unless it may share one or lacks something. */
+        const char *installation; /* The install namespace; NULL to detect it. */
+        const char *lb_class; /* The loadBalancerClass given by the user; NULL to detect it. */
+        unsigned kinds; /* The kinds to fetch, as a bitmask of 1u << enum snapshot_kind. */
+        /* The Service to diagnose, or NULL. If it is set, only the Events and ServiceL2Statuses of that
+         * Service are fetched. Other EndpointSlices are fetched only if the Service shares an IP. Other
+         * Services are fetched only if it may share an IP or lacks an IP that it requested. */
         const char *service_ns, *service_name;
-        const char *service_first_ns; /* it is the one in this namespace, if there is one; NULL: it is not */
-        const char *address; /* that is asked about; NULL: none */
+        /* A namespace to try before service_ns: if it has a Service called service_name, that Service is
+         * used. May be NULL. */
+        const char *service_first_ns;
+        const char *address; /* The IP given to `who`, or NULL. */
         unsigned timeout_s;
-        struct check_asked
-                *asked; /* filled, and kinds of MetalLB need not be served; NULL: it is not `check` */
+        /* Receives the probe results for `check`; NULL for other commands. If it is set, missing MetalLB CRDs
+         * are not an error. */
+        struct check_asked *asked;
 };
 
-/* Lists that the user may not read, or that are not served, say so in @ret; it is sealed. 0, or a negative code with words:
- * the server cannot be reached or does not answer in time, or knows nothing of MetalLB. */
+/* Fetches the cluster into @ret and seals it. A list that is forbidden or not served is marked as such in
+ * @ret. Returns 0, or a negative error code with a message if the API server is unreachable, does not respond
+ * in time, or does not have the MetalLB CRDs. */
 int gather_cluster(struct snapshot *ret, const struct gather_conf *conf, struct err *e) MUST_CHECK;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pools and speakers - tables of what there is. Pure. */
+/* The `pools` and `speakers` commands, which print one table each, and the notes about missing data that
+ * follow the output of a command. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -14,7 +15,7 @@ static void heads(struct grid *g, const char *const *names, size_t n)
                 grid_cell(g, TINT_DIM, "%s", names[i]);
 }
 
-/* Counts of both families: "3", "3+1". */
+/* Formats a counter for the IP families of a pool: "3" for one family, or "3+1" for IPv4 and IPv6. */
 static const char *both(struct outlook *w, const struct ipam_counts *c, const int64_t v[static 2])
 {
         if (c->capacity[0] > 0 && c->capacity[1] > 0)
@@ -81,7 +82,7 @@ int answer_pools(struct page *p, struct outlook *w, struct err *e)
         return 0;
 }
 
-/* ---- speakers ---- */
+/* ---- Speakers ---- */
 
 static const char *links_of(struct outlook *w, const struct nodereport *r)
 {
@@ -121,7 +122,8 @@ static const char *state_of(const struct outlook *w, const struct outlook_speake
         return s->gone > s->alive ? "not reached" : "not ready";
 }
 
-/* Who sees whom otherwise than alive, and what is held back or answered wrongly. */
+/* Prints the members that each speaker sees as not alive, the IPs that it is blocked from announcing, and its
+ * failed self-tests. */
 static void say_views(struct page *p, struct outlook *w)
 {
         size_t apart = 0;

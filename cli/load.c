@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements fetch_from_file() of fetch.h: loads a snapshot from YAML or JSON files, directories or stdin. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
@@ -31,11 +32,12 @@ static int read_all(struct buf *ret, const char *path, struct err *e)
                 r = err_set(e, ERR_TOO_BIG, "%s: larger than %zu bytes, or no memory for it", path,
                         GATHER_FILE_MAX);
         if (!is_stdin)
-                (void)fclose(f); /* was only read */
+                (void)fclose(f); /* The file was only read, so a close error does not matter. */
         return r;
 }
 
-/* As kubectl: the files of a folder that have such a name, by name, and none of the folders in it. */
+/* Selects directory entries as kubectl does: files that end in .yaml, .yml or .json, and no subdirectories.
+ * The caller reads them in alphabetical order. */
 static int is_manifest(const struct dirent *d)
 {
         const char *dot = strrchr(d->d_name, '.');
@@ -73,7 +75,8 @@ int gather_file(struct snapshot *s, const char *path, bool to_apply, struct err 
                 return gather_folder(s, path, to_apply, e);
         if (r < 0)
                 return r;
-        /* JSON reads faster so, and may be larger; everything else is YAML. */
+        /* Try the JSON parser first, because it is faster and accepts larger files. Parse anything else as
+         * YAML. */
         r = json_parse(&tree, buf_str(&text), text.len);
         if (r == ERR_MALFORMED)
                 r = json_parse_all(&tree, buf_str(&text), text.len);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kubectl-metallb - run by kubectl as `kubectl metallb`; as kubectl_complete-metallb it completes for kubectl's own shells. */
+/* kubectl-metallb - the kubectl plugin, which kubectl runs for `kubectl metallb`. When it is invoked under
+ * the name kubectl_complete-metallb, it provides the candidates for kubectl's own shell completion. */
 #include <stdlib.h>
 #include <string.h>
 

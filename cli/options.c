@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements options.h from two tables: commands[] and flags[]. */
 #include "cli/options.h"
 
 #include <errno.h>
@@ -15,7 +16,7 @@
 
 static const struct {
         enum command command;
-        const char *name, *word, *help, *examples; /* "%p" in examples is the program */
+        const char *name, *word, *help, *examples; /* In examples, "%p" is replaced by the program name. */
 } commands[] = {
         { COMMAND_STATUS, "status", NULL, "problems first, then Services, pools and speakers",
                 "%p status\n%p status -o wide\n%p status -o json\n%p status --watch\n" },
@@ -60,7 +61,7 @@ enum flag_id {
 static const struct {
         enum flag_id id;
         char short_name;
-        const char *name, *value; /* value NULL: a switch */
+        const char *name, *value; /* value is the placeholder shown in the help; NULL for a boolean flag. */
         unsigned for_commands;
         const char *help;
 } flags[] = {
@@ -91,7 +92,7 @@ static const struct {
         { F_HELP, 'h', "help", NULL, FOR_ALL, "help, with examples" },
 };
 
-/* ---- reading ---- */
+/* ---- Parsing ---- */
 
 static int set_format(struct options *o, const char *text, struct err *e)
 {
@@ -131,7 +132,8 @@ static int add_file(const char **list, size_t *n, const char *name, struct err *
         return 0;
 }
 
-/* An empty text is as good as none, as with kubectl: a variable that is not set. */
+/* Treats an empty value as not given, as kubectl does. An empty value usually comes from an unset shell
+ * variable. */
 static const char *given(const char *value)
 {
         return value[0] != '\0' ? value : NULL;
@@ -158,7 +160,8 @@ static int set_flag(struct options *o, enum flag_id id, const char *value, struc
         return 0;
 }
 
-/* The flag that @arg names; *ret_value is what stands in the same word, or NULL. */
+/* Returns the index of the flag that @arg names, or SIZE_MAX. *ret_value is set to a value attached to the
+ * same argument ("-ojson", "--output=json"), or to NULL. */
 static size_t find_flag(const char *arg, const char **ret_value)
 {
         *ret_value = NULL;
@@ -225,7 +228,7 @@ static int take_word(struct options *o, const char *word, struct err *e)
                         : 0;
         }
         if (o->command == COMMAND_WHY && o->word && options_is_type(o->word, strlen(o->word))) {
-                o->word = word; /* "why svc web" */
+                o->word = word; /* In "why svc web", the name replaces the resource type. */
                 return 0;
         }
         if (o->word || !takes_word(o->command))
@@ -313,7 +316,7 @@ int options_read(struct options *ret, int argc, char *const *argv, struct err *e
         return r;
 }
 
-/* ---- help ---- */
+/* ---- Help ---- */
 
 static void add_examples(struct buf *out, const char *text, const char *program)
 {
@@ -339,8 +342,9 @@ static void add_flags(struct buf *out, unsigned which)
                 char left[64] = "";
                 struct buf name = BUF_INIT;
 
+                /* Except for `plan`, -f is only an alias of --from and is not listed. */
                 if (!(flags[i].for_commands & which) ||
-                        (flags[i].id == F_FILE && !(which & FOR(COMMAND_PLAN)))) /* another word for --from */
+                        (flags[i].id == F_FILE && !(which & FOR(COMMAND_PLAN))))
                         continue;
                 if (flags[i].short_name)
                         buf_addf(&name, "-%c, ", flags[i].short_name);
@@ -385,7 +389,7 @@ void options_help(struct buf *out, enum command c, const char *program)
                 "\nExit code: 0 answered, 1 error, 2 something would change (plan) or is wrong (check).\n");
 }
 
-/* ---- completion ---- */
+/* ---- Shell completion ---- */
 
 int options_completion(struct buf *out, const char *shell, const char *program, struct err *e)
 {
@@ -458,5 +462,6 @@ void options_complete(struct buf *out, char *const *words, size_t n)
                 for (size_t i = 0; i < 3; i++)
                         offer(out, ((const char *const[]){ "bash", "zsh", "fish" })[i], "", last);
         }
-        buf_adds(out, files ? ":0\n" : ":4\n"); /* cobra: default (files), or no files */
+        /* cobra's directive: ":0" allows file name completion and ":4" disables it. */
+        buf_adds(out, files ? ":0\n" : ":4\n");
 }

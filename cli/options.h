@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* options - what a person typed: a command, its words and its flags, in any order; help and completion come from the same
- * tables. Pure. */
+/* options - parses the command line: a command, its argument and its flags, in any order. Help and shell
+ * completion are generated from the same tables. Pure: no I/O, clock or logging. */
 #include "cli/commands.h"
 #include "common/base/buf.h"
 #include "common/base/err.h"
@@ -16,7 +16,7 @@ enum command {
         COMMAND_PLAN,
         COMMAND_CHECK,
         COMMAND_COMPLETION,
-        COMMAND_COMPLETE, /* what shells ask: not for people */
+        COMMAND_COMPLETE, /* The hidden command "__complete", which completion scripts call. */
         COMMAND_VERSION,
         COMMAND_HELP,
         COMMANDS
@@ -24,11 +24,11 @@ enum command {
 
 #define OPTIONS_FILES 64
 
-struct options { /* texts are borrowed from argv */
+struct options { /* The parsed command line. Strings are borrowed from argv. */
         enum command command;
-        const char *word; /* its argument; NULL: none */
+        const char *word; /* The command's positional argument, or NULL. */
         bool help;
-        const char *ns; /* -n */
+        const char *ns; /* -n, --namespace */
         const char *installation; /* --metallb-namespace */
         const char *kubeconfig, *context, *lb_class;
         enum format format;
@@ -36,18 +36,21 @@ struct options { /* texts are borrowed from argv */
         size_t n_files, n_from;
         bool watch, no_color, prune, ignore_exclude;
         unsigned timeout_s;
-        char *const *rest; /* COMMAND_COMPLETE: the words so far */
+        char *const *rest; /* For CLI_CMD_COMPLETE: the arguments typed so far. */
         size_t n_rest;
 };
 
-/* 0, or -EINVAL with words. argv[0] is skipped. */
+/* Parses the command line, skipping argv[0]. Returns 0, or -EINVAL with a message. */
 int options_read(struct options *ret, int argc, char *const *argv, struct err *e) MUST_CHECK;
-enum command options_command(const char *name); /* COMMAND_NONE: unknown */
-bool options_is_type(
-        const char *word, size_t n); /* it is what kubectl calls Services: svc, services, service.v1. */
-/* The help of a command, or of all. @program: how it is called: "kubectl metallb". */
+enum command options_command(const char *name); /* Returns the command called @name, or CLI_CMD_NONE. */
+/* Returns true if the first @n bytes of @arg are one of kubectl's names for the Service type, such as "svc",
+ * "services" or "service.v1.". */
+bool options_is_type(const char *word, size_t n);
+/* Writes the help for command @c, or the general help for CLI_CMD_NONE. @program is the command name to show,
+ * such as "kubectl metallb". */
 void options_help(struct buf *out, enum command c, const char *program);
-/* A script for bash, zsh or fish. 0 or -EINVAL with words. */
+/* Writes the completion script for bash, zsh or fish. Returns 0, or -EINVAL with a message. */
 int options_completion(struct buf *out, const char *shell, const char *program, struct err *e) MUST_CHECK;
-/* Candidates for the last of @words, one a line, as cobra's __complete prints them (kubectl asks plugins so). */
+/* Writes the completion candidates for the last of @args, one per line. The format is that of cobra's
+ * __complete, which kubectl expects from plugins. */
 void options_complete(struct buf *out, char *const *words, size_t n);

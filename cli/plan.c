@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* plan - the cluster as it is and as it would be, side by side. Pure.
+/* The `plan` command, which compares the current cluster with the cluster after a set of files has been
+ * applied. Pure: no I/O, clock or logging.
  *
- * Addresses: one ipam claims and plans everything as it is, then gets the pools as they would be, and every Service has its
- * turn again, as in the controller. Announcements: one election for each address in either outlook. */
+ * To predict IPs, an ipam is loaded with the current allocations and given the proposed pools, and every
+ * Service is reconciled again, as in the controller. To predict announcements, the election for each IP is
+ * run on both the current and the proposed model. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,10 +30,10 @@ static const struct {
 struct change {
         const char *key, *ns, *name;
         enum what what;
-        const char *text, *before, *after; /* NULL where there is nothing to say */
+        const char *text, *before, *after; /* before and after are NULL if there is no such value. */
 };
 
-struct side { /* what a Service holds */
+struct side { /* The IPs of one Service and the pools that they come from. */
         struct ip ips[2];
         const char *pools[2];
         size_t n;
@@ -41,15 +43,17 @@ struct compare {
         struct page *p;
         struct arena *a;
         const struct snapshot *now;
-        struct snapshot then; /* borrows its objects */
+        struct snapshot then; /* The cluster after the change. Its objects are borrowed. */
         struct outlook w0, w1;
-        struct side *before, *due, *after; /* in the order of now's Services; due: without the change */
+        /* Allocations, parallel to the list of current Services. baseline is the result of reconciling
+         * without the change. */
+        struct side *before, *due, *after;
         struct change *v;
         size_t n, room, count[WHATS];
         struct apply files;
 };
 
-/* ---- addresses ---- */
+/* ---- Predicting IPs ---- */
 
 static void note_side(struct compare *c, struct side *ret, const struct outlook_service *s)
 {
@@ -89,7 +93,8 @@ static int by_age(const void *a, const void *b)
         return strcmp(x->key, y->key);
 }
 
-/* Everyone has a turn, oldest first; then those that something was freed for, until all is quiet. */
+/* Reconciles every Service, oldest first. Then reconciles the Services that were waiting for a released IP,
+ * until none is left. */
 static int replan_all(struct compare *c)
 {
         size_t n = c->now->lists[SNAP_SERVICE].n, turns = 4 * n + 16;
@@ -115,7 +120,7 @@ static int replan_all(struct compare *c)
         return r;
 }
 
-/* The Services with the addresses that they would have. */
+/* Fills the proposed snapshot with copies of the Services that have their predicted IPs. */
 static int make_services(struct compare *c)
 {
         const struct snapshot_list *now = &c->now->lists[SNAP_SERVICE];
@@ -156,7 +161,8 @@ static int note_sides(struct compare *c, struct side **ret)
         return *ret ? 0 : -ENOMEM;
 }
 
-/* Who waits for the controller gets an address also without the change: what is due is played first, and forgotten. */
+/* Computes the allocations before and after the change. A Service that is only waiting for the controller
+ * would get an IP even without the change, so a baseline is simulated first and the ipam is then reset. */
 static int allocate(struct compare *c)
 {
         int r = outlook_claim(&c->w0);
@@ -178,7 +184,7 @@ static int allocate(struct compare *c)
         return r == 0 ? make_services(c) : r;
 }
 
-/* ---- comparing ---- */
+/* ---- Comparing ---- */
 
 static void add(struct compare *c, const struct outlook_service *s, enum what what, const char *before,
         const char *after, const char *text)
@@ -223,7 +229,7 @@ static bool is_same(const struct side *a, const struct side *b)
         return same;
 }
 
-/* What @a has and @b has not. */
+/* Returns the IPs that are in @a but not in @b. */
 static struct side without(const struct side *a, const struct side *b)
 {
         struct side s = { .n = 0 };
@@ -265,7 +271,7 @@ static void compare_addresses(struct compare *c, const struct outlook_service *s
                 add(c, s, RENUMBERED, before, after, arena_printf(c->a, "%s -> %s", before, after));
 }
 
-/* The first in line whose link works; NULL: nobody. */
+/* Finds the highest-ranked candidate whose link is up. *ret is NULL if there is none. */
 static int first_able(struct outlook *w, const struct outlook_claim *c, const char **ret)
 {
         struct outlook_election e;
@@ -307,8 +313,9 @@ static int say_silenced(struct compare *c, const struct outlook_service *s0, str
         return r;
 }
 
-/* Who announces an address that the Service keeps. The rules say who should, before and after; where that differs, who really
- * does counts as before. Where it does not, the change is not why an address will move. */
+/* Compares the announcing node of an IP that the Service keeps. If the election gives the same node before
+ * and after, the change does not move the IP. Otherwise the node that really announces the IP is reported as
+ * the previous node. */
 static int compare_announcer(struct compare *c, const struct outlook_service *s0, struct outlook_service *s1,
         const struct outlook_claim *c0)
 {
@@ -339,7 +346,7 @@ static int compare_announcer(struct compare *c, const struct outlook_service *s0
         return 0;
 }
 
-/* An address that is new to a Service which had one that was announced. */
+/* Reports a withdrawal if a Service that was announced gets a new IP that no node would announce. */
 static int compare_new(struct compare *c, const struct outlook_service *s0, struct outlook_service *s1,
         const struct outlook_claim *c1)
 {
@@ -354,7 +361,7 @@ static int compare_new(struct compare *c, const struct outlook_service *s0, stru
         return r == 0 && !n1 && n0 ? say_silenced(c, s0, s1, c1, n0) : r;
 }
 
-/* Ranges that come with the files, and that no node has a subnet for. */
+/* Adds a note for each new range in the files that is outside the subnets of all nodes. */
 static void note_subnets(struct compare *c)
 {
         char ip[IP_TEXT_MAX];
@@ -393,7 +400,7 @@ static int compare_all(struct compare *c)
         return r == 0 && !arena_ok(c->a) ? -ENOMEM : r;
 }
 
-/* ---- saying it ---- */
+/* ---- Output ---- */
 
 static int by_what(const void *a, const void *b)
 {
@@ -435,7 +442,8 @@ static void say_text(const struct compare *c)
         buf_addc(p->out, '\n');
 }
 
-/* What the answer depends on must be known: else it would be "no Service would change", and wrong. */
+/* Fails if the loadBalancerClass or the required Namespace labels are unknown. Without them the plan could
+ * wrongly report "no Service would change". */
 static int check_known(const struct compare *c, struct err *e)
 {
         int r;
@@ -506,8 +514,11 @@ static int compare_and_say(struct compare *c, enum format f, struct err *e)
                 r = warn(c);
         if (r == 0)
                 r = allocate(c);
-        c->then.lists[SNAP_L2STATUS] = (struct snapshot_list){ .have = SNAP_KNOWN }; /* nobody says so yet */
-        c->then.from_files = false; /* what is not there then is gone */
+        /* No speaker has reported an announcement for the proposed state. */
+        c->then.lists[SNAP_L2STATUS] = (struct snapshot_list){ .have = SNAP_KNOWN };
+        /* An object that is missing from the proposed state is really absent, not merely missing from a
+         * file. */
+        c->then.from_files = false;
         if (r == 0)
                 r = outlook_init(&c->w1, &c->then);
         if (r == 0)

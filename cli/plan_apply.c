@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements plan_apply.h with the same overlap check and warnings as the admission webhooks. */
 #include "cli/plan_apply.h"
 
 #include <errno.h>
@@ -21,7 +22,7 @@ void apply_say(struct apply *x, const char *fmt, ...)
         if (!n)
                 return;
         va_start(ap, fmt);
-        (void)vsnprintf(line.text, sizeof(line.text), fmt, ap); /* cut is fine */
+        (void)vsnprintf(line.text, sizeof(line.text), fmt, ap); /* Truncation is acceptable. */
         va_end(ap);
         n->text = arena_dup(x->a, line.text);
         *x->next_note = n;
@@ -49,9 +50,10 @@ bool apply_has(const struct apply *x, enum snapshot_kind kind, const char *name)
         return false;
 }
 
-/* ---- overlaps: the rule of the webhook ---- */
+/* ---- Overlap validation, as in the webhook ---- */
 
-/* The other one stands further down in the files, and may make room there. */
+/* Suggests applying the pool @other first if it comes after @o in the files, because its new version may
+ * remove the overlap. */
 static const char *hint(const struct apply *x, const struct object *o, const char *other)
 {
         bool later = false;
@@ -71,8 +73,8 @@ static int judge_overlap(
         CLEANUP(overlap_fini) struct overlap o = { 0 };
         int r;
 
-        if (at != SIZE_MAX &&
-                pool_same_ranges(p, pool_of(l->v[at]))) /* nobody is touched who was not before */
+        /* Unchanged ranges cannot create a new overlap. */
+        if (at != SIZE_MAX && pool_same_ranges(p, pool_of(l->v[at])))
                 return 0;
         r = overlap_judge(&o, l->v, l->n, p);
         if (r < 0 || !o.error || o.may_wait)
@@ -85,7 +87,7 @@ static int judge_overlap(
                 hint(x, &p->meta, o.other));
 }
 
-/* Addresses out of another pool that nobody took out there. */
+/* Adds a note for each pool in the files that cannot assign IPs because another pool still contains them. */
 static int note_idle(struct apply *x, const struct snapshot_list *l)
 {
         CLEANUP(ipam_freep) struct ipam *m = NULL;
@@ -106,12 +108,14 @@ static int note_idle(struct apply *x, const struct snapshot_list *l)
         return MIN(r, 0);
 }
 
-/* ---- one after the other ---- */
+/* ---- Applying the objects in order ---- */
 
-/* As the API server would store it: a new object is younger than all before it. */
+/* Sets the namespace and creation time as the API server would. A new object is younger than all objects
+ * before it. */
 static void stamp(const struct apply *x, const struct object *o, const struct object *old, size_t n_left)
 {
-        struct object *mine = (struct object *)(uintptr_t)o; /* of a snapshot that is ours alone */
+        /* The snapshot of the files is not shared, so casting away const is safe. */
+        struct object *mine = (struct object *)(uintptr_t)o;
 
         mine->ns = x->now->ns;
         mine->created_s = old ? old->created_s : INT64_MAX - (int64_t)n_left;

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* apply - the pools and advertisements of a cluster once files were applied to them, or why they would be refused. Pure.
- * One object after the other, as kubectl does and as the webhooks judge: two pools may not overlap in between either. */
+/* plan_apply - computes the pools and L2Advertisements that a cluster would have after a set of files is
+ * applied, or the reason why the files would be rejected. Pure: no I/O, clock or logging.
+ *
+ * Objects are applied one at a time, as kubectl sends them and the webhooks validate them. Pools must
+ * therefore not overlap in any intermediate state either. */
 #include "common/diagnose/condition.h"
 #include "common/diagnose/snapshot.h"
 
@@ -11,22 +14,25 @@ struct apply_note {
 };
 
 struct apply {
-        struct arena *a; /* holds what is made here; borrowed */
-        const struct snapshot *now; /* sealed */
-        const struct snapshot *files; /* not sealed: in the order of the files */
-        bool prune; /* what is not in the files is deleted in the end */
-        const struct apply_note *notes, **next_note; /* what is worth a line, in order */
+        struct arena *a; /* Borrowed arena for everything that this module allocates. */
+        const struct snapshot *now; /* The current cluster, sealed. */
+        const struct snapshot *files; /* The objects to apply. Not sealed, so they are in file order. */
+        bool prune; /* Objects that are not in the files are deleted at the end. */
+        /* Notes for the user, in order, and the tail of that list. */
+        const struct apply_note *notes, **next_note;
 };
 
-/* @then: lists of pools and advertisements that borrow their objects from now and files, and live in @x->a. Sets namespace and
- * creation time of objects in the files. 0, -EINVAL with words, or -ENOMEM. */
+/* Fills the pool and L2Advertisement lists of @proposed. The lists are allocated in apply->arena and borrow
+ * their objects from apply->current and apply->files. Sets the namespace and creation time of the objects in
+ * the files. Returns 0, -EINVAL with a message, or -ENOMEM. */
 int apply_files(struct apply *x, struct snapshot *then, struct err *e) MUST_CHECK;
 
-/* What the webhooks warn of, too: objects that are taken and do not do what they say. */
+/* Adds the warnings that the webhooks would give for objects that are accepted but do not have their intended
+ * effect. */
 void apply_warn(struct apply *x, const struct snapshot *then, const struct announced_speakers *said);
 
-/* One more line at the end. */
+/* Appends a note. */
 void apply_say(struct apply *x, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
-/* The files have an object of this kind and name. */
+/* Returns true if the files contain an object of this kind and name for the install namespace. */
 bool apply_has(const struct apply *x, enum snapshot_kind kind, const char *name);

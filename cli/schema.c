@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements schema.h with a hand-written copy of the CRD schemas. For a misspelled field or kind it suggests
+ * the closest known name. */
 #include "cli/schema.h"
 
 #include <errno.h>
@@ -9,20 +11,21 @@
 
 #define GROUP    "metallb.io/"
 #define PATH_MAX 160
-#define WORD_MAX 40 /* letters of a word that is compared with others */
-#define NEAR     2 /* letters that may differ in a word that was meant */
+#define WORD_MAX 40 /* Longest name for which a correction is suggested. */
+#define NEAR     2 /* Largest edit distance at which a correction is suggested. */
 
-/* ---- what there is ---- */
+/* ---- The schemas ---- */
 
-enum type { TEXT, NAME, BOOL, INT, TEXTS, OBJECT, ANY }; /* TEXTS: an object whose values are texts */
+/* NAME is a Kubernetes object name. STRING_MAP is an object whose values are strings. */
+enum type { TEXT, NAME, BOOL, INT, TEXTS, OBJECT, ANY };
 
 struct field {
-        const char *name; /* NULL ends a list */
+        const char *name; /* NULL terminates a list of fields. */
         enum type type;
         bool is_list, required;
-        bool open; /* an OBJECT with more fields than are in its list */
-        const struct field *of; /* of an OBJECT */
-        int max; /* of an INT, from 1; 0: any */
+        bool open; /* For an OBJECT: fields that are not in children are allowed. */
+        const struct field *of; /* For an OBJECT: its fields. */
+        int max; /* For an INT: the valid range is 1 to max; 0 allows any value. */
 };
 
 #define END \
@@ -84,8 +87,8 @@ static const struct field pool[] = { TOP(.required = true, .of = pool_spec) };
 static const struct field ad[] = { TOP(.of = ad_spec) };
 
 static const struct {
-        const char *name, *versions; /* the newest first */
-        const struct field *fields; /* NULL: not looked at */
+        const char *name, *versions; /* versions is space-separated, newest first. */
+        const struct field *fields; /* NULL if the fields of this kind are not validated. */
 } kinds[] = {
         { "IPAddressPool", "v1beta1", pool },
         { "L2Advertisement", "v1beta1", ad },
@@ -98,9 +101,9 @@ static const struct {
         { "ServiceL2Status", "v1beta1", NULL },
 };
 
-/* ---- words that were meant ---- */
+/* ---- Suggestions for typos ---- */
 
-/* How many letters must be put in, taken out or changed (Levenshtein). */
+/* Returns the Levenshtein distance: the number of characters to insert, delete or replace. */
 static size_t distance(const char *a, const char *b)
 {
         size_t row[WORD_MAX + 1], n = strlen(b);
@@ -136,12 +139,12 @@ static void consider(struct guess *g, const char *word, const char *candidate)
                 *g = (struct guess){ candidate, d };
 }
 
-/* ---- fields ---- */
+/* ---- Validating fields ---- */
 
 struct check {
         struct err *e;
         const char *kind, *name;
-        char path[PATH_MAX]; /* of what is looked at */
+        char path[PATH_MAX]; /* Path of the field that is being validated. */
 };
 
 static int PRINTF_LIKE(2, 3) refuse(const struct check *c, const char *fmt, ...)
@@ -150,17 +153,19 @@ static int PRINTF_LIKE(2, 3) refuse(const struct check *c, const char *fmt, ...)
         va_list ap;
 
         va_start(ap, fmt);
-        (void)vsnprintf(words.text, sizeof(words.text), fmt, ap); /* cut is fine */
+        (void)vsnprintf(words.text, sizeof(words.text), fmt, ap); /* Truncation is acceptable. */
         va_end(ap);
         return err_set(c->e, -EINVAL, "%.40s %.60s would be refused: %s", c->kind, c->name, words.text);
 }
 
-/* Returns the length to cut the path back to. */
+/* Appends @name to the path and returns the previous length, to which the caller truncates the path
+ * afterwards. */
 static size_t enter(struct check *c, const char *name)
 {
         size_t len = strlen(c->path);
 
-        (void)snprintf(c->path + len, sizeof(c->path) - len, "%s%.60s", len ? "." : "", name); /* the same */
+        /* Truncation is acceptable. */
+        (void)snprintf(c->path + len, sizeof(c->path) - len, "%s%.60s", len ? "." : "", name);
         return len;
 }
 
@@ -174,7 +179,7 @@ static int check_text(const struct check *c, const cJSON *json)
                 cJSON_IsObject(json) || cJSON_IsArray(json) ? "" : ": put it in quotes");
 }
 
-/* RFC 1123: words joined by dots. */
+/* Checks for an RFC 1123 subdomain: labels joined by dots. */
 static int check_name(const struct check *c, const cJSON *json)
 {
         const char *t = json->valuestring;
@@ -261,7 +266,7 @@ static int check_known(struct check *c, const cJSON *member, const struct field 
                         return 0;
                 consider(&g, member->string, fields->name);
         }
-        (void)enter(c, member->string); /* nobody needs the path after this */
+        (void)enter(c, member->string); /* Validation ends here, so the path does not need to be restored. */
         return refuse(c, "unknown field %s%s%s%s", c->path, g.word ? " (" : "", g.word ? g.word : "",
                 g.word ? "?)" : "");
 }
@@ -273,7 +278,9 @@ static int check_object(struct check *c, const cJSON *json, const struct field *
 
         if (!cJSON_IsObject(json))
                 return refuse(c, "%s must be an object", c->path);
-        if (!f->open) /* first: a word that was misspelt is missing, too */
+        /* Check for unknown fields first, because a misspelled required field would otherwise be reported as
+         * missing. */
+        if (!f->open)
                 cJSON_ArrayForEach (item, json)
                         r = r == 0 ? check_known(c, item, f->of) : r;
         for (const struct field *x = f->of; x->name && r == 0; x++)
@@ -281,7 +288,7 @@ static int check_object(struct check *c, const cJSON *json, const struct field *
         return r;
 }
 
-/* ---- objects ---- */
+/* ---- Validating objects ---- */
 
 static bool is_of(const char *version, const char *known)
 {
@@ -315,7 +322,7 @@ static int check_one(const cJSON *json, struct err *e)
                 return top.of ? check_object(&c, json, &top) : 0;
         }
         if (strncmp(version, GROUP, strlen(GROUP)) != 0)
-                return 0; /* somebody else's */
+                return 0; /* The object belongs to another API group. */
         return refuse(&c, "there is no such kind%s%s%s", g.word ? " (" : "", g.word ? g.word : "",
                 g.word ? "?)" : "");
 }
@@ -329,7 +336,8 @@ int schema_check(const cJSON *tree, struct err *e)
                 items = tree;
         else if (json_arr(tree, "items", &items) < 0)
                 return check_one(tree, e);
-        cJSON_ArrayForEach (item, items) /* nesting was bounded when it was parsed */
+        /* The recursion is bounded, because the parser limits the nesting depth. */
+        cJSON_ArrayForEach (item, items)
                 r = r == 0 ? schema_check(item, e) : r;
         return r;
 }

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* schema - what an API server would not take from a file that is to be applied: kinds, versions and fields that it does not
- * know, and values of another type. Pure. kubectl asks the server to be strict; what is not, drops unknown fields silently.
- * As in the CustomResourceDefinitions: a test compares the two. What values mean the decoders judge. */
+/* schema - finds what the API server would reject in a file that is to be applied: unknown kinds, versions
+ * and fields, and values of the wrong type. Pure: no I/O, clock or logging.
+ *
+ * Unknown fields are errors because kubectl requests strict validation; for other clients the server drops
+ * them silently. The schema mirrors the CRDs, and a unit test compares the two. The meaning of values is
+ * validated by the decoders, not here. */
 #include "common/base/json.h"
 
-/* One object, a List of them, or an array, as read from a file. 0, or -EINVAL with words about the first that would be
- * refused. Objects of other groups are not looked at. */
+/* Validates one object, a List or an array, as parsed from a file. Objects of other API groups are ignored.
+ * Returns 0, or -EINVAL with a message about the first object that would be rejected. */
 int schema_check(const cJSON *tree, struct err *e) MUST_CHECK;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* status - problems first, then everything. Pure. */
+/* The `status` command, which prints the problems first and then all Services, pools and speakers. Pure: no
+ * I/O, clock or logging. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -9,7 +10,7 @@
 #include "common/api/event.h"
 #include "common/diagnose/l2adv.h"
 
-#define SERVICES_MAX 25 /* lines, unless all are asked for */
+#define SERVICES_MAX 25 /* Maximum number of Services shown without -o wide. */
 #define PROBLEMS_MAX 25
 
 struct problem {
@@ -21,10 +22,12 @@ struct status {
         struct outlook *w;
         struct announced_speakers said;
         struct advert_world adverts;
-        struct verdict *v; /* one a Service of type LoadBalancer */
+        struct verdict *v; /* One diagnosis per LoadBalancer Service of this installation's class. */
         size_t n, n_good;
-        size_t n_others, n_others_pending; /* of another class */
-        size_t controllers, controllers_ready; /* pods */
+        /* Services of another loadBalancerClass, and how many of them have no IP. */
+        size_t n_others, n_others_pending;
+        /* Number of controller Pods, and how many of them are ready. */
+        size_t controllers, controllers_ready;
         struct problem *problems;
         size_t n_problems, room;
 };
@@ -36,9 +39,10 @@ static void add_problem(
                 s->problems[s->n_problems++] = (struct problem){ level, kind, name, text };
 }
 
-/* ---- what is the matter ---- */
+/* ---- Finding problems ---- */
 
-/* Where nobody tells, who is elected is taken to do it. */
+/* Returns true if the Service counts as announced. If no report is available, the elected node is assumed to
+ * announce it. */
 static bool is_announced(const struct verdict *v)
 {
         bool any = v->n_addresses > 0 && v->level < LEVEL_WARN;
@@ -147,7 +151,7 @@ static int by_level(const void *a, const void *b)
 
         if (x->level != y->level)
                 return x->level > y->level ? -1 : 1;
-        return (x > y) - (x < y); /* as they were found */
+        return (x > y) - (x < y); /* Keep problems of the same level in the order in which they were found. */
 }
 
 static int judge_all(struct status *s)
@@ -176,7 +180,7 @@ static int judge_all(struct status *s)
         return arena_ok(s->w->a) ? 0 : -ENOMEM;
 }
 
-/* ---- as text ---- */
+/* ---- Text output ---- */
 
 static void say_problems(struct page *p, const struct status *s)
 {
@@ -321,7 +325,7 @@ static int say_all(struct page *p, struct status *s, struct err *e)
         return answer_speakers(p, s->w, e);
 }
 
-/* ---- as a document ---- */
+/* ---- JSON and YAML output ---- */
 
 static void doc_controller(struct doc *d, const struct status *s)
 {

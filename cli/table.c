@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements table.h. Rows are kept in the arena until the table is printed, because the column widths depend
+ * on all rows. */
 #include "cli/table.h"
 
 #include <inttypes.h>
@@ -27,7 +29,8 @@ static const char *const codes[] = {
 char *page_clean(char *text)
 {
         for (char *c = text; *c; c++) {
-                /* U+0080 to U+009F, which terminals obey as well: then the second byte is one below 0xa0 */
+                /* Terminals also interpret the C1 controls U+0080 to U+009F. In UTF-8 these are 0xc2 followed
+                 * by a byte below 0xa0. */
                 bool high = c != text && c[-1] == '\xc2' && (unsigned char)*c < 0xa0;
 
                 if (high)
@@ -111,7 +114,7 @@ void grid_cell(struct grid *g, enum tint tint, const char *fmt, ...)
         va_end(ap);
 }
 
-/* Characters, for texts that are UTF-8. */
+/* Returns the number of characters in a UTF-8 string. */
 static size_t width(const char *text)
 {
         size_t n = 0;

@@ -1,23 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* page - what people see: aligned columns and, on a terminal, colours. Pure.
- * Foreign text is made harmless: control characters become '?', so that no object can steer a terminal. */
+/* table - human-readable output: text, aligned columns and, on a terminal, colors. Pure: no I/O, clock or
+ * logging.
+ *
+ * Control characters are replaced with '?', so that text from an API object cannot send escape sequences to
+ * the terminal. */
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 
 enum tint { TINT_NONE, TINT_GOOD, TINT_WARN, TINT_BAD, TINT_DIM, TINT_BOLD };
 
 struct page {
-        struct buf *out; /* borrowed */
-        struct arena *a; /* for cells; borrowed */
+        struct buf *out; /* Receives the output. Borrowed. */
+        struct arena *a; /* Holds formatted text and table cells. Borrowed. */
         bool colour;
         bool wide;
 };
 
-/* The same in place, for texts that go elsewhere. */
+/* Replaces control characters with '?' in place, for text that is not printed through struct cli_output. */
 char *page_clean(char *text);
 
-/* One text, without a line end. */
+/* Prints text without a trailing newline. */
 void page_say(struct page *p, enum tint tint, const char *fmt, ...) PRINTF_LIKE(3, 4);
 void page_line(struct page *p, enum tint tint, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
@@ -26,7 +29,7 @@ void page_line(struct page *p, enum tint tint, const char *fmt, ...) PRINTF_LIKE
 struct grid {
         struct page *p;
         struct grid_row *first, *last;
-        size_t n; /* rows */
+        size_t n; /* Number of rows. */
 };
 
 #define GRID_INIT(page) \
@@ -34,11 +37,12 @@ struct grid {
                 .p = (page) \
         }
 
-void grid_row(struct grid *g); /* begins one */
+void grid_row(struct grid *g); /* Starts a new row. */
 void grid_cell(struct grid *g, enum tint tint, const char *fmt, ...) PRINTF_LIKE(3, 4);
-/* Columns as wide as their widest cell, three blanks between; @indent blanks before. Nothing for no rows. */
+/* Prints the table, indented by @indent spaces. Each column is as wide as its widest cell, and columns are
+ * three spaces apart. An empty table prints nothing. */
 void grid_print(struct grid *g, unsigned indent);
 
-/* "5s", "3m10s", "7h", "12d": as kubectl says ages. */
+/* Buffer size for cli_format_age(), which formats an age as kubectl does: "5s", "3m10s", "7h", "12d". */
 #define AGE_MAX 16
 const char *page_age(int64_t seconds, char out[static AGE_MAX]);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* why and who - the story of one Service, and of one address. Pure. */
+/* The `why` command, which explains the state of one Service, and the `who` command, which explains the state
+ * of one IP. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -20,7 +21,8 @@ static enum tint tint_of(enum level l)
                                   : TINT_NONE;
 }
 
-/* The first line names the cause; of what is wrong, the rest follows it. */
+/* Prints the one-line summary. If the summary is a warning or an error, the other findings follow on their
+ * own lines. */
 static void say_headline(struct page *p, struct outlook *w, const struct verdict *v)
 {
         page_say(p, TINT_BOLD, "%s: ", v->s->key);
@@ -29,7 +31,7 @@ static void say_headline(struct page *p, struct outlook *w, const struct verdict
                 page_line(p, TINT_NONE, "  %s", v->findings[i].text);
 }
 
-/* ---- allocation ---- */
+/* ---- Allocation ---- */
 
 static void say_request(struct page *p, const struct request *q)
 {
@@ -90,14 +92,17 @@ static void say_endpoints(struct page *p, const struct verdict *v)
                 v->s->o->local_policy ? "; externalTrafficPolicy is Local" : "");
 }
 
-/* Where other Services are not known, what they left is as the pool's status says. */
+/* Returns true if the pool's status shows no free IP for the request. The status is used only when the other
+ * Services were not fetched. */
 static bool is_full(const struct outlook *w, const struct request *q, const struct pool *p)
 {
         return w->s->lists[SNAP_SERVICE].lone && p && p->has_status && (!q->want4 || p->available4 == 0) &&
                 (!q->want6 || p->available6 == 0);
 }
 
-/* Whether @pool could give this Service an address: asked of the ipam for one that is like it. */
+/* Describes whether the pool could give this Service an IP, by running a trial allocation with a copy of its
+ * request. The prefix 'pool "NAME" ' is cut from the text of ipam_why_text() by its length, so rewording that
+ * text changes this output. */
 static int try_pool(struct outlook *w, const struct request *like, const struct ipam_pool_info *pool,
         const struct pool *p, const char **ret)
 {
@@ -148,7 +153,8 @@ static bool has_from(const struct verdict *v, const char *pool)
         return false;
 }
 
-/* How much of a pool is in use: by what is known of Services, or, where others are not, by what its status says. */
+/* Formats the usage of a pool. The count comes from the fetched Services, or from the pool's status if the
+ * other Services were not fetched. */
 static const char *usage(struct outlook *w, const struct ipam_pool_info *i, const struct pool *p)
 {
         bool lone = w->s->lists[SNAP_SERVICE].lone;
@@ -201,7 +207,7 @@ static int say_pools(struct page *p, struct outlook *w, const struct verdict *v,
         return 0;
 }
 
-/* ---- announcement ---- */
+/* ---- Announcement ---- */
 
 static int say_candidates(struct page *p, struct outlook *w, const struct judged_address *a)
 {
@@ -215,7 +221,8 @@ static int say_candidates(struct page *p, struct outlook *w, const struct judged
         grid_cell(&g, TINT_DIM, "RANK");
         grid_cell(&g, TINT_DIM, "NODE");
         grid_cell(&g, TINT_DIM, "FOR %s", a->text);
-        for (uint32_t rank = 1; rank <= n + 1; rank++) /* those without a rank last */
+        /* The last iteration lists the nodes that have no rank. */
+        for (uint32_t rank = 1; rank <= n + 1; rank++)
                 for (size_t i = 0; i < n; i++) {
                         if (places[i].rank != (rank <= n ? rank : 0))
                                 continue;
@@ -297,7 +304,8 @@ static int tell(struct page *p, struct outlook *w, const struct verdict *v)
         return r;
 }
 
-/* In the words of the controller's conditions, for those who may not read what they are about. */
+/* Prints the conditions that the controller wrote on the Service, for a user who may not read the objects
+ * that a full diagnosis needs. */
 static int tell_hearsay(struct page *p, struct outlook *w, const struct outlook_service *s)
 {
         const struct condition *given = condition_get(&s->o->conditions, PLAN_CONDITION);
@@ -324,7 +332,7 @@ static int tell_hearsay(struct page *p, struct outlook *w, const struct outlook_
         return say_events(p, w, s->o);
 }
 
-/* "shop/web": of another namespace; NULL: there is none of that name. */
+/* Returns the key ("shop/web") of a Service called @name in any namespace, or NULL if there is none. */
 static const char *namesake(const struct outlook *w, const char *name)
 {
         for (const struct outlook_service *s = w->services; s; s = s->hh.next)
@@ -352,9 +360,9 @@ int answer_why(struct page *p, struct outlook *w, const char *ns, const char *na
         return r;
 }
 
-/* ---- one address ---- */
+/* ---- The who command ---- */
 
-/* What is the matter with it first, then with what else its Service has. */
+/* Prints the summary for the IP of @c, followed by the relevant other findings of its Service. */
 static void say_claim(
         struct page *p, struct outlook *w, const struct verdict *v, const struct outlook_claim *c)
 {
@@ -393,7 +401,7 @@ static void say_place(struct page *p, struct outlook *w, const struct ip *ip, co
                 (*pool->object)->name, pool_ranges(w, pool_of(*pool->object)), is_held ? "of ours " : "");
 }
 
-/* Services that are none of ours may have it. */
+/* Prints the Services that have @ip in their status but are not handled by this installation. */
 static int say_holders(struct page *p, struct outlook *w, const struct ip *ip, const char *text, bool *any)
 {
         for (struct outlook_service *s = w->services; s; s = s->hh.next) {

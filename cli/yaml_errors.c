@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements yaml_errors.h. The user-facing message of the YAML parser (common/base/yaml.c and libyaml) is
+ * parsed back here: this file looks for "line N:", "<document start>" and " twice". Rewording those messages
+ * changes behaviour. */
 #include "cli/yaml_errors.h"
 
 #include <errno.h>
@@ -9,7 +12,8 @@
 
 #define SEPARATOR "put a line \"---\" between two objects"
 
-/* What YAML allows in a text (YAML 1.1, section 4.1): control characters are none but tabs and line ends. */
+/* Returns the length in bytes of the character at @p, or 0 if YAML does not allow it. The only control
+ * characters allowed are tabs and line breaks (YAML 1.1, section 4.1). */
 static size_t char_len(const unsigned char *p, size_t left)
 {
         if (p[0] < 0x20 ? p[0] != '\t' && p[0] != '\n' && p[0] != '\r' : p[0] == 0x7f)
@@ -40,9 +44,9 @@ static bool find_bad_byte(struct err *e, const char *text, size_t len)
         return false;
 }
 
-/* ---- objects one after the other ---- */
+/* ---- Line-based checks ---- */
 
-struct lines { /* of a text, one after the other */
+struct lines { /* Iterates over the lines of a text. */
         const char *next, *end, *at;
         size_t len, number;
 };
@@ -68,7 +72,8 @@ static bool begins(const struct lines *l, const char *word)
         return l->len >= n && memcmp(l->at, word, n) == 0;
 }
 
-/* Both members stand once in every object, in the first column of one that is a document. */
+/* Detects a missing "---". Every object has exactly one "apiVersion:" and one "kind:", and in a top-level
+ * object they start in the first column, so a repeated key marks a second object. */
 static bool find_second_object(struct err *e, const char *text, size_t len)
 {
         static const char *const members[] = { "apiVersion:", "kind:" };
@@ -92,7 +97,8 @@ static bool find_second_object(struct err *e, const char *text, size_t len)
         return false;
 }
 
-/* The line that the parser stumbled over, if it is one that cannot be YAML at all. */
+/* Checks whether the line named in the parser's message is indented with a tab or contains an unrendered
+ * template. */
 static bool find_odd_line(struct err *e, const char *text, size_t len)
 {
         struct lines l = { .next = text, .end = text + len };

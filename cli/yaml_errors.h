@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* misread - what is the matter with a text that is neither YAML nor JSON, in words for who wrote it. Pure.
- * A parser says where it gave up, which is often far from what a person must mend. */
+/* yaml_errors - explains to the author why a file is neither valid YAML nor valid JSON. A parser reports
+ * where it gave up, which is often far from the place that needs fixing. Pure: no I/O, clock or logging. */
 #include "common/base/err.h"
 
-/* The parser gave up with the words in @e. Puts better ones in their place where there are any: a byte that is no text, a
- * second object without "---" before it. Lines are counted from 1. ERR_MALFORMED, or -ENODATA: it ends in the middle. */
+/* Replaces the parser's message in @e with a more helpful one if the cause is recognised, such as an invalid
+ * byte or a missing "---" between two objects. Line numbers start at 1. Returns ERR_MALFORMED, or -ENODATA if
+ * the text is truncated. */
 int misread_explain(struct err *e, const char *text, size_t len);
