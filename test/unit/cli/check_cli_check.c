@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The preflight: rows that are wrong, and rows that must not be. */
+/* Tests for `kubectl metallb check`: real problems are reported, and harmless configurations are not. */
 #include "cli/commands.h"
 #include "test/unit/cli/fixture.h"
 
@@ -19,13 +19,13 @@
 #define RIVAL "FAIL      other controllers   kube-vip in kube-system/vip gives out addresses too\n"
 #define NONE  "ok        other controllers   none is known to this check\n"
 
-/* A node whose speaker has lost n1, which is well. */
+/* A node whose speaker reports n1 as dead although n1 is healthy. */
 #define PIECE(n) \
         NODE(META("n" n)) \
         PROGRAM("s" n, "speaker", "n" n, "True", "") \
         SPEAKER("n" n, "{\"v\":1,\"ring\":{\"joined\":true,\"members\":[{\"n\":\"n1\",\"s\":\"dead\"}]}}")
 
-/* One that has tried all others, and is in a ring of its own. */
+/* A speaker that has tried all its peers and is the only member of its memberlist cluster. */
 #define ALONE(n) \
         SPEAKER("n" n, \
                 "{\"v\":1,\"ring\":{\"joined\":true,\"alive\":1,\"members\":[{\"n\":\"n" n \
@@ -107,13 +107,14 @@ static const struct {
         "webhooks: [{clientConfig: {service: {namespace: metallb-system, name: w}, caBundle: '" ca "'}}]\n"
 #define DENIED "admission webhook \"ipaddresspoolvalidationwebhook.metallb.io\" denied the request: no range"
 
-/* What was asked beside the lists: the answer to a wrong pool, and the rights that are missing. */
+/* Cases for the probe results: the response to the invalid pool, and missing RBAC permissions. */
 static const struct {
         const char *name, *objects;
         int offered;
         const char *refusal;
-        const char *who,
-                *resource; /* whose first verb is not allowed; NULL: nothing is known; both NULL: all is */
+        /* The first verb of this component's rule for this resource is denied. If only resource is NULL, the
+         * component's permissions are unknown. If both are NULL, everything is allowed. */
+        const char *who, *resource;
         const char *row;
         int code;
 } asked_cases[] = {
@@ -187,7 +188,7 @@ END_TEST
         "ok        ranges              there is no IPAddressPool in metallb-system; keep it clear of pods and Services: " \
         "10.244.0.0/16, 10.96.0.0/12\n"
 
-/* Nothing of ours is there: what would be in its way? */
+/* Before MetalLB is installed, `check` reports what would get in the way of an installation. */
 START_TEST(check_before_anything_is_installed)
 {
         static const char *const rows[] = {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One look at a cluster: what is asked for, and what comes of it. The API server is another process, since a look blocks. */
+/* Tests for fetch_from_cluster(): which requests it sends and what the snapshot contains. The fake API server
+ * runs in a child process, because the fetch blocks. */
 #include "cli/fetch.h"
 
 #include <signal.h>
@@ -15,13 +16,13 @@
 
 struct cluster_of_test {
         const cJSON *objects;
-        const char *denied; /* plural that nobody may list, or "" */
-        bool is_early; /* there are no kinds of metallb.io */
+        const char *denied; /* Requests whose URL contains this text get a 403 response; "" denies nothing. */
+        bool is_early; /* The server does not serve the metallb.io kinds. */
 };
 
-/* ---- the server: knows lists, one namespace or all, and single Services ---- */
+/* ---- Fake API server: serves namespaced and cluster-wide lists, and single Services ---- */
 
-/* What stands behind @key, up to the end of the word; "": it is not there. */
+/* Returns the URL segment that follows @key in @target, or "" if @key does not occur. */
 static const char *behind(const char *target, const char *key, char out[static 64])
 {
         const char *at = strstr(target, key);
@@ -57,7 +58,8 @@ static bool is_asked(const cJSON *o, const char *target)
         return behind(target, list, word)[0] == '\0' || strcmp(word, called) == 0;
 }
 
-/* Only the chart's accounts have rights, and speakers may not delete; a pool is refused as a webhook does it, if it is not to be stored. */
+/* Handles the probes. Only the chart's ServiceAccounts have permissions, and the speaker's "delete" verb is
+ * denied. A dry run that creates a pool is rejected as a webhook would reject it. */
 static void answer_post(struct fake_conn *c, const struct fake_request *req)
 {
         bool is_no =
@@ -141,7 +143,7 @@ static pid_t serve(const char *objects, const char *denied, char url[static URL_
         return pid;
 }
 
-/* ---- looks ---- */
+/* ---- Fetching ---- */
 
 #define KINDS \
         (1u << SNAP_SERVICE | 1u << SNAP_NODE | 1u << SNAP_POOL | 1u << SNAP_AD | 1u << SNAP_L2STATUS | \
@@ -201,7 +203,7 @@ START_TEST(pools_elsewhere_do_not_count)
 }
 END_TEST
 
-/* "why svc/web": the Service of the namespace, if there is one. */
+/* "why svc/web" selects the Service in the namespace "svc" if that Service exists. */
 START_TEST(a_namespace_may_be_called_svc)
 {
         struct gather_conf conf = { .service_ns = "shop", .service_name = "web", .service_first_ns = "svc" };
@@ -225,7 +227,8 @@ END_TEST
 
 enum { INSTALLED, EARLY, NO_PROGRAM, N_CASES };
 
-/* What check asks beside lists, also of a cluster without anything of ours. Of speakers there is no Pod yet. */
+/* `check` sends its probes only if MetalLB is installed. The speaker has a DaemonSet but no Pod yet, so its
+ * ServiceAccount must come from the DaemonSet. */
 START_TEST(check_asks)
 {
         struct check_asked asked;
@@ -251,7 +254,8 @@ START_TEST(check_asks)
 END_TEST
 
 static const struct {
-        const char *objects, *denied, *address, *writer; /* NULL: not asked for, or not known */
+        /* manager is NULL if the field manager is not fetched or cannot be read. */
+        const char *objects, *denied, *address, *writer;
 } writers[] = {
         { WRITTEN("kube-vip", "ip: 192.168.1.240"), "", NULL, "kube-vip" },
         { WRITTEN("kube-vip", "ip: 192.168.1.240"), "", "192.168.1.240", "kube-vip" },
@@ -324,7 +328,8 @@ START_TEST(a_tenant_reads_what_the_controller_says)
 }
 END_TEST
 
-/* One that waits is compared with the others, if they may be read. */
+/* A pending Service is normally compared with all other Services. If those may not be listed, the fetch
+ * continues with a partial list. */
 START_TEST(others_may_be_closed)
 {
         struct gather_conf conf = { .service_ns = "shop", .service_name = "web" };

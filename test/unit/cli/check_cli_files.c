@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Files that people save of a cluster, or write: what is wrong with them is said so that it can be mended. */
+/* Tests for loading saved clusters and hand-written files: each error message must tell the user how to fix
+ * the file. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +25,7 @@ static int read_text(struct snapshot *s, const char *text, size_t len, struct er
         ck_assert_int_eq(close(fd), 0);
         r = gather_file(s, path, false, e);
         ck_assert_int_eq(unlink(path), 0);
-        if (r < 0) /* "PATH: words" */
+        if (r < 0) /* Strip the "PATH: " prefix from the message. */
                 memmove(e->text, e->text + strlen(path) + 2, strlen(e->text) - strlen(path) - 1);
         return r;
 }
@@ -61,7 +62,7 @@ START_TEST(what_cannot_be_read_is_explained)
 }
 END_TEST
 
-/* As `kubectl get -o json` leaves it when it is run once for each kind. */
+/* Running `kubectl get -o json` once per kind produces concatenated JSON documents. */
 START_TEST(json_may_follow_json)
 {
         static const char text[] =
@@ -77,7 +78,7 @@ START_TEST(json_may_follow_json)
 }
 END_TEST
 
-/* As UTF-16 without a mark, or from a broken disk. */
+/* NUL bytes occur in UTF-16 without a byte order mark, and in corrupted files. */
 START_TEST(nul_is_no_text)
 {
         struct snapshot s = SNAPSHOT_INIT;
@@ -104,7 +105,7 @@ START_TEST(a_large_file_is_better_as_json)
 }
 END_TEST
 
-/* ---- files that can be read and do not hold enough ---- */
+/* ---- Files that parse but are incomplete ---- */
 
 static const char *const cut[] = {
         " {\"items\": [\n{\"kind\":\n",
@@ -123,7 +124,7 @@ START_TEST(what_was_cut_off_is_no_cluster)
 END_TEST
 
 static const struct {
-        const char *text, *file, *words; /* words NULL: it is enough */
+        const char *text, *file, *words; /* message is NULL if the file is complete enough. */
 } lacking[] = {
         { "", "now.yaml", "now.yaml holds no Service and no Node" SAVE },
         { "error: the server is gone\n", "now.yaml", "now.yaml holds no Service and no Node" SAVE },
@@ -146,12 +147,12 @@ START_TEST(a_cluster_has_services_and_nodes)
         r = whole_cluster(&s, ~0u, lacking[_i].file, &e);
         ck_assert_int_eq(r, words ? ERR_MISSING : 0);
         ck_assert_msg(strncmp(e.text, words ? words : "", strlen(words ? words : "")) == 0, "%s", e.text);
-        ck_assert(!words || e.text[strlen(e.text) - 1] == '`'); /* not cut */
+        ck_assert(!words || e.text[strlen(e.text) - 1] == '`'); /* The message was not truncated. */
         snapshot_fini(&s);
 }
 END_TEST
 
-/* No pool is a cluster to begin with, unless somebody has an address from one. */
+/* A dump without pools is valid, unless a Service has an IP that was allocated from a pool. */
 START_TEST(a_cluster_may_be_without_pools)
 {
         struct snapshot s = SNAPSHOT_INIT;
@@ -205,9 +206,10 @@ START_TEST(who_announces_may_be_missing)
 
         s.from_files = true;
         read_into(&s, SERVICE("web", "", ""));
-        ck_assert_ptr_null(answer_gap(a, &s, ~0u, SNAP_L2STATUS)); /* nobody could */
+        ck_assert_ptr_null(answer_gap(a, &s, ~0u, SNAP_L2STATUS)); /* No Service has an IP to announce. */
         read_into(&s, SERVICE("dns", HAS("192.168.1.240"), ""));
-        ck_assert_ptr_null(answer_gap(a, &s, 1u << SNAP_POOL, SNAP_L2STATUS)); /* nobody asks */
+        /* The command does not use this kind. */
+        ck_assert_ptr_null(answer_gap(a, &s, 1u << SNAP_POOL, SNAP_L2STATUS));
         ck_assert_str_eq(answer_gap(a, &s, ~0u, SNAP_L2STATUS),
                 "the files hold no ServiceL2Status: nobody announces, or it was not saved");
         snapshot_fini(&s);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The whole program on files: what it prints, and its exit code. */
+/* End-to-end tests of the CLI on files: they check the output and the exit code. */
 #include "cli/cli.h"
 
 #include <fcntl.h>
@@ -16,7 +16,7 @@
 #define WORDS_MAX 16
 #define OUT_MAX   65536
 
-/* A cluster as kubectl saves it, with another Service of that name. */
+/* A second Service called "web", in the namespace "services". It is appended to the saved cluster. */
 #define SERVICES \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: services}\nspec: {type: ClusterIP}\n"
 
@@ -29,7 +29,7 @@ static void write_file(const char *name, const char *text)
         ck_assert_int_eq(close(fd), 0);
 }
 
-/* What it prints, stderr too. */
+/* Runs the CLI with the arguments in @line, captures stdout and stderr in @out, and returns the exit code. */
 static int run(const char *program, const char *line, char out[static OUT_MAX])
 {
         char words[256], *argv[WORDS_MAX] = { words }, *rest = words, *word;
@@ -53,7 +53,7 @@ static int run(const char *program, const char *line, char out[static OUT_MAX])
 static const struct {
         const char *line;
         int code;
-        const char *first; /* of what it prints */
+        const char *first; /* Expected start of the output. */
 } cases[] = {
         { "why web --from now -n shop", 0, "shop/web: 192.168.1.240 is announced by n1\n" },
         { "why shop/web --from now", 0, "shop/web: 192.168.1.240 is announced by n1\n" },
@@ -136,8 +136,9 @@ END_TEST
 
 #define PROMPT "$ kubectl metallb "
 
-/* Every command on the recorded cluster of test/unit/golden. Who changes an answer looks at what differs, and puts down the new
- * one: it is in /tmp/answers.txt then. */
+/* Runs every command in test/unit/golden/answers.txt on the recorded cluster and compares the output. On a
+ * mismatch the new output is written to /tmp/answers.txt. After an intended change, review the diff and
+ * replace the golden file. */
 START_TEST(answers_are_as_they_were)
 {
         static char want[OUT_MAX], out[OUT_MAX];
@@ -145,7 +146,8 @@ START_TEST(answers_are_as_they_were)
         int back = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), fd;
         size_t n = 0;
 
-        ck_assert(back >= 0 && chdir("test/unit/golden") == 0); /* tests run at the root of the sources */
+        /* Tests run in the root of the source tree. */
+        ck_assert(back >= 0 && chdir("test/unit/golden") == 0);
         fd = open("answers.txt", O_RDONLY | O_CLOEXEC);
         ck_assert(fd >= 0 && read(fd, want, sizeof(want) - 1) > 0 && close(fd) == 0);
         for (const char *at = want; (at = strstr(at, PROMPT)); n++) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Where the installation is, and which pods are its programs. */
+/* Tests for detecting the install namespace, the controller and speaker Pods, and the loadBalancerClass. */
 #include "cli/commands.h"
 #include "common/diagnose/namespace.h"
 #include "common/diagnose/pods.h"
@@ -63,7 +63,8 @@ static const struct {
                 "for nothing" },
 };
 
-/* The same where files tell: they do hold one. */
+/* A misplaced object is reported as the cause even for a snapshot from files, because the files do contain an
+ * object of that kind. */
 START_TEST(what_is_elsewhere_is_the_cause)
 {
         struct snapshot s = SNAPSHOT_INIT;
@@ -83,7 +84,8 @@ START_TEST(what_is_elsewhere_is_the_cause)
 }
 END_TEST
 
-/* Where it is the only one, people look for it. */
+/* If the only pool is in another namespace, the output names it, because the user expects to see that
+ * pool. */
 START_TEST(a_stray_pool_is_named)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -104,7 +106,7 @@ START_TEST(a_stray_pool_is_named)
 }
 END_TEST
 
-/* It says nothing of ours, neither that they run nor that they do not. */
+/* A list with only unrelated Pods does not show whether the controller and the speakers are running. */
 START_TEST(pods_of_others_alone_tell_nothing)
 {
         struct snapshot s = SNAPSHOT_INIT;
@@ -133,7 +135,8 @@ static const struct {
         { INGRESS, false },
 };
 
-/* Nobody else has speakers, and of ours a chart's values may change every other label and the image. */
+/* The component label alone identifies a speaker. No other application uses that label, and chart values can
+ * change all other labels and the image. */
 START_TEST(a_speaker_is_a_speaker)
 {
         struct snapshot s = SNAPSHOT_INIT;
@@ -155,7 +158,7 @@ START_TEST(controllers_of_others_are_none)
 }
 END_TEST
 
-/* ---- which class it serves ---- */
+/* ---- Detecting the loadBalancerClass ---- */
 
 #define SVC(name, annotation, class) \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: " name \
@@ -167,7 +170,7 @@ END_TEST
         "---\napiVersion: v1\nkind: Pod\nmetadata: {name: s, namespace: lb, labels: {component: speaker}}\n" spec
 
 static const struct {
-        const char *name, *objects, *told, *class; /* class NULL: unknown */
+        const char *name, *objects, *told, *class; /* class is NULL if the class is expected to be unknown. */
 } classes[] = {
         { "nothing of the kind", SVC("a", "other", ""), NULL, "" },
         { "told", SPEAKER_POD(SPEAKING), "a/b", "a/b" },

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The command line, files, and how answers look. */
+/* Tests for command-line parsing, loading documents into a snapshot, and output formatting. */
 #include <errno.h>
 #include <string.h>
 
@@ -15,14 +15,14 @@ static int split(char *words[static WORDS_MAX], char *line)
 {
         int n = 1;
 
-        words[0] = line; /* as argv[0]: not looked at */
+        words[0] = line; /* Placeholder for argv[0], which the parser ignores. */
         for (char *word; n < WORDS_MAX && (word = strsep(&line, " "));)
                 words[n++] = word;
         return n;
 }
 
 static const struct {
-        const char *line, *error; /* NULL: fine */
+        const char *line, *error; /* error is NULL if the command line is valid. */
 } lines[] = {
         { "status", NULL },
         { "status -o wide --no-color", NULL },
@@ -102,7 +102,8 @@ START_TEST(an_empty_value_is_none)
 
         ck_assert_int_eq(options_read(&o, split(words, line), words, NULL), 0);
         ck_assert(!o.ns && !o.context && !o.installation);
-        ck_assert_str_eq(o.lb_class, ""); /* the installation that serves Services without a class */
+        /* An empty class is kept: it means Services without a loadBalancerClass. */
+        ck_assert_str_eq(o.lb_class, "");
 }
 END_TEST
 
@@ -124,7 +125,7 @@ START_TEST(every_command_has_help_and_examples)
 END_TEST
 
 static const struct {
-        const char *line, *want; /* candidates */
+        const char *line, *want; /* want is the expected start of the completion output. */
 } completions[] = {
         { "st", "status" },
         { "status --wa", "--watch" },
@@ -163,7 +164,7 @@ START_TEST(scripts_for_shells)
 }
 END_TEST
 
-/* ---- files ---- */
+/* ---- Loading documents ---- */
 
 static void add_yaml(struct snapshot *s, const char *text)
 {
@@ -197,7 +198,7 @@ START_TEST(lists_and_documents_are_sorted_in)
 }
 END_TEST
 
-/* ---- looks ---- */
+/* ---- Output formatting ---- */
 
 START_TEST(columns_and_foreign_text)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What files would change in the small cluster, and what of them would be refused. */
+/* Tests for `kubectl metallb plan`: what a set of files would change in the fixture cluster, and which files
+ * would be rejected. */
 #include <errno.h>
 
 #include "cli/commands.h"
@@ -200,7 +201,8 @@ START_TEST(plan_survives_no_memory)
 }
 END_TEST
 
-/* Somebody left a pool in another namespace: the files that say so too are right. */
+/* If a pool already exists in another namespace, files that contain the same pool are accepted with a
+ * note. */
 START_TEST(what_lies_elsewhere_may_stay_there)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
@@ -216,7 +218,7 @@ START_TEST(what_lies_elsewhere_may_stay_there)
 }
 END_TEST
 
-/* "No Service would change" would be wrong here. */
+/* If required data is unknown, `plan` must fail and not wrongly print "no Service would change". */
 START_TEST(what_is_not_known_is_no_answer)
 {
         static const char by_label[] = POOL("shop",

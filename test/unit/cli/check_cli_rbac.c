@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What `check` asks about is what the manifests grant: no more, no less. */
+/* Verifies that `check` probes exactly the RBAC permissions that the manifests grant. */
 #include "cli/check_rbac.h"
 
 #include <stdio.h>
@@ -16,7 +16,7 @@ struct granted {
 static void read_manifests(cJSON **ret)
 {
         static char text[1 << 20];
-        FILE *f = fopen("manifests/metallb.yaml", "r"); /* tests run at the root of the sources */
+        FILE *f = fopen("manifests/metallb.yaml", "r"); /* Tests run in the root of the source tree. */
         size_t n;
 
         ck_assert_ptr_nonnull(f);
@@ -47,7 +47,9 @@ static bool is_asked(const struct granted *g)
         return false;
 }
 
-/* Of names that depend on the installation; and MetalLB's controller's, until ours is ready. */
+/* Returns true for a permission that `check` does not probe. The names of Secrets and Deployments depend on
+ * the installation. "update" on services/status is granted for MetalLB's Go controller, until this controller
+ * is ready. */
 static bool is_left_out(const struct granted *g)
 {
         return strcmp(g->resource, "secrets") == 0 || strcmp(g->resource, "deployments") == 0 ||

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What an API server would not take, and that it is what the CustomResourceDefinitions say. */
+/* Tests for cli/schema.h: it must reject what the API server would reject, and agree with the CRDs. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -17,7 +17,8 @@
         "spec: {" spec "}\n"
 
 static const struct {
-        const char *text, *words; /* after "KIND NAME would be refused: "; NULL: it is taken */
+        /* message is the text after "KIND NAME would be refused: ", or NULL if the object is accepted. */
+        const char *text, *words;
 } cases[] = {
         { POOL(""), NULL },
         { AD(""), NULL },
@@ -106,7 +107,7 @@ static const struct {
         { "''", false },
 };
 
-/* Every definition leaves that to the API server. */
+/* The CRDs do not restrict names; the API server applies its own rule. */
 START_TEST(a_name_is_one_that_the_api_takes)
 {
         char text[128];
@@ -123,9 +124,9 @@ START_TEST(a_name_is_one_that_the_api_takes)
 }
 END_TEST
 
-/* ---- as the definitions say ---- */
+/* ---- Agreement with the CRDs ---- */
 
-/* Something of this type with every field that there may be. */
+/* Builds a sample value for an OpenAPI schema, with every possible field set. */
 static cJSON *sample(const cJSON *schema)
 {
         const char *type = json_str_at(schema, "type", "");
@@ -151,7 +152,7 @@ static cJSON *sample(const cJSON *schema)
 static void read_definitions(cJSON **ret)
 {
         static char text[1 << 20];
-        FILE *f = fopen("manifests/metallb.yaml", "r"); /* tests run at the root of the sources */
+        FILE *f = fopen("manifests/metallb.yaml", "r"); /* Tests run in the root of the source tree. */
         size_t n;
 
         ck_assert_ptr_nonnull(f);

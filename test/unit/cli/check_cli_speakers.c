@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The table of speakers. */
+/* Tests for the output of `kubectl metallb speakers`. */
 #include "cli/commands.h"
 #include "test/unit/cli/fixture.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The whole installation at one look. */
+/* Tests for the output of `kubectl metallb status`. */
 #include <errno.h>
 
 #include "cli/commands.h"
@@ -12,7 +12,9 @@
 
 static const struct {
         const char *name, *objects;
-        const char *has[2], *lacks; /* NULL: nothing */
+        /* Text that the output must contain (has) and must not contain (lacks). NULL entries are not
+         * checked. */
+        const char *has[2], *lacks;
 } cases[] = {
         { "all is well", CONTROLLER("True", ""),
                 { "no problems\n", "CONTROLLER   1 ready, serves Services without a loadBalancerClass\n" },
@@ -41,7 +43,7 @@ static const struct {
                 { "1 of type LoadBalancer, 1 announced; 2 of another loadBalancerClass, 1 of them without an address\n",
                         NULL },
                 NULL },
-        /* An address is free, and nobody has it yet: both is said of it. */
+        /* A free IP that a pending Service would get must still be counted as free. */
         { "what is free is not in use", SERVICE("late", "", ""),
                 { "shop/late   no address: an address is free for it, but",
                         "192.168.1.240-192.168.1.241   1        1" },

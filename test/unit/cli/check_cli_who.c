@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Questions about one address. */
+/* Tests for `kubectl metallb who`, which explains the state of one IP. */
 #include "cli/commands.h"
 #include "test/unit/cli/fixture.h"
 
@@ -12,7 +12,7 @@
 #define FAR "fd00::1 is in no subnet of any node: who is on the LAN needs a route"
 
 static const struct {
-        const char *name, *objects, *ip, *lines; /* the first ones */
+        const char *name, *objects, *ip, *lines; /* lines is the expected start of the output. */
 } cases[] = {
         { "fine", "", "192.168.1.240", "shop/web: 192.168.1.240 is announced by n1\n\nRANK" },
         { "free", "", "192.168.1.241",

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One small cluster; each row puts other objects in place of some of it, and says what the first line must be. */
+/* Tests for `kubectl metallb why`. Each case replaces some objects of the fixture cluster and gives the
+ * expected first line of the output. */
 #include <errno.h>
 #include <string.h>
 
@@ -12,7 +13,7 @@
 #define NODE_AT(name, ip) NODE(META(name) "status: {addresses: [{type: InternalIP, address: " ip "}]}\n")
 
 #define NODE_IS(name, ready) NODE(META(name) "status: {conditions: [{type: Ready, status: '" ready "'}]}\n")
-/* What the speaker of a node says of the one of another. */
+/* A report in which the speaker on @node sees the speaker on @other in the memberlist state @life. */
 #define SEES(node, other, life, mac) \
         SPEAKER(node, \
                 "{\"v\":1,\"ring\":{\"joined\":true,\"members\":[{\"n\":\"" other "\",\"s\":\"" life \
@@ -327,7 +328,8 @@ START_TEST(why_names_the_cause)
 }
 END_TEST
 
-/* Without ServiceL2Statuses: the user may not read them, or the cluster is from before there were any. */
+/* Cases without ServiceL2Statuses: the user may not read them, or the cluster runs a version that predates
+ * them. */
 #define N1_DOWN SPEAKER("n1", "{\"v\":1," LINK("false", "02:00:00:00:00:01") "}")
 #define N2_DOWN SPEAKER("n2", "{\"v\":1," LINK("false", "02:00:00:00:00:02") "}")
 #define SAYS(status, message) \

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* check_explain - one small cluster as YAML, for the tests of the command: two nodes, a pool, an advertisement, and a Service
- * shop/web that n1 announces. */
+/* fixture - a small cluster in YAML for the CLI tests. It has two nodes, one pool, one L2Advertisement, and
+ * the Service shop/web, which n1 announces. */
 #include <errno.h>
 #include <string.h>
 
@@ -23,7 +23,7 @@
         "---\napiVersion: v1\nkind: Service\n" SHOP( \
                 name) "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, " \
                       "selector: {app: web}, ports: [{port: 80}]" spec "}\n" ip
-/* With who wrote its status, as the API server notes it. */
+/* The Service shop/web with managedFields that name @by as the writer of its status. */
 #define WRITTEN(by, what) \
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop, managedFields: [{manager: kubectl}, " \
         "{manager: " by ", fieldsV1: {'f:status': {'f:loadBalancer': {'f:ingress': {}}}}}]}\n" \
@@ -76,7 +76,7 @@ static inline void read_into(struct snapshot *s, const char *yaml)
         ck_assert_int_eq(snapshot_add_json(s, tree), 0);
 }
 
-/* The cluster, with @objects in place of those of their names. */
+/* Builds the fixture cluster. Each object in @objects is added, or replaces the object of the same name. */
 static inline void build(struct snapshot *s, const char *objects)
 {
         *s = (struct snapshot)SNAPSHOT_INIT;
@@ -88,7 +88,8 @@ static inline void build(struct snapshot *s, const char *objects)
         ck_assert_int_eq(snapshot_seal(s), 0);
 }
 
-/* Each allocation of an answer fails once: it says so, or is as it would be. */
+/* Runs @command repeatedly and fails each memory allocation in turn. The command must return -ENOMEM if an
+ * allocation failed, and @want otherwise. */
 static inline void survive(int (*ask)(struct buf *out, const struct snapshot *s, int i),
         const struct snapshot *s, int i, int want)
 {

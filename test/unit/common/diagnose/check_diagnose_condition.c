@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests for common/diagnose/condition.h: the reason and message of the Announced condition in different
+ * cluster states. */
 #include "common/diagnose/condition.h"
 
 #include <errno.h>
@@ -17,8 +19,9 @@
 
 #define N_MAX 8
 
-/* Lines of a world: "node n2 LABELS", "state n1 REPORT", "pod n1 REST", "pods" (they can be listed), "slice web n1 true",
- * "pool 10.0.0.0/24", "ad SPEC", "svc ANNOTATIONS|SPEC|IP". */
+/* The objects of one test case. add_object() builds each object from one line: a keyword (node, pool, ad,
+ * slice, svc, pod or state) followed by a fragment of the object. The line "pods" marks the Pod list as
+ * readable. */
 struct stage {
         const struct object *v[7][N_MAX];
         struct announced_lists l;
@@ -85,7 +88,7 @@ static void add(struct stage *s, const char *line)
                         object_from(pod_decode,
                                 "{'metadata':{'namespace':'lb','name':'speaker-%zu','labels':{'component':'speaker'}},'spec':{%s}",
                                 s->l.pods.n, rest));
-        } else { /* state NODE REPORT, in which ^ stands for " */
+        } else { /* The line is "state NODE REPORT". In REPORT, ^ stands for a double quote. */
                 char node[32], report[512], text[1024];
                 size_t n = 0;
 
@@ -272,7 +275,7 @@ END_TEST
 static const struct {
         const char *name;
         const char *const lines[8];
-        const char *living; /* of n1, n2, n3 */
+        const char *living; /* Which of n1, n2 and n3 are expected to be alive. */
 } life_cases[] = {
         { "nobody knows of nodes", { "state n1 {^v^:1}" }, "n1 n2 n3" },
         { "nobody knows of speakers", { NODES }, "n1 n2 n3" },
@@ -330,7 +333,7 @@ END_TEST
 static const struct {
         const char *name;
         const char *const lines[6];
-        const char *reason, *message; /* NULL: the LAN agrees */
+        const char *reason, *message; /* Both NULL if no network problem is expected. */
 } heard_cases[] = {
         { "all is well", { NODES, REPORTS, SVC }, NULL, NULL },
         { "another address", { NODES, WRONG("n2", "10.0.0.2", "more", "n1"), SVC }, NULL, NULL },
@@ -466,7 +469,7 @@ END_TEST
 static const struct {
         const char *name;
         const char *const lines[5];
-        const char *message; /* NULL: all of it is */
+        const char *message; /* NULL if no IP is expected to be reported as unadvertised. */
 } part_cases[] = {
         { "all", { BOTH, POOL, "pool fd00::/64", AD }, NULL },
         { "one is in no pool", { BOTH, POOL, AD }, NULL },

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests for common/diagnose/l2adv.h: the reasons and messages for L2Advertisements and pools. */
 #include "common/diagnose/l2adv.h"
 
 #include <string.h>
@@ -7,7 +8,7 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-/* The stage: pools "a" (tier: gold), "b" (tier: iron), "c"; nodes n1 (rack: 1), n2. */
+/* The fixture has the pools "a" (tier: gold), "b" (tier: iron) and "c", and the nodes n1 (rack: 1) and n2. */
 struct stage {
         struct object *pools[3], *nodes[2], *ads[4];
         const struct object *pool_v[3], *node_v[2], *ad_v[4];
@@ -141,10 +142,11 @@ END_TEST
 #define ETH7_8   "'interfaces':['eth7','eth8']"
 #define IS(text) "'interfaces':['" text "']"
 
-/* What speakers say of the interfaces of n1 and n2: names, "" none, "?" not all, NULL: the node is not known yet. */
+/* links gives the interface that n1 and n2 each report: a name, "" for none, "?" for an incomplete report, or
+ * NULL if the node is not known yet. */
 static const struct {
         const char *name, *links[2], *spec, *reason, *message;
-        bool is_advertised; /* the pool "a" */
+        bool is_advertised; /* Expected result for pool "a". */
 } link_cases[] = {
         { "some node has it", { "eth0", "eth7" }, IS("eth7"), "Effective",
                 "announces the addresses of all pools", true },
@@ -227,7 +229,7 @@ END_TEST
 
 static const struct {
         const char *name, *specs[4];
-        const char *message; /* about pool "a" */
+        const char *message; /* Expected message for pool "a". */
 } pool_cases[] = {
         { "nothing there", { NULL },
                 "nobody answers for its addresses: no L2Advertisement that works selects it" },
