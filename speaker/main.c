@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* speaker - wires the parts together and takes them down again: the wire thread first, so that a broken exclusion file
- * stops the start; then client, telemetry and control loop. On SIGTERM the wire thread first hands its addresses over to other
- * nodes, where there is a ring, and events that wait are written; then all parts close at once, then the client, and the loop
- * must be empty. A second signal ends the process. */
+/* speaker - the speaker's entry point: starts the components, connects their callbacks and shuts them down.
+ *
+ * The dataplane thread starts first, so that an invalid interface exclusion file aborts the startup. The API
+ * client, the telemetry server and the control loop follow.
+ *
+ * On SIGTERM the dataplane thread first hands its VIPs (the IP addresses that this node announces) over to
+ * other nodes, if memberlist is enabled, and pending Kubernetes events are written. Then all components close
+ * concurrently, and the API client closes last. No libuv handle may remain open after that. A second signal
+ * exits the process immediately. */
 #include <errno.h>
 #include <malloc.h>
 #include <signal.h>
@@ -27,22 +32,25 @@
 
 #define DESCRIPTORS 65536
 #define MMAP_BYTES  (128 << 10)
-#define LEAVE_MS    4000 /* a wire thread that does not answer is not waited for any longer */
-#define EVENTS_MS   4000 /* for events that wait, from the signal on */
-#define DRAIN_STEP  10
-#define SECRET_MS   5000 /* the secret's file is looked at this often */
-#define FORBIDDEN   "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
+#define LEAVE_MS    4000 /* Longest wait for the dataplane thread to finish the handover at shutdown. */
+/* Longest wait for pending Kubernetes events to be written, counted from the signal. */
+#define EVENTS_MS  4000
+#define DRAIN_STEP 10
+#define SECRET_MS  5000 /* Interval at which the memberlist secret file is checked for changes. */
+#define FORBIDDEN  "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
 
 struct speaker {
         struct speaker_options opt;
         struct kube_conf kube_conf;
         struct tlsopt tls;
-        struct members members; /* nobody tells: every Node counts */
+        /* Stays empty, which means that every Node counts as alive. Used when memberlist is disabled. */
+        struct members members;
         bool ring;
         struct gossip_conf gossip;
         struct buf secret_path;
         uv_fs_poll_t secret;
-        struct keyring_key next; /* sends when rekey runs out */
+        /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
+        struct keyring_key next;
         uv_timer_t leave, rekey;
         struct trim trim;
         bool leaving, left, has_secret;
@@ -54,12 +62,14 @@ struct speaker {
         struct kube *kube;
         struct telemetry *telemetry;
         struct control *control;
-        unsigned n_open; /* parts that are still closing */
+        unsigned n_open; /* Number of components that are still closing. */
         bool ending;
-        bool forbidden; /* packet sockets are; else that would show only with the first address */
+        /* Packet sockets are not permitted. Checked at startup, because the problem would otherwise only show
+         * with the first VIP. */
+        bool forbidden;
 };
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 static void on_kube_closed(void *ctx)
 {
@@ -104,7 +114,8 @@ static void end(struct speaker *s)
 
 static void on_leave_timer(uv_timer_t *t);
 
-/* Nothing is announced any more; what was to be said of it may still be on its way. */
+/* Called once announcements have stopped. Waits for pending Kubernetes events to be written, then closes all
+ * components. */
 static void drain(struct speaker *s)
 {
         s->left = true;
@@ -147,11 +158,11 @@ static void on_stop(void *ctx, int number)
                 return;
         }
         log_info("leaving memberlist cluster", F_STR("op", "shutdown"));
-        (void)uv_timer_start(&s->leave, on_leave_timer, LEAVE_MS, 0); /* fails only for a closing handle */
+        (void)uv_timer_start(&s->leave, on_leave_timer, LEAVE_MS, 0); /* Fails only for a closing handle. */
         wire_leave(s->wire);
 }
 
-/* ---- between the parts ---- */
+/* ---- callbacks that connect the components ---- */
 
 static void on_wire(void *ctx, const struct wire_event *ev)
 {
@@ -193,12 +204,14 @@ static void on_rekey(uv_timer_t *t)
         struct speaker *s = container_of(t, struct speaker, rekey);
 
         if (s->ending || !s->wire || keyring_use(&s->gossip.keys, &s->next) < 0)
-                return; /* it is in the ring of keys since it was offered */
+                /* keyring_use() should not fail: the key was added to the keyring when the secret changed. */
+                return;
         tell_keys(s, "the new key sends, the one before is still accepted");
 }
 
-/* Another secret. The kubelets of other nodes are slower or faster by a minute or two: until all of them know the new key,
- * what it encrypts is lost on some. So it is accepted at once and sends later. */
+/* Handles a change of the memberlist secret. The kubelets of different nodes deliver a new secret up to a
+ * minute or two apart, and a node that lacks the new key drops messages encrypted with that key. The new key
+ * is therefore accepted for decryption at once, but used for encryption only after --ml-key-delay. */
 static void on_secret(uv_fs_poll_t *h, int status, const uv_stat_t *was, const uv_stat_t *is)
 {
         struct speaker *s = container_of(h, struct speaker, secret);
@@ -218,7 +231,7 @@ static void on_secret(uv_fs_poll_t *h, int status, const uv_stat_t *was, const u
         if (r < 0) {
                 log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
         } else if (r == 0) {
-                (void)uv_timer_stop(&s->rekey); /* back to the one that sends */
+                (void)uv_timer_stop(&s->rekey); /* The secret was reverted to the current primary key. */
         } else {
                 s->next = fresh.keys[0];
                 tell_keys(s, "the new key is accepted");
@@ -262,9 +275,10 @@ static bool is_ready(void *ctx, struct buf *why)
         return control_is_ready(s->control, why);
 }
 
-/* ---- the start ---- */
+/* ---- startup ---- */
 
-/* How long this node leaves its addresses to others now. */
+/* Records this start and returns the failback delay that applies to it: the time for which this node leaves
+ * its VIPs with other nodes. The delay grows when the speaker restarts repeatedly. */
 static uint32_t return_ms(const struct speaker *s)
 {
         uint32_t usual = (uint32_t)s->opt.failback_s * 1000, ms;
@@ -358,7 +372,7 @@ static int open_all(struct speaker *s, struct err *e)
 {
         int r = stop_start(&s->stop, &s->loop, on_stop, s);
 
-        (void)uv_timer_init(&s->loop, &s->leave); /* never fails */
+        (void)uv_timer_init(&s->loop, &s->leave); /* Never fails. */
         (void)uv_timer_init(&s->loop, &s->rekey);
         trim_start(&s->trim, &s->loop, on_trim, s);
         if (r == 0)
@@ -378,7 +392,8 @@ static int open_all(struct speaker *s, struct err *e)
         return r;
 }
 
-/* MetalLB's ring: with an address and labels, and its log lines where there is none. */
+/* Configures memberlist. As in MetalLB, memberlist is enabled only if both a bind address and Pod labels are
+ * given. Otherwise MetalLB's log messages for that case are written. */
 static int configure_ring(struct speaker *s, struct err *e)
 {
         int r;
@@ -428,7 +443,7 @@ static int run(struct speaker *s)
                 log_error("cannot start", F_STR("error", e.text[0] != '\0' ? e.text : err_name(r)));
                 end(s);
         }
-        (void)uv_run(&s->loop, UV_RUN_DEFAULT); /* until everything is closed */
+        (void)uv_run(&s->loop, UV_RUN_DEFAULT); /* Returns when every handle is closed. */
         closed = uv_loop_close(&s->loop);
         assert(closed == 0);
         return r < 0 ? 1 : 0;
@@ -474,7 +489,8 @@ static void say_settings(const struct speaker *s, const struct flags_found *foun
                         F_STR("METALLB_BGP_TYPE", s->opt.bgp_type));
 }
 
-/* A packet socket takes two descriptors and there are two an interface: 1,024, which many systems give, are soon gone. */
+/* Raises the limit on open files. Each interface needs two packet sockets with two descriptors each, so the
+ * common limit of 1,024 is quickly reached. */
 static void raise_descriptors(void)
 {
         struct rlimit l;
@@ -482,7 +498,7 @@ static void raise_descriptors(void)
         if (getrlimit(RLIMIT_NOFILE, &l) < 0 || l.rlim_cur >= DESCRIPTORS)
                 return;
         l.rlim_cur = MIN(l.rlim_max, (rlim_t)DESCRIPTORS);
-        (void)setrlimit(RLIMIT_NOFILE, &l); /* else there are as many as before */
+        (void)setrlimit(RLIMIT_NOFILE, &l); /* On failure the previous limit stays in effect. */
 }
 
 static int usage(const char *words)
@@ -509,8 +525,9 @@ int main(int argc, char **argv)
                 return usage(NULL);
         (void)signal(SIGPIPE, SIG_IGN);
         raise_descriptors();
-        (void)mallopt(M_ARENA_MAX, 2); /* one for each of the two busy threads */
-        /* Sets and tables of thousands of addresses come and go: the system gets them back, each alone. */
+        (void)mallopt(M_ARENA_MAX, 2); /* One malloc arena for each of the two busy threads. */
+        /* Sets and tables for thousands of VIPs are allocated and freed often. Serve each from its own
+         * mapping, so that freeing returns the memory to the kernel. */
         (void)mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);
         if (configure(&s) < 0)
                 return 1;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* The speaker's flag table, and validation of the flag values. Pure: no I/O, clock or logging. */
 #include "speaker/options.h"
 
 #include <errno.h>

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* options - the speaker's flags and environment: those of MetalLB 0.14 to 0.16 and a few of our own. Pure. */
+/* options - the speaker's command-line flags and environment variables: the options of MetalLB 0.14 to 0.16,
+ * plus a few that only metallb-c has. Pure: no I/O, clock or logging. */
 #include "common/base/flags.h"
 #include "common/base/ip.h"
 
-struct speaker_options { /* strings are borrowed from argv and the environment, never NULL */
-        /* MetalLB's */
-        int port; /* metrics; 0: off */
-        int health_port; /* on 127.0.0.1; 0: off */
-        const char *ns; /* "": from the service account or the kubeconfig */
+struct speaker_options { /* The strings point into argv and the environment, and are never NULL. */
+        /* Options shared with MetalLB. */
+        int port; /* Metrics port; 0 disables metrics. */
+        int health_port; /* Health endpoint port on 127.0.0.1; 0 disables the endpoint. */
+        const char *ns; /* Namespace; "" means the namespace of the service account or the kubeconfig. */
         const char *node_name, *pod_name;
         const char *log_level;
         const char *lb_class;
@@ -18,36 +19,42 @@ struct speaker_options { /* strings are borrowed from argv and the environment, 
         const char *tls_min_version, *tls_cipher_suites, *tls_curves;
         const char *metrics_cert_dir;
         const char *kubeconfig;
-        const char *bgp_type; /* METALLB_BGP_TYPE: only to say that it does nothing */
-        const char *host; /* METALLB_HOST: the node's address */
-        /* ours */
+        const char *bgp_type; /* METALLB_BGP_TYPE; read only to warn that the setting has no effect. */
+        const char *host; /* METALLB_HOST: the node's IP address. */
+        /* Options that only metallb-c has. */
         bool metrics_plain; /* --metrics-plain-http */
         const char *exclude_file;
-        int refresh_s; /* 0: announce only when something changes */
-        int theirs_refresh_s; /* MetalLB's name for it, which counts unless 0 */
-        int hold_ms; /* see view_conf */
-        const char *saved_file; /* see boot.h; "": none */
-        int ml_key_delay_s; /* from a new secret until it sends */
-        int selftest_s; /* 0: no self-test */
-        int failback_s; /* see duty_conf; 0: at once, as MetalLB */
-        const char *conflict_policy; /* defend, yield, warn */
-        const char *conflict_probe; /* quick, full, off */
-        const char *require_subnet; /* auto, off */
+        int refresh_s; /* Seconds between periodic announcements; 0 means announce only on changes. */
+        /* --gratuitous-arp-interval, MetalLB's name for refresh_s. Overrides refresh_s unless 0. */
+        int theirs_refresh_s;
+        int hold_ms; /* Grace period for deleted objects; see view_conf.grace_ms. */
+        /* Path of the warm start file (control/warm_start.h); "" disables the file. */
+        const char *saved_file;
+        int ml_key_delay_s; /* Seconds between receiving a new memberlist key and encrypting with that key. */
+        int selftest_s; /* Self-test interval in seconds; 0 disables the self-test. */
+        /* Failback delay in seconds (see failover_conf); 0 fails back at once, as MetalLB does. */
+        int failback_s;
+        const char *conflict_policy; /* "defend", "yield" or "warn" */
+        const char *conflict_probe; /* "quick", "full" or "off" */
+        const char *require_subnet; /* "auto" or "off" */
 };
 
 extern const struct flag_set speaker_flags;
 
-/* 0, or -EINVAL with words for the user, who is shown the usage text (exit 2). */
+/* Parses flags and environment variables. Returns 0, or -EINVAL with a message in @e; the caller then prints
+ * the message and the usage text, and exits with status 2. */
 int speaker_options_parse(struct speaker_options *ret, struct flags_found *ret_found, int argc,
         char *const *argv, char *(*env)(const char *name), struct err *e) MUST_CHECK;
-/* A ring is wanted: MetalLB's condition, an address and labels are given. */
+/* True if memberlist is enabled. As in MetalLB, that requires both a bind address and Pod labels. */
 static inline bool speaker_options_ring(const struct speaker_options *o)
 {
         return o->ml_bind_addr[0] != '\0' && o->ml_labels[0] != '\0';
 }
-/* Where the ring listens, and at which address others are told to find it: the node's, where it listens on all. 0, or -EINVAL
- * with words. */
+/* Returns the address that memberlist listens on and the address that memberlist advertises to other members.
+ * With a wildcard bind address, the node's address (METALLB_HOST) is advertised. Returns 0, or -EINVAL with a
+ * message in @e. */
 int speaker_options_ring_at(
         struct ip *ret_bind, struct ip *ret_at, const struct speaker_options *o, struct err *e) MUST_CHECK;
-/* What the flag syntax takes but the program refuses (exit 1 with a log line). 0, or -EINVAL with words. */
+/* Rejects values that the flag parser accepts but the speaker cannot use. Returns 0, or -EINVAL with a
+ * message in @e; the caller then logs the message and exits with status 1. */
 int speaker_options_check(const struct speaker_options *o, struct err *e) MUST_CHECK;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Formats and logs errors in IPAddressPools and L2Advertisements; see config_errors.h. */
 #include "speaker/control/config_errors.h"
 
 #include <stdlib.h>
@@ -8,7 +9,7 @@
 #include "common/runtime/log.h"
 
 #define LINES_MAX 64
-#define SAID_MAX  1024 /* advertisements looked at */
+#define SAID_MAX  1024 /* Maximum number of L2Advertisements that are checked against the pools. */
 
 static const char *const kinds[] = { "IPAddressPool", "L2Advertisement" };
 
@@ -46,7 +47,7 @@ void mistakes_add(struct buf *out, enum mistakes_kind kind, const struct informe
 {
         struct found f = { .kind = kind };
 
-        (void)informer_each(inf, collect, &f); /* collect() never stops it */
+        (void)informer_each(inf, collect, &f); /* collect() never aborts the iteration. */
         qsort(f.v, f.n, sizeof(f.v[0]), by_name);
         for (size_t i = 0; i < f.n; i++)
                 buf_addf(out, "%s%s \"%s\": %s", out->len > 0 ? "\n" : "", kinds[kind], f.v[i]->name,
@@ -76,9 +77,9 @@ void mistakes_say(enum mistakes_kind kind, const struct object *old, const struc
         }
 }
 
-/* ---- advertisements without effect ---- */
+/* ---- L2Advertisements that have no effect ---- */
 
-struct mistakes_said { /* one for each advertisement with such a mistake */
+struct mistakes_said { /* One list entry for each L2Advertisement that was warned about. */
         struct mistakes_said *next;
         char *name, *words;
 };
@@ -97,14 +98,15 @@ static int add_to_list(void *ctx, const struct object *o)
         return 0;
 }
 
-/* All objects by name. The caller frees v, which is NULL without memory. */
+/* Returns all objects of the informer, sorted by name. The caller frees the member v, which is NULL if
+ * allocation failed. */
 static struct list list_of(const struct informer *inf)
 {
         struct list l = { .cap = informer_count(inf) };
 
         l.v = calloc(l.cap + 1, sizeof(struct object *));
         if (l.v) {
-                (void)informer_each(inf, add_to_list, &l); /* add_to_list() never stops it */
+                (void)informer_each(inf, add_to_list, &l); /* add_to_list() never aborts the iteration. */
                 qsort(l.v, l.n, sizeof(l.v[0]), by_name);
         }
         return l;
@@ -129,7 +131,7 @@ void mistakes_forget(struct mistakes_said **state)
         *state = NULL;
 }
 
-/* Without memory it is not remembered, and may be said again. */
+/* Records a logged warning. If allocation fails, the warning is not recorded and may be logged again. */
 static void remember(struct mistakes_said **state, const char *name, const char *words)
 {
         struct mistakes_said *s = calloc(1, sizeof(*s));
@@ -159,7 +161,8 @@ void mistakes_judge(struct mistakes_said **state, const struct informer *pools, 
                 const struct l2adv *ad = l2adv_of(a.v[i]);
 
                 advert_judge(&verdict, &world, ad);
-                if (verdict.ok || l2adv_mistake(ad)) /* an error is said elsewhere */
+                /* Invalid objects are logged by config_errors_log_change(). */
+                if (verdict.ok || l2adv_mistake(ad))
                         continue;
                 if (!was_said(*state, ad->meta.name, verdict.message))
                         log_warn("an L2Advertisement is without effect, in whole or in part",

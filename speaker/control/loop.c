@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* control - informers feed the view at once; deciding waits for the next turn, so that everything one read from the
- * socket brought is decided together. One timer does all: the next turn, holds of the view, the next hand-over, a retry
- * when memory was short.
+/* Implements the control loop; see loop.h.
  *
- * No memory for a change: the view lacks that object, so a second later every object is fed again, which is free for those
- * it has. No memory for a decision: it stays marked and is tried again. */
+ * Informer callbacks update the view immediately, but decisions wait for the next loop iteration, so that all
+ * changes from one socket read are decided together. A single timer schedules the next batch, the expiry of
+ * the view's grace periods, the next publication of a desired set, and retries after allocation failures.
+ *
+ * If the view cannot store an object for lack of memory, all cached objects are replayed into the view one
+ * second later; that costs nothing for objects the view already has. If a decision fails for lack of memory,
+ * the item stays dirty and is retried. */
 #include "speaker/control/loop.h"
 
 #include <errno.h>
@@ -29,20 +32,22 @@
 #include "speaker/status/service_events.h"
 #include "speaker/view/view.h"
 
-#define TURN_BUDGET  25000 /* candidate nodes looked at in one turn: about ten milliseconds */
+#define TURN_BUDGET  25000 /* Number of candidate nodes evaluated in one batch; takes about 10 ms. */
 #define NO_MEMORY_MS 1000
-#define KEEP_STATUS_MS \
-        10000 /* after a start: addresses are taken when the LAN was asked, and the ring heard */
-#define REMIND_MS 300000 /* between two lines about an API server that cannot be used */
+/* How long existing status objects are kept after startup. This node becomes active for a VIP only after it
+ * has probed the LAN and heard from the memberlist cluster. */
+#define KEEP_STATUS_MS 10000
+/* Minimum interval between repeated log messages about an unusable API server or a lack of memory. */
+#define REMIND_MS 300000
 
 enum source { SERVICES, SLICES, NODES, POOLS, ADS, N_SOURCES };
 
-struct feed { /* one informer */
+struct feed { /* One informer and its error state. */
         struct control *c;
         enum source source;
-        struct informer *informer; /* NULL: not open */
+        struct informer *informer; /* NULL until the informer has been opened. */
         bool failing;
-        bool cut; /* failing, and not because this kind is refused */
+        bool cut; /* The informer is failing for a reason other than a denial of this particular resource. */
 };
 
 struct control {
@@ -60,9 +65,9 @@ struct control {
         struct report report;
         struct dutyreport dutyreport;
         bool ring;
-        struct roster roster; /* with a ring: its living members */
+        struct roster roster; /* The alive memberlist members, if memberlist is enabled. */
         struct members members;
-        struct peers *peers; /* NULL: no ring */
+        struct peers *peers; /* NULL if memberlist is disabled. */
         void (*on_peers)(void *ctx, const struct ip *ips, size_t n);
         void (*on_synced)(void *ctx);
         struct mistakes_said *said;
@@ -70,21 +75,24 @@ struct control {
         struct series *updates, *update_errors, *loaded, *stale;
 
         uv_timer_t timer;
-        uint64_t retry_ms; /* no memory: when to go on; 0: no need */
-        bool live; /* all informers are synced */
-        bool refused; /* the wire thread gets no packet socket, so that nothing is announced */
-        bool settled; /* everything has been decided once */
-        bool no_node; /* there is no Node of our name, which was said */
-        bool refeed; /* an object did not get into the view */
-        bool restate; /* that this node announces a Service did not get to the writer of statuses */
-        bool config_dirty; /* pools or advertisements changed since the last look at their errors */
+        uint64_t retry_ms; /* When to resume after an allocation failure; 0 if no retry is pending. */
+        bool live; /* All informers have synced. */
+        bool refused; /* The dataplane thread cannot open any packet socket, so nothing is announced. */
+        bool settled; /* Every VIP has been through the election at least once. */
+        bool no_node; /* No Node has this speaker's node name, and the error has been logged. */
+        bool refeed; /* The view failed to store an object, so all objects must be replayed. */
+        /* The ServiceL2Status writer failed to record an announced Service, so all of them must be
+         * replayed. */
+        bool restate;
+        bool config_dirty; /* Pools or L2Advertisements have changed since they were last validated. */
         bool post_needed;
-        uint64_t post_ms; /* not before */
-        uint64_t gap_ms; /* between the last two; 0: there was a rest */
-        uint64_t posted; /* digest of the last set; 0: none, or a partial one */
+        uint64_t post_ms; /* Earliest time at which the next desired set may be published. */
+        uint64_t gap_ms; /* Current minimum interval between published sets; 0 before the first set. */
+        /* Digest of the last published set; 0 if there was none or if that set was partial. */
+        uint64_t posted;
 
-        struct ownpod *ownpod; /* NULL: no name was given */
-        bool pod_asked; /* its uid is known, or that it will not be soon */
+        struct ownpod *ownpod; /* Lookup of this speaker's Pod; NULL if no Pod name was given. */
+        bool pod_asked; /* The UID of this speaker's Pod is known, or will not be known soon. */
 
         uv_timer_t remind_timer;
         struct log_limit memory_said;
@@ -92,7 +100,7 @@ struct control {
         uint64_t failing_since_ms, started_ms;
 
         bool closing;
-        unsigned n_open; /* timers, informers, writers */
+        unsigned n_open; /* Number of timers, informers and writers that are still open. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -100,11 +108,11 @@ struct control {
 static const char *const source_names[] = { "services", "endpointslices", "nodes", "ipaddresspools",
         "l2advertisements" };
 
-/* ---- deciding ---- */
+/* ---- acting on the view's decisions ---- */
 
 static void on_timer(uv_timer_t *t);
 
-/* Arms the timer for whatever comes first. */
+/* Arms the timer for the earliest pending deadline. */
 static void arm(struct control *c)
 {
         uint64_t due = UINT64_MAX, now = uv_now(c->loop);
@@ -145,7 +153,8 @@ static void on_change(void *ctx, const struct view_change *change)
         for (size_t i = 0; i < change->n && !announced; i++)
                 if (change->addresses[i].now == VIEW_ANNOUNCED)
                         announced = &change->addresses[i];
-        /* While it is not known yet, on_new_status() will tell. */
+        /* If the existing status objects have not been listed yet, on_new_status() records the event
+         * later. */
         known = announced &&
                 (!l2status_is_known(c->l2status) || l2status_has(c->l2status, change->ns, change->name));
         boot_changed(c->boot);
@@ -168,7 +177,9 @@ static void state_again(void *ctx, const struct view_mine *m)
                 c->restate = true;
 }
 
-/* It was not known when the Service came whether an earlier speaker here had said so. */
+/* Records the deferred nodeAssigned event for a Service that turned out to have no status object. When the
+ * Service was first announced, it was not yet known whether an earlier speaker on this node had already
+ * reported the announcement. */
 static void on_new_status(void *ctx, const char *ns, const char *name)
 {
         struct control *c = ctx;
@@ -178,8 +189,10 @@ static void on_new_status(void *ctx, const char *ns, const char *name)
                 report_assigned(&c->report, ns, name, service->uid);
 }
 
-/* Each set wakes the wire thread and may cost the kernel a new filter. After a rest it is handed over at once, the next one soon
- * (10,000 Services: 22 ms); while changes go on the pause doubles, to ten times that. */
+/* Returns the minimum delay before the next desired set. Each set wakes the dataplane thread and may make the
+ * kernel install a new packet filter, so publishing is rate limited. After an idle period a set is published
+ * at once and the next one soon after (22 ms with 10,000 Services). While changes continue the delay doubles,
+ * up to ten times that value. */
 static uint64_t next_gap(struct control *c, uint64_t now)
 {
         uint64_t least = 2 + informer_count(c->feeds[SERVICES].informer) / 500;
@@ -210,7 +223,8 @@ static void hand_over(struct control *c)
         c->post(c->ctx, d);
 }
 
-/* Objects with errors are left out one by one; the rest is in use. */
+/* Reports configuration errors in the log, the metrics and the ConfigurationState. Only the invalid objects
+ * are ignored; all others stay in use. */
 static void judge_config(struct control *c)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -224,7 +238,7 @@ static void judge_config(struct control *c)
         confstate_report(c->confstate, b.len > 0 ? CONFSTATE_INVALID : CONFSTATE_VALID, buf_str(&b));
 }
 
-/* ---- feeding ---- */
+/* ---- passing objects to the view ---- */
 
 static int feed(struct control *c, enum source source, const struct object *old, const struct object *now)
 {
@@ -293,7 +307,7 @@ static void on_bad(void *ctx, const char *ns, const char *name, const char *word
                 F_STR("error", words));
 }
 
-/* ---- the turn ---- */
+/* ---- batch processing ---- */
 
 static void begin_status(struct control *c)
 {
@@ -361,7 +375,7 @@ static void on_timer(uv_timer_t *t)
         arm(c);
 }
 
-/* ---- the API server: is it there ---- */
+/* ---- API server availability ---- */
 
 static void remind(uv_timer_t *t)
 {
@@ -393,7 +407,8 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
 {
         struct feed *f = ctx;
         struct control *c = f->c;
-        /* A matter of this resource alone. It may be told after another failure. */
+        /* A denied or missing resource concerns this informer alone. Such an error may be reported after a
+         * different failure. */
         bool own = code == ERR_DENIED || code == ERR_MISSING, was_cut = is_cut(c);
         unsigned before = c->n_failing;
 
@@ -409,13 +424,14 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
                 c->failing_since_ms = uv_now(c->loop);
                 (void)uv_timer_start(&c->remind_timer, remind, REMIND_MS, REMIND_MS);
         }
-        if (!ok && (before == 0 || own || (f->cut && !was_cut))) /* an outage once, not for each kind */
+        /* Log a general outage once, rather than once for each resource. */
+        if (!ok && (before == 0 || own || (f->cut && !was_cut)))
                 log_warn("the API server cannot be used; trying again", F_STR("server", kube_server(c->kube)),
                         F_STR("resource", source_names[f->source]), F_STR("reason", words),
                         F_STR("mend", kube_mend(code)), F_ERR(code));
 }
 
-/* Everything is known: objects, and who lives. */
+/* Starts making decisions once all informers have synced and the memberlist members are known. */
 static void go_live(struct control *c)
 {
         if (c->live)
@@ -430,7 +446,8 @@ static void go_live(struct control *c)
         c->live = true;
         boot_synced(c->boot);
         c->config_dirty = true;
-        c->post_needed = true; /* also an empty set is one: the wire thread then knows that all is decided */
+        /* Publish even an empty set, which tells the dataplane thread that all decisions have been made. */
+        c->post_needed = true;
         arm(c);
 }
 
@@ -480,15 +497,15 @@ static void on_uid(void *ctx, const char *uid)
         begin_status(c);
 }
 
-/* ---- the wire thread, the ring ---- */
+/* ---- events from the dataplane thread ---- */
 
 static void on_duty(struct control *c, const struct duty_event *ev)
 {
         dutyreport_say(&c->dutyreport, c->view, ev);
         if (ev->type == DUTY_TAKEN && view_taken(c->view, &ev->ip) < 0)
                 no_memory(c);
-        if (ev->type == DUTY_LOST || ev->type == DUTY_PASSED ||
-                ev->state == DUTY_HOLD) /* that it cannot begin is the same to a Service */
+        /* For a Service, a blocked VIP is the same as a lost VIP. */
+        if (ev->type == DUTY_LOST || ev->type == DUTY_PASSED || ev->state == DUTY_HOLD)
                 view_lost(c->view, &ev->ip, ev->node, ev->cause == DUTY_STRANGER);
         arm(c);
 }
@@ -509,10 +526,11 @@ static void on_members(struct control *c, const struct wire_member *members, siz
         uint64_t links = c->roster.links;
 
         if (roster_set(&c->roster, members, n, on_member, &moved) < 0) {
-                no_memory(c); /* the next change of members will do */
+                no_memory(c); /* The next membership change retries the update. */
                 return;
         }
-        /* Small rings hand every candidate over, so who is able matters to the wire thread alone. */
+        /* In a small cluster every eligible node fits in the candidate list, so a link change concerns only
+         * the dataplane thread and needs no new election. */
         moved |= c->roster.links != links && c->roster.n > LINE_PLACES;
         if (!moved)
                 return;
@@ -531,19 +549,19 @@ void control_on_wire(struct control *c, const struct wire_event *ev)
                 c->refused = voice_is_refused(ev->links, ev->n_links);
                 boot_on_links(c->boot, ev->links, ev->n_links);
                 if (view_links(c->view, ev->links, ev->n_links, uv_now(c->loop)) < 0)
-                        no_memory(c); /* the next change of links will do */
+                        no_memory(c); /* The next link change retries the update. */
                 arm(c);
                 break;
         case WIRE_DUTY: on_duty(c, ev->duty); break;
         case WIRE_MEMBERS: on_members(c, ev->members, ev->n_members); break;
         case WIRE_SELF: dutyreport_wrong(&c->dutyreport, c->view, ev->self->wrong, ev->self->n_wrong); break;
-        case WIRE_LEFT: break; /* who asked for it knows what to do */
+        case WIRE_LEFT: break; /* Handled by the caller of dataplane_leave(). */
         case WIRE_ASKED: boot_on_asked(c->boot, ev->asked, ev->n_asked); break;
         case WIRE_WARNING: log_warn("wire", F_STR("reason", ev->words)); break;
         }
 }
 
-/* ---- life ---- */
+/* ---- setup and teardown ---- */
 
 static void control_free(struct control *c)
 {
@@ -842,7 +860,7 @@ int control_new(struct control **ret, const struct control_conf *conf)
                 return r;
         }
         c->started_ms = uv_now(c->loop);
-        (void)uv_timer_init(c->loop, &c->timer); /* never fails */
+        (void)uv_timer_init(c->loop, &c->timer); /* Never fails. */
         (void)uv_timer_init(c->loop, &c->remind_timer);
         c->timer.data = c->remind_timer.data = c;
         c->n_open = 2;

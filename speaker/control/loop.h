@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* control - the speaker's control loop: what the API says goes into the view, what the view decides goes to the
- * wire thread, into the log, events, metrics and status objects.
+/* loop - the speaker's control loop. It passes objects from the API server to the view (view/view.h), and
+ * passes the view's decisions to the dataplane thread, the log, Kubernetes events, metrics and status
+ * objects.
  *
- * Nothing is decided before every informer is synced; boot.h bridges that time where the API is missing. Afterwards the API may be slow or gone: the last desired set stays.
- * Changes are gathered for one turn of the loop; a turn elects for a bounded time, and a large desired set is handed
- * over at most every few tens of milliseconds. */
+ * Nothing is decided until every informer has synced. If the API server is unreachable at startup,
+ * warm_start.h covers that period. If the API server becomes slow or unreachable later, the last desired set
+ * stays in effect.
+ *
+ * Changes that arrive in one loop iteration are processed as a batch. Each batch runs elections for a bounded
+ * time, and a large desired set is published at most once every few tens of milliseconds. */
 #include <uv.h>
 
 #include "common/election/members.h"
@@ -16,33 +20,45 @@
 
 struct control;
 
-struct control_conf { /* copied, strings too */
-        struct kube *kube; /* its loop is ours */
+struct control_conf { /* Copied by control_new(), including the strings. */
+        struct kube *kube; /* API client. The control loop runs on the client's libuv loop. */
         struct metrics *reg;
         const char *ns, *node;
-        const char *pod; /* own Pod; "": unknown */
+        const char *pod; /* Name of this speaker's Pod; "" if unknown. */
         const char *lb_class;
         bool ignore_exclude;
-        uint32_t hold_ms; /* see view_conf */
-        const char *saved_path; /* see boot_conf */
-        const struct members *members; /* borrowed; unused with a ring */
-        bool ring; /* the wire thread tells who lives (WIRE_MEMBERS) and what this node answers for (WIRE_DUTY) */
-        const char *ml_labels; /* of the speakers' Pods; used with a ring */
+        uint32_t hold_ms; /* See view_conf.grace_ms. */
+        const char *saved_path; /* See warm_start_conf.path. */
+        /* The nodes that count as alive. Borrowed; unused when memberlist is enabled. */
+        const struct members *members;
+        /* Memberlist is enabled: the dataplane thread reports which nodes are alive (DATAPLANE_MEMBERS) and
+         * which VIPs this node answers for (DATAPLANE_FAILOVER). */
+        bool ring;
+        const char *ml_labels; /* Label selector of the speaker Pods; used only with memberlist. */
         enum ip_family ring_family;
-        void (*on_peers)(void *ctx, const struct ip *ips, size_t n); /* where those Pods are: wire_peers() */
-        void (*on_synced)(void *ctx); /* with a ring: all but who lives is known: wire_begin() */
-        void (*post)(void *ctx, struct desired *d); /* takes a sealed set: wire_post() */
+        /* Receives the IP addresses of the speaker Pods, to be passed to dataplane_set_peers(). */
+        void (*on_peers)(void *ctx, const struct ip *ips, size_t n);
+        /* Called with memberlist when all informers have synced and only the member list is still missing.
+         * The callback should call dataplane_join(). */
+        void (*on_synced)(void *ctx);
+        /* Takes ownership of a sealed desired set, to be passed to dataplane_publish(). */
+        void (*post)(void *ctx, struct desired *d);
         void *ctx;
 };
 
-/* 0 or a negative code. After a failure *ret is NULL or must still be closed. */
+/* Returns 0 or a negative error code. After a failure, *ret is either NULL or must still be passed to
+ * control_close(). */
 int control_new(struct control **ret, const struct control_conf *conf) MUST_CHECK;
-/* The end is near: events that wait for their turn are written now. */
+/* Writes delayed Kubernetes events now. Called at shutdown. */
 void control_hurry(struct control *c);
-bool control_has_said(const struct control *c); /* none waits, or the API server does not answer */
-void control_close(struct control *c, void (*closed)(void *ctx), void *ctx); /* before kube_close() */
+/* True if no Kubernetes event is waiting to be written, or if the API server is not responding. */
+bool control_has_said(const struct control *c);
+/* Must be called before kube_close(). */
+void control_close(struct control *c, void (*closed)(void *ctx), void *ctx);
 
-void control_on_wire(struct control *c, const struct wire_event *ev); /* what the wire thread reports */
+/* Handles an event from the dataplane thread. */
+void control_on_wire(struct control *c, const struct wire_event *ev);
 
-/* True once decisions are made on complete knowledge. @words always says how things stand. */
+/* True once decisions are based on a complete view of the cluster. Always appends a description of the
+ * current state to @message. */
 bool control_is_ready(const struct control *c, struct buf *words);

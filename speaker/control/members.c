@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Keeps the alive members in sorted arrays; see members.h. Pure: no I/O, clock or logging. */
 #include "speaker/control/members.h"
 
 #include <errno.h>

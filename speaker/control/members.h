@@ -1,26 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* roster - on which nodes a living speaker is known, and what it tells of its links: the ring's members as the control loop
- * sees them. Pure. */
+/* members - the control loop's copy of the memberlist members: which nodes run a live speaker, and which
+ * links each node advertises. Pure: no I/O, clock or logging. */
 #include "common/election/members.h"
 #include "speaker/dataplane/thread.h"
 #include "speaker/failover/node_meta.h"
 
 struct roster {
-        char **names; /* of the living, sorted; owned */
-        struct ip *ips; /* beside them */
-        struct meta **metas; /* beside them; owned */
-        uint64_t links; /* another number when any of them tells other links */
+        char **names; /* Node names of the alive members, sorted; owned. */
+        struct ip *ips; /* IP address of each member, parallel to names. */
+        struct meta **metas; /* Node metadata of each member, parallel to names; owned. */
+        /* Hash of the links of all members; changes when any member advertises different links. */
+        uint64_t links;
         size_t n;
-        bool known; /* the ring was joined, or there is none to join */
+        bool known; /* The memberlist cluster has been joined, or memberlist is disabled. */
 };
 
 void roster_fini(struct roster *r);
-/* The members from now on. @on_change for each that came or went, before it counts. 0, or -ENOMEM and nothing changed. */
+/* Replaces the member list. Calls @on_change for each member that joined or left, before the new list takes
+ * effect. Returns 0, or -ENOMEM with the list unchanged. */
 int roster_set(struct roster *r, const struct wire_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined),
         void *ctx) MUST_CHECK;
-bool roster_has(void *roster, const char *node); /* fits struct members */
-/* Fits view_conf.able. Whoever is not known or tells nothing is able, and so is a link that has just come back. */
+/* True if @node is alive. Has the signature of the callback in struct members. */
+bool roster_has(void *roster, const char *node);
+/* Returns how well @node can announce @ip. Has the signature of view_conf.reachability. A node that is
+ * unknown or advertises no links counts as reachable. A dampened link (a link that has just recovered) counts
+ * as up. */
 enum meta_able roster_able(
         void *roster, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements speaker discovery with a Pod informer; see peers.h. */
 #include "speaker/control/peers.h"
 
 #include <errno.h>
@@ -9,8 +10,9 @@
 #include "common/kube/informer.h"
 #include "common/runtime/log.h"
 
-#define GATHER_MS 20 /* changes that come together are told together */
-#define RETRY_MS  30000 /* a right that is given is noticed by then */
+#define GATHER_MS 20 /* Changes within this time are reported in one callback. */
+/* Longest retry interval, and so the longest time until a newly granted RBAC permission is noticed. */
+#define RETRY_MS 30000
 
 struct peers {
         struct peers_conf conf;
@@ -64,7 +66,7 @@ static void on_timer(uv_timer_t *t)
                 soon(p, 1000);
                 return;
         }
-        (void)informer_each(p->informer, add, &l); /* add() never fails */
+        (void)informer_each(p->informer, add, &l); /* add_pod_ip() never fails. */
         p->conf.on_peers(p->conf.ctx, l.ips, l.n);
         free(l.ips);
 }
@@ -87,7 +89,8 @@ static void on_synced(void *ctx)
         soon(ctx, 0);
 }
 
-/* MetalLB's own roles let speakers list Pods, not watch them. */
+/* Warns about missing RBAC permissions. MetalLB's own roles allow speakers to list Pods but not to watch
+ * them. */
 static void on_state(void *ctx, bool ok UNUSED, int code, const char *words UNUSED)
 {
         const struct peers *p = ctx;
@@ -159,7 +162,7 @@ int peers_new(struct peers **ret, const struct peers_conf *conf)
         buf_add_url(&query, conf->labels);
         informer.path = buf_str(&path);
         informer.query = buf_str(&query);
-        (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* never fails */
+        (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Never fails. */
         p->timer.data = p;
         p->n_open = 1;
         *ret = p;

@@ -1,20 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* peers - where the other speakers are: the addresses of the Pods that a label selector finds in our namespace, kept true by
- * a watch, or by a list every five minutes where the role has no more. On the control loop. */
+/* peers - discovers the other speakers. Reports the IP addresses of the Pods in the speaker's namespace that
+ * match a label selector. A watch keeps the list current; if RBAC permits listing but not watching, the Pods
+ * are listed every five minutes. Runs on the control loop. */
 #include "common/base/ip.h"
 #include "common/kube/kube.h"
 
 struct peers;
 
-struct peers_conf { /* copied, strings too */
+struct peers_conf { /* Copied by peers_new(); the strings need not outlive that call. */
         struct kube *kube;
-        const char *ns, *labels; /* --ml-labels: "app=metallb,component=speaker" */
-        enum ip_family family; /* of the ring: addresses of the other family are left out */
-        /* After every change, and once for the first list; @ips is valid during the call. */
+        /* Namespace, and the value of --ml-labels, such as "app=metallb,component=speaker". */
+        const char *ns, *labels;
+        /* Address family used by memberlist. Pod addresses of the other family are ignored. */
+        enum ip_family family;
+        /* Called once after the first list and again after every change. @ips is valid only during the
+         * call. */
         void (*on_peers)(void *ctx, const struct ip *ips, size_t n);
         void *ctx;
 };
 
-int peers_new(struct peers **ret, const struct peers_conf *conf) MUST_CHECK; /* 0 or -ENOMEM */
-void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx); /* before kube_close() */
+int peers_new(struct peers **ret, const struct peers_conf *conf) MUST_CHECK; /* Returns 0 or -ENOMEM. */
+/* Must be called before kube_close(). */
+void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx);

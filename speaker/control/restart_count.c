@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads and writes the file that counts restarts; see restart_count.h. */
 #include "speaker/control/restart_count.h"
 
 #include <fcntl.h>
@@ -22,7 +23,8 @@ unsigned ringlives_next(const char *text, uint64_t now_s)
 
         if (!text || sscanf(text, FORMAT_IN, &starts, &last_s, &end) != 3 || end != '\n' || starts == 0)
                 return 1;
-        if (now_s < last_s || now_s - last_s >= RINGLIVES_REST_S) /* also when the clock was set back */
+        /* A clock that was set back also resets the count. */
+        if (now_s < last_s || now_s - last_s >= RINGLIVES_REST_S)
                 return 2;
         return MIN(starts, STARTS_MAX - 1u) + 1;
 }
@@ -42,14 +44,14 @@ static const char *read_text(const char *path, char text[static TEXT_MAX])
         ssize_t n = fd < 0 ? -1 : read(fd, text, TEXT_MAX - 1);
 
         if (fd >= 0)
-                (void)close(fd); /* only read from */
+                (void)close(fd); /* The file was only read, so errors do not matter. */
         if (n < 0)
                 return NULL;
         text[n] = '\0';
         return text;
 }
 
-/* Half a line is no line, so it need not be put in place by a rename. */
+/* Overwrites the file in place. No atomic rename is needed, because the reader rejects an incomplete line. */
 static void write_text(const char *path, const char *text)
 {
         int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
@@ -58,7 +60,7 @@ static void write_text(const char *path, const char *text)
         if (fd < 0)
                 return;
         n = write(fd, text, strlen(text));
-        (void)n; /* see the header */
+        (void)n; /* A failed write only means that the next start uses the configured delay. */
         (void)close(fd);
 }
 

@@ -1,20 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* ringlives - how often this speaker has come back of late, so that one that crashes again and again is given its addresses
- * back later each time, as a node that stands still again and again is (duty_withhold()). A process that has ended remembers
- * nothing, so it is kept in a small file beside that of saved.h, which lives as long as the Pod:
+/* restart_count - counts the speaker's recent restarts. A speaker in a crash loop gets a longer failback
+ * delay on each start, as does a node that stalls repeatedly (see failover_start_failback_delay()). The count
+ * must outlive the process, so it is stored in a small file next to the state file (state_file.h), which
+ * lasts as long as the Pod:
  *
- *     metallb-speaker-starts 1 3 1735689600   version of the format, starts in a row, when the last one was (UTC)
+ *   metallb-speaker-starts 1 3 1735689600
  *
- * A file that is missing, broken or cannot be written means what no file means: the usual delay. */
+ * The three numbers are the format version, the number of consecutive starts, and the Unix time of the last
+ * start. If the file is missing, invalid or not writable, the configured failback delay applies unchanged. */
 #include "common/base/base.h"
 
-#define RINGLIVES_REST_S 600 /* after so long without another start all is forgotten */
+#define RINGLIVES_REST_S 600 /* The count is reset after this many seconds without a restart. */
 #define RINGLIVES_MAX_MS 300000u
 
-/* Counts a start at @now_s (seconds of 1970), the first of all with @text NULL. Returns how many came in a row with it. */
+/* Returns the number of consecutive starts, including a start at @now_s (Unix time). @text is the content of
+ * the file, or NULL for the very first start. */
 unsigned ringlives_next(const char *text, uint64_t now_s);
-/* The delay at the n-th start in a row: the first one is no return, and the second not yet one too many. */
+/* Returns the failback delay for the given number of consecutive starts. The first start is not a restart and
+ * a single restart is tolerated, so the delay doubles from the third start on. */
 uint32_t ringlives_delay(unsigned starts, uint32_t failback_ms);
-/* Reads the file "<announced>.starts", counts, and writes it; @announced "": nothing is kept. */
+/* Records a start in the file "<state_file_path>.starts" and returns the number of consecutive starts. If the
+ * path is "", nothing is stored. */
 unsigned ringlives_count(const char *announced, uint64_t now_s);

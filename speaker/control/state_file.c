@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. The checksum is looked at first: what a crash, a full disk or a bad one left behind does not reach the parser
- * proper, which still believes nothing. */
+/* Writer and parser for the state file. The parser verifies the checksum first, so damage from a crash, a
+ * full disk or a failing disk never reaches the line parser, which still validates everything. Pure: no I/O,
+ * clock or logging. */
 #include "speaker/control/state_file.h"
 
 #include <errno.h>
@@ -10,7 +11,7 @@
 #define MAGIC      "metallb-speaker-announces "
 #define VERSION_1  "1\n"
 #define END        "end "
-#define NAME_MAX_  15 /* of an interface: IFNAMSIZ without the terminator */
+#define NAME_MAX_  15 /* Longest interface name: IFNAMSIZ minus the terminator. */
 #define SUM_DIGITS 8
 
 struct word {
@@ -18,7 +19,7 @@ struct word {
         size_t len;
 };
 
-/* ---- what both sides share ---- */
+/* ---- helpers shared by the writer and the parser ---- */
 
 static uint32_t crc32_of(const char *p, size_t len)
 {
@@ -35,7 +36,7 @@ static uint32_t crc32_of(const char *p, size_t len)
         return ~c;
 }
 
-/* Printable, and no blank: a word of our lines. */
+/* True for a non-empty string without spaces or control characters. */
 static bool is_word(const char *p, size_t len)
 {
         for (size_t i = 0; i < len; i++)
@@ -44,7 +45,7 @@ static bool is_word(const char *p, size_t len)
         return len > 0;
 }
 
-/* A name the kernel takes for an interface. */
+/* True if the kernel would accept the string as an interface name. */
 static bool is_interface(const char *p, size_t len)
 {
         return is_word(p, len) && len <= NAME_MAX_ && !memchr(p, '/', len) && !memchr(p, ':', len);
@@ -58,7 +59,7 @@ static bool is_service(const char *p, size_t len)
                 !memchr(slash + 1, '/', len - (size_t)(slash + 1 - p));
 }
 
-/* ---- writing ---- */
+/* ---- writer ---- */
 
 void saved_begin(struct saved_writer *w, const char *node)
 {
@@ -105,14 +106,14 @@ void saved_end(struct saved_writer *w)
         buf_addf(&w->out, "%08x\n", sum);
 }
 
-/* ---- reading ---- */
+/* ---- parser ---- */
 
 struct reader {
-        const char *p, *end; /* the lines between the version and "end" */
+        const char *p, *end; /* The unread text between the version line and the "end" line. */
         struct saved *s;
 };
 
-/* The next line, without its end. False: there is none. */
+/* Reads the next line, without its newline. Returns false if no line is left. */
 static bool next_line(struct reader *r, struct word *ret)
 {
         const char *end = memchr(r->p, '\n', (size_t)(r->end - r->p));
@@ -124,7 +125,8 @@ static bool next_line(struct reader *r, struct word *ret)
         return true;
 }
 
-/* The next word of @line, which is shortened. False: that was the last one. A word may be empty. */
+/* Removes the next token from @line and stores it in @ret. The token may be empty. Returns false if no token
+ * is left. */
 static bool next_word(struct word *line, struct word *ret)
 {
         const char *blank;
@@ -138,7 +140,7 @@ static bool next_word(struct word *line, struct word *ret)
         return true;
 }
 
-/* Interfaces, then Services; at least one of these. */
+/* Counts the interface names and the Services that follow them in @line. At least one Service is required. */
 static int count_words(struct word line, size_t *ret_interfaces, size_t *ret_services)
 {
         struct word w;
@@ -213,7 +215,8 @@ static int read_all(struct reader *r, size_t n_vips)
         return r->p == r->end ? 0 : ERR_MALFORMED;
 }
 
-/* The line "end <n> <sum>" at the end of @text: where it begins, and n. NULL: it is not there, or the sum is wrong. */
+/* Finds the final line "end <n> <checksum>" of @text. Returns the start of that line and stores n in @ret_n.
+ * Returns NULL if the line is missing or the checksum is wrong. */
 static const char *find_end(const char *text, size_t len, size_t *ret_n)
 {
         static const char digits[] = "0123456789abcdef";
@@ -222,7 +225,7 @@ static const char *find_end(const char *text, size_t len, size_t *ret_n)
 
         if (len < SUM_DIGITS + 1 || text[len - 1] != '\n')
                 return NULL;
-        end = text + len - 1 - SUM_DIGITS; /* of what is summed up */
+        end = text + len - 1 - SUM_DIGITS; /* The end of the bytes that the checksum covers. */
         for (p = end; p < text + len - 1; p++) {
                 const char *digit = *p ? strchr(digits, *p) : NULL;
 
@@ -257,7 +260,7 @@ int saved_parse(struct saved **ret, const char *text, size_t len, struct err *e)
         if (len > SAVED_BYTES_MAX)
                 return err_set(e, ERR_TOO_BIG, "it has more than %u bytes", SAVED_BYTES_MAX);
         end = find_end(text, len, &n);
-        if (!end || n > len / 2) /* a line has more than two bytes */
+        if (!end || n > len / 2) /* Each VIP line is longer than two bytes, which bounds n. */
                 return err_set(e, ERR_MALFORMED, "it is not whole, or was changed");
         if (len < strlen(MAGIC) || memcmp(text, MAGIC, strlen(MAGIC)) != 0)
                 return err_set(e, ERR_MALFORMED, "it is something else");

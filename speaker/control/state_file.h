@@ -1,52 +1,57 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* saved - the file in which a speaker keeps what its node announces, to go on from when it is restarted while the API
- * cannot be reached. Pure: bytes in and out, no file is opened.
+/* state_file - the format of the file in which a speaker saves the VIPs that its node announces. A speaker
+ * that restarts while the API server is unreachable resumes from this file. Pure: converts bytes only and
+ * opens no file.
  *
- * Lines of words with one blank between them, so that an operator can read it:
+ * The file consists of lines of tokens separated by single spaces, so that an operator can read it:
  *
- *     metallb-speaker-announces 1             version of the format
- *     node worker-1
- *     10.4.11.1 eth0 eth1 default/web         address, interfaces (none: every one), Services
- *     fd00::1 default/web default/other
- *     end 2 7b3e01c4                          addresses, CRC-32 (IEEE 802.3) of everything before this word
+ *   metallb-speaker-announces 1        format version
+ *   node worker-1
+ *   10.4.11.1 eth0 eth1 default/web    VIP, interfaces (none means all), Services
+ *   fd00::1 default/web default/other
+ *   end 2 7b3e01c4                     number of VIPs, CRC-32 (IEEE 802.3) of all preceding bytes
  *
- * Whoever reads it takes it for foreign bytes: it is used whole or not at all. */
+ * The parser treats the file as untrusted input, and either accepts or rejects the file as a whole. */
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 #include "common/base/ip.h"
 
-#define SAVED_BYTES_MAX (4u << 20) /* about 60,000 addresses; a larger file is neither written nor read */
+/* Enough for about 60,000 VIPs. A larger file is neither written nor read. */
+#define SAVED_BYTES_MAX (4u << 20)
 
 struct saved_vip {
         struct ip ip;
-        const char **interfaces; /* n_interfaces 0: every interface */
+        const char **interfaces; /* Interface names; n_interfaces == 0 means all interfaces. */
         size_t n_interfaces;
-        const char **services; /* "<namespace>/<name>", one or more */
+        const char **services; /* One or more Services, each as "<namespace>/<name>". */
         size_t n_services;
 };
 
 struct saved {
-        struct arena *arena; /* owns all */
+        struct arena *arena; /* Owns all strings and arrays of this struct. */
         const char *node;
-        struct saved_vip *vips; /* sorted by ip, unique */
+        struct saved_vip *vips; /* Sorted by IP address, without duplicates. */
         size_t n;
 };
 
-/* 0; -ENOMEM; or, with words, ERR_MALFORMED, ERR_TOO_BIG or ERR_REJECTED (of another version of this program). */
+/* Parses a state file. Returns 0, or an error with a message in @e: -ENOMEM, ERR_MALFORMED, ERR_TOO_BIG, or
+ * ERR_REJECTED if the file has a different format version. */
 int saved_parse(struct saved **ret, const char *text, size_t len, struct err *e) MUST_CHECK;
 struct saved *saved_free(struct saved *s);
 DEFINE_CLEANUP(struct saved, saved_free);
 
 struct saved_writer {
-        struct buf out; /* its error is sticky; beyond SAVED_BYTES_MAX is one */
+        struct buf out; /* The output. Errors are sticky, and exceeding STATE_FILE_BYTES_MAX is an error. */
         struct ip last;
         size_t n;
 };
 
-void saved_begin(struct saved_writer *w, const char *node); /* @w is zero-initialised, or was taken from */
-/* One Service of one address. All Services of an address follow each other, or the file will not be read. Interface names that no interface can have
- * (too long, with blanks, slashes or colons) are left out, and so is an address with only such names. */
+/* Starts a new file. @w must be zero-initialized, or left over from an earlier file. */
+void saved_begin(struct saved_writer *w, const char *node);
+/* Adds one Service of one VIP. All Services of a VIP must be added consecutively, or the parser will reject
+ * the file. Names that no interface can have (too long, or containing spaces, slashes or colons) are omitted.
+ * A VIP that has only such interface names is omitted too. */
 void saved_add(struct saved_writer *w, const struct ip *ip, const char *const *interfaces, size_t n,
         const char *ns, const char *name);
 void saved_end(struct saved_writer *w);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One timer: first it waits for the API, later for the next write. Writing belongs to the pool while `busy`; a change
- * that comes meanwhile is written afterwards. */
+/* Implements the warm start; see warm_start.h. A single timer first limits the wait for the API server and
+ * later schedules writes. While `busy` is set, the thread pool owns the writer, and a change that arrives
+ * meanwhile is written afterwards. */
 #include "speaker/control/warm_start.h"
 
 #include <errno.h>
@@ -14,8 +15,9 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define AGAIN_MS 60000 /* after a write that failed */
-#define BYTES_MS 100 /* a long file is written less often: by a millisecond for so many bytes */
+#define AGAIN_MS 60000 /* Delay before a failed write is retried. */
+/* Large files are written less often: each time this many bytes adds 1 ms to the interval. */
+#define BYTES_MS 100
 #define PROTOCOL "layer2"
 
 enum state { WAITING, ON, SETTLED };
@@ -24,25 +26,26 @@ enum { ASKED, MINE, ELSEWHERE, N_FATES };
 struct boot {
         struct boot_conf conf;
         char *path, *next_path, *node;
-        struct family *fates; /* metallb_speaker_saved_addresses */
+        struct family *fates; /* The metric metallb_speaker_saved_addresses. */
         struct series *is_on;
         enum state state;
-        struct saved *saved; /* what was read, until settled; NULL: nothing */
-        uint8_t *fate; /* of each of its addresses, while ON */
+        /* The parsed state file, kept until the CONVERGED phase; NULL if there is none. */
+        struct saved *saved;
+        uint8_t *fate; /* The probe outcome of each saved VIP, during the ACTIVE phase. */
         size_t n_fates[N_FATES];
         struct voices voices;
         uv_timer_t timer;
         uv_work_t work;
-        struct saved_writer writer; /* the pool's while busy */
-        int code; /* the pool's while busy */
-        uint64_t rest_ms; /* the next is not written before */
+        struct saved_writer writer; /* Owned by the thread pool while busy is set. */
+        int code; /* Result of the last write. Owned by the thread pool while busy is set. */
+        uint64_t rest_ms; /* Earliest time for the next write. */
         bool busy, changed, failed, closing;
-        unsigned n_open; /* the timer, the work */
+        unsigned n_open; /* Counts the timer and any write in progress. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-/* ---- the kept set in force ---- */
+/* ---- announcing the saved VIPs ---- */
 
 static void show_fates(struct boot *b)
 {
@@ -91,7 +94,7 @@ static void go_on_from_saved(struct boot *b)
 {
         struct desired *d = NULL;
 
-        b->fate = calloc(b->saved->n, sizeof(*b->fate)); /* all ASKED */
+        b->fate = calloc(b->saved->n, sizeof(*b->fate)); /* Zero means PROBING. */
         if (!b->fate || make_set(b->saved, &d) < 0) {
                 log_error("out of memory: nothing is announced before the API server can be used");
                 forget_saved(b);
@@ -145,7 +148,8 @@ void boot_on_links(struct boot *b, const struct wire_link *links, size_t n)
 
         if (!b->saved || b->closing || voices_set(&b->voices, links, n, now) < 0)
                 return;
-        (void)voices_tick(&b->voices, now + VOICE_HOLD_MS); /* a gauge may show a flap */
+        /* Skip the debounce period: a brief flap may show in the gauge. */
+        (void)voices_tick(&b->voices, now + VOICE_HOLD_MS);
         for (size_t i = 0; b->state == ON && i < b->saved->n; i++)
                 if (b->fate[i] == MINE)
                         show(b, &b->saved->vips[i]);
@@ -171,13 +175,14 @@ void boot_on_asked(struct boot *b, const struct wire_asked *v, size_t n)
         show_fates(b);
 }
 
-/* "<namespace>/<name>" of the file, as the view knows it. */
+/* True if the view announces @ip for @service, which is given as "<namespace>/<name>". */
 static bool still_announced(struct view *view, const struct ip *ip, const char *service)
 {
         const char *slash = strchr(service, '/');
         char ns[256];
 
-        (void)snprintf(ns, sizeof(ns), "%.*s", (int)(slash - service), service); /* 63 are allowed */
+        /* A namespace has at most 63 characters. */
+        (void)snprintf(ns, sizeof(ns), "%.*s", (int)(slash - service), service);
         return view_is_announced(view, ns, slash + 1, ip);
 }
 
@@ -206,7 +211,7 @@ static void end_saved(struct boot *b, struct view *view)
                 F_UINT("withdrawn", gone));
 }
 
-/* ---- writing ---- */
+/* ---- writing the state file ---- */
 
 static int write_all(int fd, const char *p, size_t len)
 {
@@ -221,8 +226,8 @@ static int write_all(int fd, const char *p, size_t len)
         return 0;
 }
 
-/* In the pool, which others need: nothing waits for the disk here. What a power failure leaves of the file is whole, or
- * its checksum says that it is not. */
+/* Writes the file from the thread pool. Does not call fsync(), because other work needs the pool. After a
+ * power failure the file is either complete or fails its checksum. */
 static void write_work(uv_work_t *w)
 {
         struct boot *b = container_of(w, struct boot, work);
@@ -240,7 +245,7 @@ static void write_work(uv_work_t *w)
         }
         if (b->code == 0)
                 return;
-        (void)unlink(b->next_path); /* may not be there */
+        (void)unlink(b->next_path); /* The file may not exist. */
         (void)unlink(b->path);
 }
 
@@ -257,10 +262,11 @@ static void after_write(uv_work_t *w, int status)
 {
         struct boot *b = container_of(w, struct boot, work);
 
-        (void)status; /* never cancelled */
+        (void)status; /* The work is never cancelled. */
         b->busy = false;
         b->rest_ms = uv_now(b->conf.loop) + b->writer.out.len / BYTES_MS;
-        buf_fini(&b->writer.out); /* a large one is not kept for the next change */
+        /* Free the buffer, which may be large, rather than keep it for the next write. */
+        buf_fini(&b->writer.out);
         if (b->closing) {
                 one_less(b);
                 return;
@@ -285,8 +291,8 @@ static void save(struct boot *b)
         saved_end(&b->writer);
         b->busy = true;
         b->n_open++;
-        (void)uv_queue_work(
-                b->conf.loop, &b->work, write_work, after_write); /* fails only without a function */
+        /* Fails only if the work callback is NULL. */
+        (void)uv_queue_work(b->conf.loop, &b->work, write_work, after_write);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -310,7 +316,7 @@ void boot_changed(struct boot *b)
                 arm(b, b->conf.save_ms);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 bool boot_is_on(const struct boot *b)
 {
@@ -332,10 +338,10 @@ void boot_settled(struct boot *b, struct view *view)
         b->state = SETTLED;
         forget_saved(b);
         (void)uv_timer_stop(&b->timer);
-        boot_changed(b); /* the file may say something else */
+        boot_changed(b); /* The existing file may be out of date. */
 }
 
-/* @ret stays NULL when there is no file. */
+/* Reads the whole file. If the file does not exist, returns 0 and leaves *ret unchanged. */
 static int read_file(char **ret, size_t *ret_len, const char *path)
 {
         CLEANUP(freep) char *text = NULL;
@@ -360,7 +366,7 @@ static int read_file(char **ret, size_t *ret_len, const char *path)
                 else
                         len += (size_t)n;
         }
-        (void)close(fd); /* only read from */
+        (void)close(fd); /* The file was only read, so errors do not matter. */
         if (r < 0)
                 return r;
         *ret = TAKE(text);
@@ -428,7 +434,7 @@ int boot_new(struct boot **ret, const struct boot_conf *conf)
         b->fates = metrics_family(conf->reg, METRIC_GAUGE, "metallb_speaker_saved_addresses",
                 "Addresses announced before the start, while the API server is missing: by what became of them.",
                 state, NULL, 0);
-        (void)uv_timer_init(conf->loop, &b->timer); /* never fails */
+        (void)uv_timer_init(conf->loop, &b->timer); /* Never fails. */
         b->timer.data = b;
         b->n_open = 1;
         if (b->path[0] != '\0')

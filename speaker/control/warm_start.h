@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* boot - a start without the API server. What the node announces is kept in a small file (saved.h); a speaker that
- * starts and has no complete picture of the cluster after BOOT_WAIT_MS goes on from there, with those addresses for
- * which nobody else on the LAN answers, until the picture is complete.
+/* warm_start - lets a speaker start while the API server is unreachable. The VIPs that the node announces are
+ * saved in a small file (state_file.h). If a starting speaker has no complete view of the cluster after
+ * WARM_START_WAIT_MS, it announces each saved VIP for which no other host on the LAN answers, until the view
+ * is complete.
  *
- * The file is written when something changed, at most every BOOT_SAVE_MS, one of 10,000 addresses every five seconds or so, in
- * libuv's thread pool: to a second file that then takes its place. One that cannot be written is removed, since an old one
- * would be a lie; that is logged once, and tried again. On the control loop; the calls are in the order of a life. */
+ * The file is rewritten after a change, at most once per WARM_START_SAVE_MS; a file with 10,000 VIPs is
+ * rewritten about every five seconds. The write runs in libuv's thread pool and goes to a temporary file that
+ * is then renamed. If the write fails, the old file is removed because its content would be stale; the
+ * failure is logged once and the write is retried.
+ *
+ * All functions run on the control loop. They are declared in the order in which they are normally called. */
 #include <uv.h>
 
 #include "common/runtime/metrics.h"
@@ -19,27 +23,35 @@
 
 struct boot;
 
-struct boot_conf { /* copied, strings too */
+struct boot_conf { /* Copied by warm_start_new(), including the strings. */
         uv_loop_t *loop;
-        const char *path; /* "": nothing is kept, and nothing read */
-        uint32_t wait_ms, save_ms; /* 0: as above */
-        const char *node; /* own name: the file of another node is not used */
+        const char *path; /* Path of the state file; "" disables both reading and writing. */
+        uint32_t wait_ms, save_ms; /* 0 selects WARM_START_WAIT_MS and WARM_START_SAVE_MS respectively. */
+        const char *node; /* This node's name. A file written on another node is ignored. */
         struct metrics *reg;
-        struct family *announced; /* metallb_speaker_announced, borrowed */
-        void (*post)(void *ctx, struct desired *d); /* to the wire thread; takes a sealed set */
-        void (*write)(void *ctx, struct saved_writer *w); /* saved_add() for all that is ours */
+        struct family *announced; /* The metric metallb_speaker_announced; borrowed. */
+        /* Takes ownership of a sealed desired set and sends the set to the dataplane thread. */
+        void (*post)(void *ctx, struct desired *d);
+        /* Must call state_file_add() for every VIP that this node announces. */
+        void (*write)(void *ctx, struct saved_writer *w);
         void *ctx;
 };
 
-/* Reads the file, if there is one: what is wrong with it is logged, and it is not used. 0 or -ENOMEM. */
+/* Reads the state file, if it exists. An unusable file is logged and ignored. Returns 0 or -ENOMEM. */
 int boot_new(struct boot **ret, const struct boot_conf *conf) MUST_CHECK;
-/* The kept set is in force: another one is posted only when everything is decided. */
+/* True while the saved VIPs are in effect. During that time the caller must not publish another set until all
+ * elections have run. */
 bool boot_is_on(const struct boot *b);
-void boot_on_asked(struct boot *b, const struct wire_asked *v, size_t n); /* WIRE_ASKED */
-void boot_on_links(struct boot *b, const struct wire_link *links, size_t n); /* WIRE_LINKS */
-/* The picture is complete, and about to be decided upon: if the kept set is not in force yet, it never will be. */
+/* Handles a DATAPLANE_PROBE_RESULTS event. */
+void boot_on_asked(struct boot *b, const struct wire_asked *v, size_t n);
+/* Handles a DATAPLANE_LINKS event. */
+void boot_on_links(struct boot *b, const struct wire_link *links, size_t n);
+/* Called when the view of the cluster is complete and elections are about to run. If the saved VIPs are not
+ * in effect yet, they will never be used. */
 void boot_synced(struct boot *b);
-/* Everything is decided, and the caller posts its own set now. From here on the file is written. */
+/* Called when all elections have run and the caller is about to publish its own set. From this call on, the
+ * state file is written. */
 void boot_settled(struct boot *b, struct view *view);
-void boot_changed(struct boot *b); /* what is ours, or for whom, differs now */
+/* Schedules a write, because this node's VIPs or their Services have changed. */
+void boot_changed(struct boot *b);
 void boot_close(struct boot *b, void (*closed)(void *ctx), void *ctx);

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* view_line - which nodes are handed over for an address, and in which order. Pure.
+/* Builds the candidate list of a VIP: which nodes are published to the dataplane thread, and in which order.
+ * Pure: no I/O, clock or logging.
  *
- * A line is cut where it is long enough to outlive deaths. In a large cluster those that can announce the address may all
- * stand behind that: nodes of another rack, or without the interface that an advertisement names. So the first half goes by
- * order alone, as MetalLB's speakers have it, and the other half to whom nothing is in the way. */
+ * A list is truncated to a length that is enough to survive node failures. In a large cluster, the top-ranked
+ * nodes may all be unable to announce the VIP, because they are in another rack or lack the interface that an
+ * L2Advertisement names. So the first half of the list follows the election rank alone, which matches
+ * MetalLB's speakers, and the second half prefers nodes that can reach the VIP's subnet. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,8 +22,8 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
                 if (elect_claim_reason(&in->claims[c]) != ELECT_ANNOUNCED)
                         continue;
                 for (size_t a = 0; a < in->claims[c].n_ads; a++) {
-                        const struct cluster_ad *ad =
-                                (const void *)in->claims[c].ads[a]; /* its first member */
+                        /* The elect_ad is the first member of its cluster_ad. */
+                        const struct cluster_ad *ad = (const void *)in->claims[c].ads[a];
                         const struct str_list *names = &l2adv_of(*ad->object)->interfaces;
 
                         if (!elect_bit(ad->elect.covers, node))
@@ -41,9 +43,10 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
 
 void view_set_line(struct view *v, struct vip *p, struct line *line)
 {
-        if (p->handed && line != p->line) /* others' lines are not in the set */
+        /* The desired set omits VIPs for which this node is no candidate. */
+        if (p->handed && line != p->line)
                 view_mark_changed(v, p);
-        if (line != p->line) { /* who had it may not be there any more */
+        if (line != p->line) { /* The recorded owner may not be in the new list. */
                 ifset_unref(&v->names_kept, p->heir);
                 p->heir = NULL;
         }
@@ -64,7 +67,7 @@ static int able(
         return 0;
 }
 
-/* All candidates, first in line first, into v->order. */
+/* Stores the indexes of all candidate nodes in v->order, best rank first. */
 static int put_in_order(struct view *v, const struct elect_input *in, size_t n)
 {
         const struct elect_place *places = v->places.p;
@@ -87,7 +90,8 @@ static int by_number(const void *a, const void *b)
         return (*x > *y) - (*x < *y);
 }
 
-/* Replaces what stands behind the first half by the ablest of all @n_all candidates. In order, as before. */
+/* Replaces the second half of the list with the most reachable of the remaining nodes, out of @n_all
+ * candidates in total. The list stays in rank order. */
 static int prefer_able(struct view *v, const struct vip *p, const struct elect_input *in, size_t n_all,
         size_t *line, size_t n)
 {

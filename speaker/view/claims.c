@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* view_claim - step 1 of view: which addresses does a Service claim, and has it endpoints. Pure. */
+/* Step 1 of the view: determines which IP addresses a Service claims, and whether the Service has endpoints.
+ * Pure: no I/O, clock or logging. */
 #include "speaker/view/internal.h"
 
 #include <errno.h>
@@ -14,7 +15,8 @@ static bool has_usable(const struct vservice *s)
         return false;
 }
 
-/* The last endpoint gone: under policy Cluster it goes on counting for the hold. */
+/* Updates any_endpoint. With externalTrafficPolicy Cluster, a Service that loses its last endpoint still
+ * counts as having an endpoint during the grace period. */
 static void judge_endpoints(struct view *v, struct vservice *s, uint64_t now_ms)
 {
         if (has_usable(s)) {
@@ -38,7 +40,7 @@ static void judge_endpoints(struct view *v, struct vservice *s, uint64_t now_ms)
         }
 }
 
-/* Where @ip is in the list, or would be. */
+/* Returns the index of @ip in v->sorted, or the index at which @ip would be inserted. */
 static size_t place_of(const struct view *v, const struct ip *ip)
 {
         size_t lo = 0, hi = v->n_sorted;
@@ -135,7 +137,8 @@ static struct claim *take_claim(struct claim **list, const struct ip *ip)
         return NULL;
 }
 
-/* The claim on @ip, out of its list: one that is there, one that was just lost, or a new one. */
+/* Returns the Service's claim on @ip, unlinked from the Service's lists. Reuses a current or a recently
+ * dropped claim, or else creates a claim. Returns NULL if allocation fails. */
 static struct claim *claim_for(struct view *v, struct vservice *s, const struct ip *ip)
 {
         struct claim *c = take_claim(&s->claims, ip);
@@ -143,7 +146,8 @@ static struct claim *claim_for(struct view *v, struct vservice *s, const struct 
 
         if (c || !p)
                 return c;
-        view_mark_vip(v, p); /* also so that it is freed again if there is no memory for the claim */
+        /* Marking also ensures that the VIP is freed again if the claim cannot be allocated. */
+        view_mark_vip(v, p);
         c = take_claim(&s->lost, ip);
         if (!c) {
                 c = calloc(1, sizeof(*c));
@@ -188,7 +192,7 @@ int view_refresh_service(struct view *v, struct vservice *s, uint64_t now_ms)
                 tail = &c->next;
                 *tail = NULL;
         }
-        if (r < 0) { /* what was not reached stays as it is; the next attempt puts it right */
+        if (r < 0) { /* Keep the claims that were not processed. The retry will update them. */
                 *tail = s->claims;
                 s->claims = kept;
                 return r;

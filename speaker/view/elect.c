@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* view_elect - step 2 of view: who announces an address. Pure. */
+/* Step 2 of the view: elects the node that announces a VIP. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "speaker/view/internal.h"
 
-/* All claims on @p into the scratch. MetalLB hashes the first address of a Service for all of its addresses; of
- * several Services the smallest such address is taken, by all speakers alike. */
+/* Builds the election input from all claims on @p, in the view's scratch buffers. MetalLB hashes a Service's
+ * first IP address to elect a node for all of the Service's addresses. If several Services share the VIP,
+ * every speaker uses the lowest of their first addresses as @key. */
 static int fill_input(struct view *v, const struct vip *p, const struct cluster_pool *pool,
         struct elect_input *in, struct ip *key)
 {
@@ -43,7 +44,8 @@ static int fill_input(struct view *v, const struct vip *p, const struct cluster_
         return 0;
 }
 
-/* What the outcome is to one claim, seen from this node. */
+/* Returns ELECT_ANNOUNCED if this node was elected for the claim, or else the reason why this node does not
+ * announce it. */
 static enum elect_reason claim_outcome(const struct view *v, const struct elect_claim *c,
         const struct elect_result *res, const struct elect_place *places)
 {
@@ -68,7 +70,7 @@ static void settle(struct view *v, struct vip *p, const struct elect_result *res
                         view_mark_changed(v, p);
                 ifset_unref(&v->interfaces, p->interfaces);
                 p->interfaces = interfaces;
-        } else if (res->chosen == SIZE_MAX) { /* nobody announces it: nothing is handed over to anybody */
+        } else if (res->chosen == SIZE_MAX) { /* No node was elected, so no speaker publishes the VIP. */
                 view_set_line(v, p, NULL);
                 p->handed = false;
         }

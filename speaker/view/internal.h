@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* view_int - what the files of view share among themselves; nobody else includes it. Pure. */
+/* internal - types and functions shared by the files in speaker/view. No other code may include this header.
+ * Pure: no I/O, clock or logging. */
 #include "common/base/table.h"
 #include "common/election/claim.h"
 #include "speaker/failover/ifset.h"
@@ -8,59 +9,70 @@
 
 #define UNCOUNTED ELECT_N_REASONS
 
-struct slot { /* one slice of a Service */
+struct slot { /* One EndpointSlice of a Service. */
         struct slot *next;
         const struct slice *o;
 };
 
-struct claim { /* one address of one Service */
-        struct claim *next; /* of the Service, in the order of its status */
+struct claim { /* A claim: one IP address in the status of one Service. */
+        struct claim *next; /* The Service's next claim, in the order of the Service's status. */
         struct claim *next_in_vip;
         struct vservice *s;
-        struct vip *vip; /* NULL: the Service lost it */
+        struct vip *vip; /* NULL if the Service no longer has this address. */
         struct ip ip;
-        struct ifset *shown; /* as last said */
-        enum view_state state; /* as last said */
+        struct ifset *shown; /* The interfaces last reported to on_change. */
+        enum view_state state; /* The state last reported to on_change. */
         enum elect_reason reason, counted;
-        enum elect_why here; /* as last said; see view_address */
+        enum elect_why here; /* The value of view_address.local_reason last reported to on_change. */
 };
 
-struct vservice { /* a Service, or slices that name one */
-        UT_hash_handle hh; /* by "<ns>\0<name>" */
-        const struct service *o; /* NULL: gone, or not seen yet */
+struct vservice { /* A Service, or a placeholder for a Service that only EndpointSlices refer to. */
+        UT_hash_handle hh; /* Keyed by "<ns>\0<name>". */
+        const struct service *o; /* NULL if the Service was deleted or has not been seen yet. */
         struct slot *slices;
         struct claim *claims;
-        struct claim *lost; /* no longer claimed, not yet said */
+        struct claim *lost; /* Claims that were dropped but have not been reported yet. */
         struct vservice *next_dirty, *next_report, *next_held;
         bool dirty, report, held;
-        bool any_endpoint; /* for elections: the hold counted in */
-        bool had_endpoint; /* the last time it mattered */
-        uint64_t hold_until_ms; /* 0: no hold runs */
-        enum elect_reason counted; /* why it claims nothing; UNCOUNTED when it does, or is none of ours */
-        enum elect_reason said; /* of that, the last one told */
-        const char *name; /* in key, behind the namespace */
+        bool any_endpoint; /* Election input: the Service has a usable endpoint, or is in its grace period. */
+        bool had_endpoint; /* The value of any_endpoint at the last evaluation. */
+        uint64_t hold_until_ms; /* End of the endpoint grace period; 0 if no grace period is running. */
+        /* The reason why the Service claims no address. VIEW_UNCOUNTED if the Service has a claim or is not
+         * handled by this load balancer. */
+        enum elect_reason counted;
+        enum elect_reason said; /* The value of `counted` last reported to on_change. */
+        const char *name; /* Points into key, after the namespace. */
         char key[];
 };
 
-struct vip { /* one address, whoever claims it. What view_desired() asks of each comes first */
+/* One IP address, shared by all Services that claim it. The fields that view_desired() reads for every VIP
+ * come first. */
+struct vip {
         struct ip ip;
         bool mine;
-        bool handed; /* this node was in the line that was handed over last */
+        /* This node is, or has been, in the VIP's candidate list, so the VIP is part of the desired set. */
+        bool handed;
         bool dirty;
-        bool taken; /* view_taken() said so: it stays for as long, even when nobody claims it */
-        bool stranger; /* a host that is no speaker has it since view_lost(); see heir */
-        struct line *line; /* only with conf.lines */
-        struct ifset *interfaces; /* when mine, or in line; kept while it is being handed over */
+        bool taken; /* Set by view_set_active(). An active VIP is kept even if no Service claims it. */
+        /* view_set_inactive() reported that a foreign host (not a speaker) owns the VIP. See also
+         * owner_name. */
+        bool stranger;
+        struct line *line; /* Set only with view_conf.use_candidate_lists. */
+        /* This node's interfaces for the VIP. Set if this node is elected or is a candidate, and kept during
+         * a handover. */
+        struct ifset *interfaces;
         UT_hash_handle hh;
         struct claim *claims;
         struct vip *next_dirty;
-        size_t chosen; /* node index; SIZE_MAX: nobody. Good while not dirty */
-        enum elect_why here; /* what this node was to the election */
-        size_t n_candidates; /* SIZE_MAX: not elected yet */
-        struct ifset *heir; /* who has it since view_lost(): a node's name alone */
+        /* Index of the elected node; SIZE_MAX if there is none. Valid only while the VIP is not dirty. */
+        size_t chosen;
+        enum elect_why here; /* How this node fared in the election. */
+        size_t n_candidates; /* SIZE_MAX until the first election. */
+        /* The owner reported by view_set_inactive(), stored as a set that contains only the node's name. */
+        struct ifset *heir;
 };
 
-struct scratch { /* a buffer that grows and is used again */
+struct scratch { /* A growable buffer that is reused between calls. */
         void *p;
         size_t cap;
 };
@@ -68,22 +80,28 @@ struct scratch { /* a buffer that grows and is used again */
 struct view {
         char *lb_class, *node;
         bool lines, desired_changed;
-        bool is_out; /* see struct desired */
+        bool is_out; /* See desired.node_ineligible. */
         uint32_t hold_ms;
         struct cluster *cluster;
         struct elect *elect;
         struct vservice *services;
         struct vip *vips;
-        struct vip **sorted; /* the same by ip: what goes through all of them need not wait for memory */
+        /* The same VIPs sorted by IP address. Iterating over this array is faster than following the hash
+         * table's pointers. */
+        struct vip **sorted;
         size_t n_sorted, cap_sorted;
         struct lines kept;
         struct ifset_table interfaces, names_kept;
-        struct vservice *dirty, *report; /* stacks */
-        struct vservice *held, **held_tail; /* a queue: the hold is the same for all */
+        struct vservice *dirty, *report; /* Stacks of the Services that await step 1 and step 3. */
+        /* The Services in their grace period. A FIFO queue is enough, because all grace periods have the same
+         * length. */
+        struct vservice *held, **held_tail;
         struct vip *dirty_vips;
-        struct scratch changed; /* addresses, since view_next() */
+        /* IP addresses of the VIPs that changed since the last view_next_desired(). */
+        struct scratch changed;
         size_t n_changed;
-        size_t changes_left; /* until a whole set is due; there is room for them */
+        /* Number of further changes before a full set is due. `changed` has room for that many. */
+        size_t changes_left;
         struct voices voices;
         struct scratch ips, places, claims, ads, local, names, addresses, order;
         enum meta_able (*able)(
@@ -92,35 +110,41 @@ struct view {
         struct view_counts counts;
 };
 
-/* view.c: marking never fails; an item is on its list once. */
-int view_scratch(struct scratch *s, size_t n, size_t size) MUST_CHECK; /* 0 or -ENOMEM */
+/* Defined in view.c. The view_mark functions never fail, and add an item to its work list at most once. */
+/* Grows @s to hold @n items of @size bytes. Returns 0 or -ENOMEM. */
+int view_scratch(struct scratch *s, size_t n, size_t size) MUST_CHECK;
 void view_mark_service(struct view *v, struct vservice *s);
 void view_mark_report(struct view *v, struct vservice *s);
 void view_mark_vip(struct view *v, struct vip *p);
-/* Moves one item from the count of *at to that of @now; UNCOUNTED is counted nowhere. */
+/* Moves one item from the counter for reason *at to the counter for @now, and stores @now in *at.
+ * VIEW_UNCOUNTED has no counter. */
 void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now);
 void view_count_candidates(struct view *v, struct vip *p, size_t now);
 
-/* view_set.c: what is handed over for the address may be different. Never fails. */
+/* Defined in publish.c. Notes that the VIP's entry in the desired set may have changed. Never fails. */
 void view_mark_changed(struct view *v, const struct vip *p);
 
-/* view_line.c: the nodes that are handed over, each with the interfaces it may use. 0 or -ENOMEM. */
+/* Defined in candidates.c. Builds the VIP's candidate list, including the interfaces that each node may use.
+ * Returns 0 or -ENOMEM. */
 int view_make_line(
         struct view *v, struct vip *p, const struct elect_input *in, size_t n_candidates) MUST_CHECK;
-void view_set_line(
-        struct view *v, struct vip *p, struct line *line); /* taken; NULL: nobody is to announce it */
-/* The interfaces of every advertisement that takes part and covers this node, united; NULL is all of them. 0 or -ENOMEM. */
+/* Takes over the reference to @list. NULL means that no node announces the VIP. */
+void view_set_line(struct view *v, struct vip *p, struct line *line);
+/* Returns in *ret the union of the interfaces of all applicable L2Advertisements that select @node. A NULL
+ * set means all interfaces. Returns 0 or -ENOMEM. */
 int view_interfaces_of(
         struct view *v, const struct elect_input *in, size_t node, struct ifset **ret) MUST_CHECK;
 
-/* view_claim.c: out of the hash and the list. */
+/* Defined in claims.c. Removes the VIP from the hash table and from the sorted array. */
 void view_drop_vip(struct view *v, struct vip *p);
-/* view_claim.c: the entry of an address, made if there is none; NULL: no memory. */
+/* Defined in claims.c. Returns the entry for @ip, creating the entry if needed. Returns NULL if allocation
+ * fails. */
 struct vip *view_vip_at(struct view *v, const struct ip *ip);
-/* view_claim.c, step 1: brings the claims of a Service in line with its status. 0 or -ENOMEM. */
+/* Step 1, in claims.c. Updates the claims of a Service to match its status. Returns 0 or -ENOMEM. */
 int view_refresh_service(struct view *v, struct vservice *s, uint64_t now_ms) MUST_CHECK;
 
-/* view_elect.c: see claim_pool(). */
+/* Defined in elect.c. Returns the pool that the VIP belongs to; see claim_pool(). */
 const struct cluster_pool *view_pool_of(const struct view *v, const struct vip *p);
-/* view_elect.c, step 2: elects. Marks the Services that claim the address. 0 or -ENOMEM. */
+/* Step 2, in elect.c. Runs the election for a VIP, and marks the Services that claim the VIP for reporting.
+ * Returns 0 or -ENOMEM. */
 int view_elect_vip(struct view *v, struct vip *p) MUST_CHECK;

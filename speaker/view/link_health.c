@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An interface that lost its carrier, or is gone, keeps the subnets that it had: systems take its addresses away a little
- * later, and whoever asks for an address still does so there. */
+/* Implements link_health.h. An interface that loses its carrier or is removed keeps its last known subnets.
+ * The operating system removes the interface's addresses shortly afterwards, but clients still send their
+ * requests on that LAN. */
 #include "speaker/view/link_health.h"
 
 #include <errno.h>
@@ -10,9 +11,9 @@
 #define GONE_MAX 32
 
 struct voices_link {
-        struct wire_link link; /* its subnets are ours */
-        uint64_t sure_ms; /* from then on what is wrong with it is believed */
-        uint64_t until_ms; /* it is gone, and counts so long; 0: it is there */
+        struct wire_link link; /* A copy whose subnets point into this module's own allocation. */
+        uint64_t sure_ms; /* Time from which a failure of the interface counts. */
+        uint64_t until_ms; /* Time at which a removed interface is forgotten; 0 while the interface exists. */
 };
 
 void voices_fini(struct voices *t)
@@ -34,7 +35,8 @@ static bool is_wrong(const struct wire_link *l)
         return l->arp < VOICE_UNKNOWN || l->ndp < VOICE_UNKNOWN;
 }
 
-/* Adds @l, which was @was (NULL: not there), to @to; its subnets go to @room. */
+/* Appends @l to @to, and copies its subnets to @subnet_buf. @was is the interface's previous entry, or NULL
+ * if the interface is new. */
 static void add(
         struct voices *to, const struct wire_link *l, const struct voices_link *was, struct ip_prefix **room)
 {
@@ -68,7 +70,7 @@ static bool is_forgotten(const struct voices_link *l, uint64_t now_ms)
         return l->until_ms != 0 && now_ms >= l->until_ms;
 }
 
-/* An interface keeps its number when it gets a new name. */
+/* True if one of @links has this interface index. The index stays the same when an interface is renamed. */
 static bool has_number(const struct wire_link *links, size_t n, unsigned index)
 {
         size_t i = 0;
@@ -102,7 +104,7 @@ int voices_set(struct voices *t, const struct wire_link *links, size_t n, uint64
 
                 if (known(&now, gone.name) || is_forgotten(was, now_ms))
                         continue;
-                if (has_number(links, n, gone.index)) /* only the name is gone */
+                if (has_number(links, n, gone.index)) /* The interface was renamed, not removed. */
                         was->link.n_subnets = 0;
                 gone.arp = gone.ndp = VOICE_NO_LINK;
                 add(&now, &gone, was, &room);

@@ -1,29 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* voice - can anybody hear this node announce an address? Judged by what the wire thread tells of its interfaces. Pure.
+/* link_health - decides whether this node's announcements of a VIP can reach the LAN, based on the interface
+ * states that the dataplane thread reports. Pure: no I/O, clock or logging.
  *
- * That something is wrong with an interface is believed after VOICE_HOLD_MS: a flap is no news. Where interfaces are on the
- * subnet of an address, they alone count: a container network that works carries no client's question. One that is gone counts
- * for VOICE_GONE_MS more: it may come again, or has been replaced. One with a new name takes its subnets along. */
+ * An interface failure counts only after LINK_HEALTH_DEBOUNCE_MS, so that a brief flap is not reported. If
+ * some interfaces are on the VIP's subnet, only these interfaces count, because clients' requests do not
+ * arrive over a working container network. A removed interface still counts, as down, for
+ * LINK_HEALTH_RETAIN_MS; the interface may come back or may have been replaced. When an interface is renamed,
+ * its subnets move to the new name. */
 #include "common/base/ip.h"
 #include "speaker/failover/link_state.h"
 
 #define VOICE_HOLD_MS 3000
 #define VOICE_GONE_MS 300000
 
-struct voices { /* zero-initialised: nothing is told yet, and everything counts as heard */
-        struct voices_link *links; /* behind those that are there some that are gone, the last to go first */
+/* Zero-initialize before use. Until the first link_health_set(), every VIP counts as usable. */
+struct voices {
+        /* The existing interfaces, followed by recently removed interfaces (most recently removed first). */
+        struct voices_link *links;
         size_t n;
         uint64_t now_ms, due_ms;
 };
 
-/* All interfaces there are now. 0, or -ENOMEM: as if nothing had been told. */
+/* Records the complete list of current interfaces. Returns 0, or -ENOMEM after resetting @t to its initial
+ * state. */
 int voices_set(struct voices *t, const struct wire_link *links, size_t n, uint64_t now_ms) MUST_CHECK;
 void voices_fini(struct voices *t);
-bool voices_tick(struct voices *t, uint64_t now_ms); /* true: voices_of() may give something else */
-uint64_t voices_deadline(const struct voices *t); /* of the next such tick; UINT64_MAX: never */
-/* The best of those that may announce it: @names, or with @n 0 all but those of a VRF. */
+/* Advances the time. Returns true if the results of link_health_state() may have changed. */
+bool voices_tick(struct voices *t, uint64_t now_ms);
+/* Returns the next time at which link_health_tick() returns true, or UINT64_MAX. */
+uint64_t voices_deadline(const struct voices *t);
+/* Returns the best state among the interfaces that may announce @ip: the interfaces in @names or, if @n is 0,
+ * all interfaces outside a VRF. */
 enum voice voices_of(const struct voices *t, const struct ip *ip, const char *const *names, size_t n);
 
-/* Packet sockets are refused, and not one is open. */
+/* True if a packet socket has failed to open and no packet socket is open on any interface. */
 bool voice_is_refused(const struct wire_link *links, size_t n);

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* view_set - what is handed to the wire thread. Pure.
+/* Builds the desired sets that are published to the dataplane thread. Pure: no I/O, clock or logging.
  *
- * A change goes over by itself, so that it costs the same however many addresses there are. Once a certain share of them has
- * changed, all go over, and the wire thread lets go of what only the old ones needed: memory, nodes, ranges in its filters. */
+ * Changes are normally published as partial sets, so that the cost of a change does not depend on the number
+ * of VIPs. After a certain fraction of the VIPs has changed, a full set is published. That lets the dataplane
+ * thread release memory, nodes and packet filter ranges that only removed VIPs needed. */
 #include <errno.h>
 
 #include "speaker/view/internal.h"
 
-#define SHARE 16 /* one in so many */
+#define SHARE 16 /* A full set is published after 1/16 of the VIPs have changed. */
 
 void view_mark_changed(struct view *v, const struct vip *p)
 {
@@ -26,7 +27,8 @@ bool view_desired_changed(struct view *v)
         return changed;
 }
 
-/* Addresses that are ours, or with lines those in which this node is, or was when it was last asked. */
+/* True if the VIP belongs in the desired set. Without candidate lists, this node must be elected. With
+ * candidate lists, this node must be a candidate now or have been a candidate earlier. */
 static bool is_handed_over(const struct view *v, const struct vip *p)
 {
         return v->lines ? p->handed && p->line : p->mine;

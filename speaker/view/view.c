@@ -1,17 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* view - Pure. Three steps, each over a list of what is marked: (1) Services: which addresses do they claim;
- * (2) addresses: who announces them; (3) Services again: what is different for them, said to the caller.
- * A change of nodes, pools or advertisements marks all addresses. Lists are intrusive, so that marking never needs
- * memory; a step that runs out of memory leaves its item on its list. */
+/* Implements view.h. Pure: no I/O, clock or logging.
+ *
+ * view_run() works in three steps, each with its own list of marked items:
+ *   1. Services: determine which addresses each Service claims (claims.c).
+ *   2. VIPs: elect the node that announces each VIP (elect.c).
+ *   3. Services again: report each Service's changes to the caller.
+ *
+ * A change to any node, pool or L2Advertisement marks all VIPs. The lists are intrusive, so marking never
+ * allocates. A step that runs out of memory leaves its item on the list. */
 #include "speaker/view/internal.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define KEY_MAX 1024 /* namespace and name; the API allows 63 and 253 */
+#define KEY_MAX 1024 /* Size of a namespace plus a name. The API server allows 63 and 253 characters. */
 
-/* ---- small helpers ---- */
+/* ---- helpers ---- */
 
 int view_scratch(struct scratch *s, size_t n, size_t size)
 {
@@ -20,7 +25,8 @@ int view_scratch(struct scratch *s, size_t n, size_t size)
 
         if (s->p && need <= s->cap)
                 return 0;
-        need = MAX(2 * need, (size_t)64); /* never NULL, so that offsets into it are valid */
+        /* Always allocate, so that pointer arithmetic on the buffer is valid. */
+        need = MAX(2 * need, (size_t)64);
         p = realloc(s->p, need);
         if (!p)
                 return -ENOMEM;
@@ -80,7 +86,7 @@ static void set_state(struct view *v, struct claim *c, enum view_state now)
         c->state = now;
 }
 
-/* ---- life ---- */
+/* ---- setup and teardown ---- */
 
 int view_new(struct view **ret, const struct view_conf *conf)
 {
@@ -133,7 +139,7 @@ static void service_free(struct view *v, struct vservice *s)
         free(s);
 }
 
-/* Nobody claims it any more. */
+/* Resets a VIP that no Service claims any longer. */
 static void vip_clear(struct view *v, struct vip *p)
 {
         view_count_candidates(v, p, SIZE_MAX);
@@ -192,15 +198,17 @@ struct view *view_free(struct view *v)
         return NULL;
 }
 
-/* ---- what is fed ---- */
+/* ---- object updates ---- */
 
-/* The API server stores no name that does not fit; were there one, it would not be looked at. */
+/* True if the name fits in a hash key. The API server stores no longer names; an object with such a name
+ * would be ignored. */
 static bool key_fits(const char *ns, const char *name)
 {
         return strlen(ns) + strlen(name) + 2 <= KEY_MAX;
 }
 
-/* The entry of a Service, NULL if there is none, or with @make if there is no memory for it. */
+/* Returns the entry for a Service, and creates a missing entry if @create is set. Returns NULL if there is no
+ * entry or allocation fails. */
 static struct vservice *service_at(struct view *v, const char *ns, const char *name, bool make)
 {
         size_t ns_len = strlen(ns), len = ns_len + strlen(name) + 2;
@@ -302,7 +310,8 @@ void view_members_changed(struct view *v)
         cluster_members_changed(v->cluster);
 }
 
-/* Who can hear this node may have changed. */
+/* After a change of link state, marks for reporting the Services of all VIPs for which this node is elected
+ * or active. */
 static void judge_mine(struct view *v)
 {
         for (struct vip *p = v->vips; p; p = p->hh.next)
@@ -318,17 +327,19 @@ int view_links(struct view *v, const struct wire_link *links, size_t n, uint64_t
         return r;
 }
 
-/* ---- step 3: what is different for a Service ---- */
+/* ---- step 3: reporting changes per Service ---- */
 
-/* The wire thread will not take it either: no other node can or, without lines, will; or this one has none of the interfaces
- * that are named. */
+/* True if a link failure should be reported for a VIP that this node is not active for. The dataplane thread
+ * cannot activate the VIP, and one of these holds: no other node can take the VIP; no other node will,
+ * because there are no candidate lists; or this node has none of the interfaces that the L2Advertisements
+ * name. */
 static bool is_hopeless(const struct view *v, const struct vip *p, enum voice voice)
 {
         return voice < VOICE_UNKNOWN &&
                 (!v->lines || p->n_candidates == 1 || (voice == VOICE_NO_LINK && p->interfaces));
 }
 
-/* It is ours; whether it is announced depends on who can hear that. */
+/* Sets the state of an address that this node should announce, according to the state of its interfaces. */
 static void judge_voice(const struct claim *c, enum voice voice, struct view_address *a)
 {
         static const enum elect_reason why[] = { [VOICE_NO_LINK] = ELECT_NO_INTERFACE,
@@ -341,7 +352,7 @@ static void judge_voice(const struct claim *c, enum voice voice, struct view_add
                 a->winner = c->vip->heir ? a->winner : NULL;
         } else if (voice == VOICE_HEARD || c->state == VIEW_ANNOUNCED) {
                 a->now = VIEW_ANNOUNCED;
-        } else { /* as it was said last */
+        } else { /* The link state is not known yet, so repeat the last report. */
                 a->now = c->state;
                 a->reason = c->counted;
                 a->here = c->here;
@@ -366,7 +377,8 @@ static struct view_address address_of(const struct view *v, const struct claim *
         a.stranger = c->vip->stranger;
         if (a.reason == ELECT_NO_CANDIDATE)
                 a.here = c->vip->here;
-        if (v->lines && c->vip->taken && c->reason == ELECT_NOT_OWNER) /* others are first, but cannot */
+        /* Higher-ranked nodes could not take the VIP, so this node did. */
+        if (v->lines && c->vip->taken && c->reason == ELECT_NOT_OWNER)
                 a.reason = ELECT_ANNOUNCED;
         if (a.reason != ELECT_ANNOUNCED)
                 return a;
@@ -437,7 +449,7 @@ static int report_service(struct view *v, struct vservice *s,
         return 0;
 }
 
-/* Nothing is left of it, and it is on no list. */
+/* True if nothing refers to the entry any longer and the entry is on no work list. */
 static bool service_is_over(const struct vservice *s)
 {
         return !s->o && !s->slices && !s->claims && !s->lost && !s->dirty && !s->report && !s->held;
@@ -451,9 +463,9 @@ static bool awaits_election(const struct vservice *s)
         return false;
 }
 
-/* ---- the run ---- */
+/* ---- running the three steps ---- */
 
-/* Endpoints that were gone for the whole hold are looked at again. */
+/* Marks for re-evaluation the Services whose endpoint grace period has expired. */
 static void end_holds(struct view *v, uint64_t now_ms)
 {
         struct vservice *s;
@@ -490,7 +502,8 @@ static int run_vips(struct view *v, size_t budget)
                         return -ENOMEM;
                 v->dirty_vips = p->next_dirty;
                 p->dirty = false;
-                if (!p->claims && p->taken) /* the next Service that claims it finds it announced */
+                /* Keep an active VIP, so that the next Service to claim it is reported as announced. */
+                if (!p->claims && p->taken)
                         vip_clear(v, p);
                 else if (!p->claims)
                         vip_free(v, p);
@@ -599,7 +612,7 @@ void view_each_holder(
 static void set_taken(struct view *v, struct vip *p, bool taken)
 {
         p->taken = taken;
-        if (!p->claims) /* it may be over */
+        if (!p->claims) /* The entry may now be unused and due to be freed. */
                 view_mark_vip(v, p);
         for (struct claim *c = p->claims; c; c = c->next_in_vip)
                 view_mark_report(v, c->s);
@@ -625,7 +638,7 @@ void view_lost(struct view *v, const struct ip *ip, const char *to, bool strange
                 return;
         forget_heir(v, p);
         if (to && ifset_get(&p->heir, &v->names_kept, &to, 1) < 0)
-                p->heir = NULL; /* only words are missing */
+                p->heir = NULL; /* Without memory, only the owner's name is missing from reports. */
         p->stranger = stranger;
         set_taken(v, p, false);
 }

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* view - the speaker's picture of the cluster: from Services, EndpointSlices, Nodes, IPAddressPools and
- * L2Advertisements to an election for each address, and what changed by it. Pure.
+/* view - the speaker's model of the cluster. Takes Services, EndpointSlices, Nodes, IPAddressPools and
+ * L2Advertisements, runs an election for each VIP (a load balancer IP address), and reports the resulting
+ * changes. Pure: no I/O, clock or logging.
  *
- * Objects are fed as informers report them; that only marks work. view_run() then does what is marked.
- * Services, slices, pools and advertisements are borrowed: an object must live until the next call about it. In
- * which order things are fed does not matter for the outcome.
+ * The caller passes in objects as the informers report them, which only marks work as pending. view_run()
+ * then does the pending work. Services, EndpointSlices, pools and L2Advertisements are borrowed: each object
+ * must stay valid until the next update call for that object. The order of the updates does not affect the
+ * result.
  *
- * An advertisement with an error is left out; of a pool with an error those ranges count that could be read, and for
- * each Service what the controller says it gave it from there.
- * An address in several pools belongs to the oldest of them (then to the first by name). */
+ * An invalid L2Advertisement is ignored. For an invalid pool, the ranges that could be parsed still apply,
+ * and so does any address that the controller has recorded on a Service as allocated from that pool. An
+ * address that is in several pools belongs to the oldest pool, with ties broken by name. */
 #include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
@@ -23,114 +25,141 @@
 
 struct view;
 
-struct view_conf { /* copied; strings too, members not */
-        const char *node; /* own name */
-        const char *lb_class; /* --lb-class, "" for none */
+struct view_conf { /* Copied by view_new(), including the strings. `members` is borrowed. */
+        const char *node; /* This node's name. */
+        const char *lb_class; /* --lb-class; "" if not set. */
         bool ignore_exclude; /* --ignore-exclude-lb */
-        /* For how long a Node or an advertisement that vanished from the API still counts, and the last usable endpoint
-         * of a Service under policy Cluster: an object made anew, or slices that are empty for a moment, move nothing. What
-         * a pool covered counts for longer, see cluster.h. Only what would have been withdrawn or moved is delayed. 0: no hold. */
+        /* Grace period for which a deleted Node or L2Advertisement still counts, as does the last usable
+         * endpoint of a Service with externalTrafficPolicy Cluster. This keeps VIPs in place when an object
+         * is re-created or EndpointSlices are briefly empty. The former ranges of a pool count for longer;
+         * see common/election/cluster.h. Only withdrawals and moves are delayed. 0 disables the grace
+         * period. */
         uint32_t hold_ms;
         const struct members *members;
-        /* True: view_desired() gives lines of nodes. False: what this node is elected for. Either way it is announced when
-         * view_taken() says that this node answers for it, and not before. */
+        /* If true, view_desired() returns a candidate list with each VIP. If false, view_desired() returns
+         * only the VIPs for which this node is elected. In both cases a VIP is reported as announced only
+         * after view_set_active(). */
         bool lines;
-        /* How well a node can announce @ip on @interfaces (n 0: every one), as far as it tells. NULL: nobody knows. Only
-         * asked where more nodes may announce than are handed over; view_members_changed() when it answers otherwise. */
+        /* Returns how well @node can announce @ip on @interfaces (all interfaces if @n is 0), according to
+         * the node's metadata. NULL if that information is not available. Called only when there are more
+         * eligible nodes than fit in a candidate list. Call view_members_changed() when the results
+         * change. */
         enum meta_able (*able)(
                 void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);
         void *able_ctx;
 };
 
-int view_new(struct view **ret, const struct view_conf *conf) MUST_CHECK; /* 0 or -ENOMEM */
+int view_new(struct view **ret, const struct view_conf *conf) MUST_CHECK; /* Returns 0 or -ENOMEM. */
 struct view *view_free(struct view *v);
 DEFINE_CLEANUP(struct view, view_free);
 
-/* @old NULL: new; @now NULL: gone; both the same object: seen again, which is fine. 0 or -ENOMEM, after
- * which @now is not known and should be fed again. Taking an object out never fails. */
+/* The following functions apply one object update. @old is NULL for a new object, and @now is NULL for a
+ * deleted object. Passing the same object as both is allowed. They return 0 or -ENOMEM; after -ENOMEM the
+ * view lacks @now, and the caller should pass that object again. A deletion never fails. */
 int view_service(struct view *v, const struct object *old, const struct object *now) MUST_CHECK;
 int view_slice(struct view *v, const struct object *old, const struct object *now) MUST_CHECK;
 int view_pool(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
 int view_l2adv(
         struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
 int view_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-/* The interfaces there are now. 0, or -ENOMEM: then, as before the first call, every address that is ours counts as heard. */
+/* Records the complete list of this node's interfaces. Returns 0 or -ENOMEM. After -ENOMEM, as before the
+ * first call, all interfaces are assumed to be usable. */
 int view_links(struct view *v, const struct wire_link *links, size_t n, uint64_t now_ms) MUST_CHECK;
-void view_members_changed(struct view *v); /* conf.members answers otherwise now */
-/* This node answers for it now; that may come before the Service that claims the address, and stays true between two of
- * them. 0, or -ENOMEM and it is not known. */
+/* Tells the view that the results of view_conf.members have changed. */
+void view_members_changed(struct view *v);
+/* Records that this node now answers for @ip. The call may precede the Service that claims the address, and
+ * the state persists while the address passes from one Service to another. Returns 0, or -ENOMEM if the state
+ * was not recorded. */
 int view_taken(struct view *v, const struct ip *ip) MUST_CHECK;
-/* It does not, or not any more: @to has it (NULL: nobody, or it is not known who), or a host that is no speaker. */
+/* Records that this node does not answer for @ip. @new_owner is the node that does, or NULL if there is no
+ * owner or the owner is unknown. @foreign is true if the owner is a host that is not a speaker. */
 void view_lost(struct view *v, const struct ip *ip, const char *to, bool stranger);
 
 enum view_state {
-        VIEW_SILENT, /* not ours to answer for */
+        VIEW_SILENT, /* This node does not answer for the address. */
         VIEW_ANNOUNCED,
-        VIEW_FAILED, /* ours, but nobody hears it: there is no interface, carrier or packet socket for it */
+        /* This node should announce the address, but has no interface, carrier or packet socket for it. */
+        VIEW_FAILED,
 };
 
-struct view_address { /* one address of a Service */
+struct view_address { /* The state of one IP address of a Service. */
         struct ip ip;
         enum view_state was, now;
-        enum elect_reason reason; /* ELECT_ANNOUNCED, or why not by this node */
-        enum elect_why here; /* with ELECT_NO_CANDIDATE: this node's part in that */
-        bool other_reason; /* than the last time */
-        const char *winner; /* the node that is chosen, or that has it instead; NULL: nobody */
-        bool stranger; /* a host that is no speaker has it */
-        const char *pool; /* "" when in none */
-        const char *const *interfaces; /* of addresses that are ours: sorted; n_interfaces 0: every one */
+        /* ELECT_ANNOUNCED, or the reason why this node does not announce the address. */
+        enum elect_reason reason;
+        enum elect_why here; /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
+        bool other_reason; /* reason or local_reason differs from the last report. */
+        /* The elected node, or the node that owns the address instead; NULL if there is none. */
+        const char *winner;
+        bool stranger; /* A host that is not a speaker owns the address. */
+        const char *pool; /* Pool name; "" if the address is in no pool. */
+        /* Sorted interface names, set if this node should announce the address. n_interfaces == 0 means all
+         * interfaces. */
+        const char *const *interfaces;
         size_t n_interfaces;
 };
 
-struct view_change { /* one Service for which something is different; all valid during the call only */
+struct view_change { /* A change to one Service. All pointers are valid only during the callback. */
         const char *ns, *name;
-        const struct service *service; /* NULL: gone */
-        const struct view_address *addresses; /* in the order of the status; those it lost last */
+        const struct service *service; /* NULL if the Service was deleted. */
+        /* In the order of the Service's status, followed by the addresses that the Service has just lost. */
+        const struct view_address *addresses;
         size_t n;
-        enum elect_reason
-                nothing; /* why it has no address that could be announced; ELECT_ANNOUNCED: it has */
-        bool reasons_only; /* nothing but reasons is different */
+        /* The reason why the Service has no address to announce; ELECT_ANNOUNCED if the Service has an
+         * address. */
+        enum elect_reason nothing;
+        bool reasons_only; /* Only reasons have changed, not states or interfaces. */
 };
 
-/* Does at least some of the marked work; more than @budget candidate nodes are not looked at in one call.
- * @on_change for every Service of which an address changed its state, or its interfaces while it is ours, or only the reason
- * why it is not. It must not feed the view. 0: all done; 1: call again; -ENOMEM: call again later, nothing is lost. */
+/* Does at least part of the pending work, evaluating no more than about @budget candidate nodes. Calls
+ * @on_change for each Service with an address whose state changed, whose interfaces changed while this node
+ * should announce it, or whose reason changed. @on_change must not update the view.
+ *
+ * Returns 0 if all work is done, 1 if the caller should call again, or -ENOMEM if the caller should retry
+ * later. No work is lost on failure. */
 int view_run(struct view *v, uint64_t now_ms, size_t budget,
         void (*on_change)(void *ctx, const struct view_change *c), void *ctx) MUST_CHECK;
-bool view_is_dirty(const struct view *v); /* work is marked */
-uint64_t view_deadline(const struct view *v); /* when to run although nothing is fed; UINT64_MAX: never */
+bool view_is_dirty(const struct view *v); /* True if view_run() has pending work. */
+/* Returns the time at which view_run() must be called even without updates, or UINT64_MAX. */
+uint64_t view_deadline(const struct view *v);
 
-/* view_desired() may give something else than when this was asked last. */
+/* True if the result of view_desired() may have changed since the last call to this function. */
 bool view_desired_changed(struct view *v);
-/* Every address that is ours, also those without an existing interface: it may appear. A new sealed set. */
+/* Builds a new, sealed, full desired set for this node. VIPs whose interfaces do not exist are included,
+ * because the interfaces may appear later. */
 int view_desired(const struct view *v, struct desired **ret) MUST_CHECK;
-/* What the wire thread lacks, if it got all that this gave before: that set, or a partial one. 0, or -ENOMEM and nothing is lost. */
+/* Builds the next set to publish: either a full set, or a partial set with the changes since the previous
+ * call. The dataplane thread must receive every set that this function returns. Returns 0 or -ENOMEM; no
+ * change is lost on failure. */
 int view_next(struct view *v, struct desired **ret) MUST_CHECK;
 
-struct view_mine { /* an address that is ours, for one Service */
+struct view_mine { /* One VIP that this node answers for, and one Service that uses the VIP. */
         struct ip ip;
-        const char *const *interfaces; /* sorted; n_interfaces 0: every one */
+        const char *const *interfaces; /* Sorted interface names; n_interfaces == 0 means all interfaces. */
         size_t n_interfaces;
         const char *ns, *name;
 };
-/* All of them, the Services of one address after each other. @fn must not feed the view. */
+/* Calls @fn for each active VIP and each of its Services. The Services of one VIP are consecutive. @fn must
+ * not update the view. */
 void view_each_mine(const struct view *v, void (*fn)(void *ctx, const struct view_mine *m), void *ctx);
-/* As last said to on_change: this address of this Service is VIEW_ANNOUNCED. */
+/* True if the state last reported to on_change for this address of this Service is VIEW_ANNOUNCED. */
 bool view_is_announced(struct view *v, const char *ns, const char *name, const struct ip *ip);
 
-/* IPv4 addresses that Services claim and this node does not answer for, always the same ones of more than @max. Returns how many. */
+/* Stores in @ips the IPv4 addresses that Services claim and that this node does not answer for, and returns
+ * their number. If there are more than @max, every call selects the same addresses. */
 size_t view_others(const struct view *v, struct ip *ips, size_t max);
 
-struct view_holder { /* a Service that claims an address; valid during the call */
+struct view_holder { /* A Service that claims an address. Valid only during the callback. */
         const char *ns, *name, *uid;
 };
 void view_each_holder(
         struct view *v, const struct ip *ip, void (*fn)(void *ctx, const struct view_holder *h), void *ctx);
 
 struct view_counts {
-        size_t reasons[ELECT_N_REASONS]; /* addresses of Services (Services that have none count once) */
-        size_t candidates[4]; /* addresses with 0, 1, 2, 3 or more able nodes */
+        /* Number of Service addresses for each reason. A Service without an address counts once. */
+        size_t reasons[ELECT_N_REASONS];
+        size_t candidates[4]; /* Number of addresses with 0, 1, 2, and 3 or more eligible nodes. */
         size_t services, nodes, addresses, announced;
-        size_t own_nodes; /* 0: this one is none of the cluster */
+        size_t own_nodes; /* 1 if the cluster has a Node with this node's name, otherwise 0. */
 };
 void view_count(const struct view *v, struct view_counts *ret);
