@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A table has a reference to each of its lines. One that nobody else has is let go when the table has grown by a quarter:
- * only its own thread can make more references to such a line, so that none can come meanwhile. */
+/* Implements candidate_list.h. A table holds one reference to each of its lists. Whenever the table has grown
+ * by a quarter, lists with no other reference are freed. That is safe because only the table's own thread can
+ * create a new reference to such a list. */
 #include "speaker/failover/candidate_list.h"
 
 #include <errno.h>
@@ -12,10 +13,12 @@
 #include "common/base/table.h"
 
 struct kept_line {
-        UT_hash_handle hh; /* the table's thread alone looks at it */
+        UT_hash_handle hh; /* Accessed only by the thread that owns the table. */
         atomic_uint refs;
-        size_t key_len; /* of all names with their terminators, an empty one behind each place: they follow the places */
-        struct line pub; /* last */
+        /* Length of the hash key, which is stored after the entries. The key consists of all names with their
+         * terminators, plus an empty string after each entry. */
+        size_t key_len;
+        struct line pub; /* Must be last, because it ends in a flexible array. */
 };
 
 static struct kept_line *kept(struct line *l)
@@ -37,7 +40,7 @@ static const char *put(char **at, const char *text)
         return copy;
 }
 
-/* With one reference, not in any table. */
+/* Allocates a list that has one reference and is not in any table. */
 static struct kept_line *line_new(const struct line_place *places, size_t n)
 {
         size_t key_len = 0, n_names = 0;
@@ -113,7 +116,8 @@ int line_get(struct line **ret, struct lines *known, const struct line_place *pl
                 let_go(known);
         HASH_ADD_KEYPTR(hh, known->table, key_of(fresh), fresh->key_len, fresh);
         if (fresh->hh.tbl)
-                (void)line_ref(&fresh->pub); /* not in the table, it is as good */
+                /* Take the table's reference. If the insertion failed, the list is still usable. */
+                (void)line_ref(&fresh->pub);
         return 0;
 }
 

@@ -1,20 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* line - which nodes may announce an address, first come first, each with the interfaces it may use. Pure.
- * Thousands of addresses have the same few lines, and those hardly ever change. So a line is never altered, kept once, counted,
- * and shared by both loops: who has an address's line of before and that of now knows by the pointers whether they differ. */
+/* candidate_list - the nodes that may announce a VIP, best rank first, each with the interfaces it may use.
+ * Pure: no I/O, clock or logging.
+ *
+ * Thousands of VIPs share the same few lists, and the lists rarely change. Lists are therefore immutable,
+ * interned and reference counted, and are shared between the control loop and the dataplane thread. Comparing
+ * the pointers of a VIP's old and new list shows whether the list changed. */
 #include "common/base/base.h"
 
-#define LINE_PLACES 6 /* nodes kept of one line: more do not die before the next election */
+/* Maximum number of nodes in a list. More nodes are not expected to fail before the next election. */
+#define LINE_PLACES 6
 
-struct line_place { /* one node that may announce the address */
+struct line_place { /* One node that may announce the VIP. */
         const char *node;
-        const char *const *interfaces; /* sorted and unique; n_interfaces 0: every one */
+        /* Sorted interface names without duplicates; n_interfaces == 0 means all interfaces. */
+        const char *const *interfaces;
         size_t n_interfaces;
 };
 
-struct line { /* NULL stands for no place at all */
-        uint64_t digest; /* the same for the same places, wherever they are kept */
+struct line { /* An empty list is represented by a NULL pointer. */
+        uint64_t digest; /* Hash of the entries. Equal lists have equal digests, even in different tables. */
         size_t n;
         struct line_place places[];
 };
@@ -24,14 +29,15 @@ static inline size_t line_count(const struct line *l)
         return l ? l->n : 0;
 }
 
-struct lines { /* those of one loop; all zero: none */
+struct lines { /* The interned lists of one thread. A zero-initialized table is empty. */
         struct kept_line *table;
-        size_t kept; /* when those that nobody else has were let go last */
+        size_t kept; /* Number of lists that remained after unreferenced lists were last freed. */
 };
 
-/* The line of @places, which are copied, at most LINE_PLACES of them: the one that is in @known, or a new one. @known NULL: a new
- * one. The reference is the caller's. 0 or -ENOMEM. */
+/* Returns in *ret a list with a copy of @entries, truncated to CANDIDATE_LIST_MAX. Reuses an equal list from
+ * @table if there is one; if @table is NULL, always creates a list. The caller owns one reference. Returns 0
+ * or -ENOMEM. */
 int line_get(struct line **ret, struct lines *known, const struct line_place *places, size_t n) MUST_CHECK;
 struct line *line_ref(struct line *l);
-void line_unref(struct line *l); /* from any thread */
+void line_unref(struct line *l); /* May be called from any thread. */
 void lines_fini(struct lines *known);

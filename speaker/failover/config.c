@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The next set of addresses and lines, and what each address keeps from the last one. Pure. */
+/* Applies full and partial desired sets to the failover state machine. A VIP that is in both the old and the
+ * new set keeps its state. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. A hash index lies beside the array: it finds duplicates while the set is built and answers the wire thread, for
- * every frame, after sealing. */
+/* Implements desired.h as an array with a hash index. The index detects duplicates while the set is built.
+ * After sealing, the dataplane thread uses the index for the lookup that every received frame needs. Pure: no
+ * I/O, clock or logging. */
 #include "speaker/failover/desired.h"
 
 #include <errno.h>
@@ -11,12 +12,13 @@
 #include "speaker/failover/ifset.h"
 
 struct set {
-        struct desired pub; /* what the header shows; first, so that both are at one address */
-        size_t cap; /* of pub.vips */
-        bool mixed; /* they did not come in order */
-        uint32_t *slots; /* open addressing: position in pub.vips + 1; 0: free */
-        size_t n_slots; /* a power of two, at least twice cap */
-        struct ifset_table names; /* of interfaces */
+        struct desired pub; /* The public part. Must be first, so that both structs have the same address. */
+        size_t cap; /* Capacity of pub.vips. */
+        bool mixed; /* The VIPs were not added in sorted order. */
+        /* Hash table with open addressing. Each slot holds an index into pub.vips plus 1, or 0 if free. */
+        uint32_t *slots;
+        size_t n_slots; /* A power of two, at least twice cap. */
+        struct ifset_table names; /* The interned lists of interface names. */
 };
 
 static struct set *set_of(struct desired *d)
@@ -40,7 +42,8 @@ static void index_all(struct set *s)
                 *slot_of(s, &s->pub.vips[i].ip) = (uint32_t)i + 1;
 }
 
-/* Room for @cap addresses; what is there already moves. On failure nothing has changed. */
+/* Grows the set to hold @cap VIPs, which may move the existing entries. On failure the content of the set is
+ * unchanged. */
 static int set_grow(struct set *s, size_t cap)
 {
         size_t n_slots = 8;
@@ -107,7 +110,8 @@ struct desired *desired_queue(struct desired *waiting, struct desired *d)
         return waiting;
 }
 
-/* @v's names and @more: sorted, unique, and kept for as long as the set. */
+/* Adds the names in @more to the interfaces of @v. The resulting list is sorted, has no duplicates, and lives
+ * as long as the set. */
 static int unite(struct set *s, struct desired_vip *v, const char *const *more, size_t n)
 {
         size_t total = v->n_interfaces + n;
@@ -152,7 +156,8 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
                 v->n_interfaces = 0;
                 return 0;
         }
-        if (d->n > 0 && names_same(&d->vips[d->n - 1], interfaces, n)) { /* as most have */
+        if (d->n > 0 && names_same(&d->vips[d->n - 1], interfaces, n)) {
+                /* Fast path: most VIPs have the same interfaces as the previous VIP. */
                 fresh.interfaces = d->vips[d->n - 1].interfaces;
                 fresh.n_interfaces = d->vips[d->n - 1].n_interfaces;
         } else if (n > 0 && unite(s, &fresh, interfaces, n) < 0) {
@@ -206,7 +211,7 @@ void desired_drop(struct desired *d, size_t at)
         size_t i = (size_t)(slot_of(s, &d->vips[at].ip) - s->slots);
 
         s->slots[i] = 0;
-        /* A search ends at a free slot, so those behind it are entered anew. */
+        /* A lookup stops at a free slot, so the entries that follow the freed slot must be reinserted. */
         for (uint32_t moved; (moved = s->slots[i = (i + 1) & (s->n_slots - 1)]) != 0;) {
                 s->slots[i] = 0;
                 *slot_of(s, &d->vips[moved - 1].ip) = moved;

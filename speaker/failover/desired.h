@@ -1,48 +1,59 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* desired - which addresses are announced, and by which nodes in which order. The control loop builds a set and gives it to the
- * wire loop, which knows at any moment who of the nodes lives (duty.h). A set is whole, or partial: then it has only what is
- * different from the sets before it, and the wire loop carries that over to the whole one that it has. Pure. */
+/* desired - a desired set: the VIPs to announce, each with its candidate nodes in election order. Pure: no
+ * I/O, clock or logging.
+ *
+ * The control loop builds a set and publishes it to the dataplane thread, which tracks which candidates are
+ * alive (failover.h). A set is either full or partial. A partial set contains only the changes since the
+ * previous set, and the dataplane thread merges these changes into its full set. */
 #include "common/base/ip.h"
 #include "speaker/failover/candidate_list.h"
 
 struct desired_vip {
         struct ip ip;
-        /* False: announced at once. True: only when nobody else on the LAN answers for it, unless it is announced already.
-         * May be set until the set is sealed. */
+        /* If false, the VIP is announced at once. If true, a VIP that is not announced yet is announced only
+         * if no other host on the LAN answers a probe for it. May be changed until the set is sealed. */
         bool ask;
-        bool gone; /* in a partial set: it is to be taken out */
-        uint32_t n_interfaces; /* 0: every one */
-        const char *const *interfaces; /* this node's: names, sorted and unique */
-        struct line *
-                line; /* in the order of the election: the first announces while it can. NULL: this node alone, always */
+        bool gone; /* In a partial set: remove this VIP. */
+        uint32_t n_interfaces; /* 0 means all interfaces. */
+        /* Names of the interfaces that this node may use, sorted and without duplicates. */
+        const char *const *interfaces;
+        /* The nodes in election order. The first node that is able to announce the VIP does so. NULL means
+         * that this node always announces the VIP. */
+        struct line *line;
 };
 
 struct desired {
-        struct desired_vip *vips; /* unique; sorted by ip until desired_put() or desired_drop() */
+        /* No duplicates. Sorted by IP address, until desired_put() or desired_drop() is called. */
+        struct desired_vip *vips;
         size_t n;
         bool is_partial;
-        bool is_out; /* this node may announce nothing, whichever address it is. A partial set says it, too */
-        struct desired *next; /* owned; see desired_queue() */
+        bool is_out; /* This node may not announce any VIP. Also valid in a partial set. */
+        struct desired *next; /* The next set in a queue; owned. See desired_queue(). */
 };
 
-int desired_new(struct desired **ret, size_t max_vips) MUST_CHECK; /* empty, room for @max_vips */
+/* Creates an empty set with initial room for @max_vips. */
+int desired_new(struct desired **ret, size_t max_vips) MUST_CHECK;
 struct desired *desired_free(struct desired *d);
 DEFINE_CLEANUP(struct desired, desired_free);
 
-/* Adds an address. The same address twice: interfaces are united (every interface wins). 0 or -ENOMEM. */
+/* Adds a VIP. Adding the same VIP again merges the interface lists, where "all interfaces" takes precedence.
+ * Returns 0 or -ENOMEM. */
 int desired_add(struct desired *d, const struct ip *ip, const char *const *interfaces, size_t n) MUST_CHECK;
-void desired_line(struct desired *d, const struct ip *ip, struct line *l); /* of one that was added. Taken */
-void desired_seal(struct desired *d); /* sorts; call once, last */
-const struct desired_vip *desired_find(
-        const struct desired *d, const struct ip *ip); /* sealed sets; NULL: none */
-/* @v, of another set, in the place of what @d has of its address, or behind all others. Returns the position, or -ENOMEM and
- * nothing has changed. */
+/* Sets the candidate list of a VIP that was already added. Takes over the reference to @l. */
+void desired_line(struct desired *d, const struct ip *ip, struct line *l);
+void desired_seal(struct desired *d); /* Sorts the set. Call once, after the last VIP has been added. */
+/* Looks up @ip in a sealed set. Returns NULL if the set does not contain @ip. */
+const struct desired_vip *desired_find(const struct desired *d, const struct ip *ip);
+/* Copies @v, an entry of another set, into @d. The copy replaces the entry with the same IP address, or is
+ * appended. Returns the entry's index, or -ENOMEM with @d unchanged. */
 int desired_put(struct desired *d, const struct desired_vip *v) MUST_CHECK;
-void desired_drop(struct desired *d, size_t at); /* the last address takes its position */
-/* Sets that wait to be taken in, oldest first: @d and those behind it come after @waiting (NULL: none), which a whole set makes
- * needless. Takes both, returns the first. */
+/* Removes the VIP at index @at, and moves the last VIP to that index. */
+void desired_drop(struct desired *d, size_t at);
+/* Appends @d, and any sets linked to @d, to the queue @waiting (NULL if empty). If @d is a full set, the sets
+ * in @waiting are obsolete and are freed. Takes ownership of both arguments, and returns the head of the
+ * queue, which is the oldest set. */
 struct desired *desired_queue(struct desired *waiting, struct desired *d) MUST_CHECK;
 bool desired_vip_allows(const struct desired_vip *v, const char *interface);
-uint64_t desired_digest(
-        const struct desired *d); /* of a sealed set: another one where anything is different */
+/* Returns a hash of a sealed set, for detecting whether two sets differ. */
+uint64_t desired_digest(const struct desired *d);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. Input only marks work (a question that was answered excepted); duty_tick() decides, so that everything one wake-up
- * of the loop brought is decided together. Looking at one address costs a few comparisons, and all of them are looked at
- * when a node changed or a whole set came. */
+/* Core of the failover state machine: ranks the candidates, changes VIP states, and runs the timers. Input
+ * functions only mark work, except when they report a reply to a probe. failover_tick() makes the decisions,
+ * so that all input from one loop iteration is decided together. Evaluating one VIP costs a few comparisons,
+ * and all VIPs are evaluated when a peer changes or a full set arrives. Pure: no I/O, clock or logging. */
 #include "speaker/failover/internal.h"
 
 #include <errno.h>

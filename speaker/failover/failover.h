@@ -1,81 +1,114 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* duty - for which addresses does this node answer right now? Pure: no socket, clock or log; the simulator runs this code.
+/* failover - decides which VIPs this node answers ARP and NDP requests for at each moment. Pure: no sockets,
+ * clock or logging, so the simulator runs this same code.
  *
- * The control loop says in which order nodes may announce each address (desired.h). Who of them lives, is able and wants
- * to changes faster than the API tells, so that is decided here, on the wire thread: the first in line who can, announces.
- * Nobody begins without a reason that the LAN confirms:
- *  - the owner lives and gives the address away: the new one begins at once, the old one answers until it hears that, however
- *    long the new one is not told by the API. Only where it could not hear it (no subnet in common) it ends after five seconds.
- *    A node that may announce nothing says so in the ring, too, and is passed over by those whom the API has not told yet.
- *  - the owner said good-bye: one of ours answers for a second more, but not to its successor, which asks once more.
- *  - the owner is a speaker of MetalLB's, which answers until it has heard that the address is ours, or until its process has
- *    ended, and says nothing then: ask it every few milliseconds, and begin when it is silent.
- *  - the owner does not answer pings any more, or the ring believes it dead: the next in line asks the LAN for a few of the
- *    owner's addresses. Silence: take over. The owner's MAC: only gossip is cut, so hold, and ask that MAC alone from then
- *    on (proxies and switches answer questions to everybody); one second without an answer ends the hold, half of one in
- *    its first second.
- *  - nobody had the address: ask whether a stranger has it (RFC 5227 section 2.1.1; RFC 4862 section 5.4).
- *  - this node stood still: ask before going on.
- * Two who ask at the same time, since one takes the other for dead: the worse placed one stops. A member that announces what
- * we own: the better placed one goes on; where views differ for longer, the one that heard the other twice holds, and pings
- * the other. So at any time one node answers, and no rule needs the API to be reachable.
+ * The control loop supplies an ordered candidate list for each VIP (desired.h). Whether a candidate is alive,
+ * has a usable link and is willing changes faster than the API server reports. That part is therefore decided
+ * here, on the dataplane thread: the first candidate that is able to announce a VIP becomes its owner.
  *
- * All times are monotonic milliseconds. Callbacks run inside the call that causes them and must not call back. */
+ * Terms: a peer is another speaker in the memberlist cluster. A legacy speaker is MetalLB's Go speaker. A
+ * foreign host is a host that is not a speaker. A probe is an ARP request or a neighbor solicitation that
+ * this node sends for a VIP.
+ *
+ * A node starts answering only for a reason that the LAN confirms:
+ * - The owner is alive and hands the VIP over. The new owner starts at once. The old owner keeps answering
+ *   until it hears the new owner on the LAN, however long the API server takes to inform the new owner. Only
+ *   if the two nodes share no subnet, and so cannot hear each other, does the old owner stop after five
+ *   seconds. A node that may not announce anything also advertises that over memberlist, so that peers skip
+ *   the node even before the API server informs them.
+ * - The owner has left the cluster gracefully. A metallb-c speaker keeps answering for one more second,
+ *   except to its successor, which probes once more.
+ * - The owner is a legacy speaker. Such a speaker answers until it learns that the VIP has moved or until its
+ *   process exits, and gives no signal when it stops. This node probes every few milliseconds and starts when
+ *   the replies stop.
+ * - The owner stops answering pings, or memberlist declares the owner dead. The next candidate probes a few
+ *   of the owner's VIPs, and takes over if no reply arrives. A reply from the owner's MAC address means that
+ *   only gossip is interrupted, so the takeover is blocked. From then on probes are unicast to that MAC
+ *   address, because proxies and switches answer broadcast requests. The block ends after one second without
+ *   a reply, or after half a second during the block's first second.
+ * - The VIP had no owner. This node probes for a foreign host that uses the address (RFC 5227 section 2.1.1;
+ *   RFC 4862 section 5.4).
+ * - This node was stalled. The node probes before it resumes answering.
+ *
+ * If two nodes probe at the same time because one considers the other dead, the lower-ranked node backs off.
+ * If a peer announces a VIP that this node owns, the higher-ranked node continues. If the two nodes disagree
+ * for longer, the node that has heard the other twice becomes blocked and pings the other node. As a result
+ * one node answers at any time, and no rule depends on the API server being reachable.
+ *
+ * All times are monotonic milliseconds. Callbacks run inside the call that causes them, and must not call
+ * into this module. */
 #include "speaker/failover/desired.h"
 #include "speaker/failover/node_meta.h"
 
-#define DUTY_ASKS         5 /* questions before silence counts ... */
-#define DUTY_ASK_GAP_MS   25
-#define DUTY_WAIT_MS      40 /* ... and the wait after the last one */
-#define DUTY_MISSES       3 /* unanswered pings that silence on the LAN must be joined by */
-#define DUTY_HOLD_MS      1000 /* a hold that its owner does not confirm ends */
-#define DUTY_PROBES       3 /* before first use */
+/* Number of unanswered probes after which an owner counts as absent from the LAN. */
+#define DUTY_ASKS       5
+#define DUTY_ASK_GAP_MS 25
+#define DUTY_WAIT_MS    40 /* Time to wait for a reply after the last probe. */
+/* Number of missed pings that a takeover requires in addition to unanswered probes. */
+#define DUTY_MISSES 3
+/* A blocked takeover proceeds if the owner has not answered probes for this long. */
+#define DUTY_HOLD_MS      1000
+#define DUTY_PROBES       3 /* Number of conflict probes before the first use of a VIP. */
 #define DUTY_PROBE_GAP_MS 80
-#define DUTY_FULL_GAP_MS  1700 /* RFC 5227 section 1.1: 1 to 2 s between probes, then 2 s */
+/* Probe interval for --conflict-probe=full. RFC 5227 section 1.1 specifies 1 to 2 s between probes, then a
+ * wait of 2 s. */
+#define DUTY_FULL_GAP_MS 1700
 
 struct duty;
 
 enum duty_state {
-        DUTY_SILENT, /* another node's */
-        DUTY_PROBE, /* ours, used for the first time: has a stranger got it? */
-        DUTY_ASK, /* ours once its owner is surely gone */
-        DUTY_HOLD, /* ours, but somebody else answers for it */
-        DUTY_OWN, /* ours: answer and announce */
-        DUTY_YIELD, /* another node's: answer until it is heard there */
-        DUTY_RECHECK, /* ours, and this node has just stood still */
+        DUTY_SILENT, /* Another node is elected. This node does not answer. */
+        /* This node is elected, and probes before first use in case another host has the address. */
+        DUTY_PROBE,
+        DUTY_ASK, /* This node is elected, and takes over once the previous owner is confirmed to be down. */
+        DUTY_HOLD, /* This node is elected, but another host answers for the VIP. */
+        DUTY_OWN, /* This node owns the VIP: it answers requests and sends announcements. */
+        DUTY_YIELD, /* Another node is elected. This node keeps answering until it hears the new owner. */
+        DUTY_RECHECK, /* This node owned the VIP before a stall, and probes before it resumes. */
         DUTY_N_STATES
 };
-const char *duty_state_name(enum duty_state s); /* static, one word */
+const char *duty_state_name(enum duty_state s); /* Returns a static one-word name. */
 static inline bool duty_answers(enum duty_state s)
 {
         return s == DUTY_OWN || s == DUTY_YIELD;
 }
 
-enum duty_status { DUTY_UNKNOWN, DUTY_ALIVE, DUTY_DEAD, DUTY_LEFT }; /* in the ring; suspects are alive */
+/* A peer's status in memberlist. A suspect member counts as alive. */
+enum duty_status { DUTY_UNKNOWN, DUTY_ALIVE, DUTY_DEAD, DUTY_LEFT };
 
 enum duty_cause {
-        DUTY_FIRST, /* nobody had it */
-        DUTY_HANDED, /* its owner lives and gave it away */
-        DUTY_LEFT_RING, /* its owner said good-bye */
-        DUTY_DIED, /* its owner is gone, and the LAN is silent */
-        DUTY_FREED, /* whoever answered for it does not any more */
-        DUTY_RESUMED, /* after standing still, and nobody else had it */
-        DUTY_ELECTED, /* lost: another node is first in line */
-        DUTY_WITHDRAWN, /* lost: nobody announces it any more, or not from here */
-        DUTY_RIVAL, /* lost or not taken: a member announces it, and its view differs */
-        DUTY_STRANGER, /* lost or not taken: a MAC that no member has */
+        DUTY_FIRST, /* Acquired: the VIP had no owner. */
+        DUTY_HANDED, /* Acquired: the owner is alive and handed the VIP over. */
+        DUTY_LEFT_RING, /* Acquired: the owner left the cluster gracefully. */
+        DUTY_DIED, /* Acquired: the owner is down and probes went unanswered. */
+        DUTY_FREED, /* Acquired: the host that blocked the VIP stopped answering. */
+        DUTY_RESUMED, /* Acquired: no other host took the VIP while this node was stalled. */
+        DUTY_ELECTED, /* Lost: another node is now elected. */
+        DUTY_WITHDRAWN, /* Lost: the VIP is no longer to be announced, either at all or from this node. */
+        DUTY_RIVAL, /* Lost or not acquired: a peer with a different view of the cluster announces the VIP. */
+        DUTY_STRANGER, /* Lost or not acquired: a MAC address that belongs to no peer answers for the VIP. */
         DUTY_N_CAUSES
 };
 const char *duty_cause_name(enum duty_cause c);
 
 enum duty_event_type {
-        DUTY_TAKEN, /* answers now: cause, node (whose it was, NULL: nobody's) */
-        DUTY_LOST, /* does not any more: cause, node (whose it is, NULL: unknown) */
-        DUTY_HELD, /* would take over from node, but mac answers: cause RIVAL, or DIED for an owner who lives on the LAN */
-        DUTY_KEPT, /* still answers, since node, whose it is, is not heard to have begun: cause ELECTED */
-        DUTY_CONFLICT, /* a stranger's mac claims it: cause STRANGER; state tells what came of it */
-        DUTY_PASSED, /* is not held any more, since it is another's now: node (NULL: nobody's) */
+        /* This node now answers for the VIP. Sets `cause`, and `node` to the previous owner (NULL if
+         * none). */
+        DUTY_TAKEN,
+        /* This node no longer answers for the VIP. Sets `cause`, and `node` to the new owner (NULL if
+         * unknown). */
+        DUTY_LOST,
+        /* This node would take the VIP over from `node`, but `mac` still answers. The cause is PEER_CONFLICT,
+         * or OWNER_DIED if an owner that seems dead still answers on the LAN. */
+        DUTY_HELD,
+        /* This node still answers, because the new owner `node` has not been heard on the LAN yet. The cause
+         * is PEER_ELECTED. */
+        DUTY_KEPT,
+        /* The foreign host `mac` uses the VIP. The cause is FOREIGN_HOST, and `state` shows the outcome. */
+        DUTY_CONFLICT,
+        /* The VIP is no longer blocked, because it now belongs to `node` (NULL if to no node). */
+        DUTY_PASSED,
 };
 
 struct duty_event {
@@ -84,114 +117,143 @@ struct duty_event {
         struct ip ip;
         const char *node;
         uint8_t mac[6];
-        char link[16]; /* where mac was heard; "": unknown. Filled in by the owner */
+        /* The interface on which `mac` was heard; "" if unknown. Filled in by this module's caller. */
+        char link[16];
         enum duty_state state;
-        uint32_t detected_ms,
-                asked_ms; /* DUTY_TAKEN by DUTY_DIED: from the first miss; from the first question */
-        uint32_t
-                handed_ms; /* DUTY_LOST: from giving it away to hearing the next owner; UINT32_MAX: it was not heard */
+        /* For an acquisition with cause OWNER_DIED: the time since the first missed ping (detected_ms) and
+         * since the first probe (probed_ms). */
+        uint32_t detected_ms, asked_ms;
+        /* For FAILOVER_EVENT_LOST: the time from starting the handover to hearing the new owner; UINT32_MAX
+         * if the new owner was not heard. */
+        uint32_t handed_ms;
 };
 
-enum duty_policy { DUTY_DEFEND, DUTY_GIVE_IN, DUTY_WARN }; /* --conflict-policy */
+enum duty_policy { DUTY_DEFEND, DUTY_GIVE_IN, DUTY_WARN }; /* The values of --conflict-policy. */
 
-struct duty_conf { /* copied */
+struct duty_conf { /* Copied by failover_new(). */
         const char *node;
-        bool gossip; /* false: nobody tells who lives, so everybody does */
-        bool require_subnet; /* a node on the address's subnet goes before one that is not */
+        bool gossip; /* If false, there is no liveness information and every node counts as alive. */
+        bool require_subnet; /* Prefer nodes that have an interface on the VIP's subnet. */
         enum duty_policy policy;
-        unsigned probes; /* before first use, 0: none */
-        uint32_t probe_gap_ms, hand_over_ms,
-                failback_ms; /* failback 0: a node that came back takes at once */
-        uint32_t
-                return_ms; /* the first delay, of a process that was restarted again and again; 0: failback_ms */
-        /* @vip is a position in the set that was given last. */
+        unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
+        /* With failback_ms == 0, a recovered node takes its VIPs back at once. */
+        uint32_t probe_gap_ms, hand_over_ms, failback_ms;
+        /* The first failback delay, which is longer after repeated restarts; 0 means failback_ms. */
+        uint32_t return_ms;
+        /* Starts or stops answering for a VIP. In all callbacks, @vip is an index into the current desired
+         * set. */
         void (*own)(void *ctx, size_t vip, bool answers);
-        void (*announce)(void *ctx, size_t vip); /* again and now; it is owned */
-        /* NULL: everybody on its LANs. The number of frames sent: 0, there is no way to ask now. */
+        void (*announce)(void *ctx, size_t vip); /* Announces a VIP that this node owns again, immediately. */
+        /* Sends a probe to @mac, or to all hosts on the VIP's LANs if @mac is NULL. Returns the number of
+         * frames sent; 0 means that probing is not possible right now. */
         unsigned (*ask)(void *ctx, size_t vip, const uint8_t *mac);
         void (*event)(void *ctx, const struct duty_event *ev);
         void *ctx;
 };
 
-int duty_new(struct duty **ret, const struct duty_conf *conf, uint64_t now_ms) MUST_CHECK; /* 0 or -ENOMEM */
+/* Returns 0 or -ENOMEM. */
+int duty_new(struct duty **ret, const struct duty_conf *conf, uint64_t now_ms) MUST_CHECK;
 struct duty *duty_free(struct duty *d);
 DEFINE_CLEANUP(struct duty, duty_free);
 
-/* ---- input ---- */
+/* ---- inputs ---- */
 
-/* The next set; borrowed until the one after. Addresses that are in both keep their state. Those that are missing are lost at once,
- * and told by their old positions; all else waits for duty_tick(). 0, or -ENOMEM and nothing has changed. */
+/* Replaces the desired set. @set is borrowed until the next set is passed. VIPs that are in both sets keep
+ * their state. VIPs that are missing from @set are lost immediately, and the callbacks receive their old
+ * indexes. All other decisions wait for failover_tick(). Returns 0, or -ENOMEM with nothing changed. */
 int duty_desired(struct duty *d, const struct desired *set, uint64_t now_ms) MUST_CHECK;
-/* The owner carries a partial set over to the one that was given last. First duty_reserve(): 0 or -ENOMEM. Then, for each of its
- * addresses, duty_put() after desired_put(), or duty_drop() before desired_drop(). Last duty_changed(). */
+/* These four functions keep this module in step while the caller merges a partial set into the current set.
+ * First call failover_begin_partial(), which returns 0 or -ENOMEM. Then, for each VIP of the partial set,
+ * call failover_put_vip() after desired_put(), or failover_drop_vip() before desired_drop(). Finally call
+ * failover_finish_partial(). */
 int duty_reserve(struct duty *d, const struct desired *partial) MUST_CHECK;
 void duty_put(struct duty *d, size_t vip, bool is_new, uint64_t now_ms);
 void duty_drop(struct duty *d, size_t vip, uint64_t now_ms);
 void duty_changed(struct duty *d);
-/* What the ring says of a node. @meta is taken (free() is enough); NULL: as before. 0 or -ENOMEM. */
+/* Records a node's memberlist status. Takes ownership of @meta, which must be releasable with free(); NULL
+ * keeps the previous metadata. Returns 0 or -ENOMEM. */
 int duty_member(struct duty *d, const char *node, enum duty_status status, struct meta *meta,
         uint64_t now_ms) MUST_CHECK;
-/* Where it is on our LANs, of a member that does not tell its links itself; else nothing happens. Kept beyond its death. 0 or
- * -ENOMEM: as before. */
+/* Records the MAC addresses of a peer that does not advertise its own links; does nothing for other peers.
+ * The addresses are remembered after the peer dies. Returns 0, or -ENOMEM with nothing changed. */
 int duty_macs(struct duty *d, const char *node, const uint8_t (*macs)[6], size_t n) MUST_CHECK;
-void duty_missed(
-        struct duty *d, const char *node, unsigned in_a_row, uint64_t now_ms); /* a ping was not answered */
-void duty_back(struct duty *d, const char *node, uint64_t now_ms); /* one was, after a miss */
-void duty_self(struct duty *d, struct meta *meta, uint64_t now_ms); /* our own links; taken */
-/* This node has just come (back): others keep theirs for failback_ms; for twice as long each time that it stood still and
- * lost them again within ten minutes, to five minutes. What restarts do to it is the caller's (ringlives.h). */
+/* Reports that @node did not answer a ping. */
+void duty_missed(struct duty *d, const char *node, unsigned in_a_row, uint64_t now_ms);
+/* Reports that @node answered a ping after missing at least one. */
+void duty_back(struct duty *d, const char *node, uint64_t now_ms);
+/* Sets this node's own metadata, which lists its links. Takes ownership of @meta. */
+void duty_self(struct duty *d, struct meta *meta, uint64_t now_ms);
+/* Starts the failback delay, because this node has just started or recovered. Other nodes keep their VIPs for
+ * failback_ms. The delay doubles, up to five minutes, each time this node stalls and loses its VIPs again
+ * within ten minutes. The caller accounts for restarts (control/restart_count.h). */
 void duty_withhold(struct duty *d, uint64_t now_ms);
-void duty_leave(struct duty *d, uint64_t now_ms); /* this node is about to end: everything is handed over */
-void duty_stalled(
-        struct duty *d, uint64_t now_ms); /* this thread stood still for so long that others may have acted */
+/* Starts handing over all VIPs, because the speaker is shutting down. */
+void duty_leave(struct duty *d, uint64_t now_ms);
+/* Reports that this thread was stalled for so long that other nodes may have taken over. */
+void duty_stalled(struct duty *d, uint64_t now_ms);
 
-/* Somebody at @mac, not one of our own interfaces, says that it has the address: by an answer or unasked. */
+/* Reports that @mac claims the VIP, in a reply or in an unsolicited announcement. @mac must not belong to a
+ * local interface. */
 void duty_claimed(struct duty *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
-/* Somebody at @mac asks for it without having an address of its own (@probe), or a member may do. @own is the MAC of the
- * interface: of two strangers who ask at once before their first use, the lower MAC goes ahead. */
+/* Reports that @mac sent a request for the VIP, which may be a peer's probe. @is_probe is true if the request
+ * has no sender IP address. @local_mac is the MAC address of the receiving interface: if this node and an
+ * unknown host probe at the same time before first use, the lower MAC address wins. */
 void duty_asked(struct duty *d, size_t vip, const uint8_t mac[static 6], bool probe,
         const uint8_t own[static 6], uint64_t now_ms);
 
-void duty_tick(struct duty *d, uint64_t now_ms); /* does what is due: all decisions are made here */
-uint64_t duty_deadline(const struct duty *d); /* UINT64_MAX: never */
+/* Does all work that is due. All decisions are made in this function. */
+void duty_tick(struct duty *d, uint64_t now_ms);
+/* Returns when failover_tick() must be called next, or UINT64_MAX. */
+uint64_t duty_deadline(const struct duty *d);
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
-/* Whether to answer what somebody at @mac asks about it. Not to whom it is handed over: that one would wait for our silence. */
+/* True if this node should reply to a request for the VIP from @mac. During a handover the successor gets no
+ * reply, because the successor waits for this node to stop replying. */
 bool duty_replies(const struct duty *d, size_t vip, const uint8_t mac[static 6]);
 enum duty_state duty_state(const struct duty *d, size_t vip);
-/* This node is to answer for it, and who claims it at @mac now is no member. Of MetalLB's not all MACs are known: while one of them
- * lives, or where no ring tells, that is so only of who still claims it when all have heard whose it is. */
+/* True if this node is active for the VIP and @mac, which claims the VIP, belongs to a foreign host. Not all
+ * MAC addresses of legacy speakers are known. While a legacy speaker is alive, or if memberlist is disabled,
+ * @mac therefore counts as foreign only if it still claims the VIP after all speakers have had time to learn
+ * the new owner. */
 bool duty_is_strangers(const struct duty *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
-/* Owners to watch closely, and those believed dead. True: other names than at the last call, at most @max. */
+/* Stores in @names up to @max peers to ping at a high rate: owners that this node would succeed, and peers
+ * that are considered dead. Returns true if the list has changed since the last call. */
 bool duty_watch(struct duty *d, const char **names, size_t max, size_t *ret_n);
-/* Who would have what this node answers for if it had not: to be told first when it gives something away. At most @max are
- * written; returns how many. */
+/* Stores in @names up to @max nodes that would take over the VIPs this node answers for, and returns their
+ * number. These nodes should be informed first when this node gives up a VIP. */
 size_t duty_heirs(struct duty *d, const char **names, size_t max);
-/* A living member that goes on answering for what should be ours: the two know different things of the ring, and are to compare
- * them. NULL: none, or it was given a moment ago. Valid until the next input. */
+/* Returns an alive peer that keeps answering for a VIP which this node should own. The two nodes disagree
+ * about the membership and should exchange their memberlist state. Returns NULL if there is no such peer, or
+ * if the peer was returned recently. The name is valid until the next input call. */
 const char *duty_disputed(struct duty *d);
 struct duty_flags {
         bool withhold, leaving, out;
 };
-/* For the meta; true: other than at the last call. Leaving it is also before its first set: what it does not know of it
- * cannot announce. */
+/* Returns in @ret the flags to advertise in this node's metadata. Returns true if the flags have changed
+ * since the last call. `leaving` is also set before the first desired set arrives, because the node cannot
+ * announce VIPs that it does not know. */
 bool duty_flags(struct duty *d, struct duty_flags *ret);
-bool duty_idle(const struct duty *d); /* it answers for nothing */
-/* Another node announces it and is well, and this one is next in line, so that it is the one to ask the LAN now and then
- * whether that is so. *ret_owner: whose it is, valid until the next input. */
+bool duty_idle(const struct duty *d); /* True if this node answers for no VIP. */
+/* True if this node should run the self-test for the VIP: a healthy peer announces the VIP and this node is
+ * the next candidate. Sets *ret_owner to the owner's name, which is valid until the next input call. */
 bool duty_is_witness(const struct duty *d, size_t vip, const char **ret_owner);
-/* An interface of the address's owner has it, or may have it: the MACs of MetalLB's members are not known. */
+/* True if @mac belongs to the VIP's owner, or may belong to the owner. The MAC addresses of legacy speakers
+ * are not reliably known. */
 bool duty_is_owners(const struct duty *d, size_t vip, const uint8_t mac[static 6]);
-uint64_t duty_withheld_until(const struct duty *d); /* monotonic milliseconds; 0: it withholds nothing */
+/* Returns the monotonic time at which the failback delay ends, or 0 if no delay is running. */
+uint64_t duty_withheld_until(const struct duty *d);
 
-struct duty_held { /* an address that would be ours, but somebody answers for it */
+struct duty_held { /* A VIP that this node would own, but for which another host answers. */
         struct ip ip;
-        const char *node; /* whose it is; NULL: a stranger's, or unknown. Valid until the next input */
+        /* The owner; NULL for a foreign host or an unknown owner. Valid until the next input call. */
+        const char *node;
         uint8_t mac[6];
         bool stranger;
         uint64_t since_ms;
 };
-/* At most @max of them; returns how many there are. Takes time by the size of the set. */
+/* Stores up to @max blocked VIPs in @v, and returns the total number of blocked VIPs. Takes time proportional
+ * to the size of the desired set. */
 size_t duty_held(const struct duty *d, struct duty_held *v, size_t max);
-bool duty_held_changed(struct duty *d); /* true: duty_held() may give something else than at the last call */
+/* True if the result of failover_get_blocked() may have changed since the last call to this function. */
+bool duty_held_changed(struct duty *d);

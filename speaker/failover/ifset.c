@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements ifset.h with a hash table. Each set is a single allocation. */
 #include "speaker/failover/ifset.h"
 
 #include <errno.h>
@@ -8,10 +9,10 @@
 #include "common/base/table.h"
 
 struct ifset {
-        UT_hash_handle hh; /* by the names with their terminators, one behind the other */
+        UT_hash_handle hh; /* Keyed by the concatenated names, including their terminators. */
         unsigned refs;
         size_t n;
-        const char *names[]; /* into the key, which follows them */
+        const char *names[]; /* Pointers into the key, which is stored after this array. */
 };
 
 static int by_text(const void *a, const void *b)
@@ -19,7 +20,7 @@ static int by_text(const void *a, const void *b)
         return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* A new set with one reference, not in any table. */
+/* Allocates a set that has one reference and is not in any table. */
 static struct ifset *ifset_make(const char *const *names, size_t n, size_t *ret_key_len)
 {
         size_t key_len = 0;

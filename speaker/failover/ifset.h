@@ -1,19 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* ifset - sets of interface names, each kept once however many addresses use it. Pure.
- * NULL stands for every interface. */
+/* ifset - interned sets of interface names. Each distinct set is stored once, however many VIPs use it. A
+ * NULL set means all interfaces. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
-struct ifset; /* counted; equal sets of one table are one pointer */
+struct ifset; /* Reference counted. Equal sets in the same table have the same pointer. */
 struct ifset_table {
         struct ifset *sets;
 };
 
-/* A reference to the set of @names, which are sorted in place. 0 or -ENOMEM. n 0: *ret is NULL. */
+/* Returns in *ret a reference to the set of @names, or NULL if @n is 0. Sorts @names in place. Returns 0 or
+ * -ENOMEM. */
 int ifset_get(struct ifset **ret, struct ifset_table *t, const char **names, size_t n) MUST_CHECK;
 struct ifset *ifset_ref(struct ifset *s);
-void ifset_unref(struct ifset_table *t, struct ifset *s); /* NULL is fine */
-void ifset_table_fini(struct ifset_table *t); /* frees every set, however many references it has */
+void ifset_unref(struct ifset_table *t, struct ifset *s); /* Accepts a NULL set. */
+/* Frees every set in the table, regardless of its reference count. */
+void ifset_table_fini(struct ifset_table *t);
 
-size_t ifset_count(const struct ifset *s); /* 0 for NULL */
-const char *const *ifset_names(const struct ifset *s); /* sorted, unique; NULL for NULL */
+size_t ifset_count(const struct ifset *s); /* Returns 0 for a NULL set. */
+/* Returns the names, sorted and without duplicates, or NULL for a NULL set. */
+const char *const *ifset_names(const struct ifset *s);

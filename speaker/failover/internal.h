@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* duty_int - what the files of duty share; nobody else includes it. Pure. */
+/* internal - types and functions shared by the files of the failover state machine (failover.h). No other
+ * code may include this header. Pure: no I/O, clock or logging. */
 #include "common/base/table.h"
 #include "speaker/failover/failover.h"
 

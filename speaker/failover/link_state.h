@@ -1,23 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* link_state - the state of one network interface, as the dataplane reports it to the control loop. Pure. */
+/* link_state - the state of one network interface, as the dataplane thread reports it to the control loop.
+ * Pure: no I/O, clock or logging. */
 #include "common/base/ip.h"
 
-enum voice { /* the worst first */
-        VOICE_NO_LINK, /* no such interface, or it is down */
+enum voice { /* Whether an interface can send announcements. Ordered from worst to best. */
+        VOICE_NO_LINK, /* The interface does not exist or is down. */
         VOICE_NO_CARRIER,
-        VOICE_NO_SOCKET, /* the packet socket that is needed cannot be had */
-        VOICE_UNKNOWN, /* the socket is on its way, or something is wrong for a moment: nothing new can be said */
+        VOICE_NO_SOCKET, /* A required packet socket cannot be opened. */
+        /* The socket is not open yet, or a failure is too recent to count. The last reported state stays
+         * valid. */
+        VOICE_UNKNOWN,
         VOICE_HEARD,
 };
 
-struct wire_link { /* one interface as the wire loop sees it; only those that are not excluded */
+struct wire_link { /* One interface as seen by the dataplane thread. Excluded interfaces are not reported. */
         char name[16];
         uint8_t mac[6];
         unsigned index;
-        bool up; /* with carrier, and the sockets that are needed there can be had */
-        bool in_vrf; /* only for addresses whose advertisement names it */
+        bool up; /* The interface has a carrier, and none of its required packet sockets has failed. */
+        /* The interface is in a VRF, and is used only for VIPs whose L2Advertisement names it. */
+        bool in_vrf;
         enum voice arp, ndp;
-        const struct ip_prefix *subnets; /* addresses' prefixes on it */
+        const struct ip_prefix *subnets; /* The subnets of the interface's own IP addresses. */
         size_t n_subnets;
 };

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. Reading counts first and then fills, so that everything lies in one block. */
+/* Encodes and decodes node metadata. The decoder makes one pass to count and a second pass to copy, so that
+ * the result fits in a single allocation. Pure: no I/O, clock or logging. */
 #include "speaker/failover/node_meta.h"
 
 #include <stdlib.h>
@@ -21,7 +22,7 @@ static size_t prefix_bytes(const struct ip_prefix *p)
         return (p->len + 7u) / 8;
 }
 
-/* Bytes of one link, or 0 when they do not fit into @room. */
+/* Encodes one link. Returns the number of bytes written, or 0 if the link does not fit in @room bytes. */
 static size_t put_link(uint8_t *out, size_t room, const struct meta_link *l)
 {
         size_t name = strlen(l->name), n = 0, need = 1 + 6 + 1 + name + 1, count_at;
@@ -117,7 +118,7 @@ static struct ip_prefix take_prefix(struct reader *r)
         return p;
 }
 
-/* One link; subnets go to @subnets when it is given, and are counted in either case. */
+/* Decodes one link. The subnets are always counted, and are also stored in @subnets unless that is NULL. */
 static struct meta_link take_link(struct reader *r, struct ip_prefix *subnets)
 {
         uint8_t flags = take_byte(r);

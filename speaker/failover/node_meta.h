@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* meta - what a speaker tells the others about its node in its memberlist meta (at most 512 bytes): that it is one of ours,
- * its interfaces with MAC, carrier and subnets, and whether it wants addresses just now. Pure.
+/* node_meta - the metadata (at most 512 bytes) that a speaker advertises about its node over memberlist. The
+ * metadata marks the speaker as native (metallb-c), lists its interfaces with MAC address, carrier and
+ * subnets, and states whether the node currently accepts VIPs. Pure: no I/O, clock or logging.
  *
- * A MetalLB speaker has no meta: nothing is known of its interfaces, and it counts as able. Reading never fails: what is
- * no meta of ours is nobody's. Layout: "mlbC", version 1, flags, number of links; a link: flags, MAC, length and bytes of
- * its name, number of subnets; a subnet: family (4 or 6), prefix length, the bytes of the prefix. Unknown flags are passed over. */
+ * MetalLB's Go speaker has no metadata, so its interfaces are unknown and it is assumed to reach every VIP.
+ * Decoding never rejects input: bytes that are not valid metadata are treated like absent metadata. Unknown
+ * flags are ignored.
+ *
+ * Encoding:
+ *   header   "mlbC", version 1, flags, number of links
+ *   link     flags, MAC address, name length, name, number of subnets
+ *   subnet   family (4 or 6), prefix length, prefix bytes */
 #include "common/base/ip.h"
 
 #define META_MAX 512
@@ -13,40 +19,47 @@
 struct meta_link {
         char name[16];
         uint8_t mac[6];
-        bool up; /* with carrier, and a socket can be had on it */
-        bool shaky; /* not up: it would be, but has failed a short while ago */
+        bool up; /* The link has a carrier, and its packet sockets can be opened. */
+        bool shaky; /* The link works again but failed recently, so `up` is still false (flap damping). */
         const struct ip_prefix *subnets;
         size_t n_subnets;
 };
 
 struct meta {
         bool ours;
-        bool withhold; /* it has just come (back): others keep what they announce */
-        bool leaving; /* it is about to end, or does not know yet what there is to announce */
-        bool out; /* by what the API has told it, it may announce nothing: it will not begin */
-        bool truncated; /* it has more interfaces with carrier than fit: nothing follows from one that is missing */
+        bool withhold; /* The node has just started or recovered, so other nodes keep their VIPs for now. */
+        bool leaving; /* The speaker is shutting down, or does not know yet which VIPs to announce. */
+        /* According to the API server, the node may not announce any VIP, so it will not take one over. */
+        bool out;
+        /* Not all links with a carrier fit in the metadata, so the absence of a link proves nothing. */
+        bool truncated;
         const struct meta_link *links;
         size_t n_links;
 };
 
-/* Writes at most META_MAX bytes; links that do not fit are left out, and truncated is set. Returns the length. */
+/* Encodes @m into at most NODE_META_MAX bytes and returns the length. Links that do not fit are omitted; if
+ * such a link has a carrier, the truncated flag is set. */
 size_t meta_put(uint8_t out[static META_MAX], const struct meta *m);
-/* One allocation, to be freed with free(); NULL: no memory. */
+/* Decodes metadata into a single allocation, which the caller frees with free(). Returns NULL only if
+ * allocation fails. */
 struct meta *meta_get(const uint8_t *bytes, size_t n) MUST_CHECK;
 
-bool meta_is_ours(const uint8_t *bytes, size_t n); /* by its first bytes */
-uint64_t meta_links_hash(const uint8_t *bytes, size_t n); /* another one when the links are others */
+bool meta_is_ours(const uint8_t *bytes, size_t n); /* True if the bytes start with metallb-c's header. */
+/* Returns a hash that changes when the encoded links change. */
+uint64_t meta_links_hash(const uint8_t *bytes, size_t n);
 
-/* Frames that the node sends on @interfaces (n 0: every one) reach @other: on both sides a link, up or shaky, is there in the
- * same subnet (RFC 4291 section 2.5.6: all links have that of fe80::). False where one of them tells no links. */
+/* True if frames that node @m sends on @interfaces (all interfaces if @n is 0) reach node @other. That
+ * requires an up or dampened link in the same subnet on both nodes. Link-local subnets do not count, because
+ * every link has fe80:: (RFC 4291 section 2.5.6). False if either node advertises no links. */
 bool meta_meets(const struct meta *m, const char *const *interfaces, size_t n, const struct meta *other);
 
-/* How well the node can announce @ip on @interfaces (n 0: every one). */
+/* How well a node can announce an IP address on a given list of interfaces, where an empty list means all
+ * interfaces. Ordered from worst to best. */
 enum meta_able {
-        META_UNABLE, /* none of them is there and up */
-        META_OFF_SUBNET, /* one is, but the address is in none of its subnets */
+        META_UNABLE, /* None of the interfaces exists and is up. */
+        META_OFF_SUBNET, /* An interface is up, but none that is up has a subnet containing the address. */
         META_ABLE,
 };
 enum meta_able meta_able(const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n);
-/* The same if shaky links are trusted: how well it would be heard. */
+/* Like node_meta_reachability(), but counts dampened links as up. */
 enum meta_able meta_heard(const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who is who: nodes by their names, and by the MACs from which they answer on our LANs. Pure. */
+/* The failover state machine's table of peers, indexed by node name and by the MAC addresses that the peers
+ * use on the local LANs. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Questions to the LAN, and what follows from answers and from silence. Pure.
+/* Sends the failover state machine's ARP and NDP probes, and handles replies, announcements and timeouts.
+ * Pure: no I/O, clock or logging.
  *
- * Before first use, in a hold and after a stall, an address asks for itself. Whether an owner is gone is asked once an owner:
- * a few of its addresses stand for all. */
+ * A VIP is probed individually before first use, while it is blocked, and after a stall. The liveness of an
+ * owner is checked once per owner, by probing a small sample of that owner's VIPs. */
 #include <string.h>
 
 #include "speaker/failover/internal.h"

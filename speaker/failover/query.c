@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What duty is asked: by the responder, the ring, and whoever reports. Pure. */
+/* Queries on the failover state, used by the responder, the membership module and status reporting. Pure: no
+ * I/O, clock or logging. */
 #include <string.h>
 
 #include "speaker/failover/internal.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Schedules the self-test's probes and evaluates the replies; see selftest.h. Pure: no I/O, clock or
+ * logging. */
 #include "speaker/failover/selftest.h"
 
 #include <errno.h>
@@ -9,34 +10,34 @@
 
 #define NEVER     UINT64_MAX
 #define ASKS      3
-#define GAP_MS    400 /* between questions, and for answers to the last one */
-#define STEP_MS   100 /* addresses are visited at most this often, several at a time where they are many */
-#define AGAIN_MS  3000 /* after the first wrong result */
-#define REPEAT_MS 15000 /* after further ones */
+#define GAP_MS    400 /* Interval between probes, and the time to wait for replies to the last probe. */
+#define STEP_MS   100 /* Minimum interval between steps. With many VIPs, each step starts several tests. */
+#define AGAIN_MS  3000 /* Delay before the test that confirms a first failure. */
+#define REPEAT_MS 15000 /* Delay between further tests of a failing VIP. */
 
-struct test { /* a question that was asked */
+struct test { /* One test in progress. */
         struct ip ip;
-        unsigned asked; /* 0: the place is free */
-        bool owner; /* heard */
+        unsigned asked; /* Number of probes sent; 0 if the slot is free. */
+        bool owner;
         bool other;
-        uint8_t mac[6]; /* of the other */
+        uint8_t mac[6]; /* MAC address of the other host that replied. */
         char link[16];
         char node[254];
         uint64_t next_ms;
 };
 
-struct fault { /* a wrong result */
+struct fault { /* One VIP whose last test failed. */
         struct selftest_wrong w;
         bool used;
-        bool sure; /* a second test has said the same */
+        bool sure; /* A second test had the same result. */
         uint64_t next_ms;
 };
 
 struct selftest {
         struct selftest_conf conf;
-        const struct desired *set; /* NULL: none yet */
-        size_t at; /* the address to visit next */
-        uint64_t step_ms; /* when */
+        const struct desired *set; /* NULL until the first set arrives. */
+        size_t at; /* Index of the next VIP to test. */
+        uint64_t step_ms; /* Time of the next step. */
         struct test tests[SELFTEST_ACTIVE];
         struct fault faults[SELFTEST_WRONG];
         size_t n_tests, n_faults;
@@ -50,7 +51,7 @@ const char *selftest_result_name(enum selftest_result r)
         return results[r];
 }
 
-/* Position of the address if it is ours to ask for; SIZE_MAX: it is not. */
+/* Returns the index of @ip in the set if this node should test the VIP, otherwise SIZE_MAX. */
 static size_t find_mine(const struct selftest *t, const struct ip *ip, const char **ret_node)
 {
         const struct desired_vip *v = t->set ? desired_find(t->set, ip) : NULL;
@@ -59,7 +60,7 @@ static size_t find_mine(const struct selftest *t, const struct ip *ip, const cha
         return v && t->conf.mine(t->conf.ctx, vip, ret_node) ? vip : SIZE_MAX;
 }
 
-/* ---- results ---- */
+/* ---- test results ---- */
 
 static struct fault *fault_of(struct selftest *t, const struct ip *ip)
 {
@@ -125,7 +126,7 @@ static void conclude(struct selftest *t, struct test *q, uint64_t now_ms)
                 wrong(t, q, what, now_ms);
 }
 
-/* ---- questions ---- */
+/* ---- probing ---- */
 
 static void test_end(struct selftest *t, struct test *q)
 {
@@ -154,9 +155,9 @@ static void test_begin(struct selftest *t, const struct ip *ip, uint64_t now_ms)
                 if (q->asked > 0)
                         continue;
                 if (t->conf.ask(t->conf.ctx, vip) == 0)
-                        return; /* no socket now */
+                        return; /* No socket is available right now. */
                 *q = (struct test){ .ip = *ip, .asked = 1, .next_ms = now_ms + GAP_MS };
-                (void)snprintf(q->node, sizeof(q->node), "%s", node); /* a Node's name is not longer */
+                (void)snprintf(q->node, sizeof(q->node), "%s", node); /* Any valid Node name fits. */
                 t->n_tests++;
                 return;
         }
@@ -167,7 +168,7 @@ static void test_go_on(struct selftest *t, struct test *q, uint64_t now_ms)
         const char *node = NULL;
         size_t vip = find_mine(t, &q->ip, &node);
 
-        if (vip == SIZE_MAX || strcmp(node, q->node) != 0) { /* it has moved meanwhile */
+        if (vip == SIZE_MAX || strcmp(node, q->node) != 0) { /* The VIP has moved during the test. */
                 test_end(t, q);
         } else if (!q->owner && q->asked < ASKS) {
                 (void)t->conf.ask(t->conf.ctx, vip);
@@ -189,14 +190,14 @@ void selftest_heard(
                         continue;
                 q->owner |= owner;
                 if (owner || (q->other && memcmp(q->mac, mac, sizeof(q->mac)) < 0))
-                        continue; /* of several others always the same one is told of */
+                        continue; /* If several other hosts reply, always report the lowest MAC address. */
                 q->other = true;
                 memcpy(q->mac, mac, sizeof(q->mac));
-                (void)snprintf(q->link, sizeof(q->link), "%s", link); /* as long as a name can be */
+                (void)snprintf(q->link, sizeof(q->link), "%s", link); /* Any valid interface name fits. */
         }
 }
 
-/* ---- time ---- */
+/* ---- scheduling ---- */
 
 static uint64_t pause_ms(const struct selftest *t)
 {
@@ -225,7 +226,8 @@ static void look_again(struct selftest *t, struct fault *f, uint64_t now_ms)
         if (!f->used || now_ms < f->next_ms)
                 return;
         if (find_mine(t, &f->w.ip, &node) == SIZE_MAX || strcmp(node, f->w.node) != 0) {
-                fault_drop(t, f); /* gone, or another's, or another node's to ask for */
+                /* The VIP was removed, has a new owner, or is now tested by another node. */
+                fault_drop(t, f);
                 return;
         }
         f->next_ms = now_ms + REPEAT_MS;
@@ -258,7 +260,7 @@ uint64_t selftest_deadline(const struct selftest *t)
         return due;
 }
 
-/* ---- life ---- */
+/* ---- setup, teardown and accessors ---- */
 
 int selftest_new(struct selftest **ret, const struct selftest_conf *conf)
 {
@@ -289,7 +291,8 @@ void selftest_set(struct selftest *t, const struct desired *set, uint64_t now_ms
         if (set->n == 0)
                 return;
         next = now_ms + rng_jitter(t->conf.rng, pause_ms(t), 25);
-        if (t->step_ms == NEVER || t->step_ms > next) /* sets that come often do not put it off */
+        /* Never postpone the next step, or frequent sets would prevent testing. */
+        if (t->step_ms == NEVER || t->step_ms > next)
                 t->step_ms = next;
 }
 

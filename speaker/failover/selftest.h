@@ -1,60 +1,69 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* selftest - does the LAN say the same as we do? For each announced address one node that does not announce it asks now and
- * then, as a client would: exactly the owner must answer. Pure: when to ask, and what follows from what is heard.
+/* selftest - verifies that the LAN agrees with the speakers about who owns each VIP. For each announced VIP,
+ * one node other than the owner periodically sends a probe, as a client would. The owner, and no other host,
+ * must reply. Pure: only schedules the probes and evaluates the replies.
  *
- * Addresses are visited one after the other, all of them in about every_ms, at most SELFTEST_PER_S a second. A question is
- * repeated twice when nobody answers. What is wrong counts when a second test, a few seconds later, says the same of
- * the same owner; such an address is asked for more often until all is well. All times are monotonic milliseconds. */
+ * The VIPs are tested in turn, all within about interval_ms, at no more than SELFTEST_PER_S per second. An
+ * unanswered probe is repeated twice. A failure is reported only when a second test, a few seconds later, has
+ * the same result for the same owner. A failing VIP is tested more often until it passes. All times are
+ * monotonic milliseconds. */
 #include "common/base/rng.h"
 #include "speaker/failover/desired.h"
 
-#define SELFTEST_PER_S  50
-#define SELFTEST_WRONG  64 /* addresses that are wrong and remembered; more are only counted */
-#define SELFTEST_ACTIVE 64 /* questions that wait for an answer */
+#define SELFTEST_PER_S 50
+/* Maximum number of failing VIPs that are tracked. Further failures are only counted. */
+#define SELFTEST_WRONG  64
+#define SELFTEST_ACTIVE 64 /* Maximum number of tests that await a reply. */
 
 struct selftest;
 
 enum selftest_result {
         SELFTEST_OK,
-        SELFTEST_SILENT, /* nobody answered */
-        SELFTEST_OTHER, /* only somebody else did */
-        SELFTEST_MORE, /* somebody else did, too */
+        SELFTEST_SILENT, /* No host replied. */
+        SELFTEST_OTHER, /* Only a host other than the owner replied. */
+        SELFTEST_MORE, /* Both the owner and another host replied. */
         SELFTEST_RESULTS
 };
-const char *selftest_result_name(enum selftest_result r); /* static, one word */
+const char *selftest_result_name(enum selftest_result r); /* Returns a static one-word name. */
 
-struct selftest_conf { /* copied */
-        uint32_t every_ms; /* at least 1000 */
-        struct rng *rng; /* borrowed */
-        /* It is this node's to ask for the address now; whose it is (valid until the next call). @vip is a position in the set. */
+struct selftest_conf { /* Copied by selftest_new(). */
+        uint32_t every_ms; /* Time in which all VIPs are tested once; at least 1000. */
+        struct rng *rng; /* Borrowed. */
+        /* Returns true if this node should test the VIP now, and sets *ret_node to the owner's name (valid
+         * until the next call). @vip is an index into the desired set. */
         bool (*mine)(void *ctx, size_t vip, const char **ret_node);
-        unsigned (*ask)(void *ctx, size_t vip); /* the number of frames sent */
-        void (*result)(void *ctx, enum selftest_result r); /* of one test, for counting */
+        unsigned (*ask)(void *ctx, size_t vip); /* Sends a probe. Returns the number of frames sent. */
+        /* Receives the result of each test, for metrics. */
+        void (*result)(void *ctx, enum selftest_result r);
         void *ctx;
 };
 
 struct selftest_wrong {
         struct ip ip;
-        enum selftest_result what; /* not SELFTEST_OK */
-        uint8_t mac[6]; /* who answered; zero for SELFTEST_SILENT */
-        char link[16]; /* ... and where it was heard */
-        char node[254]; /* whose the address is */
+        enum selftest_result what; /* Never SELFTEST_OK. */
+        uint8_t mac[6]; /* The other host that replied; all zero for SELFTEST_NO_REPLY. */
+        char link[16]; /* The interface on which that reply arrived. */
+        char node[254]; /* The VIP's owner. */
         uint64_t since_ms;
 };
 
-int selftest_new(
-        struct selftest **ret, const struct selftest_conf *conf) MUST_CHECK; /* 0, -EINVAL, -ENOMEM */
+/* Returns 0, -EINVAL or -ENOMEM. */
+int selftest_new(struct selftest **ret, const struct selftest_conf *conf) MUST_CHECK;
 struct selftest *selftest_free(struct selftest *t);
 DEFINE_CLEANUP(struct selftest, selftest_free);
 
-void selftest_set(struct selftest *t, const struct desired *set, uint64_t now_ms); /* borrowed */
-/* Somebody says that it has the address; @owner: it may be whose it is. */
+void selftest_set(struct selftest *t, const struct desired *set, uint64_t now_ms); /* @set is borrowed. */
+/* Reports that @mac claims @ip on interface @link. @from_owner is true if @mac may belong to the VIP's
+ * owner. */
 void selftest_heard(
         struct selftest *t, const struct ip *ip, const uint8_t mac[static 6], const char *link, bool owner);
 void selftest_tick(struct selftest *t, uint64_t now_ms);
-uint64_t selftest_deadline(const struct selftest *t); /* UINT64_MAX: never */
+/* Returns when selftest_tick() must be called next, or UINT64_MAX. */
+uint64_t selftest_deadline(const struct selftest *t);
 
-bool selftest_changed(struct selftest *t); /* selftest_wrong() gives something else than at the last call */
-/* What is wrong now: SELFTEST_WRONG at most. Returns how many. */
+/* True if the result of selftest_get_failures() has changed since the last call to this function. */
+bool selftest_changed(struct selftest *t);
+/* Stores the confirmed failures in @v, which must have room for SELFTEST_FAILURES_MAX, and returns their
+ * number. */
 size_t selftest_wrong(const struct selftest *t, struct selftest_wrong *v);
