@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The timers, start and end. What fails for want of memory is tried again a second later. */
+/* The engine's timers, startup and shutdown. An operation that fails for lack of memory is retried one second
+ * later. */
 #include "speaker/dataplane/engine.h"
 
 #include <errno.h>
@@ -10,12 +11,14 @@
 #include "speaker/dataplane/internal.h"
 #include "speaker/net/eth.h"
 
-#define AGAIN_MS   1000
-#define SLOW_MS    10000
-#define WARN_MS    60000 /* the same reason is not reported twice in this time */
-#define STALL_MS   250 /* others take over after about as long ... */
-#define STALL_API  3000 /* ... or much later, where only the API tells them who lives */
-#define PUMP_BATCH 32 /* announcements before the sockets get their turn */
+#define AGAIN_MS 1000
+#define SLOW_MS  10000
+#define WARN_MS  60000 /* A warning with the same reason is not repeated within this time. */
+#define STALL_MS 250 /* Stall threshold with memberlist: other nodes take over after about this long. */
+/* Stall threshold without memberlist, where other nodes learn of a failure much later, from the API
+ * server. */
+#define STALL_API  3000
+#define PUMP_BATCH 32 /* Number of announcements sent before the loop polls the sockets again. */
 
 const enum ip_family engine_families[FAMILIES] = { IP_V4, IP_V6 };
 
@@ -25,7 +28,7 @@ static void on_chores(uv_timer_t *t);
 void engine_again(struct engine *e)
 {
         e->sync_again = true;
-        if (!uv_is_active((uv_handle_t *)&e->chores)) /* starting fails only for a closing handle */
+        if (!uv_is_active((uv_handle_t *)&e->chores)) /* Starting a timer fails only for a closing handle. */
                 (void)uv_timer_start(&e->chores, on_chores, AGAIN_MS, 0);
 }
 
@@ -36,14 +39,14 @@ void engine_soon(struct engine *e)
 
 void engine_warn(struct engine *e, const char *words)
 {
-        const char *reason = strchr(words, ':'); /* without the interface's name */
+        const char *reason = strchr(words, ':'); /* Skip the interface name at the start of the message. */
         uint64_t now = uv_now(e->loop);
 
         reason = reason ? reason : words;
         if (e->warned && strcmp(e->warned, reason) == 0 && now - e->warned_ms < WARN_MS)
                 return;
         free(e->warned);
-        e->warned = strdup(reason); /* NULL: the reason may be said once more than needed */
+        e->warned = strdup(reason); /* If the copy fails, the warning may be repeated once too often. */
         e->warned_ms = now;
         e->conf.on_warning(e->conf.ctx, words);
 }
@@ -108,16 +111,16 @@ static void on_slow(uv_timer_t *t)
                 e->groups_dirty = true;
                 ports_groups(e);
         }
-        if (e->dropped ||
-                (!e->wide &&
-                        e->n_asked >
-                                e->n_owned)) { /* questions for what was given away are nothing to us any more */
+        if (e->dropped || (!e->wide && e->n_asked > e->n_owned)) {
+                /* Rebuild the filters, so that they stop passing requests for VIPs that were removed or
+                 * handed over. */
                 engine_filters(e);
                 ports_filters(e);
         }
 }
 
-/* uv_now() is set when the loop wakes and when its timers run; what has passed since then was spent in callbacks. */
+/* Records how long the loop has been busy. libuv updates uv_now() when the loop wakes up and when timers run,
+ * so any time since then was spent in callbacks. */
 static void note_stall(struct engine *e)
 {
         uint64_t now = uv_hrtime() / 1000000;
@@ -221,7 +224,8 @@ static void on_undone(void *ctx)
         (void)ctx;
 }
 
-/* The caller runs the loop to its end, as it must after any failure. */
+/* Closes a partly started engine and returns @code. As after any failure of engine_new(), the caller then
+ * runs the loop until it has no handles left. */
 static int undo(struct engine *e, int code)
 {
         engine_close(e, on_undone, NULL);
@@ -246,16 +250,16 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
         r = links_new(&e->links, loop, on_links_changed, e, err);
         if (r < 0)
                 return r;
-        (void)uv_timer_init(loop, &e->pump); /* these cannot fail */
+        (void)uv_timer_init(loop, &e->pump); /* These initializations cannot fail. */
         (void)uv_timer_init(loop, &e->chores);
         (void)uv_timer_init(loop, &e->slow);
         (void)uv_timer_init(loop, &e->duties);
         (void)uv_timer_init(loop, &e->tests);
         (void)uv_prepare_init(loop, &e->prepare);
         (void)uv_check_init(loop, &e->check);
-        e->n_open = 9; /* with the links and the groups */
-        (void)uv_timer_start(
-                &e->slow, on_slow, SLOW_MS, SLOW_MS); /* starting fails only for a closing handle */
+        e->n_open = 9; /* The seven handles above, the link monitor and the multicast groups. */
+        /* Starting a handle fails only if the handle is closing. */
+        (void)uv_timer_start(&e->slow, on_slow, SLOW_MS, SLOW_MS);
         (void)uv_prepare_start(&e->prepare, on_prepare);
         (void)uv_check_start(&e->check, on_check);
         duties_soon(e);

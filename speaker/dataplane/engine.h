@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* engine - everything that the wire thread does, on one loop and without threads of its own: it joins links, packet
- * sockets, the announced set, the schedule and the counters. wire.h puts it on a thread. All calls and callbacks are on
- * the loop given to engine_new().
+/* engine - all the work of the dataplane thread, on one libuv loop. The engine connects the link table, the
+ * packet sockets, the desired set, the announcement schedule and the metrics. It creates no thread itself;
+ * thread.h runs it on one. All calls and callbacks happen on the loop passed to engine_new().
  *
- * A port is an interface that can speak and may: up, Ethernet, broadcast-capable, not excluded, and not enslaved to
- * a bridge or bond. A member of a VRF is used only for addresses whose advertisement names it. A port has a packet
- * socket for a family while an owned address of that family is allowed on it.
+ * The engine uses an interface if that interface is up, is Ethernet, supports broadcast, is not excluded, and
+ * is not enslaved to a bridge or bond. An interface in a VRF is used only for VIPs whose L2Advertisement
+ * names it. An interface has a packet socket for an address family while the desired set allows a VIP of that
+ * family on the interface.
  *
- * Who answers, where several ports hang on one LAN (see segment.h): of those that are allowed and running, the one with
- * an own subnet that holds the address, then the one with the lowest interface index. */
+ * If several interfaces are on the same LAN (see net/segment.h), only one of them replies. Among the allowed
+ * and running interfaces, the engine prefers an interface whose subnet contains the VIP, and then the lowest
+ * interface index. */
 #include <uv.h>
 
 #include "common/base/err.h"
@@ -20,49 +22,61 @@
 
 struct engine;
 
-struct engine_conf { /* copied */
-        uint32_t refresh_ms, max_frames_s, max_sender_s; /* see wire.h; no defaults here */
-        struct metrics *reg; /* may be NULL */
-        struct exclude *exclude; /* taken on success; NULL: nothing is excluded */
-        void (*on_links)(void *ctx); /* engine_links() gives something else now */
+struct engine_conf { /* Copied by engine_new(). */
+        /* See dataplane_conf in thread.h. The engine applies no defaults. */
+        uint32_t refresh_ms, max_frames_s, max_sender_s;
+        struct metrics *reg; /* May be NULL. */
+        /* Interfaces to exclude; NULL excludes none. The engine takes ownership if engine_new() succeeds. */
+        struct exclude *exclude;
+        void (*on_links)(void *ctx); /* Called when the result of engine_get_links() has changed. */
         void (*on_asked)(void *ctx, const struct wire_asked *v, size_t n);
         void (*on_duty)(void *ctx, const struct duty_event *ev);
-        const char *node; /* own name in lines; NULL: there are none */
+        /* This node's name in candidate lists. May be NULL if no candidate lists are used. */
+        const char *node;
         enum duty_policy policy;
-        unsigned probes; /* before first use; 0: none */
-        uint32_t probe_gap_ms, failback_ms, return_ms; /* see duty_conf */
-        uint32_t selftest_ms; /* 0: off */
+        unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
+        uint32_t probe_gap_ms, failback_ms, return_ms; /* See failover_conf. */
+        uint32_t selftest_ms; /* Self-test interval; 0 disables the self-test. */
         bool require_subnet;
-        const struct gossip_conf *gossip; /* NULL: no ring. Copied */
-        void (*on_members)(void *ctx); /* engine_members() gives something else now */
-        void (*on_self)(void *ctx); /* engine_self() gives something else now */
-        void (*on_left)(void *ctx); /* what engine_leave() began is done */
+        /* Memberlist settings, which are copied; NULL disables memberlist. */
+        const struct gossip_conf *gossip;
+        void (*on_members)(void *ctx); /* Called when the result of engine_get_members() has changed. */
+        void (*on_self)(void *ctx); /* Called when the result of engine_get_node_status() has changed. */
+        void (*on_left)(void *ctx); /* Called when the handover started by engine_leave() has finished. */
         void (*on_warning)(void *ctx, const char *words);
         void *ctx;
 };
 
-/* A copy of the ports, in one block of memory. */
+/* A snapshot of the interfaces in use, in a single allocation. */
 struct engine_view {
         size_t n;
-        size_t n_all; /* with the links behind them that only lend their MACs, see linktab_lends_mac() */
+        /* n plus the number of bond members appended to v, which are listed only for their MAC addresses; see
+         * linktab_lends_mac(). */
+        size_t n_all;
         struct wire_link *v;
 };
 
-/* Never calls back synchronously. 0 or a negative code with words; the loop must then run to its end. */
+/* Never invokes a callback synchronously. Returns 0, or a negative error code with a message in @e. After a
+ * failure the caller must run the loop until it has no handles left. */
 int engine_new(
         struct engine **ret, uv_loop_t *loop, const struct engine_conf *conf, struct err *e) MUST_CHECK;
 void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx);
 
-void engine_desired(struct engine *e, struct desired *d); /* takes @d; the first one is whole */
-/* The ring; without one they do nothing. */
-void engine_begin(struct engine *e); /* see wire_begin() */
+/* Takes ownership of @d. The first set must be a full set. */
+void engine_desired(struct engine *e, struct desired *d);
+/* Memberlist operations. The following three functions do nothing if memberlist is disabled. */
+void engine_begin(struct engine *e); /* See dataplane_join(). */
 void engine_peers(struct engine *e, const struct ip *peers, size_t n);
 void engine_keys(struct engine *e, const struct keyring *keys);
-void engine_leave(struct engine *e); /* hands everything over, then on_left */
-/* One block, to be freed with free(); NULL: no memory, or no ring. */
+void engine_leave(struct engine *e); /* Hands all VIPs over to other nodes, then calls on_left. */
+/* Returns the members in a single allocation, which the caller frees with free(). Returns NULL if allocation
+ * fails or memberlist is disabled. */
 struct wire_member *engine_members(const struct engine *e, size_t *ret_n) MUST_CHECK;
-/* The same. */
+/* Returns this node's status in a single allocation, which the caller frees with free(). Returns NULL if
+ * allocation fails. */
 struct wire_self *engine_self(const struct engine *e) MUST_CHECK;
-void engine_exclude(struct engine *e, struct exclude *x); /* takes @x; NULL: nothing is excluded */
-/* NULL: no memory. The caller frees with free(). */
+/* Takes ownership of @x. NULL excludes no interface. */
+void engine_exclude(struct engine *e, struct exclude *x);
+/* Returns a snapshot of the interfaces, which the caller frees with free(). Returns NULL if allocation
+ * fails. */
 struct engine_view *engine_links(const struct engine *e) MUST_CHECK;

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which of the set's addresses are ours to answer for: what duty.h decides, carried out on the ports.
+/* Connects the failover state machine (failover/failover.h) to the interfaces and to memberlist: sends its
+ * probes, passes it received frames, and applies its decisions.
  *
- * Questions to the LAN. IPv4: ARP probes, without a sender address, so that nobody's cache changes by them (RFC 5227 section
- * 2.1.1). IPv6: duplicate address probes (RFC 4862 section 5.4.2), which say that we are about to take it, and where the
- * interface has a link-local address a solicitation as for any neighbour, since MetalLB answers to that alone.
- * Asking waits a moment for packet sockets that are still being opened: nobody is heard through those. */
+ * IPv4 probes are ARP probes, which have no sender address and so change no host's ARP cache (RFC 5227
+ * section 2.1.1). IPv6 probes are duplicate address detection (DAD) probes (RFC 4862 section 5.4.2), which
+ * signal that this node is about to use the address. If the interface has a link-local address, an ordinary
+ * neighbor solicitation is sent too, because MetalLB answers only those.
+ *
+ * Probing is briefly postponed while packet sockets are being opened, because replies on those interfaces
+ * would be missed. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,8 +19,8 @@
 #include "speaker/net/ndp.h"
 
 #define OPENING_MS 1000
-#define LEAVE_MS   1200 /* handing over has a second */
-#define HELD_MAX   256 /* told of at most */
+#define LEAVE_MS   1200 /* Slightly longer than the one second allowed for a handover. */
+#define HELD_MAX   256 /* Maximum number of blocked VIPs in a status report. */
 
 static void build_arp(
         uint8_t out[static ARP_FRAME_LEN], const struct ip *ip, const struct port *p, const uint8_t *mac)
@@ -39,10 +43,11 @@ static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, 
         struct ndp_msg m = { .type = NDP_SOLICIT, .has_lladdr = from != NULL };
         struct ip group = ndp_group(ip);
 
+        /* Multicast MAC address, as in RFC 2464 section 7. */
         memcpy(m.eth_dst,
                 mac ? mac
                     : (const uint8_t[]){ 0x33, 0x33, group.b[12], group.b[13], group.b[14], group.b[15] },
-                sizeof(m.eth_dst)); /* RFC 2464 section 7 */
+                sizeof(m.eth_dst));
         memcpy(m.eth_src, p->mac, sizeof(m.eth_src));
         memcpy(m.dst, group.b, sizeof(m.dst));
         memcpy(m.target, ip->b, sizeof(m.target));
@@ -79,8 +84,9 @@ static unsigned probe_port(struct port *p, const struct ip *ip, const uint8_t *m
         return sent;
 }
 
-/* Whether it matters for the address what is heard on this port. Where one of its ports is on the address's subnet, that LAN
- * is where clients ask: a node that is cut off there may still answer on another, a network for management, say. */
+/* True if frames on interface @p are relevant to the VIP. If any allowed interface is on the VIP's subnet,
+ * only such interfaces are relevant, because clients send their requests there. A node that is cut off from
+ * that LAN may still answer on another LAN, such as a management network. */
 static bool matters(const struct engine *e, const struct desired_vip *v, const struct port *p)
 {
         if (link_subnet_has(p->link, &v->ip))
@@ -117,9 +123,10 @@ static bool is_opening(const struct engine *e)
         return false;
 }
 
-/* ---- what duty wants ---- */
+/* ---- callbacks from the failover state machine ---- */
 
-/* The schedule is told at once, so that one address costs the same whatever the number of others. */
+/* Adds a VIP to the announcement schedule. Doing so immediately keeps the cost for one VIP independent of the
+ * number of VIPs. */
 static void owned(struct engine *e, size_t vip)
 {
         const struct ip *ip = &e->desired->vips[vip].ip;
@@ -143,7 +150,8 @@ static void on_own(void *ctx, size_t vip, bool answers)
         e->owned_changed = true;
         if (answers && !v->asked)
                 engine_let_through(e, vip);
-        /* It may come from further behind in its line. */
+        /* A VIP for which this node is not among the top two candidates has not joined its multicast group in
+         * advance. */
         e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !v->near;
         if (answers)
                 owned(e, vip);
@@ -168,7 +176,7 @@ static unsigned on_ask(void *ctx, size_t vip, const uint8_t *mac)
         return duties_probe(e, &e->desired->vips[vip], mac, true);
 }
 
-/* Verdicts on addresses that were handed over with the wish to ask first. */
+/* Reports the probe result for a VIP that was published with probe_first. */
 static void tell_asked(struct engine *e, const struct duty_event *ev)
 {
         const struct desired_vip *v = desired_find(e->desired, &ev->ip);
@@ -176,7 +184,8 @@ static void tell_asked(struct engine *e, const struct duty_event *ev)
 
         if (!v || !v->ask || !e->conf.on_asked || ev->type == DUTY_LOST || ev->type == DUTY_PASSED)
                 return;
-        if (ev->type != DUTY_TAKEN && duty_answers(ev->state)) /* it goes on */
+        /* This node keeps answering, so the result has not changed. */
+        if (ev->type != DUTY_TAKEN && duty_answers(ev->state))
                 return;
         memcpy(asked.mac, ev->mac, sizeof(asked.mac));
         e->conf.on_asked(e->conf.ctx, &asked, 1);
@@ -194,7 +203,7 @@ static void on_event(void *ctx, const struct duty_event *ev)
                 e->conf.on_duty(e->conf.ctx, &told);
 }
 
-/* What is to be done once for all that changed together. */
+/* Does the work that is needed only once for a whole batch of ownership changes. */
 static void owned_sync(struct engine *e)
 {
         bool unsaid = e->owned_unsaid;
@@ -206,7 +215,7 @@ static void owned_sync(struct engine *e)
         e->owned_changed = e->owned_unsaid = false;
         for (size_t i = 0; i < e->desired->n && unsaid; i++)
                 if (e->vips[i].own)
-                        owned(e, i); /* the schedule keeps those it knows */
+                        owned(e, i); /* VIPs that are already scheduled are unaffected. */
         if (e->owned_unsaid) {
                 e->owned_changed = true;
                 engine_again(e);
@@ -223,7 +232,8 @@ static void arm(struct engine *e)
         timer_at(&e->duties, on_duties, MIN(duty_deadline(e->duty), uv_now(e->loop) + e->stall_ms * 2 / 5));
 }
 
-/* Nobody may want some of it; then the end comes a little after the time for handing over. */
+/* Calls on_left once this node has left the cluster and handed over all VIPs. If no node takes some VIP,
+ * on_left is called shortly after the handover time has run out. */
 static void check_left(struct engine *e)
 {
         if (!e->leaving || !e->ring_left)
@@ -276,7 +286,7 @@ void duties_soon(struct engine *e)
         timer_soon(&e->duties, on_duties);
 }
 
-/* ---- what duty is told ---- */
+/* ---- inputs to the failover state machine ---- */
 
 int duties_new(struct engine *e)
 {
@@ -305,7 +315,8 @@ int duties_desired(struct engine *e, const struct desired *d)
         int r = duty_desired(e->duty, d, uv_now(e->loop));
 
         if (r == 0)
-                engine_begin(e); /* also with the set that was kept from before the start */
+                /* Join with any first set, including a warm start set from the state file. */
+                engine_begin(e);
         return r;
 }
 
@@ -360,7 +371,7 @@ uint64_t duties_clock(void)
 {
         struct timespec t = { .tv_sec = 0 };
 
-        (void)clock_gettime(CLOCK_BOOTTIME, &t); /* every Linux has it */
+        (void)clock_gettime(CLOCK_BOOTTIME, &t); /* Supported by every Linux kernel. */
         return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
@@ -374,14 +385,16 @@ bool duties_stood_still(struct engine *e)
         e->woke_ms = uv_now(e->loop);
         duty_stalled(e->duty, e->woke_ms);
         for (size_t i = 0; i < e->desired->n; i++)
-                if (e->vips[i].own) /* nobody else can have it, but a machine may wake up in another place */
+                /* No other node can own this VIP, but a resumed machine may be attached elsewhere in the
+                 * network. */
+                if (e->vips[i].own)
                         announce_restart(e->announce, &e->desired->vips[i].ip);
         duties_soon(e);
         engine_pump_soon(e);
         return true;
 }
 
-/* ---- the ring ---- */
+/* ---- memberlist ---- */
 
 static void on_told(void *ctx)
 {
@@ -512,7 +525,7 @@ struct wire_self *engine_self(const struct engine *e)
         if (e->selftest)
                 s->n_wrong = selftest_wrong(e->selftest, s->wrong);
         copy = (struct duty_held *)(s + 1);
-        names = (char *)(copy + n) + 1; /* behind the empty one */
+        names = (char *)(copy + n) + 1; /* The first byte is the empty string used for unknown nodes. */
         for (size_t i = 0; i < n; i++) {
                 copy[i] = held[i];
                 copy[i].node = (const char *)(copy + n);

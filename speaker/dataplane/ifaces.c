@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Ports: which interfaces may speak, their sockets, their places in the schedule and in multicast groups. Everything
- * is level-triggered: ports_sync() compares what should be with what is and closes the gap, whoever called it. */
+/* Manages the interfaces that the engine uses: their packet sockets, their entries in the announcement
+ * schedule, and their multicast group memberships. The logic is level-triggered: whatever the trigger,
+ * engine_sync_ifaces() compares the desired state with the actual state and corrects the difference. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,9 +11,10 @@
 #include "speaker/net/eth.h"
 #include "speaker/net/ndp.h"
 
-#define MTU_MIN 1280 /* RFC 8200 section 5: an interface below it has no IPv6, and no groups */
-#define NEWS_MS 1000 /* within that a change of interfaces has been told */
-#define FILTERS 8 /* programs put into the kernel in one go: each takes about 0.2 ms */
+/* An interface with a smaller MTU has no IPv6 and no multicast groups (RFC 8200 section 5). */
+#define MTU_MIN 1280
+#define NEWS_MS 1000 /* Netlink is expected to report an interface change within this time. */
+#define FILTERS 8 /* Number of BPF programs attached in one batch. Each takes about 0.2 ms. */
 
 struct port *engine_port(const struct engine *e, unsigned index)
 {
@@ -40,8 +42,8 @@ bool ports_are_many(const struct engine *e)
         return n > FILTERS;
 }
 
-/* Filters are put in a few at a time, so that hundreds of sockets do not hold up the answers; the next time those after them, so
- * that all get theirs however often it changes. */
+/* Attaches filters in small batches, so that hundreds of sockets do not delay replies. Each batch continues
+ * where the previous batch stopped, so that every socket is updated even if the filter changes constantly. */
 void ports_filters(struct engine *e)
 {
         size_t begun = e->filter_at, all = e->n_ports * FAMILIES;
@@ -64,7 +66,7 @@ void ports_filters(struct engine *e)
         }
 }
 
-/* Tells the schedule which ports there are. */
+/* Adds usable interfaces to the announcement schedule, and removes unusable interfaces. */
 void ports_announce(struct engine *e)
 {
         for (size_t i = 0; i < e->n_ports; i++) {
@@ -115,11 +117,13 @@ static void burst_shared(struct engine *e)
 
 void engine_segments_changed(struct engine *e)
 {
-        burst_shared(e); /* those that shared before, and those that do now */
+        /* Re-announce on interfaces that shared a LAN before, and on interfaces that share a LAN now. */
+        burst_shared(e);
         note_shared(e);
         burst_shared(e);
         ports_announce(e);
-        engine_pump_soon(e); /* not from here: we may be inside an announcement */
+        /* Deferred, because the caller may be in the middle of sending an announcement. */
+        engine_pump_soon(e);
 }
 
 static void copy_name(struct wire_link *w, const struct link *l)
@@ -136,7 +140,7 @@ static enum voice voice(const struct side *s)
         return s->failed ? VOICE_NO_SOCKET : side_speaks(s) ? VOICE_HEARD : VOICE_UNKNOWN;
 }
 
-/* Several addresses in one subnet tell it once. Returns how many there are. */
+/* Copies the distinct subnets of the link's addresses to @to, and returns their number. */
 static size_t put_subnets(struct ip_prefix *to, const struct link *l)
 {
         size_t n = 0;
@@ -173,7 +177,8 @@ static void put_port(struct wire_link *w, const struct port *p, struct ip_prefix
         *room += w->n_subnets;
 }
 
-/* Where others have room for some of the links alone, those of containers and virtual machines should be missing: they come last. */
+/* Interfaces that have only link-local addresses, typically those of containers and virtual machines, are
+ * listed last. They are then the first to be omitted when the node metadata cannot hold every link. */
 struct engine_view *engine_links(const struct engine *e)
 {
         const struct linktab *tab = links_table(e->links);
@@ -221,7 +226,7 @@ static bool view_equal(const struct engine_view *a, const struct engine_view *b)
         return true;
 }
 
-/* Says so when the ports look different from what was last reported. */
+/* Notifies memberlist and the on_links callback if the interfaces differ from the last report. */
 static void report(struct engine *e)
 {
         struct engine_view *now = engine_links(e);
@@ -262,7 +267,8 @@ static void on_state(void *ctx, bool open, const char *words)
         engine_pump(e);
 }
 
-/* Memory for rings is a budget: few sockets get room for a flood, hundreds of them little. */
+/* Returns the capture buffer size for a new socket. The total is limited: with few interfaces each socket
+ * gets enough room for a flood, and with hundreds each gets little. */
 static uint32_t ring_bytes(const struct engine *e)
 {
         return e->n_ports <= 8 ? 128 << 10 : e->n_ports <= 32 ? 64 << 10 : 16 << 10;
@@ -394,10 +400,11 @@ void ports_on_groups(void *ctx, size_t n_failed, int code)
 
         if (n_failed == 0 || e->groups_failed == 0)
                 e->groups_refused_ms = now;
-        e->groups_failed = n_failed; /* on_slow() tries again */
+        e->groups_failed = n_failed; /* The housekeeping timer retries the failed joins. */
         if (n_failed == 0 || e->closing)
                 return;
-        /* An interface that goes, or has no IPv6 any more: the news of it is on the way. */
+        /* Do not warn yet. The interface was probably removed or lost IPv6, and the netlink notification is
+         * still on its way. */
         if ((code == -ENODEV || code == -EINVAL) && now - e->groups_refused_ms < NEWS_MS)
                 return;
         (void)snprintf(words, sizeof(words), "IPv6 multicast groups that could not be joined: %zu (%s)",
@@ -434,7 +441,8 @@ void ports_groups(struct engine *e)
         groups_sync(e->groups, v, n);
 }
 
-/* Patterns are slow and a busy node has hundreds of interfaces that come and go, so a name is matched once. */
+/* True if the interface matches the exclusion list. The result is cached, because pattern matching is slow
+ * and a busy node has hundreds of interfaces that come and go. */
 static bool excluded(struct engine *e, const struct link *l)
 {
         struct known *k = &e->known[l->index % ARRAY_LEN(e->known)];
@@ -452,7 +460,7 @@ static bool usable(struct engine *e, const struct link *l)
         return link_speaks(l) && link_is_up(l) && (l->master == 0 || l->in_vrf) && !excluded(e, l);
 }
 
-/* The ports that should be, each marked as seen; those that should not go. */
+/* Creates an entry for each usable link in @tab, and removes all other entries. */
 static void match_ports(struct engine *e, const struct linktab *tab)
 {
         for (size_t i = 0; i < e->n_ports; i++)
@@ -487,7 +495,7 @@ void ports_sync(struct engine *e)
 {
         const struct linktab *tab = links_table(e->links);
 
-        if (!tab) /* the first dump is not through; it ends here again */
+        if (!tab) /* The first netlink dump is incomplete. Its completion calls this function again. */
                 return;
         e->sync_again = false;
         match_ports(e, tab);
@@ -500,7 +508,8 @@ void ports_sync(struct engine *e)
                 for (unsigned f = 0; f < FAMILIES; f++) {
                         struct side *s = &e->ports[i]->side[f];
 
-                        /* Without carrier nothing comes: the first socket waits for it, one that is there may stay. */
+                        /* No frames arrive without a carrier, so a new socket waits for the carrier. An
+                         * existing socket stays open. */
                         side_want(s, f, (s->responder || s->port->running) && wanted(e, s->port, f));
                 }
         }

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements membership.h: forwards memberlist events, publishes this node's metadata, damps flapping links,
+ * and looks up the MAC addresses of legacy speakers (MetalLB's Go speakers). */
 #include "speaker/dataplane/membership.h"
 
 #include <errno.h>
@@ -11,25 +13,31 @@
 #define WATCH_MS         100
 #define WATCH_TIMEOUT_MS 80
 #define WATCH_PER_S      200
-#define WATCH_MAX        1024 /* owners watched at a time */
-#define HEIRS_MAX        256 /* told at once of a change; the others hear of it with the next rounds */
-#define LEAVE_MS         1000
-#define HAND_OVER_MS     150 /* what is ours is handed over by then, or will not be before we leave */
-#define JOIN_MS          5000 /* decisions do not wait any longer for peers that do not answer */
-#define LINKS_MAX        64
-#define DAMP_MAX_MS      300000
-#define REST_MS          600000
-#define SUSPECTS_MS      500
-#define NEIGH_FIRST_MS   200 /* after one of MetalLB's came: it was spoken to by then */
-#define NEIGH_MS         5000
-#define NEIGH_SOON_MS    1000 /* while some are not known */
-#define NEIGH_MACS       4 /* of one member */
+#define WATCH_MAX        1024 /* Maximum number of owners that are pinged at a high rate. */
+/* Maximum number of successors that are told of a change directly. Other members learn of the change through
+ * gossip. */
+#define HEIRS_MAX    256
+#define LEAVE_MS     1000
+#define HAND_OVER_MS 150 /* Longest wait for the handover of VIPs before the leave message is sent. */
+#define JOIN_MS      5000 /* Longest time for which decisions wait for peers that do not answer a join. */
+#define LINKS_MAX    64
+#define DAMP_MAX_MS  300000
+#define REST_MS      600000
+#define SUSPECTS_MS  500
+/* Delay between a legacy speaker joining and the first neighbor table lookup. By then this node has sent
+ * packets to that speaker. */
+#define NEIGH_FIRST_MS 200
+#define NEIGH_MS       5000
+#define NEIGH_SOON_MS  1000 /* Lookup interval while the MAC address of some legacy speaker is unknown. */
+#define NEIGH_MACS     4 /* Maximum number of MAC addresses stored per legacy speaker. */
 
-struct damp { /* what one of our links has been through; one that vanished and was made again is the same */
-        char name[16]; /* as in wire_link; "": free */
+/* Flap damping state of one local link. A link that is deleted and re-created with the same name keeps its
+ * state. */
+struct damp {
+        char name[16]; /* Interface name; "" if the entry is free. */
         bool up;
-        uint64_t lost_ms; /* when it last went down; 0: never */
-        uint64_t good_ms; /* when it counts again */
+        uint64_t lost_ms; /* Time at which the link last went down; 0 if never. */
+        uint64_t good_ms; /* Time from which the link is advertised as up again. */
         uint32_t delay_ms;
 };
 
@@ -37,16 +45,17 @@ struct ring {
         uv_loop_t *loop;
         struct ring_conf conf;
         struct gossip *gossip;
-        uv_timer_t timer; /* joined at last, a link that counts again, members to be told */
+        uv_timer_t timer; /* Drives join completion, the expiry of flap damping, and member notifications. */
         struct damp damps[LINKS_MAX];
         struct meta_link links[LINKS_MAX];
-        struct ip_prefix *subnets; /* of links */
+        struct ip_prefix *subnets; /* Storage for the subnets of `links`. */
         size_t n_links;
         struct duty_flags flags;
-        uint64_t leave_ms; /* the good-bye, at the latest; 0: there is none to say, or it was said */
+        uint64_t leave_ms; /* Deadline for sending the leave message; 0 if no leave is pending. */
         bool joined, told, members_changed;
-        size_t n_suspects; /* when members were told last */
-        uint64_t neigh_ms; /* when to look for the MACs of MetalLB's members; 0: there are none */
+        size_t n_suspects; /* Number of suspect members at the last notification. */
+        /* Time of the next MAC address lookup for legacy speakers; 0 if there are no legacy speakers. */
+        uint64_t neigh_ms;
         bool begun;
         uint64_t begun_ms;
         bool closing;
@@ -65,10 +74,10 @@ static void soon(struct ring *r, uint64_t in_ms)
                 return;
         if (uv_is_active((uv_handle_t *)&r->timer) && uv_timer_get_due_in(&r->timer) <= in_ms)
                 return;
-        (void)uv_timer_start(&r->timer, on_timer, in_ms, 0); /* fails only for a closing handle */
+        (void)uv_timer_start(&r->timer, on_timer, in_ms, 0); /* Fails only for a closing handle. */
 }
 
-/* ---- what the ring says ---- */
+/* ---- events from memberlist ---- */
 
 static enum duty_status status_of(enum swim_status s)
 {
@@ -132,7 +141,9 @@ static void on_swim(void *ctx, const struct swim_event *ev)
         case SWIM_UPDATE: tell(r, ev->member); break;
         case SWIM_WATCH_MISS: duty_missed(r->conf.duty, ev->member->name, ev->n_missed, now); break;
         case SWIM_WATCH_BACK: duty_back(r->conf.duty, ev->member->name, now); break;
-        case SWIM_SUSPECTED: /* duty goes by pings; others are shown it */
+        case SWIM_SUSPECTED:
+                /* Failover relies on pings rather than suspicion, so a suspicion is only reported to the
+                 * control loop. */
                 r->members_changed = true;
                 soon(r, 0);
                 return;
@@ -150,7 +161,7 @@ static void on_gossip_warning(void *ctx, const char *words)
                 r->conf.on_warning(r->conf.ctx, words);
 }
 
-/* ---- what we say ---- */
+/* ---- this node's metadata ---- */
 
 static struct damp *damp_of(struct ring *r, const char *name)
 {
@@ -190,7 +201,7 @@ static void look_for_vanished(struct ring *r, const struct wire_link *links, siz
         }
 }
 
-/* Whether the link counts as up for others. */
+/* Updates the link's flap damping state. Returns true if the link is to be advertised as up. */
 static bool is_good(struct ring *r, const struct wire_link *l)
 {
         struct damp *d = damp_of(r, l->name);
@@ -265,7 +276,7 @@ void ring_links(struct ring *r, const struct wire_link *links, size_t n)
         publish(r);
 }
 
-/* A link that flapped counts again. */
+/* Triggers a metadata update for links whose damping delay has expired. */
 static void heal_links(struct ring *r)
 {
         bool changed = false;
@@ -295,7 +306,8 @@ static void on_left(void *ctx)
                 r->left(r->left_ctx);
 }
 
-/* MetalLB's speakers take over when they hear it, ours have done so before. */
+/* Sends a pending leave message once all VIPs are handed over or the deadline has passed. Legacy speakers
+ * take over when they receive the message; metallb-c speakers have taken over before that. */
 static void say_good_bye(struct ring *r)
 {
         uint64_t now = uv_now(r->loop);
@@ -331,7 +343,7 @@ void ring_after(struct ring *r)
         say_good_bye(r);
 }
 
-/* ---- where MetalLB's members are on the LAN ---- */
+/* ---- MAC addresses of legacy speakers ---- */
 
 struct foreign {
         struct ip ip;
@@ -354,7 +366,8 @@ static void on_neighbour(void *ctx, const struct ip *ip, const uint8_t mac[stati
                         memcpy(all->v[i].macs[all->v[i].n++], mac, 6);
 }
 
-/* What cannot be learned now is looked for again. */
+/* Looks up the MAC addresses of legacy speakers in the kernel's neighbor table. Failed lookups are retried
+ * later. */
 static void look_for_foreigners(struct ring *r)
 {
         const struct swim *s = gossip_swim(r->gossip);
@@ -383,7 +396,7 @@ static void look_for_foreigners(struct ring *r)
                 soon(r, again);
 }
 
-/* ---- members, for the control loop ---- */
+/* ---- member list for the control loop ---- */
 
 bool ring_is_joined(const struct ring *r)
 {
@@ -401,7 +414,7 @@ static size_t suspects(const struct ring *r)
         return n;
 }
 
-/* A member that is not suspected any more is no event of the ring. */
+/* Polls the number of suspect members, because memberlist emits no event when a suspicion ends. */
 static void look_after_suspects(struct ring *r)
 {
         if (r->n_suspects == 0 && !r->members_changed)
@@ -474,7 +487,7 @@ static void on_timer(uv_timer_t *t)
         }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void ring_begin(struct ring *r)
 {
@@ -550,12 +563,12 @@ int ring_new(struct ring **ret, uv_loop_t *loop, const struct ring_conf *conf, s
         gossip.quiet = true;
         code = gossip_new(&r->gossip, loop, &gossip, e);
         keyring_wipe(&gossip.keys);
-        keyring_wipe(&r->conf.gossip.keys); /* it has its own */
+        keyring_wipe(&r->conf.gossip.keys); /* The transport keeps its own copy of the keys. */
         if (code < 0) {
                 free(r);
                 return code;
         }
-        (void)uv_timer_init(loop, &r->timer); /* never fails */
+        (void)uv_timer_init(loop, &r->timer); /* Never fails. */
         r->n_open = 2;
         duty_withhold(conf->duty, uv_now(loop));
         soon(r, 20);

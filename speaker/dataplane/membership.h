@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* ring - joins the member of the gossip ring (gossip/) and duty: who lives goes in, whom to watch and what this node says of
- * itself comes out. On the wire thread, all calls on its loop; callbacks never inside a call.
+/* membership - connects memberlist (speaker/memberlist) to the failover state machine. Member liveness is
+ * passed to the state machine. In the other direction, the list of peers to ping at a high rate and this
+ * node's metadata are passed to memberlist. All functions run on the dataplane thread's loop, and callbacks
+ * are never invoked from within a call.
  *
- * A link that lost its carrier, or vanished, and is there again counts for others only after it was up for the failback delay,
- * so that one that flaps does not move addresses twice a minute; the delay doubles with each loss, to 5 minutes, and is forgotten
- * after 10 minutes of rest. Meanwhile it is shaky (meta.h): it is heard, and better than none. */
+ * Links are subject to flap damping, so that a flapping link does not move VIPs twice a minute. A link that
+ * lost its carrier or was removed is advertised as up only after it has been up again for the failback delay.
+ * The delay doubles with each failure, up to 5 minutes, and is reset after 10 minutes without a failure. In
+ * the meantime the link is advertised as dampened (failover/node_meta.h): the link works, and is preferred to
+ * having no link. */
 #include <uv.h>
 
 #include "speaker/dataplane/thread.h"
@@ -14,13 +18,15 @@
 
 struct ring;
 
-struct ring_conf { /* copied; gossip's callbacks are filled in */
+struct ring_conf { /* Copied by membership_new(), which fills in the callbacks of `gossip`. */
         struct gossip_conf gossip;
-        struct duty *duty; /* borrowed */
+        struct duty *duty; /* Borrowed. */
         uint32_t failback_ms;
-        void (*on_duty)(void *ctx); /* duty was told something */
-        void (*on_members)(void *ctx); /* ring_members() gives something else */
-        void (*on_relink)(void *ctx); /* call ring_links() again: a link counts now */
+        void (*on_duty)(void *ctx); /* Called after input was passed to the failover state machine. */
+        void (*on_members)(void *ctx); /* Called when the result of membership_get_members() has changed. */
+        /* Called when a dampened link may be advertised as up. The callback must call membership_set_links()
+         * again. */
+        void (*on_relink)(void *ctx);
         void (*on_warning)(void *ctx, const char *words);
         void *ctx;
 };
@@ -28,17 +34,25 @@ struct ring_conf { /* copied; gossip's callbacks are filled in */
 int ring_new(struct ring **ret, uv_loop_t *loop, const struct ring_conf *conf, struct err *e) MUST_CHECK;
 void ring_close(struct ring *r, void (*closed)(void *ctx), void *ctx);
 
-/* Until here nobody in the ring hears of this node: MetalLB's members give up what is this node's as soon as they do, so it
- * must be about to know what that is. A second call does nothing. */
+/* Starts joining the cluster. Until this call, no member learns of this node. MetalLB's speakers give up this
+ * node's VIPs as soon as they see it join, so call this only when the node is about to know its VIPs. Further
+ * calls do nothing. */
 void ring_begin(struct ring *r);
-void ring_peers(struct ring *r, const struct ip *peers, size_t n); /* where the other speakers' pods are */
+/* Sets the IP addresses of the other speakers' Pods. */
+void ring_peers(struct ring *r, const struct ip *peers, size_t n);
 void ring_keys(struct ring *r, const struct keyring *keys);
-void ring_links(struct ring *r, const struct wire_link *links, size_t n); /* our own, after every change */
-void ring_after(struct ring *r); /* duty has decided: what follows for the watch and our meta */
-/* After duty_leave(). Tells those who are next in line that they may have what is ours, and says good-bye when that is done, or
- * after a moment. @done when it was heard, or after a second; until then, and until a successor is heard, duty goes on. */
+/* Sets this node's links. Call after every change. */
+void ring_links(struct ring *r, const struct wire_link *links, size_t n);
+/* Call after failover_tick(). Updates the peers to ping at a high rate, and this node's metadata. */
+void ring_after(struct ring *r);
+/* Leaves the cluster; call after failover_leave(). First tells the successors that they may take over this
+ * node's VIPs. Then broadcasts the leave message, once the handover is complete or after a short timeout.
+ * Calls @done when the leave message has gone out, or after one second. The failover state machine keeps
+ * running until then, and until it hears a successor. */
 void ring_leave(struct ring *r, void (*done)(void *ctx), void *ctx);
 
-bool ring_is_joined(const struct ring *r); /* it is known: see gossip_joined() */
-/* One block, to be freed with free(); NULL: no memory. n 0 as long as the ring was not joined. */
+/* True once the cluster's membership is known; see gossip_joined(). */
+bool ring_is_joined(const struct ring *r);
+/* Returns the members in a single allocation, which the caller frees with free(), or NULL if allocation
+ * fails. *ret_n is 0 until the cluster has been joined. */
 struct wire_member *ring_members(const struct ring *r, size_t *ret_n) MUST_CHECK;

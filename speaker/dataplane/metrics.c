@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Registers and updates the dataplane thread's metrics; see metrics.h. Pure: no I/O, clock or logging. */
 #include "speaker/dataplane/metrics.h"
 
 static const char *const by_ip[] = { "ip", NULL };

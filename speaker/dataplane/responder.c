@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is said on the wire: the answer to one frame, and one announcement. The first runs for every frame that the kernel
- * filter let through, so it allocates nothing and makes no system call but the one that sends. */
+/* Replies to ARP and NDP requests, and sends announcements. The reply path runs for every frame that passes
+ * the kernel filter, so it allocates nothing and makes no system call other than the send. */
 #include <errno.h>
 #include <time.h>
 
@@ -28,7 +28,7 @@ bool engine_allows(const struct desired_vip *v, const struct port *p)
         return desired_vip_allows(v, p->name);
 }
 
-/* Lower speaks. */
+/* Orders interfaces for replying. The interface with the lowest rank replies. */
 static uint64_t rank(const struct port *p, const struct ip *ip)
 {
         return (link_subnet_has(p->link, ip) ? 0 : (uint64_t)1 << 32) + p->index;
@@ -51,8 +51,9 @@ bool engine_leads(const struct engine *e, const struct desired_vip *v, const str
         return true;
 }
 
-/* Which port sent a frame that arrived at @p; NULL: not certain. A VLAN interface has its parent's MAC; of several, it was
- * the one with the tag that the frame arrived with, since a switch keeps a LAN's number. */
+/* Returns the local interface that sent a frame which arrived on @p, or NULL if that is ambiguous. VLAN
+ * interfaces share their parent's MAC address. Among several interfaces with the same MAC address, the sender
+ * is the interface with the same VLAN ID as @p, because a switch preserves VLAN IDs. */
 static const struct port *sender_of(const struct port *p, const uint8_t mac[static 6])
 {
         const struct engine *e = p->engine;
@@ -74,7 +75,8 @@ static const struct port *sender_of(const struct port *p, const uint8_t mac[stat
         return n_any == 1 ? any : n_alike == 1 ? alike : NULL;
 }
 
-/* The frame came from ourselves. If it surely came from one certain port, that port and @p share a LAN. */
+/* Handles a frame that this node itself sent. If the sending interface can be identified, that interface and
+ * @p are on the same LAN. */
 static void learn(struct port *p, const struct heard *h)
 {
         struct engine *e = p->engine;
@@ -87,7 +89,8 @@ static void learn(struct port *p, const struct heard *h)
                 engine_segments_changed(e);
 }
 
-/* The sender says that an address is its own. True: it is one of ours here, and there is nothing to answer. */
+/* Handles a frame in which the sender claims an IP address. Returns true if the address is a VIP that
+ * concerns this interface; such a frame gets no reply. */
 static bool claimed(struct port *p, unsigned side, const struct heard *h)
 {
         struct engine *e = p->engine;
@@ -99,7 +102,7 @@ static bool claimed(struct port *p, unsigned side, const struct heard *h)
                 return false;
         if (linktab_by_mac(links_table(e->links), h->sender_mac)) {
                 wirestat_drop(&e->stat, side == V6, DROP_OWN);
-                learn(p, h); /* also where the address may not be */
+                learn(p, h); /* Learn the topology even on interfaces where the VIP is not allowed. */
                 return true;
         }
         if (!engine_allows(v, p))
@@ -108,7 +111,7 @@ static bool claimed(struct port *p, unsigned side, const struct heard *h)
         return true;
 }
 
-/* Whether to answer the question; 0, or why not. */
+/* Returns 0 if the request should be answered, otherwise the reason for dropping the request. */
 static unsigned refusal(struct port *p, const struct heard *h, struct vip **ret)
 {
         struct engine *e = p->engine;
@@ -131,7 +134,7 @@ static unsigned refusal(struct port *p, const struct heard *h, struct vip **ret)
         return limit_ok(e->limit, h->eth_src, uv_now(e->loop)) ? 0 : DROP_RATE;
 }
 
-/* In MetalLB's words, which people look for. */
+/* Logs a reply with the same text as MetalLB, because users search for that text. */
 static void say_answered(const struct port *p, unsigned side, const struct heard *h)
 {
         char ip[IP_TEXT_MAX], sender[IP_TEXT_MAX] = "", to[MAC_TEXT_MAX], mine[MAC_TEXT_MAX];
@@ -157,11 +160,13 @@ static uint64_t now_ns(void)
 {
         struct timespec t = { .tv_sec = 0 };
 
-        (void)clock_gettime(CLOCK_REALTIME, &t); /* the clock of the kernel's timestamp; cannot fail */
+        /* The clock of the kernel's receive timestamps. Cannot fail. */
+        (void)clock_gettime(CLOCK_REALTIME, &t);
         return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }
 
-/* It waited while we stood still: who asked has asked again, and what was claimed may be over. The clock may be set. */
+/* True if the frame was queued during a stall. Such a frame is dropped, because a requester will have retried
+ * and a claim may be outdated. The check tolerates a wall clock that was set back. */
 static bool is_old(const struct engine *e, uint64_t at_ns)
 {
         uint64_t now = now_ns();
@@ -201,7 +206,7 @@ void answer_frame(struct port *p, unsigned side, const uint8_t *frame, size_t le
                         0)
                         why = DROP_SEND;
         }
-        /* Counting comes last: the asker need not wait for it. */
+        /* Update the metrics last, so that they do not delay the reply. */
         if (why == 0 || why >= DROP_RATE)
                 series_add(own->stat.requests, 1);
         if (why != 0) {
@@ -214,7 +219,8 @@ void answer_frame(struct port *p, unsigned side, const uint8_t *frame, size_t le
         series_observe(e->stat.latency, now > at_ns ? (double)(now - at_ns) / 1e9 : 0);
 }
 
-/* What is being handed over is answered for and no longer announced: whoever hears of it would think that it is kept. */
+/* A VIP that is being handed over is still answered for but no longer announced, because an announcement
+ * would suggest that this node is keeping the VIP. */
 bool answer_wants(void *engine, const struct ip *ip, unsigned ifindex)
 {
         struct engine *e = engine;
@@ -237,7 +243,8 @@ unsigned answer_home(void *engine, const struct ip *ip)
         return home ? home->index : 0;
 }
 
-/* A port has sockets only for the families of addresses that it may announce. */
+/* True if interface @index can receive the address family of @sender. An interface has sockets only for the
+ * families of the VIPs that it may announce. */
 static bool listens(const void *sender, unsigned index)
 {
         const struct side *s = sender;
@@ -254,9 +261,12 @@ bool answer_announce(struct engine *e, const struct announce_item *item)
         struct vip *own = NULL;
         int r = 0;
 
-        if (p->side[v6].filter_gen != e->filter_gen[v6]) /* who hears it may ask, and would not be heard */
+        /* Wait for the new filter. The old filter would drop the requests that the announcement may
+         * trigger. */
+        if (p->side[v6].filter_gen != e->filter_gen[v6])
                 return false;
-        (void)engine_find(e, &item->ip, &own); /* answer_wants() has just found both */
+        /* engine_should_announce() has just found both the VIP and the interface. */
+        (void)engine_find(e, &item->ip, &own);
         for (unsigned form = ANNOUNCE_ASK; form <= ANNOUNCE_TELL && r != -ENOBUFS && r != -EAGAIN;
                 form <<= 1) {
                 if (!(item->forms & form))

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The thread, and what crosses to and from it. Over go desired sets and an exclusion list, each in a one-place mailbox:
- * a pointer exchanged atomically; partial sets queue up there. Back come events in a bounded queue under a mutex that is
- * held for a few instructions, and the newest view of the links.
+/* Implements the dataplane thread and its communication with the control loop.
  *
- * Closing: the flag `stop` goes over, the engine closes, the wire loop runs dry, the thread's last act is to say `done`;
- * then the control loop joins it, which is immediate, and closes its own handles. */
+ * Desired sets and the exclusion list go to the thread through single-slot mailboxes, each an atomically
+ * exchanged pointer. Partial sets are chained in their mailbox. Events and the latest interface list come
+ * back under a mutex that is held for only a few instructions; the queue of warnings is bounded.
+ *
+ * To close, the control loop sets `stop`. The thread closes the engine, lets its loop finish, and sets `done`
+ * as its last action. The control loop then joins the thread, which returns immediately, and closes its own
+ * handles. */
 #include "speaker/dataplane/thread.h"
 
 #include <errno.h>
@@ -21,25 +24,28 @@
 
 #include "speaker/dataplane/engine.h"
 
-#define EVENTS_MAX    64 /* waiting for the control loop; more are dropped: warnings repeat */
+/* Maximum number of warnings that wait for the control loop. Further warnings are dropped, which is
+ * acceptable because warnings recur. */
+#define EVENTS_MAX    64
 #define WORDS_MAX     192
-#define EXCLUDE_MS    2000 /* the file is looked at this often, in the thread pool */
+#define EXCLUDE_MS    2000 /* Interval at which the thread pool checks the exclusion file for changes. */
 #define EXCLUDE_BYTES 65536
 #define REFRESH_MS    30000
 #define FRAMES_S      500
 #define SENDER_S      10000
-#define SLICE_NS      100000 /* the least that Linux takes */
+#define SLICE_NS      100000 /* The shortest time slice that Linux accepts. */
 #define BEAT_MS       5000
-#define BEATS \
-        6 /* missed in a row; while a busy node changes its links the kernel may hold the thread for seconds */
+/* Number of consecutive missed heartbeats after which the thread counts as hung. While links change on a busy
+ * node, the kernel may block the thread for seconds. */
+#define BEATS 6
 
-/* Where the list of excluded interfaces may not be read: MetalLB's manifests up to 0.16.1 mount it for root alone, and
- * this is what stands in it unless somebody changed it. */
+/* The exclusion list that is used if permission to read the file is denied. MetalLB's manifests up to 0.16.1
+ * mount the file readable by root only, and this is the file's default content. */
 #define EXCLUDE_USUAL \
         "announcedInterfacesToExclude: ['^docker.*', '^cbr.*', '^dummy.*', '^virbr.*', '^lxcbr.*', '^veth.*', '^lo$'," \
         " '^cali.*', '^tunl.*', '^flannel.*', '^kube-ipvs.*', '^cni.*', '^nodelocaldns.*', '^lxc.*']"
 
-struct queued { /* a warning */
+struct queued { /* A warning on its way to the control loop. */
         char words[WORDS_MAX];
 };
 
@@ -48,12 +54,12 @@ struct peers {
         struct ip ips[];
 };
 
-struct outbox { /* a growing list */
+struct outbox { /* A growable array of items on their way to the control loop. */
         void *v;
         size_t n, cap;
 };
 
-struct bulk { /* what is taken from the wire's side at once */
+struct bulk { /* The events that the control loop takes from the dataplane thread under one lock. */
         struct engine_view *view;
         struct outbox asked, duty;
         struct wire_member *members;
@@ -62,42 +68,43 @@ struct bulk { /* what is taken from the wire's side at once */
         bool has_members, has_left;
 };
 
-struct told { /* an event of duty, with the text it points to */
+struct told { /* A failover event, with a copy of the node name that the event points to. */
         struct duty_event ev;
         char node[254];
 };
 
 struct wire {
-        /* The control loop's. */
+        /* Fields used only by the control loop. */
         struct wire_conf conf;
-        char *exclude_file; /* copy, or NULL */
+        char *exclude_file; /* A copy of the path, or NULL. */
         uv_async_t events;
         uv_fs_poll_t file;
         uv_timer_t beat;
-        unsigned missed; /* beats, in a row */
+        unsigned missed; /* Number of consecutive missed heartbeats. */
         bool has_file, closing;
         unsigned n_open;
         void (*closed)(void *ctx);
         void *closed_ctx;
-        /* The wire loop's. */
+        /* Fields used only by the dataplane thread. */
         uv_loop_t loop;
         uv_thread_t thread;
         uv_async_t wake;
-        bool has_events; /* set before the thread runs */
+        bool has_events; /* The `events` handle is initialized. Set before the thread starts its loop. */
         struct engine *engine;
         bool stopping;
-        /* Both sides'. */
+        /* Fields shared by both threads. */
         _Atomic(struct desired *) next_desired;
         _Atomic(struct exclude *) next_exclude;
         _Atomic(struct peers *) next_peers;
         _Atomic(struct keyring *) next_keys;
         atomic_bool stop, leave, begin;
-        atomic_bool lives; /* said since the last beat */
-        uv_mutex_t lock; /* of all below */
+        atomic_bool lives; /* The thread has woken up since the last heartbeat. */
+        uv_mutex_t lock; /* Protects all fields below. */
         struct queued queue[EVENTS_MAX];
         unsigned head, n;
         struct engine_view *view;
-        struct outbox asked, duty; /* of struct wire_asked, of struct told */
+        /* Arrays of struct dataplane_probe_result and of struct queued_failover_event. */
+        struct outbox asked, duty;
         struct wire_member *members;
         size_t n_members;
         struct wire_self *self;
@@ -105,7 +112,7 @@ struct wire {
         bool done;
 };
 
-/* On the wire thread. */
+/* ---- functions that run on the dataplane thread ---- */
 
 static struct queued *queue_slot(struct wire *w)
 {
@@ -121,7 +128,7 @@ static struct queued *queue_slot(struct wire *w)
 static void notify(struct wire *w)
 {
         if (w->has_events)
-                (void)uv_async_send(&w->events); /* fails only for a handle that is no async */
+                (void)uv_async_send(&w->events); /* Fails only if the handle is not an async handle. */
 }
 
 static void on_links(void *ctx)
@@ -129,7 +136,7 @@ static void on_links(void *ctx)
         struct wire *w = ctx;
         struct engine_view *view = engine_links(w->engine), *old;
 
-        if (!view) /* the next change brings another */
+        if (!view) /* Out of memory. The next change sends a new snapshot. */
                 return;
         uv_mutex_lock(&w->lock);
         old = w->view;
@@ -139,7 +146,7 @@ static void on_links(void *ctx)
         notify(w);
 }
 
-/* Each of these counts, so there is no bound but the number of addresses. */
+/* Appends an item to an outbox. Every item matters, so only the number of VIPs limits the size. */
 static void outbox_add(struct wire *w, struct outbox *o, const void *item, size_t size)
 {
         size_t cap;
@@ -154,7 +161,9 @@ static void outbox_add(struct wire *w, struct outbox *o, const void *item, size_
                         o->cap = cap;
                 }
         }
-        if (o->n < o->cap) { /* else only what users are shown is off */
+        if (o->n < o->cap) {
+                /* If the outbox could not grow, the item is dropped. That affects only the status shown to
+                 * users. */
                 memcpy((char *)o->v + o->n * size, item, size);
                 o->n++;
         }
@@ -176,7 +185,7 @@ static void on_duty(void *ctx, const struct duty_event *ev)
         struct wire *w = ctx;
 
         if (ev->node)
-                (void)snprintf(t.node, sizeof(t.node), "%s", ev->node); /* a Node's name is not longer */
+                (void)snprintf(t.node, sizeof(t.node), "%s", ev->node); /* Any valid Node name fits. */
         outbox_add(w, &w->duty, &t, sizeof(t));
 }
 
@@ -187,7 +196,7 @@ static void on_members(void *ctx)
         size_t n;
 
         now = engine_members(w->engine, &n);
-        if (!now) /* the next change brings another */
+        if (!now) /* Out of memory. The next change sends a new snapshot. */
                 return;
         uv_mutex_lock(&w->lock);
         old = w->members;
@@ -204,7 +213,7 @@ static void on_self(void *ctx)
         struct wire *w = ctx;
         struct wire_self *now = engine_self(w->engine), *old;
 
-        if (!now) /* the next change brings another */
+        if (!now) /* Out of memory. The next change sends a new snapshot. */
                 return;
         uv_mutex_lock(&w->lock);
         old = w->self;
@@ -232,7 +241,8 @@ static void on_warning(void *ctx, const char *words)
         uv_mutex_lock(&w->lock);
         q = queue_slot(w);
         if (q)
-                (void)snprintf(q->words, sizeof(q->words), "%s", words); /* cut is fine: words for a human */
+                /* Truncation is acceptable, because the text is only logged. */
+                (void)snprintf(q->words, sizeof(q->words), "%s", words);
         uv_mutex_unlock(&w->lock);
         notify(w);
 }
@@ -283,7 +293,8 @@ static void on_wake(uv_async_t *a)
                 engine_leave(w->engine);
 }
 
-struct sched_wish { /* sched_setattr(2), which glibc does not declare; its first version */
+/* The first version of struct sched_attr from sched_setattr(2), which glibc does not declare. */
+struct sched_wish {
         uint32_t size, policy;
         uint64_t flags;
         int32_t nice;
@@ -291,8 +302,9 @@ struct sched_wish { /* sched_setattr(2), which glibc does not declare; its first
         uint64_t runtime, deadline, period;
 };
 
-/* On a busy node a question waits for its turn on a processor. A thread that asks for short turns gets them sooner (sched(7),
- * from Linux 6.12 on; before, the kernel takes no notice); its share stays the same, and no capability is needed. */
+/* Reduces reply latency on a busy node, where the thread must wait for a CPU. Since Linux 6.12, a thread that
+ * requests short time slices is scheduled sooner (sched(7)); older kernels ignore the request. The thread's
+ * CPU share stays the same, and no capability is needed. */
 static void want_short_turns(void)
 {
         struct sched_wish wish = { .size = sizeof(wish) };
@@ -300,7 +312,8 @@ static void want_short_turns(void)
         if (syscall(SYS_sched_getattr, 0, &wish, sizeof(wish), 0) != 0)
                 return;
         wish.runtime = SLICE_NS;
-        (void)syscall(SYS_sched_setattr, 0, &wish, 0); /* a seccomp profile may refuse it: then as before */
+        /* A seccomp profile may deny the call, which leaves the default time slice. */
+        (void)syscall(SYS_sched_setattr, 0, &wish, 0);
 }
 
 static void thread_main(void *arg)
@@ -308,11 +321,11 @@ static void thread_main(void *arg)
         struct wire *w = arg;
         int r;
 
-        uv_mutex_lock(&w->lock); /* see start() */
+        uv_mutex_lock(&w->lock); /* Wait until start() has finished the setup. */
         uv_mutex_unlock(&w->lock);
-        (void)pthread_setname_np(pthread_self(), "wire"); /* for the operator's eyes only */
+        (void)pthread_setname_np(pthread_self(), "wire"); /* The name is only for display to operators. */
         want_short_turns();
-        (void)uv_run(&w->loop, UV_RUN_DEFAULT); /* returns when the engine and the wake handle are closed */
+        (void)uv_run(&w->loop, UV_RUN_DEFAULT); /* Returns when the engine and the wake handle are closed. */
         r = uv_loop_close(&w->loop);
         assert(r == 0);
         (void)r;
@@ -322,7 +335,7 @@ static void thread_main(void *arg)
         notify(w);
 }
 
-/* On the control loop. */
+/* ---- functions that run on the control loop ---- */
 
 static void wire_free(struct wire *w)
 {
@@ -359,7 +372,8 @@ static void on_handle_closed(uv_handle_t *h)
 
 static void finish(struct wire *w)
 {
-        (void)uv_thread_join(&w->thread); /* its last act was to tell us */
+        /* Returns at once, because notifying this loop was the thread's last action. */
+        (void)uv_thread_join(&w->thread);
         w->events.data = w->file.data = w->beat.data = w;
         uv_close((uv_handle_t *)&w->events, on_handle_closed);
         uv_close((uv_handle_t *)&w->beat, on_handle_closed);
@@ -384,7 +398,7 @@ static void deliver_duty(struct wire *w, struct told *v, size_t n)
         }
 }
 
-/* Everything but the queue. */
+/* Delivers all pending events except warnings. */
 static void deliver_bulk(struct wire *w, const struct bulk *b)
 {
         struct wire_event ev = { .type = WIRE_MEMBERS, .members = b->members, .n_members = b->n_members };
@@ -454,7 +468,7 @@ static void on_events(uv_async_t *a)
                         w->n--;
                 }
                 uv_mutex_unlock(&w->lock);
-                if (w->closing) { /* nobody listens any more */
+                if (w->closing) { /* No events are delivered after dataplane_close(). */
                         if (done)
                                 finish(w);
                         return;
@@ -463,11 +477,11 @@ static void on_events(uv_async_t *a)
                 if (more && !w->closing)
                         deliver(w, &q);
                 if (w->closing)
-                        return; /* the thread will wake us once more */
+                        return; /* The thread sends one more notification when it exits. */
         }
 }
 
-/* The file's text; a missing file is an empty one. */
+/* Reads the whole file. A missing file is treated as empty. */
 static int read_file(char **ret, size_t *ret_len, const char *path, struct err *e)
 {
         CLEANUP(freep) char *text = malloc(EXCLUDE_BYTES + 1);
@@ -486,7 +500,7 @@ static int read_file(char **ret, size_t *ret_len, const char *path, struct err *
         if (n < 0)
                 r = -errno;
         if (fd >= 0)
-                (void)close(fd); /* only read from */
+                (void)close(fd); /* The file was only read, so errors do not matter. */
         if (!text)
                 return err_set(e, -ENOMEM, "%s: no memory", path);
         if (r < 0)
@@ -545,7 +559,7 @@ bool wire_is_alive(const struct wire *w)
         return w->missed < BEATS;
 }
 
-/* The wire loop with its engine, before there is a thread. Takes *@x on success. */
+/* Creates the dataplane loop and its engine, before the thread exists. Takes ownership of *@x on success. */
 static int loop_new(struct wire *w, struct exclude **x, struct err *e)
 {
         struct engine_conf conf = {
@@ -578,7 +592,7 @@ static int loop_new(struct wire *w, struct exclude **x, struct err *e)
                 return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
         r = uv_async_init(&w->loop, &w->wake, on_wake);
         if (r < 0) {
-                (void)uv_loop_close(&w->loop); /* nothing is open on it */
+                (void)uv_loop_close(&w->loop); /* The loop has no open handles. */
                 return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
         }
         r = engine_new(&w->engine, &w->loop, &conf, e);
@@ -592,20 +606,21 @@ static int loop_new(struct wire *w, struct exclude **x, struct err *e)
         return r;
 }
 
-/* Signals are the control loop's business. */
+/* Creates the thread with all signals blocked, because the control loop handles signals. */
 static int thread_new(struct wire *w)
 {
         sigset_t all, before;
         int r;
 
         (void)sigfillset(&all);
-        (void)pthread_sigmask(SIG_SETMASK, &all, &before); /* fails only for a wrong first argument */
+        (void)pthread_sigmask(SIG_SETMASK, &all, &before); /* Fails only if the first argument is invalid. */
         r = uv_thread_create(&w->thread, thread_main, w);
         (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
         return r;
 }
 
-/* Thread and control handle; the thread holds still at the lock until both exist or it is told to stop. */
+/* Creates the thread and the control loop's async handle. The thread waits for the lock until the handle has
+ * been set up. If that setup fails, the thread is stopped again. */
 static int start(struct wire *w, uv_loop_t *control, struct err *e)
 {
         int r;
@@ -634,7 +649,7 @@ int wire_new(struct wire **ret, uv_loop_t *control, const struct wire_conf *conf
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
         struct wire *w = calloc(1, sizeof(*w));
-        struct err closed = { "" }; /* why the file was not read */
+        struct err closed = { "" }; /* The reason why the exclusion file could not be read. */
         int r = 0;
 
         if (!w || uv_mutex_init(&w->lock) < 0) {
@@ -658,7 +673,7 @@ int wire_new(struct wire **ret, uv_loop_t *control, const struct wire_conf *conf
                 wire_free(w);
                 return r;
         }
-        (void)uv_timer_init(control, &w->beat); /* never fails, nor does starting it */
+        (void)uv_timer_init(control, &w->beat); /* Neither initializing nor starting the timer can fail. */
         (void)uv_timer_start(&w->beat, on_beat, 0, conf->beat_ms ? conf->beat_ms : BEAT_MS);
         w->n_open = 2;
         if (w->exclude_file && uv_fs_poll_init(control, &w->file) >= 0) {
@@ -737,7 +752,8 @@ void wire_close(struct wire *w, void (*closed)(void *ctx), void *ctx)
         w->closing = true;
         w->closed = closed;
         w->closed_ctx = ctx;
-        (void)uv_timer_stop(&w->beat); /* the thread's handles are about to go */
+        /* The heartbeat uses the thread's wake handle, which is about to be closed. */
+        (void)uv_timer_stop(&w->beat);
         atomic_store(&w->stop, true);
         (void)uv_async_send(&w->wake);
 }

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* wire - the second thread of the speaker: its own libuv loop, every packet socket, the links, the timers of
- * announcements (and later gossip). It holds the announced set and nothing else decides for it.
+/* thread - the dataplane thread, which is the speaker's second thread. It runs its own libuv loop, and owns
+ * all packet sockets, the link table, the announcement timers and memberlist. It holds the desired set, and
+ * alone decides which VIPs to answer for at each moment.
  *
- * The control loop hands over desired sets and gets observations back; no other state is shared, and no
- * handler takes a lock that the other thread can hold for long. A relist of 10,000 objects in the control loop does not
- * delay one answer here. */
+ * The control loop publishes desired sets to the thread and receives events back. No other state is shared,
+ * and no handler takes a lock that the other thread can hold for long. A relist of 10,000 objects in the
+ * control loop therefore delays no ARP or NDP reply. */
 #include <uv.h>
 
 #include "common/base/err.h"
@@ -18,40 +19,46 @@
 struct wire;
 
 enum wire_event_type {
-        WIRE_LINKS, /* the set of links changed: links, n_links */
-        WIRE_ASKED, /* what asking the LAN for addresses led to: asked, n_asked */
-        WIRE_DUTY, /* what this node answers for, or might, changed: duty. All of them, in order */
-        WIRE_MEMBERS, /* the ring's members changed, or it was joined: members, n_members */
-        WIRE_SELF, /* how this node stands changed: self */
-        WIRE_LEFT, /* what wire_leave() began is done */
-        WIRE_WARNING, /* words: something the owner should see (a socket that cannot be opened, ...) */
+        WIRE_LINKS, /* The interfaces changed. Sets links and n_links. */
+        WIRE_ASKED, /* Probes for VIPs with probe_first finished. Sets probe_results and n_probe_results. */
+        /* The failover state machine emitted an event. Sets failover. All such events are delivered, in
+         * order. */
+        WIRE_DUTY,
+        WIRE_MEMBERS, /* The cluster was joined, or its members changed. Sets members and n_members. */
+        WIRE_SELF, /* This node's status changed. Sets node_status. */
+        WIRE_LEFT, /* The handover started by dataplane_leave() has finished. */
+        /* A problem that the operator should see, such as a socket that cannot be opened. Sets message. */
+        WIRE_WARNING,
 };
 
-struct wire_asked { /* an address handed over with desired_vip.ask */
+struct wire_asked { /* The probe result for a VIP that was published with desired_vip.probe_first. */
         struct ip ip;
-        bool answered; /* another host has it, and we stay silent; else it is announced from now on */
-        uint8_t mac[6]; /* of that host */
+        /* If true, another host has the address and this node does not answer. If false, this node now
+         * announces the VIP. */
+        bool answered;
+        uint8_t mac[6]; /* MAC address of the other host. */
 };
 
-struct wire_member { /* of the ring */
-        const char *name; /* the Node's */
+struct wire_member { /* One member of the memberlist cluster. */
+        const char *name; /* The Node's name. */
         struct ip ip;
-        bool alive; /* suspected ones too */
+        bool alive; /* Also true for a suspect member. */
         bool self;
-        bool suspect, left; /* left: else one that is not alive is dead */
-        bool ours; /* not one of MetalLB's own speakers */
-        const uint8_t *meta; /* see meta_get() */
+        bool suspect, left; /* A member that is neither alive nor has left is dead. */
+        bool ours; /* The member runs metallb-c rather than MetalLB's Go speaker. */
+        const uint8_t *meta; /* Encoded metadata; see node_meta_decode(). */
         size_t n_meta;
 };
 
 struct wire_self {
-        bool joined; /* the ring is known: another speaker was reached, or each was tried */
+        bool joined; /* The membership is known: another speaker was reached, or every speaker was tried. */
         bool leaving;
-        uint64_t
-                withheld_until_ms; /* it takes nothing from others until then (uv_hrtime() in ms); 0: it may */
-        const struct duty_held *held; /* names are "" where they are unknown; not more than 256 */
+        /* End of the failback delay, during which this node takes no VIP from other nodes. In milliseconds of
+         * uv_hrtime(); 0 if no delay is running. */
+        uint64_t withheld_until_ms;
+        const struct duty_held *held; /* At most 256 blocked VIPs. Unknown node names are "". */
         size_t n_held;
-        struct selftest_wrong wrong[SELFTEST_WRONG]; /* what asking the LAN for others' addresses has shown */
+        struct selftest_wrong wrong[SELFTEST_WRONG]; /* Self-test failures for VIPs of other nodes. */
         size_t n_wrong;
 };
 
@@ -68,43 +75,52 @@ struct wire_event {
         const char *words;
 };
 
-struct wire_conf { /* zero: the default in brackets; copied */
-        const char
-                *exclude_file; /* YAML, key announcedInterfacesToExclude; missing file: nothing excluded; one
-                                        * that may not be read: the usual ones, with a warning; re-read when it
-                                        * changes */
-        uint32_t refresh_ms; /* periodic announcement [30000]; UINT32_MAX: off */
-        uint32_t max_frames_s; /* unsolicited frames a second over all addresses [500]; see announce.h */
-        uint32_t max_sender_s; /* requests answered a second for one sender [10000] */
-        struct metrics *reg; /* may be NULL */
-        const char *node; /* own name, as in lines */
-        const struct gossip_conf *gossip; /* the ring; NULL: none, and every node counts as living. Copied */
+struct wire_conf { /* Copied by dataplane_new(). A field that is zero gets the default shown in brackets. */
+        /* Path of a YAML file with the key announcedInterfacesToExclude, which is re-read when it changes. If
+         * the file is missing, no interface is excluded. If permission to read the file is denied, a default
+         * list is used and a warning is issued. */
+        const char *exclude_file;
+        uint32_t refresh_ms; /* Interval between periodic announcements [30000]; UINT32_MAX disables them. */
+        /* Limit on unsolicited frames per second, over all VIPs [500]; see net/announce.h. */
+        uint32_t max_frames_s;
+        uint32_t max_sender_s; /* Limit on replies per second to one sender [10000]. */
+        struct metrics *reg; /* May be NULL. */
+        const char *node; /* This node's name, as it appears in candidate lists. */
+        /* Memberlist settings, which are copied. NULL disables memberlist, and every node then counts as
+         * alive. */
+        const struct gossip_conf *gossip;
         bool require_subnet;
         enum duty_policy policy;
-        unsigned probes; /* before first use; 0: none */
-        uint32_t probe_gap_ms, failback_ms, return_ms; /* see duty_conf */
-        uint32_t selftest_ms; /* how often each address of others is asked for; 0: never */
-        uint32_t beat_ms; /* how often the thread is asked for a sign of life [5000] */
-        /* On the control loop's thread. Pointers in @ev are valid during the call. */
+        unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
+        uint32_t probe_gap_ms, failback_ms, return_ms; /* See failover_conf. */
+        /* Interval at which each VIP of another node is tested; 0 disables the self-test. */
+        uint32_t selftest_ms;
+        uint32_t beat_ms; /* Interval between checks that the thread is responsive [5000]. */
+        /* Called on the control loop's thread. The pointers in @ev are valid only during the call. */
         void (*on_event)(void *ctx, const struct wire_event *ev);
         void *ctx;
 };
 
-/* Starts the thread. The exclusion file is read at once: one that is there but broken is an error with words. */
+/* Reads the exclusion file and starts the thread. If the file exists but is invalid, fails with a message in
+ * @e. */
 int wire_new(struct wire **ret, uv_loop_t *control, const struct wire_conf *conf, struct err *e) MUST_CHECK;
-/* Hands over the next set; takes @d. Never blocks; what came before a whole set may never be looked at. */
+/* Publishes the next desired set, and takes ownership of @d. Never blocks. A full set may replace earlier
+ * sets before the thread has applied them. */
 void wire_post(struct wire *w, struct desired *d);
-/* All is known that decides what this node is to announce: it may join the ring, which it does at the latest with the first
- * set. See ring_begin(). */
+/* Allows the thread to join the memberlist cluster. Call when all objects that determine this node's VIPs are
+ * known. The thread joins at the latest when it gets the first desired set. See membership_join(). */
 void wire_begin(struct wire *w);
-/* Where the other speakers are: their pods' addresses. Copied. Without a ring nothing happens. 0 or -ENOMEM. */
+/* Sets the IP addresses of the other speakers' Pods; @peers is copied. Has no effect if memberlist is
+ * disabled. Returns 0 or -ENOMEM. */
 int wire_peers(struct wire *w, const struct ip *peers, size_t n) MUST_CHECK;
-int wire_keys(
-        struct wire *w, const struct keyring *keys) MUST_CHECK; /* of the ring, from now on. 0 or -ENOMEM */
-/* Hands everything over to other nodes; WIRE_LEFT when they have it, or after a second. */
+/* Replaces the memberlist encryption keys. Returns 0 or -ENOMEM. */
+int wire_keys(struct wire *w, const struct keyring *keys) MUST_CHECK;
+/* Hands all VIPs over to other nodes. DATAPLANE_LEFT is delivered when the other nodes have taken over, or
+ * after about one second. */
 void wire_leave(struct wire *w);
-/* False: it has missed six beats in a row. They are counted by the control loop, so time in which that stood still, too, is
- * none: the process was stopped, the machine suspended or overloaded. */
+/* False if the thread has missed six heartbeats in a row. The control loop counts the heartbeats, so time in
+ * which both threads were stalled does not count, as when the process was stopped or the machine was
+ * suspended or overloaded. */
 bool wire_is_alive(const struct wire *w);
-/* Withdraws everything, stops the thread, then @closed on the control loop. Asynchronous. */
+/* Withdraws all VIPs and stops the thread. Asynchronous: calls @closed on the control loop when done. */
 void wire_close(struct wire *w, void (*closed)(void *ctx), void *ctx);

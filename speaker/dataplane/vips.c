@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The announced set as it comes from the control loop, whole or in part, and the kernel filters that follow from it. A set for
- * which there is no memory waits, and those behind it. */
+/* Applies full and partial desired sets from the control loop, and builds the kernel packet filters for the
+ * VIPs. A set that cannot be applied for lack of memory stays queued, as do all later sets. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "speaker/dataplane/internal.h"
 
-/* ---- filters ---- */
+/* ---- packet filters ---- */
 
 void engine_let_through(struct engine *e, size_t vip)
 {
@@ -52,9 +52,9 @@ void engine_filters(struct engine *e)
         engine_programs(e);
 }
 
-/* ---- one address ---- */
+/* ---- updating one VIP ---- */
 
-/* The address may be announced where it was not before. */
+/* True if the VIP is now allowed on an interface on which it was not allowed before. */
 static bool widened(const struct desired_vip *was, const struct desired_vip *is)
 {
         if (was->n_interfaces == 0 || is->n_interfaces == 0)
@@ -65,7 +65,8 @@ static bool widened(const struct desired_vip *was, const struct desired_vip *is)
         return false;
 }
 
-/* Of ports on one LAN another one may speak for it now, with another MAC. */
+/* True if the VIP is no longer allowed on an interface that shares its LAN. Another interface, with a
+ * different MAC address, may then reply for the VIP. */
 static bool lost_shared(const struct engine *e, const struct desired_vip *was, const struct desired_vip *is)
 {
         for (size_t i = 0; i < e->n_ports && was->n_interfaces != is->n_interfaces; i++)
@@ -74,7 +75,7 @@ static bool lost_shared(const struct engine *e, const struct desired_vip *was, c
         return false;
 }
 
-/* One of the first @n in line: it may have to answer at any moment. */
+/* True if this node is among the first @n candidates, and so may have to answer at any moment. */
 static bool is_near(const struct engine *e, const struct desired_vip *v, size_t n)
 {
         for (size_t i = 0; i < line_count(v->line) && i < n; i++)
@@ -83,7 +84,8 @@ static bool is_near(const struct engine *e, const struct desired_vip *v, size_t 
         return !v->line;
 }
 
-/* @v belongs to @is from now on; @was NULL: the address is new. */
+/* Updates the engine's state @v for the VIP's new entry @now. @old is the previous entry, or NULL for a new
+ * VIP. */
 static void renew(
         struct engine *e, struct vip *v, const struct desired_vip *was, const struct desired_vip *is)
 {
@@ -134,9 +136,10 @@ static void drop(struct engine *e, const struct ip *ip)
         e->dropped = true;
 }
 
-/* ---- sets ---- */
+/* ---- applying sets ---- */
 
-/* After a failure some of it is in force, which does no harm when all of it is tried again. */
+/* Merges a partial set into the current set. After a failure some changes may already be applied, which is
+ * harmless because the whole partial set is retried. */
 static int adopt_partial(struct engine *e, struct desired *d)
 {
         struct vip *vips = realloc(e->vips, (e->desired->n + d->n + 1) * sizeof(*vips));
@@ -163,7 +166,7 @@ static int adopt_partial(struct engine *e, struct desired *d)
         return 0;
 }
 
-/* Everything that can fail comes first. */
+/* Replaces the current set. All steps that can fail come first, so a failure changes nothing. */
 static int adopt_whole(struct engine *e, struct desired *d)
 {
         CLEANUP(freep) struct vip *vips = calloc(d->n + 1, sizeof(*vips));
