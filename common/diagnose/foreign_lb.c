@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements foreign_lb.h. diagnose_service() looks for "ServiceLB" in the messages built here. */
+/* Implements foreign_lb.h. check_foreign_lb() in service.c looks for "ServiceLB" in the messages built
+ * here. */
 #include "common/diagnose/foreign_lb.h"
 
 #include <errno.h>

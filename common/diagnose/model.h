@@ -30,7 +30,7 @@ struct outlook_endpoints {
 struct outlook_service {
         UT_hash_handle hh; /* Keyed by key. */
         const char *key; /* "namespace/name". */
-        const struct service *o; /* The Service; NULL if only EndpointSlices refer to this name. */
+        const struct service *o; /* The Service object. Always set once the model is built. */
         struct outlook_endpoints *slices;
         /* ELECT_ANNOUNCED if the Service claims IPs, otherwise the reason why it does not. */
         enum elect_reason reason;
