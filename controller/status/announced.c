@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A record for each Service that has an address, or that some speaker says it announces. Those with an address and without
- * a speaker that lives are in the list of silent ones. When one of them is due, a look reads what is not in caches; then all
- * silent ones are judged, in as many turns of the loop as that takes. */
+/* Implements announced.h. There is one entry for each Service that has an address or is named by a
+ * ServiceL2Status. Entries that have an address but no alive announcing speaker are kept in the "unannounced"
+ * list. When the grace period of one of these entries ends, a one-shot list fetches the EndpointSlices, which
+ * are not cached. All unannounced entries are then diagnosed, in batches spread over as many loop iterations
+ * as needed. */
 #include "controller/status/announced.h"
 
 #include <errno.h>
@@ -21,75 +23,93 @@
 #include "common/runtime/timer.h"
 #include "controller/status/speaker_health.h"
 
+/* How long a Service must be unannounced before the cause is diagnosed. */
 #define SILENCE_MS 1500
-#define PASSING_MS 2000 /* the same where somebody is elected and may be about to begin */
-#define ARRIVING_MS \
-        1000 /* so long after one ServiceL2Status others may come: a node that takes thousands writes for a while */
-#define PATIENCE_MS   (2 * 60 * 1000) /* with those */
-#define NO_POD_MS     5000 /* a DaemonSet that was made along with us has its Pods by then */
+#define PASSING_MS 2000 /* Replaces UNANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
+/* More ServiceL2Status objects are expected for this long after one has arrived. A node that takes over
+ * thousands of Services needs a while to write them all. */
+#define ARRIVING_MS 1000
+/* Upper limit of the grace period while ServiceL2Status objects keep arriving. */
+#define PATIENCE_MS (2 * 60 * 1000)
+/* A speaker DaemonSet that was installed together with this controller has its Pods after this time. */
+#define NO_POD_MS     5000
 #define NO_SPEAKER_MS 60000
 #define AGAIN_MS      5000
 #define AGAIN_MAX     (5 * 60 * 1000)
 #define HOLD_MIN      200
-#define MOVE_MS       3000 /* another node beside the first: usually that one is about to go */
-#define LOOK_MS       15000
-#define DENIED_MS     (60 * 1000)
-#define SOON_MS       4000 /* until it is certain that the right is missing */
-#define TURN_MS       50 /* of judging, before the loop goes on */
-#define NODES_MAX     16 /* named in a condition */
+/* Delay before reporting a second announcing node. Usually this is a handover, and the first node is about to
+ * withdraw. */
+#define MOVE_MS   3000
+#define LOOK_MS   15000
+#define DENIED_MS (60 * 1000)
+#define SOON_MS   4000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
+#define TURN_MS   50 /* CPU time of one batch of diagnoses, after which the event loop gets to run. */
+#define NODES_MAX 16 /* Maximum number of nodes named in a condition. */
 
-struct ref { /* a ServiceL2Status */
+struct ref { /* A reference to one ServiceL2Status of a Service. */
         struct ref *next;
-        const struct object *o; /* in the informer's store */
-        bool is_dead; /* as is_dead() said last */
+        const struct object *o; /* Owned by the informer's store. */
+        bool is_dead; /* Last result of speaker_is_dead() for the object's node. */
 };
 
+/* The announcement state of one Service. */
 struct record {
         struct tree_node node;
         TAILQ_ENTRY(record) silent_link, moving_link;
         struct ref *refs;
-        bool has_several; /* addresses */
-        bool has_address, is_silent, is_moving; /* silent: no ref, or only dead ones */
-        bool is_stale; /* its object changed since it was judged, or it never was */
-        bool is_passing; /* the last look found somebody who may be about to begin */
-        bool is_misheard; /* the LAN does not agree, as announcer_want() said last */
-        uint64_t since_ms; /* silent */
-        uint64_t judged_ms; /* look_ms of the look that it was judged after */
-        uint64_t move_ms; /* moving: tell then */
-        uint64_t object; /* hash of what a judgement reads of the Service */
-        struct announced_why *why; /* the last judgement; NULL: none yet */
-        const char *ns, *name; /* ns: terminated copy behind the key */
-        char key[]; /* "ns/name" */
+        bool has_several; /* The Service has more than one address. */
+        /* is_unannounced: the Service has an address, but no ServiceL2Status from an alive speaker. */
+        bool has_address, is_silent, is_moving;
+        bool is_stale; /* The Service has never been diagnosed, or has changed since its last diagnosis. */
+        bool is_passing; /* The last diagnosis found an elected node that may be about to announce. */
+        /* The speakers' reports contradicted the ServiceL2Status objects when the condition was last
+         * computed. */
+        bool is_misheard;
+        uint64_t since_ms; /* When the Service became unannounced. */
+        uint64_t judged_ms; /* list_started_ms of the last round that evaluated this entry. */
+        uint64_t move_ms; /* While in_handover is set: when to notify the owner. */
+        uint64_t object; /* Hash of the Service fields that a diagnosis depends on. */
+        struct announced_why *why; /* The last diagnosis; NULL if there is none yet. */
+        const char *ns, *name; /* ns points to a NUL-terminated copy stored after the key. */
+        char key[]; /* "namespace/name" */
 };
 
 TAILQ_HEAD(records, record);
 
 struct announcer {
         struct announcer_conf conf;
-        struct informer *inf; /* NULL: not served, or not ours to read */
+        /* ServiceL2Status informer; NULL while the resource is not served or listing is denied. */
+        struct informer *inf;
         uv_timer_t timer;
         struct tree all;
-        struct records silent, moving; /* oldest first */
-        uint64_t parts_ms; /* when those with several addresses are asked about anew; UINT64_MAX: not */
-        struct speakers *speakers; /* NULL: no Service was asked about yet */
-        bool is_asked; /* of anything that speakers know */
-        uint64_t links; /* of what they said last */
-        bool is_sure; /* speakers were asked which of them live: before that nothing is said */
-        bool synced, is_missing, told_look; /* missing: the right to list what speakers say, or its kind */
-        struct right right, slices_right; /* to list them */
-        uint64_t open_ms; /* without @inf: it is opened again */
+        struct records silent, moving; /* Both lists are ordered oldest first. */
+        /* When to notify the owner about all Services with several addresses; UINT64_MAX if not scheduled. */
+        uint64_t parts_ms;
+        struct speakers *speakers; /* Tracks the speakers' health; NULL until first needed. */
+        bool is_asked; /* The owner has requested a result that depends on the speakers' health. */
+        uint64_t links; /* Hash of the interfaces in the previous speaker summary. */
+        bool is_sure; /* The first speaker summary has arrived. No condition is set before that. */
+        /* is_unavailable: the permission to list ServiceL2Status objects is missing, or their CRD is. */
+        bool synced, is_missing, told_look;
+        /* Permissions to list ServiceL2Status objects and EndpointSlices. */
+        struct right right, slices_right;
+        uint64_t open_ms; /* While @inf is NULL: when to open the informer again. */
         uint64_t began_ms;
-        uint64_t heard_ms; /* of the last Service that a speaker says to have taken */
-        uint64_t
-                stale_ms; /* when the first of those is due of which there is no judgement, or an old one; UINT64_MAX: none */
-        uint64_t again_ms,
-                gap_ms; /* when the silent ones are looked at anew, and how long after the last time */
-        uint64_t hold_ms; /* no look before */
-        uint64_t look_ms; /* the look began; who fell silent since then may not be covered by it */
+        uint64_t heard_ms; /* When the most recent ServiceL2Status was added. */
+        /* Earliest grace deadline of the entries whose diagnosis is missing or stale; UINT64_MAX if there are
+         * none. */
+        uint64_t stale_ms;
+        /* When all unannounced entries are next diagnosed again, and the current interval between these
+         * rounds. */
+        uint64_t again_ms, gap_ms;
+        uint64_t hold_ms; /* Rate limit: no EndpointSlice list starts before this time. */
+        /* When the EndpointSlice list started. The list may not cover Services that became unannounced
+         * later. */
+        uint64_t look_ms;
         struct look *look;
-        bool is_judging; /* after it */
-        bool is_news; /* it has found some */
-        struct announced_why said; /* what announcer_want() gave last */
+        bool is_judging; /* The list is complete and batches of diagnoses are still running. */
+        bool is_news; /* At least one diagnosis changed in the current round. */
+        struct announced_why said; /* Storage for the strings that announced_status_desired() returns. */
         bool stopped, closing;
         unsigned n_open;
         void (*closed)(void *ctx);
@@ -106,7 +126,7 @@ static uint64_t now(const struct announcer *a)
         return uv_now(kube_loop(a->conf.kube));
 }
 
-/* ---- records ---- */
+/* ---- entries ---- */
 
 static int by_key(const void *key, struct tree_node *n)
 {
@@ -145,7 +165,7 @@ static struct record *record_get(struct announcer *a, const char *ns, const char
         copy = r->key + n_ns + n_name;
         r->ns = memcpy(copy, ns, n_ns);
         if (tree_insert(&a->all, &r->node, by_record)) {
-                free(r); /* found just now only for want of memory to search */
+                free(r); /* The key exists: entry_find() missed it because it ran out of memory. */
                 return NULL;
         }
         return r;
@@ -156,7 +176,7 @@ static const struct announced_speakers *said_of(const struct announcer *a)
         return a->speakers ? speakers_said(a->speakers) : NULL;
 }
 
-/* When the silence of the Service has lasted for long enough to say so. */
+/* Returns the time at which the Service has been unannounced for long enough to report it. */
 static uint64_t due_of(const struct announcer *a, const struct record *r)
 {
         uint64_t passed_ms;
@@ -218,7 +238,7 @@ static void set_moving(struct announcer *a, struct record *r, bool is_moving)
                 TAILQ_REMOVE(&a->moving, r, moving_link);
 }
 
-/* Out of the tree. */
+/* Frees an entry. The caller must have removed the entry from the tree. */
 static void record_free(struct announcer *a, struct record *r)
 {
         struct ref *ref;
@@ -232,7 +252,8 @@ static void record_free(struct announcer *a, struct record *r)
         free(r);
 }
 
-/* What the speaker of a dead node said last stays. */
+/* True if the speaker on @node is known not to be alive. The check is needed because the ServiceL2Status
+ * objects of a dead node stay in the API. */
 static bool is_dead(const struct announcer *a, const char *node)
 {
         const struct announced_speakers *said = said_of(a);
@@ -249,6 +270,8 @@ static bool has_voice(const struct record *r)
         return ref != NULL;
 }
 
+/* Recomputes whether the Service is unannounced. Frees the entry if the Service has neither an address nor a
+ * ServiceL2Status. */
 static void record_settle(struct announcer *a, struct record *r)
 {
         for (struct ref *ref = r->refs; ref; ref = ref->next)
@@ -260,9 +283,9 @@ static void record_settle(struct announcer *a, struct record *r)
         record_free(a, r);
 }
 
-/* ---- when what is done ---- */
+/* ---- scheduling and notifications ---- */
 
-/* When the silent ones are to be looked at. */
+/* Returns when the next EndpointSlice list for the unannounced Services is due; UINT64_MAX if none is. */
 static uint64_t look_due(const struct announcer *a)
 {
         uint64_t due = MIN(a->again_ms, a->stale_ms);
@@ -300,7 +323,8 @@ static int by_text(const void *x, const void *y)
         return strcmp(*(const char *const *)x, *(const char *const *)y);
 }
 
-/* What has an answer is not asked again soon, unless something changed. */
+/* Resets the resync interval after a change, and brings a scheduled resync forward to at most @in_ms from
+ * now. Without a change, Services that have a diagnosis are rechecked less and less often. */
 static void look_soon(struct announcer *a, unsigned in_ms)
 {
         a->gap_ms = AGAIN_MS;
@@ -309,7 +333,8 @@ static void look_soon(struct announcer *a, unsigned in_ms)
         arm(a);
 }
 
-/* Nodes that announce the Service, each once; returns how many. */
+/* Stores the sorted, distinct names of the alive nodes that announce the Service in @nodes. Returns their
+ * number. */
 static size_t voices_of(const struct record *r, const char *nodes[static NODES_MAX])
 {
         size_t n = 0, kept = 0;
@@ -334,7 +359,8 @@ static bool is_misheard(struct announcer *a, const struct announced_speakers *sa
         return o && announced_misheard(&a->said, service_of(o), said, nodes, voices_of(r, nodes));
 }
 
-/* Speakers live that did not, or the reverse, or the LAN answers otherwise, or an interface came or went. */
+/* Called when the speaker summary may have changed: a speaker died or recovered, a self-test has a new
+ * result, or an interface was added or removed. */
 static void on_speakers(void *ctx)
 {
         struct announcer *a = ctx;
@@ -349,7 +375,7 @@ static void on_speakers(void *ctx)
                 while (ref && ref->is_dead == is_dead(a, l2status_of(ref->o)->node))
                         ref = ref->next;
                 if (ref)
-                        record_settle(a, r); /* it has refs, so it stays */
+                        record_settle(a, r); /* Does not free the entry, because the entry still has refs. */
                 if (ref || !a->is_sure || r->is_misheard || is_misheard(a, said, r))
                         tell(a, r);
         }
@@ -369,7 +395,7 @@ static void tell_parts(struct announcer *a)
                         tell(a, container_of(n, struct record, node));
 }
 
-/* ---- looking ---- */
+/* ---- diagnosing unannounced Services ---- */
 
 static int gather_silent(const struct announcer *a, struct announced_list *l, struct arena *arena)
 {
@@ -392,21 +418,23 @@ static int gather_silent(const struct announcer *a, struct announced_list *l, st
         return 0;
 }
 
+/* Diagnoses one unannounced Service. Returns true if the diagnosis changed and the owner was notified. */
 static bool judge(struct announcer *a, struct announced *world, struct record *r)
 {
         const struct object *o = informer_get(a->conf.services, r->ns, r->name);
         struct announced_why why;
 
-        if (o &&
-                hash_of(service_of(o)) !=
-                        r->object) { /* its status may be one that is about to be put right */
+        if (o && hash_of(service_of(o)) != r->object) {
+                /* The cached Service differs from the version last passed to announced_status_desired(). Skip
+                 * it, because its status may be about to be corrected. */
                 r->is_stale = false;
-                r->object = 0; /* until announcer_want() is asked next */
+                r->object = 0; /* Makes the next announced_status_desired() call mark the entry as stale. */
                 return false;
         }
+        /* Too early, or out of memory. The next round tries again. */
         if (!o || r->since_ms >= a->look_ms || now(a) < due_of(a, r) ||
                 announced_why(world, service_of(o), &why) < 0)
-                return false; /* too early, or no memory: the next look */
+                return false;
         r->is_passing = why.is_passing;
         if (now(a) < due_of(a, r))
                 return false;
@@ -429,12 +457,14 @@ static uint64_t busy_ms(void)
 {
         struct timespec t = { 0 };
 
-        (void)clock_gettime(
-                CLOCK_THREAD_CPUTIME_ID, &t); /* a processor that others have is no reason to stop */
+        /* Measure CPU time, not elapsed time, so that other processes on the same CPU do not cut a batch
+         * short. */
+        (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
         return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-/* 1: some are left for the next turn. */
+/* Diagnoses entries for up to BATCH_CPU_MS. Returns 1 if entries remain for the next loop iteration,
+ * otherwise 0. */
 static int judge_some(struct announcer *a, struct announced *world)
 {
         uint64_t end_ms = busy_ms() + TURN_MS;
@@ -452,7 +482,8 @@ static int judge_some(struct announcer *a, struct announced *world)
         return 0;
 }
 
-/* Objects in caches go when the loop goes on, so each turn arranges its own world. */
+/* Builds a cluster model from the informer caches and runs one batch on it. Each batch needs a new model,
+ * because cached objects may be freed as soon as the event loop continues. */
 static int judge_with(struct announcer *a)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
@@ -488,7 +519,7 @@ static void end_look(struct announcer *a)
 
 static void judge_on(struct announcer *a)
 {
-        a->is_judging = judge_with(a) > 0; /* no memory: after the next look */
+        a->is_judging = judge_with(a) > 0; /* If out of memory, end this round. The next round tries again. */
         if (a->is_judging)
                 return;
         find_stale(a);
@@ -499,7 +530,8 @@ static void judge_on(struct announcer *a)
 static void on_looked(void *ctx, bool ok)
 {
         struct announcer *a = ctx;
-        /* Looks are rare: that an earlier one worked says little of this right. */
+        /* These lists are rare, so an earlier success says little about the current permission. Therefore a
+         * success is not recorded as a grant. */
         int code = !ok && look_is_refused(a->look, 0) ? ERR_DENIED : ERR_BUSY;
         bool is_refused = judge_code(a->conf.kube, &a->slices_right, code) == ERR_DENIED;
 
@@ -513,11 +545,13 @@ static void on_looked(void *ctx, bool ok)
         if (ok || is_refused)
                 judge_on(a);
         else
-                end_look(a); /* an outage: what was said stands, and the next look may know more */
+                /* The API server is unavailable. Keep the current conditions until the next round. */
+                end_look(a);
         arm(a);
 }
 
-/* Slices of one Service, of one namespace, or all: whatever covers the silent ones. */
+/* Starts the narrowest EndpointSlice list that covers all unannounced Services: for one Service, one
+ * namespace, or the whole cluster. */
 static int look_begin(struct announcer *a)
 {
         const struct record *first = TAILQ_FIRST(&a->silent), *r = TAILQ_NEXT(first, silent_link);
@@ -556,13 +590,14 @@ static void on_timer(uv_timer_t *t)
         if (a->is_judging)
                 judge_on(a);
         if (look_due(a) <= now(a))
-                find_stale(a); /* speakers may have more to say since */
+                /* ServiceL2Status objects that arrived meanwhile may have extended the grace periods. */
+                find_stale(a);
         if (look_due(a) <= now(a) && look_begin(a) < 0)
-                a->hold_ms = now(a) + AGAIN_MS; /* no memory */
+                a->hold_ms = now(a) + AGAIN_MS; /* Out of memory; retry later. */
         arm(a);
 }
 
-/* ---- what speakers say ---- */
+/* ---- ServiceL2Status informer ---- */
 
 static void drop_ref(struct announcer *a, const struct object *o)
 {
@@ -589,11 +624,11 @@ static void add_ref(struct announcer *a, const struct object *o)
         struct ref *ref;
 
         if (s->node[0] == '\0' || s->service_name[0] == '\0')
-                return; /* its status comes later */
+                return; /* The speaker writes the status in a second request. */
         r = record_get(a, s->service_ns, s->service_name);
         ref = r ? calloc(1, sizeof(*ref)) : NULL;
         if (!ref)
-                return; /* no memory: that node is not named */
+                return; /* Out of memory: the condition will not name this node. */
         ref->o = o;
         ref->next = r->refs;
         r->refs = ref;
@@ -605,7 +640,8 @@ static void add_ref(struct announcer *a, const struct object *o)
                 tell(a, r);
 }
 
-/* Only something else of it changed: true when that was all. */
+/* Points the existing ref at the new version of a ServiceL2Status. Returns false, and does nothing, if the
+ * node or the Service has changed or there is no such ref. */
 static bool swap_ref(struct announcer *a, const struct object *old, const struct object *o)
 {
         const struct l2status *x = l2status_of(old), *y = l2status_of(o);
@@ -630,7 +666,8 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         if (a->closing || (old && o && swap_ref(a, old, o)))
                 return;
         if (o)
-                add_ref(a, o); /* first, so that a change in place is no end */
+                /* Add before dropping, so that an update does not look like the end of the announcement. */
+                add_ref(a, o);
         if (old)
                 drop_ref(a, old);
         arm(a);
@@ -681,17 +718,20 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
 
         if (ok || a->closing || a->synced || (code != ERR_DENIED && code != ERR_MISSING))
                 return;
-        if (!informer_is_synced(a->conf.pools)) /* in the same role */
+        /* The same role grants access to pools. If they cannot be listed either, this 403 proves nothing. */
+        if (!informer_is_synced(a->conf.pools))
                 right_doubted(&a->right);
         a->is_missing |= code == ERR_MISSING || right_refused(&a->right, now(a));
         a->open_ms = now(a) + (a->is_missing ? DENIED_MS : SOON_MS);
-        /* An incomplete list may have delivered objects. Closing the informer frees them without a delete event. */
+        /* An incomplete list may have delivered objects. Drop their refs now, because closing the informer
+         * frees the objects without a delete event. */
         (void)informer_each(a->inf, drop_each_ref, a);
         informer_close(TAKE(a->inf), part_closed, a);
         if (a->is_missing && !was_missing) {
                 log_warn("servicel2statuses cannot be listed: services get no condition " ANNOUNCED_CONDITION,
                         F_STR("error", words), F_STR("mend", kube_mend(code)));
-                a->conf.on_links(a->conf.ctx); /* nobody is asked */
+                /* No speaker summary will arrive, so the owner must stop waiting for one. */
+                a->conf.on_links(a->conf.ctx);
                 TREE_FOREACH (n, &a->all)
                         tell(a, container_of(n, struct record, node));
         }
@@ -718,7 +758,7 @@ static int source_open(struct announcer *a)
         return r;
 }
 
-/* ---- what Services say of it ---- */
+/* ---- desired condition ---- */
 
 static uint64_t hash_of(const struct service *s)
 {
@@ -738,7 +778,8 @@ static const struct informer *nodes_of(void *ctx)
         return a->conf.nodes(a->conf.ctx);
 }
 
-/* A ServiceL2Status names no addresses: it may speak of one of two. */
+/* True if the configuration prevents announcing one of the Service's addresses. A ServiceL2Status lists no
+ * addresses, so it also exists when only one of two addresses is announced. */
 static bool is_in_part(struct announcer *a, const struct service *s)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
@@ -762,7 +803,8 @@ static struct patch_announced announced_by_refs(
         return (struct patch_announced){ PATCH_SET, holds, a->said.reason, a->said.message };
 }
 
-/* Not before somebody asks for the first time: Nodes are known by then. */
+/* Starts tracking the speakers' health. This is deferred until the owner first needs a result, because the
+ * Nodes are known by then. */
 static void listen_to_speakers(struct announcer *a)
 {
         const struct speakers_conf conf = {
@@ -771,7 +813,8 @@ static void listen_to_speakers(struct announcer *a)
 
         a->is_asked = true;
         if (a->synced && !a->speakers && !a->closing && !a->stopped)
-                a->n_open += speakers_new(&a->speakers, &conf) == 0; /* else with the next Service */
+                /* On failure, the next call tries again. */
+                a->n_open += speakers_new(&a->speakers, &conf) == 0;
 }
 
 struct patch_announced announcer_want(
@@ -788,7 +831,7 @@ struct patch_announced announcer_want(
         if (r->is_silent && r->object != hash)
                 set_stale(a, r);
         r->object = hash;
-        record_settle(a, r); /* may free it */
+        record_settle(a, r); /* May free the entry if @s is NULL. */
         if (!s)
                 return w;
         listen_to_speakers(a);
@@ -821,7 +864,7 @@ void announcer_touch(struct announcer *a, bool config)
         look_soon(a, config ? SILENCE_MS : AGAIN_MS);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 int announcer_new(struct announcer **ret, const struct announcer_conf *conf)
 {
@@ -843,7 +886,7 @@ int announcer_new(struct announcer **ret, const struct announcer_conf *conf)
         a->n_open = 1;
         r = source_open(a);
         if (r < 0) {
-                announcer_close(a, NULL, NULL); /* frees itself from the loop */
+                announcer_close(a, NULL, NULL); /* Frees the object asynchronously. */
                 return r;
         }
         *ret = a;

@@ -1,40 +1,55 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* announcer - who announces each Service, as speakers say it in their ServiceL2Status objects, and whether the LAN agrees, as
- * their self-tests hear it. What a speaker said that does not live (speakers.h) counts no more. Where nobody has announced an
- * address for a second and a half, EndpointSlices are listed to find out why, so that it is said within two seconds; while
- * nothing is known against the node whose turn it is, that one has two, and longer while ServiceL2Statuses keep coming in.
+/* announced - computes the desired metallb.io/Announced condition of each Service.
  *
- * Slices are read for as many Services as wait for an answer, in a tenth of the time at most, and while nothing changes ever more
- * rarely, up to once in 5 minutes. While there are pods of speakers, or they may not be listed, but none has ever
- * reported, they are given a minute to start. Where the role or the API server has no ServiceL2Status, one log line says so, and
- * nothing is said of any Service. */
+ * The condition names the nodes that announce the Service, according to the ServiceL2Status objects that the
+ * speakers write. It also shows whether the speakers' self-tests on the LAN confirm this. The ServiceL2Status
+ * objects of a speaker that is not alive (speaker_health.h) are ignored.
+ *
+ * When no node has announced a Service for 1.5 s, this module lists EndpointSlices to diagnose the cause, so
+ * that the condition has a reason within 2 s. If a node is elected and has no known problem, that node gets 2
+ * s to start announcing, and longer while new ServiceL2Status objects keep arriving.
+ *
+ * One list request covers all Services that need a diagnosis. The pause after a diagnosis is ten times its
+ * duration (200 ms to 5 s), which limits the load. While the results stay the same, the interval grows to 5
+ * minutes. If no speaker has ever reported, but speaker Pods exist or Pods cannot be listed, the speakers get
+ * one minute to start. If RBAC forbids listing ServiceL2Status objects or their CRD is not installed, one
+ * warning is logged and no Service gets the condition. */
 #include "common/kube/informer.h"
 #include "controller/status/patch.h"
 
 struct announcer;
 
-struct announcer_conf { /* all borrowed, and alive until @closed */
+/* All pointers are borrowed and must stay valid until the @closed callback has run. */
+struct announcer_conf {
         struct kube *kube;
         const char *ns, *lb_class;
         const struct informer *pools, *services;
-        const struct informer *(*ads)(void *ctx), *(*nodes)(void *ctx); /* NULL: not known */
-        void (*on_news)(void *ctx, const char *ns,
-                const char *name); /* announcer_want() may say something else now */
-        void (*on_links)(void *ctx); /* announcer_speakers() tells of other interfaces now */
+        /* Return the L2Advertisement and Node informers, or NULL while those objects are not available. */
+        const struct informer *(*ads)(void *ctx), *(*nodes)(void *ctx);
+        /* Called when announced_status_desired() may return a different condition for this Service. */
+        void (*on_news)(void *ctx, const char *ns, const char *name);
+        /* Called when the interfaces listed by announced_status_speakers() have changed. */
+        void (*on_links)(void *ctx);
         void *ctx;
 };
 
 int announcer_new(struct announcer **ret, const struct announcer_conf *conf) MUST_CHECK;
-void announcer_stop(struct announcer *a); /* nothing new is looked for */
-void announcer_close(struct announcer *a, void (*closed)(void *ctx), void *ctx); /* asynchronous */
+void announcer_stop(struct announcer *a); /* Stops starting new diagnoses and stops notifying the owner. */
+/* Closes asynchronously, then calls @closed. */
+void announcer_close(struct announcer *a, void (*closed)(void *ctx), void *ctx);
 
-/* What the condition of "ns/name" should be. @s NULL: the Service is gone, has no address, or is not ours. Texts are valid
- * until the next call. */
+/* Returns the desired condition of the Service @ns/@name. Pass NULL for @s if the Service is deleted, has no
+ * address, or is not handled by this controller. The returned strings are valid until the next call. */
 struct patch_announced announcer_want(
         struct announcer *a, const char *ns, const char *name, const struct service *s);
-/* What speakers say, as far as they may be read; NULL: not known. */
+/* Returns the summary of the speakers' reports, built from the objects that RBAC allows reading. Returns NULL
+ * if no summary is available. */
 const struct announced_speakers *announcer_speakers(struct announcer *a);
-bool announcer_is_asking(const struct announcer *a); /* not known yet: on_links() comes */
-/* Nodes, pools or advertisements changed: the reasons may be others. @config: more than nodes, and than a status. */
+/* True if the summary of the speakers' reports is not available yet but is expected. on_ifaces_changed() is
+ * called when the wait ends. */
+bool announcer_is_asking(const struct announcer *a);
+/* Call when Nodes, pools or L2Advertisements have changed, because the diagnoses may then be out of date.
+ * @config_changed is true if a pool or an L2Advertisement changed in more than its status; the next diagnosis
+ * then runs sooner. */
 void announcer_touch(struct announcer *a, bool config);

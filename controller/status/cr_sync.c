@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements cr_sync.h with one work item per object name and a single timer for the earliest due item. */
 #include "controller/status/cr_sync.h"
 
 #include <errno.h>
@@ -15,41 +16,48 @@
 #include "common/runtime/timer.h"
 #include "controller/status/patch.h"
 
-#define SETTLE_MS     200 /* several changes at once make one write */
-#define EVERY_MS      1000 /* between two writes of an object */
-#define LATER_MS      2000 /* the same, while the changes go on and on */
-#define GO_ON         4 /* so many writes are needed for that */
-#define JOBS_MAX      4
-#define AGAIN_MS      60000 /* after a refusal, or a write that somebody changed back */
-#define REST_MS       600000 /* before what the CRD or the role does not allow is tried again */
-#define REST_FIRST_MS 5000 /* the same, until a refusal is certain to be the role's */
-#define SAY_MS        3600000 /* events are kept for an hour */
+#define SETTLE_MS 200 /* Delay that merges several changes into one write. */
+#define EVERY_MS  1000 /* Minimum time between two writes of one object. */
+#define LATER_MS  2000 /* Replaces WRITE_INTERVAL_MS during continuous changes. */
+#define GO_ON     4 /* Consecutive writes after which BUSY_INTERVAL_MS applies. */
+#define JOBS_MAX  4
+/* Default wait after a rejected write, and between two writes that revert drift. */
+#define AGAIN_MS      60000
+#define REST_MS       600000 /* Wait before retrying a write that the CRD or RBAC does not allow. */
+#define REST_FIRST_MS 5000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
+#define SAY_MS        3600000 /* The API server keeps events for an hour. */
 
 struct record {
         struct tree_node node;
         struct keeper *k;
-        uint64_t due_ms; /* UINT64_MAX: nothing to do */
-        char uid[40]; /* of the object that was last seen under this name */
-        uint64_t last_ms; /* of the last write */
-        unsigned in_a_row; /* writes, as closely as they may */
-        uint64_t mended_ms; /* of the last write that only put back what somebody else had changed; 0: none */
-        bool wanted; /* what it should be may have changed since the last write */
-        bool extended; /* so was the last write */
-        struct log_limit said; /* that it is refused */
+        uint64_t due_ms; /* When to reconcile; UINT64_MAX if not scheduled. */
+        char uid[40]; /* UID of the object last seen under this name. */
+        uint64_t last_ms; /* When the last write was sent; 0 if never. */
+        unsigned in_a_row; /* Number of writes in a row that closely followed each other. */
+        uint64_t mended_ms; /* When the last write was sent that only reverted drift; 0 if never. */
+        bool wanted; /* The desired status may have changed since the last write. */
+        bool extended; /* The last write included the extended fields. */
+        struct log_limit said; /* Rate limit for reporting rejected writes. */
         struct writer_job *job;
-        char *rv; /* that the last write was made from; its echo has not come while the cache still has it */
-        char *body; /* of the job */
+        /* The resourceVersion that the last write was based on, or NULL. While the cache still has this
+         * version, the write has not been observed. */
+        char *rv;
+        char *body; /* The patch of the job in flight. */
         char name[];
 };
 
 struct keeper {
         struct keeper_conf conf;
         uv_timer_t timer;
-        struct tree all; /* by name */
+        struct tree all; /* Work items, ordered by name. */
         unsigned n_jobs;
-        uint64_t armed_ms; /* while the timer runs */
-        uint64_t reduced_ms, denied_ms; /* until then; 0: not, as far as we know */
-        struct right right; /* to write. Something else is granted meanwhile: our lock is renewed */
+        uint64_t armed_ms; /* When the timer fires; valid while the timer is active. */
+        /* Until these times the extended fields are omitted, and writes count as denied by RBAC,
+         * respectively. 0 if no such limit is known. */
+        uint64_t reduced_ms, denied_ms;
+        /* Permission to write the status. Other requests can be assumed to succeed meanwhile, because the
+         * leader-election lock is being renewed. */
+        struct right right;
         bool told_reduced, told_denied;
         bool stopped, closing;
         void (*closed)(void *ctx);
@@ -85,7 +93,8 @@ static void record_free(struct record *r)
 
 static void on_timer(uv_timer_t *t);
 
-/* Not later than that. A touch must not look at all records: there may be as many touches as records. */
+/* Makes the timer fire no later than @due_ms. This must not scan all items, because every item may be
+ * enqueued at once and the cost would be quadratic. */
 static void arm_at(struct keeper *k, uint64_t due_ms)
 {
         bool runs = uv_is_active((uv_handle_t *)&k->timer);
@@ -120,10 +129,11 @@ static void mark(struct record *r)
         if (r->last_ms > 0)
                 at_ms = MAX(at_ms, r->last_ms + pause_ms(r));
         if (r->due_ms == UINT64_MAX || (r->wanted && r->due_ms == r->mended_ms + r->k->conf.again_ms))
-                r->due_ms = MIN(r->due_ms, at_ms); /* what is new does not wait out a fight */
+                /* A new desired status does not wait for the drift interval. */
+                r->due_ms = MIN(r->due_ms, at_ms);
 }
 
-/* ---- after a write ---- */
+/* ---- write results ---- */
 
 static void reduce(struct keeper *k, const char *words)
 {
@@ -140,8 +150,9 @@ static void deny(struct keeper *k, const char *words)
 {
         bool is_missing;
 
-        if (now(k) > k->denied_ms +
-                        AGAIN_MS) /* nothing was asked for since the last one: that was another story */
+        /* No write was attempted for a while after the last denial, so this denial is unrelated to that
+         * one. */
+        if (now(k) > k->denied_ms + AGAIN_MS)
                 right_doubted(&k->right);
         is_missing = right_refused(&k->right, now(k));
         k->denied_ms = now(k) + (is_missing ? REST_MS : REST_FIRST_MS);
@@ -153,16 +164,17 @@ static void deny(struct keeper *k, const char *words)
                 F_STR("mend", kube_mend(ERR_DENIED)));
 }
 
-/* Looks at the object as our write left it: is all there that was sent, and will it come back as a change? */
+/* Inspects the object that a successful write returned. Detects whether the API server pruned fields of the
+ * patch, and whether a watch event will follow. */
 static void check_answer(struct record *r, const struct writer_answer *a)
 {
         CLEANUP(json_deletep) cJSON *object = NULL, *again = NULL, *patch = NULL;
 
         if (json_parse(&object, a->text, a->len) < 0 || json_parse(&patch, r->body, strlen(r->body)) < 0)
-                return; /* no memory, or cut: the next look at the object tells */
+                return; /* Out of memory or truncated response. The next reconcile shows the result. */
         if (strcmp(json_str_at(object, "metadata.resourceVersion", ""), r->rv) == 0) {
                 free(r->rv);
-                r->rv = NULL; /* nothing was changed by it, so no echo will come */
+                r->rv = NULL; /* The write changed nothing, so no watch event will follow. */
         }
         again = cJSON_Duplicate(object, true);
         cJSON_DeleteItemFromObjectCaseSensitive(patch, "metadata");
@@ -172,7 +184,7 @@ static void check_answer(struct record *r, const struct writer_answer *a)
                 reduce(r->k, "dropped by the API server");
 }
 
-/* For the sake of this object, as far as can be known. */
+/* Logs, and records an event for, a rejection that appears to concern only this object. */
 static void say_refused(struct record *r, const struct writer_answer *a)
 {
         const struct keeper_conf *c = &r->k->conf;
@@ -187,8 +199,9 @@ static void say_refused(struct record *r, const struct writer_answer *a)
                 "the status is out of date, since the API server refuses a new one: %s", a->text);
 }
 
-/* Webhooks and policies choose the HTTP status of what they deny; and the schema, made stricter since, may be against what
- * the owner wrote: NAME is invalid: spec.addresses: ... */
+/* True if the error @message blames this object rather than the status schema. The HTTP code cannot show
+ * this, because admission webhooks and policies choose their own code. Also, a schema that has become
+ * stricter may reject fields that the user wrote: "NAME is invalid: spec.addresses: ...". */
 static bool is_of_object(const char *words)
 {
         static const char invalid[] = " is invalid: ";
@@ -196,7 +209,7 @@ static bool is_of_object(const char *words)
 
         if (field)
                 field += strlen(invalid);
-        if (field && *field == '[') /* several */
+        if (field && *field == '[') /* Several errors are given as a bracketed list. */
                 field++;
         return strstr(words, " denied ") || (field && strncmp(field, "status", strlen("status")) != 0);
 }
@@ -227,7 +240,7 @@ static void on_written(void *ctx, const struct writer_answer *a)
                 right_granted(&k->right);
                 r->said = (struct log_limit){ 0 };
                 check_answer(r, a);
-        } else { /* no echo will come */
+        } else { /* The write failed, so no watch event will follow. */
                 free(r->rv);
                 r->rv = NULL;
                 r->wanted = true;
@@ -241,7 +254,7 @@ static void on_written(void *ctx, const struct writer_answer *a)
         arm(k);
 }
 
-/* ---- writing ---- */
+/* ---- reconciling ---- */
 
 static int send_status(struct record *r, const struct object *o, struct buf *body)
 {
@@ -291,18 +304,19 @@ static void settle(struct record *r, const struct object *o)
 
         r->due_ms = UINT64_MAX;
         if (r->rv && strcmp(r->rv, o->rv) == 0)
-                return; /* the echo of our write comes first, and touches it */
+                return; /* Wait for the watch event of the last write, which enqueues the object again. */
         r->extended = now_ms >= k->reduced_ms;
         if (!k->conf.differs(k->conf.ctx, o, r->extended, &body))
                 return;
         if (now_ms < k->denied_ms) {
                 r->due_ms = k->denied_ms;
         } else if (!r->wanted && r->mended_ms > 0 && now_ms < r->mended_ms + k->conf.again_ms) {
-                r->due_ms = r->mended_ms + k->conf.again_ms; /* somebody else keeps at it */
+                r->due_ms = r->mended_ms + k->conf.again_ms; /* Another client keeps changing the status. */
         } else if (send_status(r, o, &body) < 0) {
                 r->due_ms = now_ms + SETTLE_MS;
         } else {
-                /* Beside the limit for Services: counters are wanted just while those keep the writer full. */
+                /* This write bypasses the writer_has_capacity() limit that Services obey, because pool
+                 * counters change exactly when Service writes keep the writer full. */
                 pace(r);
         }
 }
@@ -348,7 +362,7 @@ static struct record *record_get(struct keeper *k, const char *name)
         memcpy(r->name, name, len);
         r->k = k;
         r->due_ms = UINT64_MAX;
-        (void)tree_insert(&k->all, &r->node, by_record); /* it was not there */
+        (void)tree_insert(&k->all, &r->node, by_record); /* Cannot fail: the name is not in the tree. */
         return r;
 }
 
@@ -358,10 +372,10 @@ void keeper_touch(struct keeper *k, const char *name, bool wanted)
         const struct object *o = r ? k->conf.find(k->conf.ctx, name) : NULL;
 
         if (!r)
-                return; /* no memory: at its next change */
-        if (o &&
-                strncmp(r->uid, o->uid, sizeof(r->uid) - 1) !=
-                        0) { /* what was written to another does not count */
+                return; /* Out of memory. The next change of the object tries again. */
+        if (o && strncmp(r->uid, o->uid, sizeof(r->uid) - 1) != 0) {
+                /* The name now belongs to a different object, so the rate limits of the old object do not
+                 * apply. */
                 (void)snprintf(r->uid, sizeof(r->uid), "%s", o->uid);
                 r->last_ms = r->mended_ms = 0;
                 r->said = (struct log_limit){ 0 };

@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* keeper - keeps the status of the custom resources of one kind as it should be.
+/* cr_sync - reconciles the status subresource of the custom resources of one kind.
  *
- * An object is looked at a moment after it was touched, so that several changes make one write, and written when its
- * status is another than it should be: at most once a second (once in two while changes go on), and not while a write
- * of ours is under way or its echo has not come back. What somebody else changes is put back at once, and
- * once a minute when it goes on.
- * Where the CRD is MetalLB's own, the server drops or refuses what it does not know: that is said once, and for ten
- * minutes only what it knows is written. Where the role may not write, that is said once, and tried every ten minutes. What
- * is refused for one object, as by a policy, is tried every minute, and an event on the object says so. */
+ * An object is reconciled shortly after it is enqueued, so that several changes result in one write. The
+ * status is written only if it differs from the desired status, and at most once a second (once every two
+ * seconds during continuous changes). No write starts while the previous write is in flight or has not yet
+ * been observed in the cache. If another client changes the status, this drift is reverted immediately the
+ * first time, and once a minute if it recurs.
+ *
+ * Errors are handled as follows:
+ * - With upstream MetalLB's CRDs, the API server prunes or rejects the extended status fields. This is logged
+ *   once, and only the upstream fields are written for the next ten minutes.
+ * - If RBAC denies the write, this is logged once and the write is retried every ten minutes.
+ * - If the write is rejected for a single object, for example by an admission policy, it is retried every
+ *   minute and an event is recorded on the object. */
 #include "common/api/object.h"
 #include "controller/status/writer.h"
 
@@ -16,27 +21,30 @@ struct buf;
 struct events;
 struct keeper;
 
-struct keeper_conf { /* all borrowed, and alive until @closed */
+struct keeper_conf { /* All pointers are borrowed and must stay valid until the @closed callback has run. */
         struct kube *kube;
         struct writer *writer;
         const char *ns;
-        const char *resource, *kind; /* static strings: "ipaddresspools", "IPAddressPool" */
+        const char *resource, *kind; /* Static strings, such as "ipaddresspools" and "IPAddressPool". */
         struct events *events;
-        /* The object as it is in the cache; NULL: there is none (any more). */
+        /* Returns the cached object, or NULL if the object does not exist. */
         const struct object *(*find)(void *ctx, const char *name);
-        /* True: its status should be another one, and the merge patch that makes it so goes into @body. @extended false:
-         * the CRD is MetalLB's own. Called when a write would be due. */
+        /* Compares the status of @o with the desired status. If they differ, appends a merge patch to @body
+         * and returns true. @extended is false if the installed CRD is upstream MetalLB's, which lacks the
+         * extended fields. Called whenever the object is due for a reconcile. */
         bool (*differs)(void *ctx, const struct object *o, bool extended, struct buf *body);
-        void (*on_round)(
-                void *ctx); /* all that were due have been asked about, in one turn of the loop; may be NULL */
+        /* Called after each batch of reconciles, in the same loop iteration. May be NULL. */
+        void (*on_round)(void *ctx);
         void *ctx;
-        unsigned again_ms; /* how often what somebody else changes back is written; 0: a minute */
+        /* Interval for reverting repeated drift and for retrying a rejected write; 0 means one minute. */
+        unsigned again_ms;
 };
 
 int keeper_new(struct keeper **ret, const struct keeper_conf *conf) MUST_CHECK;
-void keeper_stop(struct keeper *k); /* sends nothing any more: before the writer is closed */
-/* The writer must have answered every job before: close it first. Asynchronous. */
+void keeper_stop(struct keeper *k); /* Stops sending writes. Call this before closing the writer. */
+/* Closes asynchronously. Close the writer first, because all writer jobs must have completed. */
 void keeper_close(struct keeper *k, void (*closed)(void *ctx), void *ctx);
 
-/* The object changed, came or went; @wanted: what its status should be may be different, too. */
+/* Enqueues an object that was created, updated or deleted. Set @desired_changed if its desired status may
+ * have changed as well. */
 void keeper_touch(struct keeper *k, const char *name, bool wanted);

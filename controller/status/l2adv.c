@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements l2adv.h. cr_sync schedules the writes, and common/diagnose/l2adv.h evaluates each object against
+ * a snapshot of the informer caches. */
 #include "controller/status/l2adv.h"
 
 #include <errno.h>
@@ -12,24 +14,26 @@
 #include "controller/status/cr_sync.h"
 #include "controller/status/patch.h"
 
-struct fault { /* what was said last about an advertisement, or about a pool that nobody advertises */
+struct fault { /* The problem last logged for an L2Advertisement, or for a pool that is not advertised. */
         struct tree_node node;
-        uint64_t hash; /* of the words */
-        char key[]; /* "kind/name" */
+        uint64_t hash; /* Hash of the message. */
+        char key[]; /* "ad/NAME" or "pool/NAME" */
 };
 
 struct adstatus {
         struct adstatus_conf conf;
         struct keeper *keeper;
         struct tree faults;
-        struct advert_world world; /* of this round; pools NULL: not looked at yet */
-        bool is_asking; /* which interfaces there are, in this round */
-        bool is_linked; /* some advertisement names interfaces, as adstatus_touch_links() found */
+        /* Cached objects for the current batch; snapshot.pools is NULL until the snapshot is built. */
+        struct advert_world world;
+        bool is_asking; /* In the current batch, the nodes' interfaces are not known yet. */
+        /* Result of l2adv_status_enqueue_with_ifaces(): at least one L2Advertisement names interfaces. */
+        bool is_linked;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-/* ---- the world ---- */
+/* ---- cache snapshot ---- */
 
 static int by_name(const void *a, const void *b)
 {
@@ -51,14 +55,15 @@ static int add_object(void *ctx, const struct object *o)
         return 0;
 }
 
-/* All of @inf (NULL: none), by name; the caller frees. NULL: no memory. */
+/* Returns an array of all objects of @inf, sorted by name; the array is empty if @inf is NULL. The caller
+ * frees the array. Returns NULL if out of memory. */
 static const struct object **gather(const struct informer *inf, size_t *n)
 {
         size_t room = inf ? informer_count(inf) : 0;
         struct list l = { .v = calloc(room + 1, sizeof(const struct object *)) };
 
         if (l.v && inf)
-                (void)informer_each(inf, add_object, &l); /* add_object() never stops it */
+                (void)informer_each(inf, add_object, &l); /* add_object() never fails. */
         if (l.n > 1)
                 qsort(l.v, l.n, sizeof(*l.v), by_name);
         *n = l.n;
@@ -73,7 +78,8 @@ void adstatus_end_round(struct adstatus *s)
         s->world = (struct advert_world){ .pools = NULL };
 }
 
-/* Put in order once for all that are judged in a round. NULL: no memory. */
+/* Returns the snapshot of the current batch, which is built and sorted on first use. Returns NULL if out of
+ * memory. */
 static const struct advert_world *world_of(struct adstatus *s)
 {
         const struct informer *nodes = s->conf.nodes(s->conf.ctx);
@@ -105,7 +111,7 @@ bool adstatus_finds_service(const struct adstatus *s, const struct selector_list
         return informer_each(s->conf.services, find_service, &selectors) != 0;
 }
 
-/* ---- what is said ---- */
+/* ---- logging and events ---- */
 
 static int fault_key_cmp(const void *key, struct tree_node *n)
 {
@@ -117,7 +123,8 @@ static int fault_cmp(struct tree_node *a, struct tree_node *b)
         return fault_key_cmp(container_of(a, struct fault, node)->key, b);
 }
 
-/* True when @v is a fault that was not said about it yet. */
+/* Remembers @v as the latest result for the object. Returns true if @v is a problem that differs from the
+ * last one logged. */
 static bool is_news(struct adstatus *s, const char *kind, const char *name, const struct advert_verdict *v)
 {
         CLEANUP(buf_fini) struct buf key = BUF_INIT;
@@ -140,16 +147,17 @@ static bool is_news(struct adstatus *s, const char *kind, const char *name, cons
         if (!f) {
                 f = calloc(1, sizeof(*f) + key.len + 1);
                 if (!f)
-                        return false; /* no memory: at the next look */
+                        return false; /* Out of memory. The next reconcile tries again. */
                 memcpy(f->key, key.p, key.len + 1);
-                (void)tree_insert(&s->faults, &f->node, fault_cmp); /* just not found */
+                /* Cannot fail: the key is not in the tree. */
+                (void)tree_insert(&s->faults, &f->node, fault_cmp);
         }
         news = f->hash != hash;
         f->hash = hash;
         return news;
 }
 
-/* What was said about objects that are gone. */
+/* Forgets the logged problems of objects that have been deleted. */
 static void forget_gone(struct adstatus *s)
 {
         const struct informer *ads = s->conf.ads(s->conf.ctx);
@@ -182,7 +190,7 @@ static void say(struct adstatus *s, const struct l2adv *l, const struct advert_v
                 events_say(s->conf.events, &on, EVENT_WARNING, v->reason, "%s", v->message);
 }
 
-/* Some advertisement of the pool names interfaces. */
+/* True if an L2Advertisement that selects @pool names interfaces. */
 static bool is_by_link(const struct advert_world *w, const struct pool *pool)
 {
         for (size_t i = 0; i < w->n_ads; i++)
@@ -204,7 +212,7 @@ bool adstatus_judge_pool(struct adstatus *s, const struct pool *pool, struct adv
         return true;
 }
 
-/* ---- what is written ---- */
+/* ---- desired status ---- */
 
 static const struct object *cached(void *ctx, const char *name)
 {
@@ -225,7 +233,9 @@ static bool differs(void *ctx, const struct object *o, bool extended, struct buf
         uv_timeval64_t wall = { 0 };
 
         if (!w || (s->is_asking && l->interfaces.n > 0))
-                return false; /* adstatus_touch_links() comes next */
+                /* l2adv_status_enqueue_with_ifaces() enqueues the object again once the interfaces are
+                 * known. */
+                return false;
         advert_judge(&v, w, l);
         say(s, l, &v);
         if (!l->error && l->service_selectors.n > 0 && !adstatus_finds_service(s, &l->service_selectors))
@@ -235,12 +245,12 @@ static bool differs(void *ctx, const struct object *o, bool extended, struct buf
         want[1] = (struct patch_condition){ CONDITION_EFFECTIVE, v.ok, v.reason, v.message };
         if (!extended || !patch_conditions_differ(&l->conditions, l->meta.generation, want, ARRAY_LEN(want)))
                 return false;
-        (void)uv_gettimeofday(&wall); /* cannot fail with a valid pointer */
+        (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
         patch_l2adv(body, l, want, ARRAY_LEN(want), wall.tv_sec);
         return true;
 }
 
-/* ---- what happens around us ---- */
+/* ---- enqueueing and lifecycle ---- */
 
 void adstatus_touch(struct adstatus *s, const char *name, bool wanted)
 {
@@ -269,7 +279,7 @@ void adstatus_touch_selecting(struct adstatus *s)
         const struct informer *ads = s->conf.ads(s->conf.ctx);
 
         if (ads)
-                (void)informer_each(ads, touch_selecting, s); /* never stopped */
+                (void)informer_each(ads, touch_selecting, s); /* The callback never fails. */
 }
 
 static int touch_linked(void *ctx, const struct object *o)
@@ -288,7 +298,7 @@ bool adstatus_touch_links(struct adstatus *s)
 
         s->is_linked = false;
         if (ads)
-                (void)informer_each(ads, touch_linked, s); /* never stopped */
+                (void)informer_each(ads, touch_linked, s); /* The callback never fails. */
         return s->is_linked;
 }
 
@@ -298,7 +308,7 @@ void adstatus_touch_all(struct adstatus *s)
 
         forget_gone(s);
         if (ads)
-                (void)informer_each(ads, touch_one, s); /* touch_one() never stops it */
+                (void)informer_each(ads, touch_one, s); /* The callback never fails. */
 }
 
 int adstatus_new(struct adstatus **ret, const struct adstatus_conf *conf)

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* adstatus - says on each L2Advertisement whether it can be used (condition metallb.io/Valid) and whether all it says has
- * an effect (metallb.io/Effective), and tells which pools are advertised. What is wrong is logged once, too. */
+/* l2adv - reconciles the status of L2Advertisements.
+ *
+ * The condition metallb.io/Valid shows whether an L2Advertisement is usable, and metallb.io/Effective shows
+ * whether every part of its spec has an effect. This module also evaluates whether a pool is advertised. Each
+ * problem is logged once. */
 #include "common/diagnose/l2adv.h"
 #include "common/kube/event.h"
 #include "common/kube/informer.h"
@@ -9,36 +12,46 @@
 
 struct adstatus;
 
-struct adstatus_conf { /* all borrowed, and alive until @closed */
+struct adstatus_conf { /* All pointers are borrowed and must stay valid until the @closed callback has run. */
         struct kube *kube;
         struct writer *writer;
         struct events *events;
         const char *ns;
-        const struct informer *(*ads)(void *ctx), *(*nodes)(void *ctx); /* NULL: not known (now) */
-        const struct announced_speakers *(*said)(void *ctx); /* NULL: not known */
-        bool (*is_asking)(void *ctx); /* it is about to be: until then nothing is said of interfaces */
+        /* Return the L2Advertisement and Node informers, or NULL while those objects are not available. */
+        const struct informer *(*ads)(void *ctx), *(*nodes)(void *ctx);
+        /* Returns the summary of the speakers' reports, or NULL if it is not available. */
+        const struct announced_speakers *(*said)(void *ctx);
+        /* Returns true while the speaker summary is still expected. Conditions that depend on interfaces are
+         * not written during that time. */
+        bool (*is_asking)(void *ctx);
         const struct informer *pools, *services;
         void *ctx;
 };
 
 int adstatus_new(struct adstatus **ret, const struct adstatus_conf *conf) MUST_CHECK;
-/* The writer must have answered every job before: close it first. Asynchronous. */
-void adstatus_stop(struct adstatus *s); /* see keeper.h */
+/* Shut down in this order: l2adv_status_stop(), close the writer, then l2adv_status_close(). The close is
+ * asynchronous and requires that all writer jobs have completed. */
+void adstatus_stop(struct adstatus *s); /* See cr_sync_stop(). */
 void adstatus_close(struct adstatus *s, void (*closed)(void *ctx), void *ctx);
 
-/* The object changed, came or went; @wanted: more of it than its status. */
+/* Enqueues an L2Advertisement that was created, updated or deleted. Set @desired_changed if more than its
+ * status changed. */
 void adstatus_touch(struct adstatus *s, const char *name, bool wanted);
-/* A Service came, went, or has other labels. */
+/* Enqueues the L2Advertisements that have serviceSelectors. Call when a Service was created, deleted or
+ * relabeled. */
 void adstatus_touch_selecting(struct adstatus *s);
-/* Interfaces of nodes came or went. True: some advertisement names any. */
+/* Enqueues the L2Advertisements that name interfaces, and returns true if there are any. Call when the
+ * interfaces of a node have changed. */
 bool adstatus_touch_links(struct adstatus *s);
-/* Pools or nodes came, went, or have other labels. */
+/* Enqueues all L2Advertisements. Call when a pool or a Node was created, deleted or relabeled. */
 void adstatus_touch_all(struct adstatus *s);
 
-/* Some Service of type LoadBalancer matches today. */
+/* True if at least one existing Service of type LoadBalancer matches @selectors. */
 bool adstatus_finds_service(const struct adstatus *s, const struct selector_list *selectors);
 
-/* Will somebody answer for addresses of the pool? If not, says so once. False: not known (yet). */
+/* Evaluates whether any node will announce the addresses of @pool, and logs a negative result once. Returns
+ * false, without setting @ret, if the result cannot be determined yet. */
 bool adstatus_judge_pool(struct adstatus *s, const struct pool *pool, struct advert_verdict *ret);
-/* After one or many of those, before the loop goes on. */
+/* Frees the snapshot that l2adv_status_evaluate_pool() builds. Call after one or more evaluations, before
+ * returning to the event loop. */
 void adstatus_end_round(struct adstatus *s);

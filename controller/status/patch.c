@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements patch.h. Pure: no I/O, clock or logging. */
 #include "controller/status/patch.h"
 
 #include <errno.h>
@@ -55,14 +55,16 @@ static void add_condition(struct buf *out, const char *type, const char *status,
         buf_addc(out, '}');
 }
 
-/* Since when it has its status. */
+/* Returns the lastTransitionTime of a condition: the old time if the status is unchanged, otherwise
+ * @wall_s. */
 static int64_t condition_since(const struct condition *old, const char *status, int64_t wall_s)
 {
         return old && strcmp(old->status, status) == 0 && old->last_transition_s > 0 ? old->last_transition_s
                                                                                      : wall_s;
 }
 
-/* One of a Service; NULL @status: there must be none. */
+/* Appends one condition to a Service patch. If @status is NULL, appends a directive that deletes the
+ * condition. */
 static void add_service_condition(struct buf *out, const struct service *s, const char *type,
         const char *status, const char *reason, const char *message, int64_t wall_s)
 {
@@ -172,7 +174,8 @@ static bool is_wanted(const char *type, const struct patch_condition *want, size
         return false;
 }
 
-/* The whole list: those of other types as they are, then ours. */
+/* Appends the complete conditions list: first the existing conditions of other types, unchanged, then the
+ * desired ones. */
 static void add_conditions(struct buf *out, const struct condition_list *there, int64_t generation,
         const struct patch_condition *want, size_t n, int64_t wall_s)
 {
@@ -233,7 +236,8 @@ void patch_l2adv(
         buf_adds(out, "}}");
 }
 
-/* Not cJSON's own replacing: 1.7.15 leaves a member without a name when it runs out of memory there. */
+/* Replaces a member by deleting and adding it. cJSON's replace function is avoided, because version 1.7.15
+ * leaves the member without a name if it runs out of memory. */
 static int set_member(cJSON *object, const char *key, cJSON *value)
 {
         if (!value)
@@ -306,7 +310,9 @@ static int merge_member(cJSON *object, const cJSON *m, bool strategic)
                 return merge_conditions(object, m);
         if (!cJSON_IsObject(m))
                 return set_member(object, m->string, cJSON_Duplicate(m, true));
-        if (!cJSON_IsObject(old)) { /* also then nulls inside must not come through */
+        if (!cJSON_IsObject(old)) {
+                /* Merge into a new empty object instead of copying, so that nulls nested in the patch are not
+                 * stored. */
                 r = set_member(object, m->string, cJSON_CreateObject());
                 if (r < 0)
                         return r;

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* patch - the bytes of our writes: what differs between an object and how it should be. Pure.
+/* patch - builds the patch bodies that bring an object's status to its desired state. Pure: no I/O, clock or
+ * logging.
  *
- * A Service is written by one strategic merge patch of services/NAME/status: the API server takes annotations, addresses
- * and conditions from it together, replaces the ingress list as a whole (it has no merge key), merges conditions by
- * type, and refuses it with 409 when metadata.resourceVersion is stale. Custom resources know no strategic merge: a pool's
- * status is a JSON merge patch (RFC 7396), where a list is always replaced as a whole. */
+ * A Service is updated with one strategic merge patch of services/NAME/status. The API server applies the
+ * annotations, addresses and conditions of that patch together. It replaces the ingress list as a whole,
+ * because that list has no merge key, and merges conditions by type. It responds with 409 if
+ * metadata.resourceVersion is stale.
+ *
+ * Custom resources do not support strategic merge. Their status is updated with a JSON merge patch (RFC
+ * 7396), which always replaces a list as a whole. */
 #include "common/api/l2adv.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
@@ -14,50 +18,55 @@
 
 enum patch_wish { PATCH_KEEP, PATCH_REMOVE, PATCH_SET };
 
-struct patch_announced { /* the condition ANNOUNCED_CONDITION of a Service */
+struct patch_announced { /* The desired ANNOUNCED_CONDITION of a Service. */
         enum patch_wish wish;
-        bool holds; /* PATCH_SET: "True" or "False", and why */
+        bool holds; /* Only for PATCH_SET: the condition's status, followed by its reason and message. */
         const char *reason, *message;
 };
 
 bool patch_announced_differs(const struct service *s, const struct patch_announced *w);
 
-/* What of @p and @w (NULL: PATCH_KEEP) differs from @s, with the resourceVersion of @s. @wall_s (since 1970) is the time of a
- * condition whose status changes; one that keeps its status keeps its time. */
+/* Appends a patch with the parts of @p and @announced that differ from @s. The resourceVersion of @s is the
+ * precondition. A NULL @announced means PATCH_KEEP. @wall_s (Unix time) becomes the lastTransitionTime of a
+ * condition whose status changes; other conditions keep their time. */
 void patch_service(struct buf *out, const struct service *s, const struct plan *p,
         const struct patch_announced *w, int64_t wall_s);
 
-/* Types of conditions: of IPAddressPools and L2Advertisements; of the former; of the latter. */
+/* Condition types. IPAddressPools have Valid and Advertised; L2Advertisements have Valid and Effective. */
 #define CONDITION_VALID      "metallb.io/Valid"
 #define CONDITION_ADVERTISED "metallb.io/Advertised"
 #define CONDITION_EFFECTIVE  "metallb.io/Effective"
 
-struct patch_condition { /* one as it should be */
+struct patch_condition { /* The desired state of one condition. */
         const char *type;
-        bool holds; /* "True" or "False" */
-        const char *reason, *message; /* CamelCase; "" is fine for the latter */
+        bool holds; /* The status: "True" or "False". */
+        const char *reason, *message; /* The reason is CamelCase. The message may be "". */
 };
 
-/* Also when they were said of an older generation of the object than @generation (0: it has none): kubectl wait looks at
- * that. */
+/* True if a condition in @desired is missing from @current or differs from it. A condition also differs if
+ * its observedGeneration is not @generation, because `kubectl wait` checks that field. Pass 0 if the object
+ * has no generation. */
 bool patch_conditions_differ(
         const struct condition_list *there, int64_t generation, const struct patch_condition *want, size_t n);
 
-struct pool_status { /* of an IPAddressPool as it should be */
+struct pool_status { /* The desired status of an IPAddressPool. */
         struct ipam_counts counts;
-        bool extended; /* the CRD has withheld counters and conditions: MetalLB's own has not */
+        /* The CRD has the withheldIPv4, withheldIPv6 and conditions fields, which upstream MetalLB's CRD
+         * lacks. */
+        bool extended;
         const struct patch_condition *conditions;
         size_t n_conditions;
 };
 
-/* Whether the status that @p carries is another one. */
+/* True if the current status of @p differs from @desired. */
 bool pool_status_differs(const struct pool *p, const struct pool_status *want);
-/* The patches, with the resourceVersion of what they are for. Conditions of other types are kept. */
+/* These two functions append a status merge patch, with the object's resourceVersion as the precondition.
+ * Conditions of other types are preserved. */
 void patch_pool(struct buf *out, const struct pool *p, const struct pool_status *want, int64_t wall_s);
 void patch_l2adv(
         struct buf *out, const struct l2adv *l, const struct patch_condition *want, size_t n, int64_t wall_s);
 
-/* Carries out @patch on @object, as the server would have done with a PATCH: for a server that lets us only PUT. With
- * @strategic, lists named "conditions" merge by type. 0, -ENOMEM, or ERR_MALFORMED when @object is no JSON object; the
- * object is half changed after a failure. */
+/* Applies @patch to @object as the API server would. This is needed when RBAC allows PUT but not PATCH. If
+ * @strategic is set, lists named "conditions" are merged by type. Returns 0, -ENOMEM, or ERR_MALFORMED if
+ * @object is not a JSON object. After a failure, @object may be partly modified. */
 int patch_apply(cJSON *object, const cJSON *patch, bool strategic) MUST_CHECK;

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements pool.h. One entry per pool holds the pool's gauges and its last logged error; cr_sync schedules
+ * the status writes. */
 #include "controller/status/pool.h"
 
 #include <errno.h>
@@ -16,11 +18,11 @@ enum gauge { TOTAL, TOTAL4, TOTAL6, USED, USED4, USED6, SERVICES, WITHHELD, N_GA
 struct record {
         struct tree_node node;
         struct poolstatus *p;
-        uint64_t stamp; /* of the ipam's counters that were seen last */
-        bool seen; /* still in the ipam, while poolstatus_update() runs */
+        uint64_t stamp; /* The allocator's change stamp for this pool when it was last read. */
+        bool seen; /* Used by pool_status_update(): the pool still exists in the allocator. */
         bool bad;
-        bool selects; /* namespaces or Services */
-        char *error; /* what was said last; NULL: nothing */
+        bool selects; /* The pool is restricted to certain namespaces or Services. */
+        char *error; /* The error last logged; NULL if the pool is valid. */
         struct series *gauges[N_GAUGES];
         char name[];
 };
@@ -28,10 +30,12 @@ struct record {
 struct poolstatus {
         struct poolstatus_conf conf;
         struct keeper *keeper;
-        struct tree all; /* by name */
+        struct tree all; /* Ordered by pool name. */
         struct family *families[N_GAUGES];
         struct series *stale;
-        bool judged; /* on_verdict() was called once: no pools at all are a verdict, too */
+        /* on_errors_changed() has been called. The first update always calls it, even if there are no
+         * pools. */
+        bool judged;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -83,7 +87,7 @@ static const struct object *cached(void *ctx, const char *name)
         return informer_get(p->conf.pools, p->conf.ns, name);
 }
 
-/* ---- what is right ---- */
+/* ---- desired status and metrics ---- */
 
 static const char *reason_of(const struct ipam_pool_info *i)
 {
@@ -97,7 +101,8 @@ static int find_namespace(void *ctx, const struct object *o)
         return selector_list_matches(*l, &o->labels);
 }
 
-/* Whom it is for that does not exist today. 0 or -ENOMEM. */
+/* Adds to @v the pool's namespaces that do not exist and its selectors that currently match nothing. Returns
+ * 0 or -ENOMEM. */
 static int add_idle(struct advert_verdict *v, const struct poolstatus *p, const struct pool *pool)
 {
         CLEANUP(freep) const char **missing = calloc(pool->namespaces.n + 1, sizeof(*missing));
@@ -142,7 +147,7 @@ static bool differs(void *ctx, const struct object *o, bool extended, struct buf
                         advertised.ok, advertised.reason, advertised.message };
         if (!pool_status_differs(pool, &want))
                 return false;
-        (void)uv_gettimeofday(&wall); /* cannot fail with a valid pointer */
+        (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
         patch_pool(body, pool, &want, wall.tv_sec);
         return true;
 }
@@ -152,7 +157,9 @@ static void on_round(void *ctx)
         adstatus_end_round(((struct poolstatus *)ctx)->conf.ads);
 }
 
-/* MetalLB's alerts call a pool full when what is in use has reached this. Huge counts are cut, so none is subtracted. */
+/* Returns the pool size without reserved addresses. MetalLB's alerts consider a pool exhausted when the
+ * number in use reaches this value. Very large counts are clamped, so the value is computed by adding, not by
+ * subtracting the reserved count. */
 static int64_t total_of(const struct ipam_counts *c, int family)
 {
         return c->withheld[family] > 0 ? MIN(c->capacity[family], c->assigned[family] + c->available[family])
@@ -176,7 +183,8 @@ static void set_gauges(struct record *r, const struct ipam_pool_info *info)
                 series_set(r->gauges[i], (double)v[i]);
 }
 
-/* Says once what is wrong with a pool; not again after a restart when its condition says so already. */
+/* Logs a pool's error once and records an event. The event is skipped if the pool's condition already shows
+ * the error, as it does after a controller restart. */
 static void say_error(struct record *r, const struct ipam_pool_info *i)
 {
         const struct event_object on = { "metallb.io/v1beta1", "IPAddressPool", r->p->conf.ns, r->name, "" };
@@ -194,7 +202,7 @@ static void say_error(struct record *r, const struct ipam_pool_info *i)
         if (r->error && strcmp(r->error, i->error) == 0)
                 return;
         free(r->error);
-        r->error = strdup(i->error); /* no memory: it is said again */
+        r->error = strdup(i->error); /* If out of memory, the error is logged again later. */
         log_error("failed to parse the configuration of a pool; nothing new is given out from it",
                 F_STR("pool", r->name), F_STR("error", i->error));
         if (!o || (c && strcmp(c->message, i->error) == 0))
@@ -203,7 +211,7 @@ static void say_error(struct record *r, const struct ipam_pool_info *i)
         events_say(r->p->conf.events, &about, EVENT_WARNING, reason_of(i), "%s", i->error);
 }
 
-/* ---- what happens around us ---- */
+/* ---- updates and lifecycle ---- */
 
 static struct record *record_new(struct poolstatus *p, const char *name)
 {
@@ -217,7 +225,7 @@ static struct record *record_new(struct poolstatus *p, const char *name)
         r->stamp = UINT64_MAX;
         for (size_t i = 0; i < N_GAUGES; i++)
                 r->gauges[i] = metrics_with(p->families[i], name);
-        (void)tree_insert(&p->all, &r->node, by_record); /* it was not there */
+        (void)tree_insert(&p->all, &r->node, by_record); /* Cannot fail: the name is not in the tree. */
         return r;
 }
 
@@ -244,7 +252,7 @@ void poolstatus_update(struct poolstatus *p)
                 if (!r)
                         r = record_new(p, info.name);
                 if (!r)
-                        continue; /* no memory: at the next change */
+                        continue; /* Out of memory. The next update tries again. */
                 r->seen = true;
                 bad = bad || info.error;
                 if (r->stamp == info.stamp)
@@ -344,7 +352,7 @@ static void on_keeper_closed(void *ctx)
 
         while ((n = tree_pop_any(&p->all)))
                 record_free(record_of(n));
-        series_set(p->stale, 0); /* who leads from now on says so */
+        series_set(p->stale, 0); /* The next leader reports this metric from now on. */
         free(p);
         closed(closed_ctx);
 }

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements speaker_health.h with informers for ConfigurationStates and Pods, and a timer that debounces
+ * their changes. */
 #include "controller/status/speaker_health.h"
 
 #include <errno.h>
@@ -10,8 +12,8 @@
 #include "common/runtime/log.h"
 
 #define PAUSE_MS 500
-#define RETRY_MS \
-        60000 /* the longest pause between tries: the role may not read it, or the kind does not exist */
+/* Longest informer retry interval. It applies when RBAC denies the list or the CRD is not installed. */
+#define RETRY_MS 60000
 
 enum kind { STATES, PODS, N_KINDS };
 
@@ -26,7 +28,7 @@ struct speakers {
         struct speakers_conf conf;
         struct source sources[N_KINDS];
         struct announced_speakers said;
-        bool is_asked; /* @said is something */
+        bool is_asked; /* @summary has been computed at least once. */
         uv_timer_t timer;
         bool closing;
         unsigned n_open;
@@ -39,7 +41,7 @@ static const struct informer *known(const struct source *src)
         return src->inf && informer_is_synced(src->inf) && !src->is_refused ? src->inf : NULL;
 }
 
-/* ---- lists ---- */
+/* ---- collecting cached objects ---- */
 
 static int add_object(void *ctx, const struct object *o)
 {
@@ -65,14 +67,14 @@ int speakers_list(const struct speakers *s, struct announced_lists *l, struct ar
         return r < 0 ? r : speakers_list_of(&l->pods, arena, known(&s->sources[PODS]));
 }
 
-/* ---- asking ---- */
+/* ---- updating the summary ---- */
 
 static void on_timer(uv_timer_t *t);
 
 static void ask_in(struct speakers *s, unsigned ms)
 {
         if (!s->closing && !uv_is_active((uv_handle_t *)&s->timer))
-                (void)uv_timer_start(&s->timer, on_timer, ms, 0); /* fails only for a closing handle */
+                (void)uv_timer_start(&s->timer, on_timer, ms, 0); /* Fails only for a closing handle. */
 }
 
 static void on_timer(uv_timer_t *t)
@@ -85,7 +87,7 @@ static void on_timer(uv_timer_t *t)
 
         if (r == 0)
                 r = announced_ask(&said, &l);
-        if (r < 0) { /* what was said stands */
+        if (r < 0) { /* Keep the previous summary and retry. */
                 ask_in(s, PAUSE_MS);
                 return;
         }
@@ -95,7 +97,8 @@ static void on_timer(uv_timer_t *t)
         s->conf.on_news(s->conf.ctx);
 }
 
-/* Not before each list is complete, or refused: half a view would blame those who are missing in it. */
+/* Schedules an update, but only once every informer has synced or is known to be unavailable. With a partial
+ * list, the speakers missing from it would be wrongly reported as down. */
 static void changed(struct speakers *s, unsigned ms)
 {
         for (size_t i = 0; i < N_KINDS && !s->closing; i++)
@@ -104,7 +107,8 @@ static void changed(struct speakers *s, unsigned ms)
         ask_in(s, ms);
 }
 
-/* Little of these objects counts, and much of them changes. */
+/* True if the change can affect the summary. These objects change often, but only the speakers' objects
+ * matter, and of those only a Pod's readiness and a ConfigurationState's annotations. */
 static bool is_news(enum kind kind, const struct object *old, const struct object *o)
 {
         if (kind == PODS ? !announced_is_speaker(o ? o : old) : !announced_node_of(o ? o : old))
@@ -153,7 +157,7 @@ const struct announced_speakers *speakers_said(const struct speakers *s)
         return s->is_asked ? &s->said : NULL;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static int source_open(struct speakers *s, enum kind kind)
 {
@@ -197,7 +201,7 @@ int speakers_new(struct speakers **ret, const struct speakers_conf *conf)
         for (int k = 0; k < N_KINDS && r == 0; k++)
                 r = source_open(s, (enum kind)k);
         if (r < 0) {
-                speakers_close(s, NULL, NULL); /* frees itself from the loop */
+                speakers_close(s, NULL, NULL); /* Frees the object asynchronously. */
                 return r;
         }
         *ret = s;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements watch_cache.h. Events are stored as text and parsed only on lookup. */
 #include "controller/status/watch_cache.h"
 
 #include <stdlib.h>
@@ -34,9 +35,10 @@ cJSON *recent_get(const struct recent *t, const char *name, const char *rv)
                 if (!text || t->v[i].version != version || json_parse(&event, text, strlen(text)) < 0)
                         continue;
                 if (strcmp(json_str_at(event, "object.metadata.name", ""), name) != 0)
-                        continue; /* a bookmark has the version of the event before it */
+                        continue; /* A bookmark has the same resourceVersion as the preceding event. */
                 object = cJSON_DetachItemFromObjectCaseSensitive(event, "object");
-                /* They may have been emptied; where a write has none, the server keeps its own. */
+                /* Remove managedFields, because the cached copy may have been emptied. If a write omits the
+                 * field, the API server keeps the stored value. */
                 cJSON_DeleteItemFromObjectCaseSensitive(
                         cJSON_GetObjectItemCaseSensitive(object, "metadata"), "managedFields");
                 return object;

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A job is in one list at a time: ready (to be sent in order), flying (a request of it is open; it holds one of the
- * places), delayed (failed by itself, due later) or over (to be answered WRITER_CANCELED from the loop). One timer serves
- * the pause of all, the delays, the gate and the answers. Jobs end in finish() only. */
+/* Implements writer.h. Each job is in exactly one of four lists:
+ * - ready: waiting to be sent, in order.
+ * - in_flight: has an open request and occupies one of the max_in_flight slots.
+ * - delayed: backing off after its own failure.
+ * - canceled: to be completed with WRITER_CANCELED from the event loop.
+ *
+ * One timer serves the global pause, the per-job delays, the polling of may_send() and the completion of
+ * canceled jobs. Jobs are completed only in job_finish(). */
 #include "controller/status/writer.h"
 
 #include <errno.h>
@@ -17,34 +22,35 @@
 #include "controller/status/patch.h"
 #include "controller/status/watch_cache.h"
 
-#define GATE_MS      250 /* how often a closed gate is looked at */
-#define PATCH_AGAIN  (10 * 60 * 1000)
-#define PATCH_SOON   5000 /* until the right is known to be missing */
-#define RESOURCE_MAX 4 /* of ours; one place stays free */
+#define GATE_MS     250 /* Poll interval while may_send() returns false. */
+#define PATCH_AGAIN (10 * 60 * 1000)
+/* How long PUT replaces PATCH while the permission is not yet confirmed to be missing. */
+#define PATCH_SOON   5000
+#define RESOURCE_MAX 4 /* Slots for the resources that the controller writes; one slot always stays empty. */
 
 struct writer_job {
         TAILQ_ENTRY(writer_job) next;
-        TAILQ_HEAD(jobs, writer_job) * list; /* the one it is in */
+        TAILQ_HEAD(jobs, writer_job) * list; /* The list that currently holds this job. */
         struct writer *w;
-        struct kube_request *request; /* while flying */
+        struct kube_request *request; /* Set while the job is in flight. */
         const char *resource;
         bool strategic, as_put;
-        bool was_refused; /* as a PATCH: so it is put */
-        uint64_t due_ms; /* while delayed */
+        bool was_refused; /* RBAC denied this job's PATCH, so the job uses PUT. */
+        uint64_t due_ms; /* When a delayed job is retried. */
         struct backoff backoff;
         void (*on_done)(void *ctx, const struct writer_answer *answer);
         void *ctx;
-        char *path; /* of the object; the subresource is path + "/status" */
+        char *path; /* Path of the object, without the "/status" suffix. */
         char *rv, *body;
         size_t body_len;
 };
 
-struct patching { /* whether a resource may be patched */
+struct patching { /* Tracks whether one resource is written with PATCH or with the PUT fallback. */
         const char *resource;
         struct right right;
-        uint64_t again_ms; /* until then it is put without asking */
+        uint64_t again_ms; /* Until this time, jobs use PUT without trying PATCH first. */
         bool told;
-        struct recent recent; /* while it is put */
+        struct recent recent; /* Recent watch events; filled only while the PUT fallback is active. */
 };
 
 struct writer {
@@ -109,7 +115,8 @@ static void finish(struct writer_job *j, enum writer_result result, int status, 
 
         job_move(j, NULL);
         series_add(metrics_with(w->results, j->resource, result_names[result]), 1);
-        j->on_done(j->ctx, &answer); /* may send, drop others, stop or close us */
+        /* The callback may send or drop jobs, and may stop or close the writer. */
+        j->on_done(j->ctx, &answer);
         job_free(j);
         if (w->on_room && writer_has_room(w))
                 w->on_room(w->conf_ctx);
@@ -133,7 +140,7 @@ static bool may_send(const struct writer *w)
         return !w->may_send || w->may_send(w->conf_ctx, w->timeout_ms);
 }
 
-/* ---- one job on its way ---- */
+/* ---- sending one job ---- */
 
 static struct patching *patching_of(struct writer *w, const char *resource)
 {
@@ -146,7 +153,8 @@ static struct patching *patching_of(struct writer *w, const char *resource)
         return p;
 }
 
-/* A PUT that the server takes where it refused a PATCH tells that it is not the object that it dislikes. */
+/* Updates the patch permission after a successful write. If a PUT succeeds after the PATCH was denied, the
+ * denial concerned the verb and not this object. */
 static void learn_from(const struct writer_job *j)
 {
         struct patching *p = patching_of(j->w, j->resource);
@@ -183,7 +191,8 @@ static void retry_later(struct writer_job *j, const struct kube_response *res)
         job_move(j, &w->ready);
 }
 
-/* Reading or updating is refused as well: by a server that does not know the roles yet, or for the object's sake. */
+/* Returns to PATCH after the fallback's GET or PUT was denied as well. Either the API server has not loaded
+ * the RBAC roles yet, or the denial concerns only this object. */
 static void put_denied(struct writer *w, const char *resource)
 {
         struct patching *p = patching_of(w, resource);
@@ -192,7 +201,7 @@ static void put_denied(struct writer *w, const char *resource)
         p->again_ms = 0;
 }
 
-/* The answer to a PATCH, or to the PUT that stands for it. */
+/* Handles the response to a PATCH or to any request of the PUT fallback. */
 static void settle(struct writer_job *j, const struct kube_response *res)
 {
         bool is_no_right = res->status == 403 && right_is_named(res->error);
@@ -259,7 +268,7 @@ static int request(struct writer_job *j, const char *method, const char *type, c
         return kube_send(j->w->k, &j->request, &call);
 }
 
-/* Sends @object with our patch carried out on it. */
+/* Applies the job's patch to @object and sends the result with PUT. */
 static int put(struct writer_job *j, cJSON *object)
 {
         CLEANUP(json_deletep) cJSON *patch = NULL;
@@ -322,7 +331,7 @@ static int job_send(struct writer_job *j)
                 j->body_len, on_written);
 }
 
-/* ---- the queue ---- */
+/* ---- queue and lifecycle ---- */
 
 static void on_timer(uv_timer_t *t)
 {
@@ -368,7 +377,7 @@ static void pump(struct writer *w)
                         due_ms = MIN(due_ms, now(w) + GATE_MS);
                         break;
                 }
-                if (job_send(j) < 0) { /* no memory or a full queue: in a moment there may be */
+                if (job_send(j) < 0) { /* Out of memory, or the client's queue is full. Retry shortly. */
                         due_ms = MIN(due_ms, now(w) + GATE_MS);
                         break;
                 }
@@ -449,7 +458,7 @@ int writer_send(struct writer *w, struct writer_job **ret, const struct writer_c
                 return -ENOMEM;
         }
         job_move(j, &w->ready);
-        arm(w, 0); /* sent from the loop: nothing calls back from in here */
+        arm(w, 0); /* Send from the event loop, so that no callback runs inside writer_send(). */
         if (ret)
                 *ret = j;
         return 0;

@@ -1,70 +1,88 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* writer - sends our writes of status subresources: many objects at once, and the only way to them.
+/* writer - sends the controller's writes to status subresources, for many objects concurrently. All such
+ * writes go through this module.
  *
- * A job is one PATCH with the resourceVersion of what it was made from. It is sent until there is an answer that settles
- * it: a request that got none may have been carried out, and only the very same bytes may then be sent again, since with
- * their precondition they cannot be carried out twice. No answer at all, 429 and 503 hold everything back for a
- * while; other failures only that one job. Where a PATCH is refused (403) the object is read and PUT back instead. If
- * that works, the next seconds' jobs do the same, with one warning for each resource; once the right is known to be missing
- * (common/kube/permission.h), PATCH is tried every ten minutes.
- * Nothing is sent while conf.may_send() says no (not the leader, or not long enough). */
+ * A job is one PATCH, with the resourceVersion that the patch was built from as its precondition. A job is
+ * retried until it gets a definitive response. A request without a response may have been applied, so a retry
+ * sends exactly the same bytes; the precondition then prevents the patch from being applied twice. Connection
+ * failures, 401, 429 and 503 pause all jobs for a while. Timeouts and other 5xx responses delay only the
+ * affected job.
+ *
+ * If RBAC denies a PATCH (403), the writer reads the object and sends it back with PUT instead. If the PUT
+ * succeeds, the jobs of the next few seconds also use PUT, and one warning is logged per resource. Once the
+ * patch permission is confirmed to be missing (common/kube/permission.h), PATCH is tried only every ten
+ * minutes.
+ *
+ * Nothing is sent while conf.may_send() returns false, that is, while this process is not the leader or its
+ * leadership could end before the request does. */
 #include "common/kube/kube.h"
 
 #define WRITER_IN_FLIGHT 16
 
 struct writer;
-struct writer_job; /* owned by the writer */
+struct writer_job; /* Owned by the writer. */
 
 enum writer_result {
-        WRITER_DONE, /* carried out */
-        WRITER_CONFLICT, /* the object has another resourceVersion by now */
-        WRITER_GONE, /* there is no such object */
-        WRITER_REFUSED, /* the server will not have it */
-        WRITER_CANCELED, /* by writer_close() */
+        WRITER_DONE, /* The write was applied. */
+        WRITER_CONFLICT, /* The object now has a different resourceVersion. */
+        WRITER_GONE, /* The object does not exist. */
+        WRITER_REFUSED, /* The API server denied or rejected the write. */
+        WRITER_CANCELED, /* Canceled by writer_stop() or writer_close(). */
 };
 
 struct writer_answer {
         enum writer_result result;
-        int status; /* HTTP, 0: none */
-        const char *text; /* DONE: the object; REFUSED: why; else "". Borrowed */
+        int status; /* HTTP status code; 0 if there is none. */
+        /* The stored object for WRITER_DONE, the error message for WRITER_REJECTED, otherwise "".
+         * Borrowed. */
+        const char *text;
         size_t len;
 };
 
-struct writer_call { /* copied */
-        const char *group, *version; /* as kube_path(): "" is core */
-        const char *resource; /* static string: "services" */
+struct writer_call { /* One status write. writer_send() copies the contents. */
+        const char *group, *version; /* As for kube_path(); "" is the core group. */
+        const char *resource; /* A static string, such as "services". */
         const char *ns, *name;
-        const char *rv; /* of the object that @body was made from; also in @body */
+        const char *rv; /* The resourceVersion that @body was built from; @body must contain it too. */
         const char *body;
         size_t body_len;
-        bool strategic; /* which kind of merge patch it is */
-        void (*on_done)(void *ctx, const struct writer_answer *answer); /* once, from the loop */
+        bool strategic; /* True for a strategic merge patch, false for a JSON merge patch. */
+        /* Called exactly once, from the event loop. */
+        void (*on_done)(void *ctx, const struct writer_answer *answer);
         void *ctx;
 };
 
 struct writer_conf {
-        unsigned max_in_flight; /* 0: WRITER_IN_FLIGHT */
-        unsigned timeout_ms; /* of one request; 0: 5000 */
-        bool (*may_send)(void *ctx, unsigned for_ms); /* NULL: always */
-        void (*on_room)(void *ctx); /* a job ended and writer_has_room(); NULL: nobody asks */
+        unsigned max_in_flight; /* 0 means WRITER_IN_FLIGHT. */
+        unsigned timeout_ms; /* Timeout of one request; 0 means 5000. */
+        /* Returns whether a request that takes up to @for_ms may be sent now. NULL means always. */
+        bool (*may_send)(void *ctx, unsigned for_ms);
+        /* Called when a job has ended and writer_has_capacity() is true. May be NULL. */
+        void (*on_room)(void *ctx);
         void *ctx;
-        uint64_t seed; /* of the jitter */
+        uint64_t seed; /* Seed for the backoff jitter. */
 };
 
 int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *conf) MUST_CHECK;
-/* Cancels everything: each job is answered with WRITER_CANCELED, then @closed once. Asynchronous. */
+/* Closes asynchronously. Every remaining job completes with WRITER_CANCELED, then @closed is called once. */
 void writer_close(struct writer *w, void (*closed)(void *ctx), void *ctx);
 
-/* A watch event of an object that may be written soon: a PUT then needs no GET before it. */
+/* Passes the writer a watch event for an object that may be written soon. If the write has to use PUT, the
+ * cached event saves a GET. */
 void writer_saw(struct writer *w, const char *resource, const char *rv, const char *event, size_t len);
-/* Below its limit: callers make the next body only then, so that bodies do not pile up. Jobs that wait out a failure of
- * their own do not count. */
+/* True if the number of ready and in-flight jobs is below the limit. Callers should build the next patch only
+ * then, so that patches do not pile up in memory. Jobs that are backing off after their own failure are not
+ * counted. */
 bool writer_has_room(const struct writer *w);
-/* 0, -ENOMEM, -ECANCELED (stopped). Takes jobs also without room. *ret is valid until on_done() begins. */
+/* Queues a job, even if the writer has no capacity. Returns 0, -ENOMEM, or -ECANCELED if the writer is
+ * stopped. *ret is valid until on_done() is called. */
 int writer_send(struct writer *w, struct writer_job **ret, const struct writer_call *call) MUST_CHECK;
-/* Drops a job that is not on its way at this moment: true, and on_done() is not called. Else false. */
+/* Drops a job that is waiting to be sent and returns true; its on_done() is not called. Returns false if the
+ * job is in flight or already canceled. */
 bool writer_drop(struct writer *w, struct writer_job *job);
-/* Sends nothing new any more; what waits is answered with WRITER_CANCELED. writer_is_idle() then turns true. */
+/* Stops sending new requests and completes the waiting jobs with WRITER_CANCELED. writer_is_idle() becomes
+ * true once the in-flight jobs have ended. */
 void writer_stop(struct writer *w);
-bool writer_is_idle(const struct writer *w); /* nothing on its way */
+/* True if no request is in flight and no canceled job still awaits its callback. */
+bool writer_is_idle(const struct writer *w);
