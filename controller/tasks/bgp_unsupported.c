@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements bgp_unsupported.h with a periodic one-shot list of the four BGP kinds. */
 #include "controller/tasks/bgp_unsupported.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@
 #define UID_TEXT 40
 #define GROUP    "metallb.io"
 
-struct told { /* uids, sorted */
+struct told { /* A sorted array of object UIDs. */
         char (*v)[UID_TEXT];
         size_t n;
 };
@@ -61,7 +62,8 @@ static int tell(void *ctx, const struct object *o)
                 .uid = o->uid };
         char *uid = t->now.v[t->now.n++];
 
-        memcpy(uid, o->uid, MIN(strlen(o->uid), (size_t)UID_TEXT - 1)); /* zeroed by calloc() */
+        /* calloc() has provided the terminating NUL. */
+        memcpy(uid, o->uid, MIN(strlen(o->uid), (size_t)UID_TEXT - 1));
         if (before->n > 0 && bsearch(uid, before->v, before->n, UID_TEXT, by_uid))
                 return 0;
         events_say(t->i->events, &on, EVENT_WARNING, "NotSupported",
@@ -77,8 +79,8 @@ static void tell_kind(struct inert *i, size_t kind, const struct informer *inf)
         if (n > 0) {
                 t.now.v = calloc(n, UID_TEXT);
                 if (!t.now.v)
-                        return; /* the next look will do */
-                (void)informer_each(inf, tell, &t); /* tell() never stops it */
+                        return; /* Out of memory. The next list tries again. */
+                (void)informer_each(inf, tell, &t); /* report_object() never fails. */
                 qsort(t.now.v, t.now.n, UID_TEXT, by_uid);
         }
         free(i->told[kind].v);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Three requests in a row: list by name, get the Deployment, create. A failure starts over after a pause. */
+/* Implements memberlist_secret.h with three requests in sequence: list the Secret by name, get the
+ * Deployment, create the Secret. After a failure, the sequence restarts with backoff. */
 #include "controller/tasks/memberlist_secret.h"
 
 #include <errno.h>
@@ -17,15 +18,15 @@
 #include "common/runtime/timer.h"
 
 #define KEY_BYTES 16
-#define KEY_TEXT  22 /* base64 of 16 bytes without the two padding characters */
+#define KEY_TEXT  22 /* Length of 16 bytes in base64, without the two padding characters. */
 #define SAY_MS    60000
 #define CHECK_MS  60000
 
 struct secret {
         struct kube *k;
         char *ns, *name, *deployment;
-        char *uid; /* of the Deployment, NULL: none */
-        struct right right; /* to read it */
+        char *uid; /* UID of the owning Deployment; NULL for no owner. */
+        struct right right; /* Permission to get the Deployment. */
         uv_timer_t timer;
         struct kube_request *request;
         struct backoff backoff;
@@ -65,7 +66,7 @@ static void again(struct secret *s, const char *what, int code, const char *word
 {
         uint64_t now_ms = uv_now(kube_loop(s->k)), held = 0;
 
-        if (s->there) { /* only the look whether it still is */
+        if (s->there) { /* Only the periodic check of an existing Secret failed. Wait for the next check. */
                 uv_timer_start(&s->timer, on_timer, CHECK_MS, 0);
                 return;
         }
@@ -82,7 +83,8 @@ static void found(struct secret *s)
         uv_timer_start(&s->timer, on_timer, CHECK_MS, 0);
 }
 
-/* True when the answer may be used: not while closing. */
+/* Clears the pending request. Returns false if the task is closing, in which case the response must be
+ * ignored. */
 static bool answered(struct secret *s)
 {
         s->request = NULL;
@@ -111,12 +113,13 @@ static void on_created(void *ctx, const struct kube_response *res)
                 again(s, "create", code, res->error);
                 return;
         }
-        found(s); /* on conflict: another instance was faster */
+        found(s); /* A conflict means that another replica created the Secret first. */
         if (code >= 0)
                 log_info("memberlist secret made", F_STR("secret", s->name), F_STR("namespace", s->ns));
 }
 
-/* The value as the API wants it: base64 of the 22 characters. */
+/* Generates a random key and encodes it for the Secret's data field, which is the base64 of the 22 key
+ * characters. */
 static int make_value(char out[static 4 * KEY_TEXT])
 {
         unsigned char key[KEY_BYTES], text[4 * KEY_BYTES];
@@ -177,7 +180,9 @@ static void on_deployment(void *ctx, const struct kube_response *res)
                 return;
         if (code >= 0)
                 code = json_parse(&object, res->body, res->len);
-        /* The Secret is made once, so an owner that it does not get now it never gets. Secrets could be listed just before. */
+        /* The Secret is created only once and cannot get an owner later, so give up on the owner only if the
+         * failure is permanent. Listing Secrets has just succeeded, so a 403 here is evidence of a missing
+         * permission. */
         if (code == ERR_MISSING ||
                 (code == ERR_DENIED && right_refused(&s->right, uv_now(kube_loop(s->k))))) {
                 log_warn("the memberlist secret gets no owner: its deployment cannot be read",

@@ -1,20 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* secret - makes the memberlist Secret when it is missing, at start or when somebody deletes it, which is looked for once a minute,
- * and never touches one that is there.
+/* memberlist_secret - creates the memberlist Secret if it is missing.
  *
- * Its data key "secretkey" holds 22 characters: the unpadded base64 text of 16 random bytes, as MetalLB's. It belongs to
- * our Deployment, if that can be read. Failures are retried for as long as it takes; speakers wait for the Secret. */
+ * The task checks at startup and then once a minute, so a deleted Secret is recreated. An existing Secret is
+ * never modified. As in upstream MetalLB, the data key "secretkey" holds 22 characters: 16 random bytes in
+ * unpadded base64. The controller's Deployment becomes the owner of the Secret if that Deployment can be
+ * read. Failures are retried indefinitely, because the speakers wait for the Secret. */
 #include "common/kube/kube.h"
 
 struct secret;
 
-struct secret_conf { /* copied */
+struct secret_conf { /* The strings are copied. */
         struct kube *kube;
         const char *ns, *name;
-        const char *deployment; /* "": no owner */
+        const char *deployment; /* Name of the Deployment that will own the Secret; "" for no owner. */
 };
 
 int secret_new(struct secret **ret, const struct secret_conf *conf) MUST_CHECK;
-void secret_close(struct secret *s, void (*closed)(void *ctx), void *ctx); /* asynchronous */
+/* Closes asynchronously, then calls @closed. */
+void secret_close(struct secret *s, void (*closed)(void *ctx), void *ctx);
 bool secret_is_there(const struct secret *s);

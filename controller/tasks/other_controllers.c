@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements other_controllers.h with a periodic one-shot list of controller Pods and ConfigMaps. */
 #include "controller/tasks/other_controllers.h"
 
 #include <errno.h>
@@ -11,15 +12,17 @@
 #include "common/runtime/log.h"
 
 #define AGAIN_MS  120000
-#define DENIED_MS (60 * 60 * 1000u) /* the role may not look at Pods, which seldom changes */
+#define DENIED_MS (60 * 60 * 1000u) /* Used when RBAC denies listing Pods, which rarely changes. */
 #define LOOK_MS   30000
 
-/* Pods of the chart of MetalLB have no label "app"; ours have the labels of its chart and of its manifests. */
+/* Pods from upstream MetalLB's Helm chart have no "app" label. metallb-c's Pods carry the labels of both
+ * upstream's chart and upstream's manifests. */
 #define COMPONENT "app.kubernetes.io/component"
 #define OF_CHART \
         "labelSelector=app.kubernetes.io%2Fname%3Dmetallb%2Capp.kubernetes.io%2Fcomponent%3Dcontroller%2Capp%21%3Dmetallb"
 #define OF_MANIFESTS "labelSelector=app%3Dmetallb%2Ccomponent%3Dcontroller"
-/* Not "uninstall it": what came with the other one holds the kinds, and with them every pool. */
+/* The advice is deliberately not "uninstall". The other installation owns the CRDs, and deleting them would
+ * delete every pool. */
 #define REMEDY \
         "delete the Deployment and the DaemonSet of one of the two, nothing else: all pools would go with its kinds"
 
@@ -28,11 +31,12 @@ enum { PODS_OF_CHART, PODS_OF_MANIFESTS, CONFIG_MAPS, N_LOOKS };
 struct beside {
         struct beside_conf conf;
         struct series *rivals;
-        char *told; /* "namespace/name" of the one that the log has named; NULL: none */
-        size_t n_rivals, n_maps; /* of this look */
+        char *told; /* "namespace/name" of the controller Pod last logged; NULL if none. */
+        size_t n_rivals, n_maps; /* Other controllers and obsolete ConfigMaps found by the current check. */
         bool told_maps;
-        const char *hash; /* pod-template-hash of the own Pod, during a look; NULL: unknown */
-        struct right right; /* to list Pods */
+        /* pod-template-hash of this controller's Pod, set during a check; NULL if unknown. */
+        const char *hash;
+        struct right right; /* Permission to list Pods. */
         uv_timer_t timer;
         struct look *look;
         bool closing;
@@ -54,8 +58,10 @@ static int find_own(void *ctx, const struct object *o)
         return 0;
 }
 
-/* Whose controller a Pod is, NULL for one of this release: those agree by their Lease. Where only the image of MetalLB's
- * manifests was replaced our Pods bear MetalLB's labels, and the hash of one template. */
+/* Returns a description of the installation that a controller Pod belongs to. Returns NULL for Pods of this
+ * release, which coordinate through their Lease. If only the image was replaced in upstream MetalLB's
+ * manifests, this release's Pods carry upstream's labels; they are then recognized by having the same
+ * pod-template-hash as this Pod. */
 static const char *whose(const struct beside *b, const struct object *o)
 {
         const char *component = kv_get(&o->labels, COMPONENT), *app = kv_get(&o->labels, "app");
@@ -84,7 +90,7 @@ static void tell(struct beside *b, const struct object *o, const char *owner)
         if (b->told && strcmp(b->told, buf_str(&name)) == 0)
                 return;
         free(b->told);
-        b->told = strdup(buf_str(&name)); /* without memory it is said again */
+        b->told = strdup(buf_str(&name)); /* If out of memory, the warning is logged again later. */
         log_warn(
                 "another controller gives out addresses in this cluster and knows nothing of this one, so addresses are "
                 "given twice and taken away again: " REMEDY,
@@ -112,7 +118,7 @@ static void look_at_pods(struct beside *b)
 
                         (void)informer_each(inf, again ? look_at_pod : find_own, b);
                 }
-        b->hash = NULL; /* it was the look's */
+        b->hash = NULL; /* The string belongs to the list, which is about to be closed. */
         series_set(b->rivals, (double)b->n_rivals);
         if (b->n_rivals == 0 && b->told) {
                 log_info("no other controller gives out addresses any more");
@@ -139,13 +145,14 @@ static int tell_config_map(void *ctx, const struct object *o)
 static void look_at_config_maps(struct beside *b, const struct informer *maps)
 {
         b->n_maps = 0;
-        (void)informer_each(maps, tell_config_map, b); /* tell_config_map() never stops it */
+        (void)informer_each(maps, tell_config_map, b); /* check_config_map() never fails. */
         b->told_maps = b->n_maps > 0;
 }
 
 static void on_timer(uv_timer_t *t);
 
-/* ConfigMaps are listed at the same time: whether those can be tells whether the server knows the roles. */
+/* Returns false once the permission to list Pods is confirmed to be missing. The ConfigMap list runs at the
+ * same time, and its success shows that the API server has loaded the RBAC roles. */
 static bool may_list_pods(struct beside *b)
 {
         if (look_informer(b->look, PODS_OF_CHART))

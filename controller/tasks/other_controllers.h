@@ -1,23 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* beside - what else of MetalLB is in the cluster: controllers that give out addresses beside us and know nothing of us (MetalLB's own,
- * or another release of ours in another namespace), and a ConfigMap of the time before 0.13, which nothing reads any more. The
- * log says so and what to do, once; of controllers also an event AnotherController on both Pods, and the gauge
- * metallb_controller_rivals. We go on: two that give out addresses are bad, none would be worse. Looks first_ms after its
- * start and then every two minutes; a role that may not look at Pods is no error, and asked again after an hour only. */
+/* other_controllers - detects other MetalLB controllers and obsolete MetalLB configuration in the cluster.
+ *
+ * The task looks for two things:
+ * - Controllers that assign addresses without coordinating with this one: upstream MetalLB, or another
+ *   metallb-c release in a different namespace.
+ * - A ConfigMap in the format used before MetalLB 0.13, which is no longer read.
+ *
+ * Each finding is logged once, with a remedy. Another controller is also reported by an AnotherController
+ * event on both Pods and by the gauge metallb_controller_rivals. This controller keeps running, because two
+ * controllers that assign addresses are less harmful than none.
+ *
+ * The first check runs after initial_delay_ms, and later checks every two minutes. A missing permission to
+ * list Pods is not an error; the next check then runs after an hour. */
 #include "common/kube/event.h"
 #include "common/kube/kube.h"
 
 struct beside;
 
-struct beside_conf { /* borrowed, and alive until it is closed */
+struct beside_conf { /* All pointers are borrowed and must stay valid until the task is closed. */
         struct kube *kube;
         struct events *events;
-        struct metrics *reg; /* may be NULL */
-        const char *ns, *pod, *uid; /* of the own Pod; uid "" while it is unknown */
+        struct metrics *reg; /* May be NULL. */
+        const char *ns, *pod, *uid; /* Identify this controller's Pod. uid is "" while it is unknown. */
         unsigned first_ms;
 };
 
 int beside_new(struct beside **ret, const struct beside_conf *conf) MUST_CHECK;
-/* Frees itself from the loop, then calls @closed (may be NULL). */
+/* Frees the task asynchronously, then calls @closed, which may be NULL. */
 void beside_close(struct beside *b, void (*closed)(void *ctx), void *ctx);
