@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* X.509 by OpenSSL 3. Its error queue is left empty. Pure but for the keys. */
+/* Implements cert.h with the X.509 API of OpenSSL 3. The public functions leave OpenSSL's error queue empty.
+ * Pure except for key generation. */
 #include "controller/webhook/cert.h"
 
 #include <errno.h>
@@ -14,11 +15,11 @@
 #include <time.h>
 
 #define KEY_BITS   2048
-#define BACKDATE_S 3600 /* for clients whose clocks are behind */
-#define CA_LIVES   10 /* of a leaf */
+#define BACKDATE_S 3600 /* notBefore is backdated for clients whose clocks are behind. */
+#define CA_LIVES   10 /* Lifetime of a CA, as a multiple of the leaf lifetime. */
 #define DNS_MAX    253
 #define PEM_MAX    ((size_t)64 * 1024)
-#define CAS_MAX    8 /* that are looked at in one text */
+#define CAS_MAX    8 /* Maximum number of CAs read from one bundle. */
 
 static void bio_freep(BIO **b)
 {
@@ -70,14 +71,14 @@ int cert_set_copy(struct cert_set *ret, const struct cert_set *from)
         return 0;
 }
 
-/* ---- reading ---- */
+/* ---- parsing ---- */
 
 static int no_passphrase(char *out UNUSED, int size UNUSED, int writing UNUSED, void *ctx UNUSED)
 {
-        return -1; /* OpenSSL would ask on the terminal */
+        return -1; /* Without this callback, OpenSSL would prompt on the terminal. */
 }
 
-/* NULL: not readable. */
+/* Parses the first certificate in @pem. Returns NULL if that fails. */
 static X509 *read_cert(const char *pem)
 {
         CLEANUP(bio_freep) BIO *bio = pem && strlen(pem) < PEM_MAX ? BIO_new_mem_buf(pem, -1) : NULL;
@@ -92,7 +93,7 @@ static EVP_PKEY *read_key(const char *pem)
         return bio ? PEM_read_bio_PrivateKey(bio, NULL, no_passphrase, NULL) : NULL;
 }
 
-/* Seconds since 1970 of the end; 0 when it cannot be read. */
+/* Returns the certificate's expiry as Unix time, or 0 if the time cannot be parsed. */
 static int64_t end_of(const X509 *x)
 {
         struct tm tm;
@@ -121,7 +122,7 @@ static bool is_signed_by(X509 *leaf, X509 *ca)
         return X509_check_issued(ca, leaf) == X509_V_OK && X509_verify(leaf, X509_get0_pubkey(ca)) == 1;
 }
 
-/* ---- judging ---- */
+/* ---- validation ---- */
 
 static void want(struct cert_verdict *v, enum cert_work work, const char *why)
 {
@@ -154,7 +155,7 @@ static bool is_for(X509 *leaf, const char *dns)
                 X509_check_purpose(leaf, X509_PURPOSE_SSL_SERVER, 0) == 1;
 }
 
-/* Any of the certificates in the text vouches for the leaf now. */
+/* True if a CA in the bundle @pem is valid at @now_s and has signed @leaf. */
 static bool is_vouched(X509 *leaf, const char *pem, int64_t now_s)
 {
         CLEANUP(bio_freep) BIO *bio = BIO_new_mem_buf(pem, -1);
@@ -231,7 +232,7 @@ bool cert_vouches(const char *ca_crt, const char *tls_crt, int64_t now_s)
         return found;
 }
 
-/* ---- making ---- */
+/* ---- generation ---- */
 
 static bool add_extension(X509 *x, X509 *issuer, int nid, const char *value)
 {
@@ -252,7 +253,8 @@ static bool add_name(X509_NAME *name, const char *field, const char *text)
                        name, field, MBSTRING_UTF8, (const unsigned char *)text, -1, -1, 0) == 1;
 }
 
-/* By calendar and not by time_t, which has 32 bits in some distributions' OpenSSL. */
+/* Sets @at from a date string rather than from a time_t, because time_t has only 32 bits in the OpenSSL of
+ * some distributions. */
 static bool set_time(ASN1_TIME *at, int64_t s)
 {
         char text[32];
@@ -283,7 +285,8 @@ static bool fill_ca(X509 *x, EVP_PKEY *key)
                 X509_sign(x, key, EVP_sha256()) > 0;
 }
 
-/* A common name has at most 64 bytes (RFC 5280 appendix A); clients look at the alternative name anyway. */
+/* Fills in and signs the leaf. The common name is truncated to its limit of 64 bytes (RFC 5280, appendix A).
+ * That is harmless, because clients verify the subject alternative name. */
 static bool fill_leaf(X509 *x, X509 *ca, EVP_PKEY *ca_key, const struct cert_terms *t)
 {
         bool two = is_name(t->also) && strcmp(t->also, t->dns) != 0;
@@ -325,7 +328,8 @@ static char *key_text(EVP_PKEY *key)
                 : NULL;
 }
 
-/* The new CA before the one that it replaces, if that still vouches for something. */
+/* Returns the PEM of the new CA, followed by the previous CA if that is still valid. Returns NULL if out of
+ * memory. */
 static char *bundle(X509 *ca, const struct cert_set *old, int64_t now_s)
 {
         CLEANUP(x509_freep) X509 *before = old ? read_cert(old->ca_crt) : NULL;

@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* cert - the webhook's CA and serving certificate: judged and made. Pure but for the keys, which OpenSSL draws.
+/* cert - validates and generates the webhook's CA and serving (leaf) certificate. Pure except for key
+ * generation, which uses OpenSSL's random source.
  *
- * Of the shape that MetalLB's rotator makes, so that either takes over the other's Secret: a CA "O=metallb, CN=cert" and a
- * leaf with a DNS name, both RSA 2048, PKCS#1 keys. A new CA is put in front of the one it replaces, and the whole text
- * is what clients must trust: while some still see the old bundle or the old leaf, both are good. */
+ * The certificates have the same form as those of upstream MetalLB's cert rotator, so that either
+ * implementation can take over the other's Secret: a CA with the subject "O=metallb, CN=cert" and a leaf with
+ * a DNS name, both with RSA 2048 keys in PKCS#1 format.
+ *
+ * A new CA is placed in front of the CA that it replaces, and clients must trust the whole bundle. Both CAs
+ * thus stay trusted during a rotation, while some parties still use the old bundle or the old leaf. */
 #include "common/base/base.h"
 #include "common/base/err.h"
 
-struct cert_set { /* PEM, owned; NULL: absent */
-        char *ca_crt; /* the CA first, then the one it replaced, if that is still good */
+struct cert_set { /* Owned PEM strings; NULL if absent. */
+        char *ca_crt; /* The current CA, followed by the previous CA if that is still valid. */
         char *ca_key;
         char *tls_crt, *tls_key;
 };
@@ -18,34 +22,36 @@ struct cert_set { /* PEM, owned; NULL: absent */
                 0 \
         }
 
-void cert_set_fini(struct cert_set *s); /* wipes keys; idempotent */
-int cert_set_copy(struct cert_set *ret, const struct cert_set *from) MUST_CHECK; /* 0 or -ENOMEM */
+void cert_set_fini(struct cert_set *s); /* Wipes and frees the strings. Safe to call twice. */
+int cert_set_copy(struct cert_set *ret, const struct cert_set *from) MUST_CHECK; /* Returns 0 or -ENOMEM. */
 
 struct cert_terms {
-        const char *dns; /* the name clients check: "metallb-webhook-service.<ns>.svc" */
-        char also[192]; /* another one that some check; "", or no name at all: none */
-        int64_t now_s; /* since 1970 */
-        int64_t life_s; /* of a leaf; a CA lives ten times as long */
+        const char *dns; /* The DNS name that clients verify: "metallb-webhook-service.<ns>.svc". */
+        char also[192]; /* A second DNS name that some clients verify; ignored if empty or invalid. */
+        int64_t now_s; /* Current Unix time. */
+        int64_t life_s; /* Lifetime of a leaf certificate. A CA is valid ten times as long. */
 };
 
 enum cert_work { CERT_NOTHING, CERT_LEAF, CERT_ALL };
 
 struct cert_verdict {
-        enum cert_work work; /* what must be made anew now */
-        bool is_usable; /* the leaf can be served, and ca_crt vouches for it */
-        int64_t due_s; /* when there will be work; of CERT_NOTHING */
-        int64_t end_s; /* of the leaf; 0: none */
-        const char *why; /* of work: in words; static, "" for CERT_NOTHING */
+        enum cert_work work; /* Which certificates must be regenerated now. */
+        bool is_usable; /* The leaf can be served, and a CA in ca_crt has signed it. */
+        int64_t due_s; /* Unix time of the next renewal; set only for CERT_RENEW_NONE. */
+        int64_t end_s; /* Unix time at which the leaf expires; 0 if there is no leaf. */
+        const char *why; /* Static message that explains the renewal; "" for CERT_RENEW_NONE. */
 };
 
-/* Work is due a quarter of life_s before the end, or at once when something is missing, does not fit together or is for
- * another name. */
+/* Decides whether the certificates in @s must be renewed. Renewal is due a quarter of lifetime_s before
+ * expiry. It is due immediately if a certificate or key is missing, if they do not match each other, or if
+ * the leaf is for a different name. */
 void cert_judge(struct cert_verdict *ret, const struct cert_set *s, const struct cert_terms *t);
 
-/* Any CA in @ca_crt vouches for @tls_crt now. */
+/* True if a CA in the bundle @ca_crt is valid at @now_s and has signed @tls_crt. */
 bool cert_vouches(const char *ca_crt, const char *tls_crt, int64_t now_s);
 
-/* Makes what is wanted; for CERT_LEAF the CA of @old signs. Takes a tenth of a second or two: for a worker thread.
- * @serial: random bits. 0, -EINVAL (a name that no certificate takes; the CA of @old cannot sign), -ENOMEM. */
+/* Generates the certificates selected by @renewal. For CERT_RENEW_LEAF, the CA of @old signs the new leaf.
+ * This takes 100 to 200 ms, so call it on a worker thread. @serial must be random. Returns 0, -ENOMEM, or
+ * -EINVAL if the DNS name is invalid or the CA of @old cannot sign. */
 int cert_make(struct cert_set *ret, const struct cert_set *old, enum cert_work work,
         const struct cert_terms *t, uint64_t serial) MUST_CHECK;

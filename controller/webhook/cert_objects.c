@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements cert_objects.h. Pure: no I/O, clock or logging. */
 #include "controller/webhook/cert_objects.h"
 
 #include <errno.h>
@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PEM_MAX ((size_t)64 * 1024) /* of one key or chain */
+#define PEM_MAX ((size_t)64 * 1024) /* Size limit of one key or certificate chain. */
 
 /* ---- base64 ---- */
 
@@ -26,7 +26,8 @@ static const char *decoded(struct arena *a, const cJSON *data, const char *key)
                 return NULL;
         out = malloc(len / 4 * 3 + 4);
         n = out ? EVP_DecodeBlock(out, (const unsigned char *)text, (int)len) : -1;
-        while (n > 0 && len > 0 && text[len - 1] == '=') { /* it counts what the padding stands for */
+        while (n > 0 && len > 0 && text[len - 1] == '=') {
+                /* EVP_DecodeBlock() counts one byte for each padding character. */
                 n--;
                 len--;
         }
@@ -49,7 +50,7 @@ static void add_base64(struct buf *b, const char *text)
         buf_addc(b, '"');
 }
 
-/* ---- the Secret ---- */
+/* ---- Secret ---- */
 
 static int fill_secret(struct object *o, const cJSON *json)
 {
@@ -77,7 +78,8 @@ struct cert_set certobj_secret_set(const struct object *o)
 
         if (!s)
                 return set;
-        /* Only lent: readers of a set change nothing. */
+        /* memcpy() drops the const qualifier. That is safe, because the strings are only borrowed and callers
+         * only read them. */
         memcpy(&set.ca_crt, &s->ca_crt, sizeof(set.ca_crt));
         memcpy(&set.ca_key, &s->ca_key, sizeof(set.ca_key));
         memcpy(&set.tls_crt, &s->tls_crt, sizeof(set.tls_crt));
@@ -108,7 +110,7 @@ void certobj_secret_body(
         buf_adds(out, "}}");
 }
 
-/* ---- bundles ---- */
+/* ---- CA bundles ---- */
 
 static int fill_hooks(struct object *o, const cJSON *json)
 {
@@ -202,7 +204,8 @@ static void add_version(struct buf *out, const struct object *o)
         buf_adds(out, "},");
 }
 
-/* All of them, in their order: a strategic merge puts those it is told of into the order of the patch. */
+/* The patch lists all webhooks in their current order, because a strategic merge reorders the listed entries
+ * to match the patch. */
 void certobj_hooks_patch(struct buf *out, const struct object *o, const char *ca_crt)
 {
         const struct certobj_bundles *b = (const struct certobj_bundles *)o;

@@ -1,46 +1,55 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* certobj - the objects that certificates live in: read, and patches for them. Pure.
+/* cert_objects - decodes and patches the Kubernetes objects that store the webhook's certificates. Pure: no
+ * I/O, clock or logging.
  *
- * Every patch names the resourceVersion it was made from and no field but ours: of two writers the second gets a conflict,
- * and what charts and people keep in these objects stays theirs. */
+ * Every patch has the resourceVersion that it was built from as a precondition, so the second of two
+ * concurrent writers gets a conflict. A patch contains only the certificate fields, so fields set by Helm
+ * charts or users are preserved. */
 #include "common/api/object.h"
 #include "common/base/buf.h"
 #include "controller/webhook/cert.h"
 
-struct certobj_secret { /* core/v1 Secret */
+struct certobj_secret { /* A core/v1 Secret. */
         struct object meta;
-        const char *ca_crt, *ca_key, *tls_crt, *tls_key; /* decoded; NULL: absent, empty or no base64 */
+        /* Decoded from base64; NULL if absent, empty or not valid base64. */
+        const char *ca_crt, *ca_key, *tls_crt, *tls_key;
 };
 int certobj_secret_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-/* Borrows from the object: not to be fini'd. */
+/* Returns the certificates of the Secret @o, which may be NULL. The strings are borrowed from @o, so do not
+ * call cert_set_fini() on the result. */
 struct cert_set certobj_secret_set(const struct object *o);
 
-struct certobj_bundle { /* where an object says whom to trust */
-        const char *name; /* of the webhook; "" for a conversion */
-        const char *ca; /* caBundle as stored: base64; "" when absent */
-        const char *ns, *service; /* the Service that is asked; "" when absent */
+/* The clientConfig of one webhook, which holds the CA bundle that the API server trusts. */
+struct certobj_bundle {
+        const char *name; /* Name of the webhook; "" for a conversion webhook. */
+        const char *ca; /* caBundle as stored, in base64; "" if absent. */
+        const char *ns, *service; /* The Service that the API server calls; "" if absent. */
 };
-struct certobj_bundles { /* ValidatingWebhookConfiguration, or CustomResourceDefinition that converts by webhook */
+/* A ValidatingWebhookConfiguration, or a CustomResourceDefinition with a conversion webhook. */
+struct certobj_bundles {
         struct object meta;
         struct certobj_bundle *v;
-        size_t n; /* 0: nothing to keep */
+        size_t n; /* 0 if the object has no CA bundle to maintain. */
 };
 int certobj_hooks_decode(struct object **ret, const cJSON *json) MUST_CHECK;
 int certobj_crd_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-/* All of them hold exactly @ca_crt (PEM). -ENOMEM, else 0 or 1. */
+/* Returns 1 if every CA bundle in @o equals @ca_crt (PEM), 0 if not, or -ENOMEM. */
 int certobj_bundles_hold(const struct object *o, const char *ca_crt);
 
-/* The namespace, not @ns, whose Service one of them asks: the object belongs to another installation. NULL: none. */
+/* If a webhook in @o calls a Service outside @ns, returns that Service's namespace; the object then belongs
+ * to another installation. Otherwise returns NULL. */
 const char *certobj_bundles_elsewhere(const struct object *o, const char *ns);
 
-/* The Service in @ns that one of them asks; NULL: none. @o: may be NULL. */
+/* Returns the name of a Service in @ns that a webhook in @o calls, or NULL if there is none. @o may be
+ * NULL. */
 const char *certobj_bundles_service(const struct object *o, const char *ns);
 
-/* The Secret as it should be: a merge patch, or with @rv NULL the whole object. */
+/* Appends the request body that stores @s in the Secret: a merge patch, or the whole object if @rv is
+ * NULL. */
 void certobj_secret_body(
         struct buf *out, const char *ns, const char *name, const char *rv, const struct cert_set *s);
-/* A strategic merge patch of the webhook configuration. */
+/* Appends a strategic merge patch that sets every CA bundle of the ValidatingWebhookConfiguration. */
 void certobj_hooks_patch(struct buf *out, const struct object *o, const char *ca_crt);
-/* A merge patch of the definition. */
+/* Appends a merge patch that sets the CA bundle of the CRD's conversion webhook. */
 void certobj_crd_patch(struct buf *out, const struct object *o, const char *ca_crt);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Three informers, one write at a time, and a worker thread for new keys. Everything happens in turn(), which looks at what
- * is and does the next thing that is missing; watches, answers and the timer only call it. */
+/* Implements cert_rotator.h with three informers, at most one write in flight, and a worker thread for key
+ * generation. The logic is level-triggered: reconcile() inspects the cached objects and performs the next
+ * missing step. Watch events, responses and the timer only trigger reconcile(). */
 #include "controller/webhook/cert_rotator.h"
 
 #include <errno.h>
@@ -18,14 +19,18 @@
 #include "common/runtime/timer.h"
 #include "controller/webhook/cert_objects.h"
 
-#define LOOK_S     3600 /* the longest time between two looks at the clock */
-#define RETRY_CAP  30000
-#define TRUST_MS   5000 /* for API servers to see a new bundle, while the old certificate still does */
-#define REWRITE_MS 1000 /* between two writes of one bundle: somebody may keep taking it out */
-#define HANDS_OFF  600000 /* before a write that may not be is tried again */
-#define SOON_MS    5000 /* the same, until that is certain */
+#define LOOK_S    3600 /* Longest time between two checks of the expiry against the wall clock. */
+#define RETRY_CAP 30000
+/* Time for the API servers to load a new CA bundle. The old certificate is served meanwhile. */
+#define TRUST_MS 5000
+/* Minimum time between two writes of one CA bundle, in case another client keeps removing it. */
+#define REWRITE_MS 1000
+#define HANDS_OFF  600000 /* Wait before retrying a write whose permission is missing. */
+#define SOON_MS    5000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
 #define SAY_MS     60000
-#define MANAGER    "MetalLB" /* as MetalLB's rotator: people name it in their GitOps tools */
+/* The same field manager as upstream MetalLB's rotator, because users refer to this name in their GitOps
+ * tools. */
+#define MANAGER "MetalLB"
 
 enum place { SECRET, HOOKS, CRD, N_PLACES };
 
@@ -33,22 +38,22 @@ struct source {
         struct certstore *s;
         enum place place;
         struct informer *inf;
-        bool known; /* listed, or will not be */
-        bool denied; /* reading it is not permitted */
-        bool elsewhere; /* it is another installation's, and that was told */
-        uint64_t written_ms; /* last write of a bundle; 0: none */
-        struct right right; /* to write it */
-        uint64_t hands_off_ms; /* writing it was refused; tried again then */
+        bool known; /* The informer has synced, or the object is known to be unreadable. */
+        bool denied; /* Reading the object is denied. */
+        bool elsewhere; /* The object belongs to another installation, and this has been logged. */
+        uint64_t written_ms; /* When the CA bundle was last written; 0 if never. */
+        struct right right; /* Permission to write the object. */
+        uint64_t hands_off_ms; /* After a denied write: when to try again. */
 };
 
-struct job { /* new keys, on a worker */
+struct job { /* One certificate generation, which runs on a worker thread. */
         uv_work_t work;
         struct certstore *s;
         enum cert_work what;
         struct cert_set old, made;
         struct cert_terms terms;
         uint64_t serial;
-        char rv[128]; /* of the Secret it was made for; "": there was none */
+        char rv[128]; /* resourceVersion of the Secret when the job started; "" if there was no Secret. */
         int r;
 };
 
@@ -58,16 +63,16 @@ struct certstore {
         struct source sources[N_PLACES];
         uv_timer_t timer;
         struct kube_request *request;
-        enum place writing; /* of request */
+        enum place writing; /* The object that @request is writing. */
         struct job *job;
         struct backoff backoff;
-        uint64_t not_before_ms; /* of the next write or making, after a failure */
+        uint64_t not_before_ms; /* After a failure: the earliest time for the next write or generation. */
         struct rng rng;
         struct log_limit say;
-        char *served; /* certificate that was handed over, PEM; NULL: none */
+        char *served; /* The certificate (PEM) last passed to on_cert(); NULL if none. */
         int64_t served_end_s;
         const char *waits_for;
-        char *trusted; /* CA text that all places have held since trusted_ms */
+        char *trusted; /* The CA bundle that all webhook objects have contained since published_ms. */
         uint64_t trusted_ms;
         bool closing;
         unsigned n_open;
@@ -114,7 +119,7 @@ static void on_timer(uv_timer_t *t)
                 turn(s);
 }
 
-/* Never later than what is armed already. */
+/* Makes the timer fire within @in_ms. An earlier deadline is kept. */
 static void arm(struct certstore *s, uint64_t in_ms)
 {
         if (!s->closing &&
@@ -136,7 +141,8 @@ static void failed(struct certstore *s, const char *what, const char *words)
 
 /* ---- writes ---- */
 
-/* The webhook is served meanwhile: it may be that somebody else brings the bundle there. */
+/* Postpones the next write of a CA bundle after a 403. The webhook is served meanwhile, because another tool
+ * may inject the bundle. */
 static void write_denied(struct source *src, const char *words)
 {
         struct certstore *s = src->s;
@@ -175,7 +181,8 @@ static void on_written(void *ctx, const struct kube_response *res)
                 else
                         log_info("CA bundle written", F_STR("name", name_of(s, src->place)));
         } else if (code == ERR_CONFLICT || (code == ERR_MISSING && src->place != SECRET)) {
-                arm(s, REWRITE_MS); /* the watch brings what another instance wrote; then it is looked at again */
+                /* The watch will deliver the other writer's change. Reconcile again after that. */
+                arm(s, REWRITE_MS);
                 return;
         } else if (code == ERR_DENIED && src->place != SECRET) {
                 write_denied(src, res->error);
@@ -247,7 +254,7 @@ static void write_bundle(struct certstore *s, enum place p, const char *ca_crt)
                 failed(s, "write CA bundle", err_name(r));
 }
 
-/* ---- making ---- */
+/* ---- certificate generation ---- */
 
 static void make(uv_work_t *w)
 {
@@ -282,8 +289,9 @@ static void on_made(uv_work_t *w, int status)
         s->n_open--;
         if (status < 0 || j->r < 0)
                 failed(s, "make", err_name(status < 0 ? status : j->r));
+        /* Discard the result: another replica changed the Secret first, or a write is in flight. */
         else if (s->request || strcmp(j->rv, rv_of(object_at(s, SECRET))) != 0)
-                arm(s, 0); /* made in vain: another instance was faster */
+                arm(s, 0);
         else
                 write_secret(s, &j->made);
         job_free(j);
@@ -330,9 +338,10 @@ static void renew(struct certstore *s, const struct cert_set *set, const struct 
                 failed(s, "make", err_name(r));
 }
 
-/* ---- trust ---- */
+/* ---- CA bundles and reconciling ---- */
 
-/* Two installations that write their CAs into one object would take each other's webhooks down. */
+/* True if the object belongs to another installation. Such an object is not written, because two
+ * installations that overwrite each other's CA would break each other's webhooks. */
 static bool is_elsewhere(struct source *src, const struct object *o)
 {
         const char *ns = certobj_bundles_elsewhere(o, src->s->ns);
@@ -346,7 +355,8 @@ static bool is_elsewhere(struct source *src, const struct object *o)
         return src->elsewhere;
 }
 
-/* True when every place that can be seen holds the CA; starts a write when one does not. */
+/* Returns true if every CA bundle that this installation can read and write equals @ca_crt. Otherwise starts
+ * a write if one is allowed now. */
 static bool is_trusted(struct certstore *s, const char *ca_crt)
 {
         bool all = true;
@@ -376,6 +386,7 @@ static bool is_trusted(struct certstore *s, const char *ca_crt)
         return all;
 }
 
+/* Passes a new certificate to on_cert(), after giving the API servers time to load its CA bundle. */
 static void hand_over(struct certstore *s, const struct cert_set *set, const struct cert_verdict *v,
         const struct cert_terms *t)
 {
@@ -383,14 +394,15 @@ static void hand_over(struct certstore *s, const struct cert_set *set, const str
 
         if (!s->trusted || strcmp(s->trusted, set->ca_crt) != 0) {
                 free(s->trusted);
-                s->trusted =
-                        strdup(set->ca_crt); /* without memory the wait begins anew, which does no harm */
+                /* If out of memory, the wait restarts on the next call, which is harmless. */
+                s->trusted = strdup(set->ca_crt);
                 s->trusted_ms = now(s);
         }
         if (s->served && strcmp(s->served, set->tls_crt) == 0)
                 return;
         since_ms = now(s) - s->trusted_ms;
-        /* Where the old one is trusted, too, there is time; where it is not, each moment with it is a failed call. */
+        /* Wait for the bundle to propagate only if the new bundle also trusts the old certificate. Otherwise
+         * every webhook call fails until the new certificate is served. */
         if (s->served && since_ms < trust_ms && t->now_s + TRUST_MS / 1000 < s->served_end_s &&
                 cert_vouches(set->ca_crt, s->served, t->now_s)) {
                 arm(s, trust_ms - since_ms);
@@ -407,7 +419,7 @@ static void turn(struct certstore *s)
 {
         struct cert_terms terms = { .dns = s->dns, .now_s = (int64_t)time(NULL), .life_s = s->conf.life_s };
         const char *service = certobj_bundles_service(object_at(s, HOOKS), s->ns);
-        struct cert_set set = certobj_secret_set(object_at(s, SECRET)); /* borrowed */
+        struct cert_set set = certobj_secret_set(object_at(s, SECRET)); /* Borrowed from the cached Secret. */
         struct cert_verdict v;
         int64_t in_s = LOOK_S;
 
@@ -421,7 +433,7 @@ static void turn(struct certstore *s)
         else
                 renew(s, &set, &v, &terms);
         arm(s, (uint64_t)in_s * 1000);
-        if (now(s) < s->not_before_ms) /* what woke us may have come before the end of a pause */
+        if (now(s) < s->not_before_ms) /* This call may have come before the end of the backoff. */
                 arm(s, s->not_before_ms - now(s));
         s->waits_for =
                 v.work == CERT_NOTHING ? "the CA bundle is not in the webhook configuration yet" : v.why;
@@ -429,13 +441,14 @@ static void turn(struct certstore *s)
                 hand_over(s, &set, &v, &terms);
 }
 
-/* ---- what the informers tell ---- */
+/* ---- informer callbacks ---- */
 
 static void on_change(void *ctx, const struct object *old UNUSED, const struct object *o UNUSED)
 {
         struct source *src = ctx;
 
-        /* From the loop, not from within the informer; and once for several. */
+        /* Reconcile from the event loop, not from inside the informer. This also merges several changes into
+         * one reconcile. */
         if (src->known && !src->s->closing)
                 timer_soon(&src->s->timer, on_timer);
 }
@@ -454,14 +467,17 @@ static void on_synced(void *ctx)
                 timer_soon(&s->timer, on_timer);
 }
 
-/* Without the bundles' places we go on at once, since they may come yet; to do without the Secret is a decision for good. */
+/* Handles a failure of the initial list. If an object with a CA bundle is unreadable, reconciling continues
+ * immediately, because the bundle can still be written later. Doing without the Secret is a permanent
+ * decision, so it requires a confirmed denial. */
 static void on_state(void *ctx, bool ok, int code, const char *words)
 {
         bool is_missing = code == ERR_DENIED || code == ERR_MISSING;
         struct source *src = ctx;
         struct certstore *s = src->s;
 
-        if (s->closing || ok || informer_is_synced(src->inf)) /* it could be read once: it will again */
+        /* An informer that has synced once is expected to recover. */
+        if (s->closing || ok || informer_is_synced(src->inf))
                 return;
         if (!is_missing && code != -EAGAIN)
                 return;
@@ -512,7 +528,7 @@ static int source_open(struct source *src)
         return r;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void finish(struct certstore *s)
 {
@@ -601,7 +617,7 @@ int certstore_new(struct certstore **ret, const struct certstore_conf *conf)
         for (size_t i = 0; i < N_PLACES && r == 0; i++)
                 r = source_open(&s->sources[i]);
         if (r < 0) {
-                certstore_close(s, NULL, NULL); /* frees itself from the loop */
+                certstore_close(s, NULL, NULL); /* Frees the object asynchronously. */
                 return r;
         }
         *ret = s;

@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* certstore - keeps the webhook's certificates: the Secret they live in, and the CA bundle in the webhook configuration
- * and in the definition of BGPPeer.
+/* cert_rotator - maintains the webhook's certificates: the Secret that stores them, and the CA bundles in the
+ * ValidatingWebhookConfiguration and in the BGPPeer CRD.
  *
- * Made when missing, renewed when due (cert.h), and handed over as soon as clients trust them. Several controllers may run:
- * all read, each writes with the resourceVersion it read, and whoever loses takes what the other wrote. A missing
- * webhook configuration, or a role that may not read or write one, is said once and is no reason to serve nothing.
- * Needs get, list, watch, patch (and create) on the Secret; list, watch, patch on the other two, each by name. */
+ * Certificates are generated if they are missing and renewed when due (cert.h). A certificate is passed to
+ * the webhook server as soon as clients trust it. Several controller replicas may run at once. Each one
+ * writes with the resourceVersion that it read, and a replica that gets a conflict uses the certificates of
+ * the replica that won.
+ *
+ * If the webhook configuration is missing, or RBAC denies reading or writing it, the problem is logged and
+ * the certificate is served anyway.
+ *
+ * Required permissions: get, list, watch, patch (and create) on the Secret; list, watch and patch on the
+ * other two objects. Each object is accessed by name. */
 #include "common/kube/kube.h"
 
 #define CERTSTORE_HOOKS "metallb-webhook-configuration"
@@ -14,23 +20,30 @@
 
 struct certstore;
 
-struct certstore_conf { /* copied; strings too */
+struct certstore_conf { /* The struct and its strings are copied. */
         struct kube *kube;
         const char *ns, *secret;
-        const char *dns; /* in the certificate, beside the name that the webhook configuration asks for */
-        int64_t life_s; /* of a certificate */
-        /* Serve this from now on; PEM. Called again for every other certificate. */
+        /* DNS name for the certificate. The name of the Service in the webhook configuration is added to
+         * it. */
+        const char *dns;
+        int64_t life_s; /* Lifetime of a serving certificate. */
+        /* Delivers the certificate and key (PEM) to serve from now on. Called again whenever the certificate
+         * changes. */
         void (*on_cert)(void *ctx, const char *crt, const char *key);
-        /* The role does not let us read the Secret: certificates must come by other ways. Not @is_certain: it is refused for
-         * now, and on_cert() may come yet. At most once each. */
+        /* Called when RBAC denies reading the Secret, so the certificates must come from another source. If
+         * @is_confirmed is false, the denial may be temporary and on_cert() may still follow. Called at most
+         * once for each value of @is_confirmed. */
         void (*on_denied)(void *ctx, bool is_certain);
         void *ctx;
 };
 
 int certstore_new(struct certstore **ret, const struct certstore_conf *conf) MUST_CHECK;
-void certstore_close(struct certstore *s, void (*closed)(void *ctx), void *ctx); /* asynchronous */
+/* Closes asynchronously, then calls @closed. */
+void certstore_close(struct certstore *s, void (*closed)(void *ctx), void *ctx);
 
-/* What was handed over last is in time, and clients are told to trust it; else @why says what is missing. */
+/* True if a certificate has been delivered, which happens once clients are configured to trust it, and has
+ * not expired. Otherwise appends an explanation to @reason. */
 bool certstore_is_ready(const struct certstore *s, struct buf *why);
-/* The role is known not to allow reading the Secret, and the webhook configuration is refused as well. */
+/* True if the permission to read the Secret is confirmed to be missing and reading the webhook configuration
+ * is denied too. */
 bool certstore_is_shut_out(const struct certstore *s);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Changes the parsed objects in place and prints them: what this file does not know it cannot lose. Pure. */
+/* Implements convert.h. The parsed objects are edited in place and printed again, so fields that this file
+ * does not know are preserved. Pure: no I/O, clock or logging. */
 #include "controller/webhook/convert.h"
 
 #include <errno.h>
@@ -8,8 +9,9 @@
 
 #include "common/base/json.h"
 
-#define GROUP     "metallb.io/"
-#define NODES_MAX 1000000u /* JSON values: a list of peers may be long */
+#define GROUP "metallb.io/"
+/* Limit on the JSON values in a review. It is high because a list of peers may be long. */
+#define NODES_MAX 1000000u
 #define UID_MAX   128
 
 static const char *const only_v1beta2[] = { "connectTime", "disableMP", "dualStackAddressFamily",
@@ -29,7 +31,8 @@ static cJSON *member(cJSON *obj, const char *key)
         return cJSON_GetObjectItemCaseSensitive(obj, key);
 }
 
-/* The object member, made when it is missing. NULL: no memory, or something else is there. */
+/* Returns the JSON object stored under @key, and creates it if it is missing or null. Returns NULL if out of
+ * memory or if the member has another type. */
 static cJSON *object_member(cJSON *obj, const char *key)
 {
         cJSON *m = member(obj, key);
@@ -41,7 +44,7 @@ static cJSON *object_member(cJSON *obj, const char *key)
         return cJSON_IsObject(m) ? m : NULL;
 }
 
-/* ---- down: v1beta2 shown as v1beta1 ---- */
+/* ---- v1beta2 to v1beta1 ---- */
 
 static int put_aside(cJSON *object, const cJSON *extra)
 {
@@ -76,9 +79,10 @@ static int to_v1beta1(cJSON *object)
         return extra->child ? put_aside(object, extra) : 0;
 }
 
-/* ---- up ---- */
+/* ---- v1beta1 to v1beta2 ---- */
 
-/* Only the fields that were put aside: the annotation is text that anybody may have written. */
+/* Moves the saved fields back into the spec. Only the v1beta2-only fields are accepted, because any user may
+ * have edited the annotation. */
 static int take_back(cJSON *object, const char *text)
 {
         CLEANUP(json_deletep) cJSON *extra = NULL;
@@ -109,7 +113,7 @@ static int to_v1beta2(cJSON *object)
         int64_t port = 1;
         int r = 0;
 
-        /* In v1beta1 a port of 0 stands for the usual one; v1beta2 says so by leaving it out. */
+        /* In v1beta1, port 0 selects the default port. In v1beta2, the field is omitted instead. */
         if (json_int(spec, "peerPort", &port) == 0 && port == 0)
                 cJSON_DeleteItemFromObjectCaseSensitive(spec, "peerPort");
         if (json_str(annotations, CONVERT_ANNOTATION, &text) < 0)
@@ -123,7 +127,7 @@ static int to_v1beta2(cJSON *object)
         return 0;
 }
 
-/* ---- reviews ---- */
+/* ---- ConversionReview handling ---- */
 
 static bool is_version(const char *version)
 {

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* admit_int - one review, shared by the admit*.c files only. Pure. */
+/* internal - the state of one admission review and the validators of each kind. Shared only by validate*.c
+ * and pool_impact.c. Pure: no I/O, clock or logging. */
 #include "common/api/l2adv.h"
 #include "common/api/misc.h"
 #include "common/api/pool.h"
 #include "controller/webhook/validate.h"
 
 #define ADMIT_WARNINGS_MAX 8
-#define ADMIT_WARNING_TEXT 256 /* the API server may cut longer ones */
+#define ADMIT_WARNING_TEXT 256 /* The API server may truncate longer warnings. */
 
 enum admit_verb { ADMIT_CREATE, ADMIT_UPDATE, ADMIT_DELETE, ADMIT_OTHER };
 
@@ -16,15 +17,17 @@ struct admit_rule;
 struct admit {
         const struct admit_rule *rule;
         cJSON *review;
-        const char *uid, *name, *ns; /* borrowed from the tree */
+        const char *uid, *name, *ns; /* Borrowed from the JSON tree in @review. */
         const char *op_text;
         enum admit_verb op;
         bool subresource, dry_run;
-        const cJSON *json, *old_json; /* object and oldObject; NULL: absent or no object */
-        struct object *object, *old; /* decoded, for rules that have a decoder; NULL: absent */
-        bool spec_same; /* UPDATE that leaves spec as it is */
+        /* request.object and request.oldObject; NULL if absent or not a JSON object. */
+        const cJSON *json, *old_json;
+        /* The decoded objects, if the validator has a decoder; NULL if absent. */
+        struct object *object, *old;
+        bool spec_same; /* The request is an UPDATE that does not change the spec. */
         bool answered;
-        int code; /* of the denial; 0: allowed */
+        int code; /* HTTP status code of the denial; 0 if allowed. */
         struct err why;
         struct err warnings[ADMIT_WARNINGS_MAX];
         size_t n_warnings;
@@ -32,29 +35,33 @@ struct admit {
 
 struct admit_rule {
         const char *path, *kind;
-        object_decode_fn decode; /* NULL: rules read the JSON */
-        unsigned (*needs)(const struct admit *a); /* NULL: nothing */
-        int (*judge)(
-                struct admit *a, const struct admit_world *w); /* 0 or -ENOMEM; only CREATE, UPDATE, DELETE */
+        object_decode_fn decode; /* NULL if the validator reads the JSON directly. */
+        /* Returns the mask of kinds that validate() needs. NULL if it needs none. */
+        unsigned (*needs)(const struct admit *a);
+        /* Returns 0 or -ENOMEM. Called only for CREATE, UPDATE and DELETE. */
+        int (*judge)(struct admit *a, const struct admit_world *w);
 };
 
-/* The first denial counts. Return 0, so that a rule can say: return admit_deny(a, "..."). */
+/* Denies the request; only the first denial is kept. Always returns 0, so that a validator can end with
+ * `return webhook_deny(a, "...")`. */
 int admit_deny(struct admit *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void admit_warn(struct admit *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
-/* admit_l2.c */
-/* By name, as advert.h wants them; the caller frees the list alone. NULL: no memory. */
+/* ---- validate_l2.c ---- */
+/* Returns the objects of @list sorted by name, as common/diagnose/l2adv.h requires. The caller frees the
+ * array but not the objects. Returns NULL if out of memory. */
 const struct object **admit_sorted(const struct admit_view *view);
 unsigned admit_pool_needs(const struct admit *a);
 int admit_pool(struct admit *a, const struct admit_world *w);
 unsigned admit_ad_needs(const struct admit *a);
 int admit_ad(struct admit *a, const struct admit_world *w);
 
-/* admit_lost.c: warns of Services that hold an address of the old pool which @now (NULL: nothing) would not leave them. */
+/* Defined in pool_impact.c. Adds a warning that names the Services that would lose an address if the pool
+ * @old were replaced by @updated. @updated is NULL for a deletion. */
 int admit_lost(struct admit *a, const struct admit_world *w, const struct pool *old,
         const struct pool *now) MUST_CHECK;
 
-/* admit_bgp.c */
+/* ---- validate_bgp.c ---- */
 int admit_peer(struct admit *a, const struct admit_world *w);
 int admit_bgp_ad(struct admit *a, const struct admit_world *w);
 int admit_community(struct admit *a, const struct admit_world *w);

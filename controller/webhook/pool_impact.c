@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which Services an edit of a pool would cost their addresses: their claims are tried on two allocators, one with the
- * pool as it was and one with the pool as it would be, and with those that may have a part of it then; who keeps less on the
- * second is named. Pure. */
+/* pool_impact - finds the Services that would lose an address through a change to a pool. Pure: no I/O, clock
+ * or logging.
+ *
+ * The current addresses of each Service are claimed in two allocators. The first has the old pool. The second
+ * has the updated pool, and the other pools that could then own a part of the old range. A Service that keeps
+ * fewer addresses in the second allocator is named in an admission warning. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,15 +12,15 @@
 #include "common/ipam/overlap.h"
 #include "controller/webhook/internal.h"
 
-#define NAMES_MAX 4 /* in the warning; a warning may have 256 bytes */
+#define NAMES_MAX 4 /* Maximum number of Services named in the warning, which is limited to 256 bytes. */
 
 struct lost {
         struct ipam *before, *after;
-        struct ip_range *ranges; /* of the old pool, ascending and disjoint */
+        struct ip_range *ranges; /* The ranges of the old pool, sorted and disjoint. */
         size_t n_ranges;
-        const struct object **namespaces; /* by name */
+        const struct object **namespaces; /* Sorted by name. */
         const struct admit_world *w;
-        const struct service **v; /* those who hold an address of the old pool; oldest first */
+        const struct service **v; /* The Services that have an address from the old pool, oldest first. */
         size_t n;
 };
 
@@ -35,7 +38,9 @@ static int by_first(const void *a, const void *b)
         return ip_cmp(&((const struct ip_range *)a)->first, &((const struct ip_range *)b)->first);
 }
 
-/* There may be as many Services as entries, so that each is looked up, not searched. A bad pool may overlap itself. */
+/* Copies, sorts and merges the ranges of the old pool to allow a binary search. A linear search would be
+ * quadratic, because there may be as many Services as ranges. Merging is needed because the ranges of an
+ * invalid pool may overlap. */
 static int copy_ranges(struct lost *l, const struct pool *old)
 {
         l->ranges = calloc(old->n_ranges + 1, sizeof(*l->ranges));
@@ -123,7 +128,7 @@ static const struct kv_list *labels_of(const struct lost *l, const char *ns)
         return o ? &(*o)->labels : NULL;
 }
 
-/* 1: it would lose an address, 0: not. */
+/* Returns 1 if the Service would lose an address, 0 if not, or a negative error code. */
 static int loses(const struct lost *l, const struct service *s)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(1024);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A question lives from its request to its answer. Most are answered at once; one that needs what is not in a cache looks
- * it up first (look.h), and one about pools may wait for the cache to see what was admitted a moment ago. */
+/* Implements server.h. Most admission requests get their response immediately. A request that needs an
+ * uncached kind first lists it (common/kube/list_once.h). A request that depends on pools may first wait
+ * until the cache contains the pool changes that were just admitted. */
 #include "controller/webhook/server.h"
 
 #include <errno.h>
@@ -23,29 +24,33 @@
 #include "controller/webhook/convert.h"
 
 #define CONNECTIONS 128
-#define BODIES_MAX  ((size_t)16 << 20) /* of all requests that are being read */
-#define WAITING_MAX 16 /* questions that wait for something; others are answered with what is known */
-#define WAIT_BODY   ((size_t)256 * 1024) /* a bigger review does not wait: it would hold too much memory */
-#define LOOK_MS     4000 /* API servers give a webhook 10 s */
-#define SEEN_MS     300 /* for the watch to bring what was admitted; it takes a few */
+#define BODIES_MAX  ((size_t)16 << 20) /* Total size of all request bodies being read. */
+/* Maximum number of waiting requests. Further requests are validated against the cached data only. */
+#define WAITING_MAX 16
+/* A larger request never waits, because it would tie up too much memory. */
+#define WAIT_BODY ((size_t)256 * 1024)
+#define LOOK_MS   4000 /* The API server's timeout for a webhook call is 10 s. */
+/* Longest wait for the watch to deliver an admitted change. It usually takes a few milliseconds. */
+#define SEEN_MS     300
 #define AWAITED_MAX 32
-#define LISTEN_MS   2000 /* before the next try to listen */
+#define LISTEN_MS   2000 /* Wait before trying again to listen. */
 #define SAY_MS      60000
 #define JSON        "application/json"
 
+/* One admission request, from its arrival until its response. */
 struct question {
-        TAILQ_ENTRY(question) next; /* waiting */
+        TAILQ_ENTRY(question) next; /* Link in waiting_for_cache or waiting_for_list. */
         struct webhook *w;
         struct serve_request *r;
         struct admit *a;
-        struct look *look; /* NULL: none under way */
+        struct look *look; /* The one-shot list in progress; NULL if none. */
         enum admit_kind looked[LOOK_MAX];
         size_t n_looked;
         uint64_t since_ns;
 };
 TAILQ_HEAD(questions, question);
 
-struct awaited { /* a pool whose change was admitted, until the watch shows it */
+struct awaited { /* A pool change that was admitted but has not been observed in the cache yet. */
         char name[254];
         uint64_t until_ms;
 };
@@ -53,14 +58,14 @@ struct awaited { /* a pool whose change was admitted, until the watch shows it *
 struct webhook {
         struct webhook_conf conf;
         uv_loop_t *loop;
-        uv_timer_t timer; /* of the next try to listen, and of questions that wait for the watch */
+        uv_timer_t timer; /* Fires for the next attempt to listen and for requests that wait for the cache. */
         struct serve *serve;
         struct certstore *certs;
         struct informer *pools, *ads;
-        bool files; /* certificates come from cert_dir, until there is one of certs */
-        char *crt, *key; /* PEM, when they come from certs */
+        bool files; /* The certificate is read from cert_dir, until the rotator delivers one. */
+        char *crt, *key; /* PEM from the rotator; NULL until it delivers a certificate. */
         char crt_file[256], key_file[256];
-        uint64_t listen_ms; /* next try; UINT64_MAX: none is due */
+        uint64_t listen_ms; /* When to try to listen; UINT64_MAX if not scheduled. */
         struct questions parked, looking;
         unsigned n_waiting;
         struct awaited awaited[AWAITED_MAX];
@@ -98,7 +103,7 @@ static void arm(struct webhook *w, uint64_t at_ms)
                 uv_timer_start(&w->timer, on_timer, in_ms, 0);
 }
 
-/* ---- what is known ---- */
+/* ---- reading the caches ---- */
 
 static const struct informer *cache_of(const struct webhook *w, enum admit_kind kind)
 {
@@ -128,7 +133,7 @@ static int gather(struct admit_view *ret, const struct object ***owner, const st
 
         if (!g.v)
                 return -ENOMEM;
-        (void)informer_each(inf, gather_one, &g); /* gather_one() never stops it */
+        (void)informer_each(inf, gather_one, &g); /* collect_one() never fails. */
         *ret = (struct admit_view){ .v = g.v, .n = g.n, .known = true };
         *owner = g.v;
         return 0;
@@ -142,7 +147,7 @@ static const struct informer *source_of(const struct question *q, enum admit_kin
         return cache_of(q->w, kind);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void question_free(struct question *q)
 {
@@ -197,7 +202,7 @@ static void log_verdict(const struct admit *a)
                         F_STR("kind", admit_what(a)), F_STR("name", admit_name(a)));
 }
 
-/* Takes @q, which is in no list. */
+/* Validates the request, sends the response and frees @req, which must not be in a waiting list. */
 static void settle(struct question *q)
 {
         const struct object **owned[N_ADMIT_KINDS] = { NULL };
@@ -244,7 +249,8 @@ static void on_looked(void *ctx, bool ok)
         settle(q);
 }
 
-/* True when a look is under way. */
+/* Starts listing the required kinds that are not cached. Returns true if the request now waits for that
+ * list. */
 static bool begin_look(struct question *q)
 {
         struct webhook *w = q->w;
@@ -281,7 +287,8 @@ static void drop_late(struct webhook *w)
         w->n_awaited = kept;
 }
 
-/* Those that waited for the watch; what they change may let the later ones wait on. */
+/* Resumes the requests that wait for the cache, in order. If one of them admits another pool change, the
+ * remaining requests keep waiting. */
 static void unpark(struct webhook *w)
 {
         struct question *q;
@@ -294,7 +301,7 @@ static void unpark(struct webhook *w)
                         settle(q);
         }
         if (!TAILQ_EMPTY(&w->parked) && w->n_awaited > 0)
-                arm(w, w->awaited[0].until_ms); /* the oldest comes first */
+                arm(w, w->awaited[0].until_ms); /* The first expectation is the oldest. */
 }
 
 static void ask(struct question *q, bool may_wait)
@@ -313,7 +320,7 @@ static void ask(struct question *q, bool may_wait)
                 settle(q);
 }
 
-/* ---- requests ---- */
+/* ---- HTTP requests ---- */
 
 static void answer_conversion(
         struct webhook *w, struct serve_request *r, const char *body, size_t len, uint64_t since_ns)
@@ -352,7 +359,8 @@ static void on_request(void *ctx, struct serve_request *r)
         if (q)
                 code = admit_new(&q->a, serve_path(r), body, len, &e);
         if (code < 0) {
-                /* Not the path that was asked for: anybody may ask for anything, and each would be a new series. */
+                /* Do not use an unknown path as a metric label, because any client could then create
+                 * unlimited series. */
                 reply_error(w, r, code == ERR_MISSING ? "unknown" : serve_path(r), code,
                         e.text[0] != '\0' ? e.text : err_name(code), since_ns);
                 free(q);
@@ -380,7 +388,7 @@ static void on_gone(void *ctx, struct serve_request *r)
         question_free(q);
 }
 
-/* ---- listening ---- */
+/* ---- listener and certificates ---- */
 
 static void fill_tls(const struct webhook *w, struct serve_tls *tls)
 {
@@ -463,7 +471,8 @@ static void on_cert(void *ctx, const char *crt, const char *key)
                 log_info("webhooks are served with another certificate");
 }
 
-/* Files that are there are mounted from that very Secret, as a rule. */
+/* Falls back to the certificate files when the Secret cannot be read. Existing files are used even before the
+ * denial is confirmed, because they are normally mounted from that same Secret. */
 static void on_denied(void *ctx, bool is_certain)
 {
         struct webhook *w = ctx;
@@ -486,7 +495,7 @@ static void on_timer(uv_timer_t *t)
         arm(w, w->listen_ms);
 }
 
-/* ---- caches ---- */
+/* ---- informers ---- */
 
 static void on_pool(void *ctx, const struct object *old, const struct object *o)
 {
@@ -494,7 +503,8 @@ static void on_pool(void *ctx, const struct object *old, const struct object *o)
         const char *name = (o ? o : old)->name;
         size_t kept = 0;
 
-        /* A status is no answer to what was admitted. */
+        /* An update that leaves the generation unchanged, such as a status write, is not the admitted
+         * change. */
         if (old && o && old->generation == o->generation && o->generation != 0 &&
                 strcmp(old->uid, o->uid) == 0)
                 return;
@@ -525,7 +535,7 @@ static int open_cache(struct webhook *w, struct informer **ret, enum admit_kind 
         return r;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void released(void *ctx)
 {
@@ -557,7 +567,8 @@ void webhook_close(struct webhook *w, void (*closed)(void *ctx), void *ctx)
         if (w->certs)
                 certstore_close(TAKE(w->certs), released, w);
         if (w->serve)
-                serve_close(TAKE(w->serve), released, w); /* drops every question by on_gone() */
+                /* Frees every waiting request through on_request_aborted(). */
+                serve_close(TAKE(w->serve), released, w);
         if (w->pools)
                 informer_close(TAKE(w->pools), released, w);
         if (w->ads)
@@ -625,7 +636,7 @@ int webhook_new(struct webhook **ret, const struct webhook_conf *conf)
         if (r == 0 && conf->rotate)
                 r = open_certs(w);
         if (r < 0) {
-                webhook_close(w, NULL, NULL); /* frees itself from the loop */
+                webhook_close(w, NULL, NULL); /* Frees the object asynchronously. */
                 return r;
         }
         arm(w, w->listen_ms);
@@ -633,7 +644,8 @@ int webhook_new(struct webhook **ret, const struct webhook_conf *conf)
         return 0;
 }
 
-/* The manifests of the first release have no webhooks: neither rights for them nor a place for certificates. */
+/* True if the installation has no webhooks. The manifests of metallb-c's first release are such a case: they
+ * grant no webhook permissions and mount no certificate directory. */
 static bool is_not_installed(const struct webhook *w)
 {
         return w->certs && certstore_is_shut_out(w->certs) && access(w->conf.cert_dir, F_OK) < 0;
@@ -651,7 +663,7 @@ bool webhook_is_ready(const struct webhook *w, struct buf *why)
         }
         switch (serve_cert(w->serve, why)) {
         case SERVE_CERT_NONE:
-        case SERVE_CERT_EXPIRED: return false; /* the API server would refuse it */
+        case SERVE_CERT_EXPIRED: return false; /* The API server would reject the certificate. */
         case SERVE_CERT_OLD: buf_reset(why); break;
         case SERVE_CERT_GOOD: break;
         }

@@ -1,37 +1,46 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* webhook - the HTTPS server that the API server asks: admission (admit.h) and conversion (convert.h), with certificates
- * from certstore.h or from files.
+/* server - the HTTPS server for the admission webhooks (validate.h) and the conversion webhook (convert.h).
+ * Its certificate comes from cert_rotator.h or from files.
  *
- * Works with and without being the leader: pools and advertisements are kept here; the rest is taken from the caches of
- * whoever leads, or listed when a question needs it. After a change of a pool the next question about pools waits a moment
- * for the watch to bring it, so that what was just admitted counts. Bounded: 128 connections, 7 MiB a body, few questions
- * that wait. */
+ * The server runs on every replica, leader or not. It has its own informers for pools and L2Advertisements.
+ * Other kinds are read from the leader's caches if this replica is the leader, and are otherwise listed when
+ * a request needs them.
+ *
+ * After a pool change has been admitted, the next request that depends on pools waits briefly for the watch
+ * to deliver that change, so that the request is validated against it.
+ *
+ * Limits: 128 connections, 7 MiB per request body, and a small number of waiting requests. */
 #include "common/http/tlsopt.h"
 #include "common/kube/informer.h"
 #include "controller/webhook/validate.h"
 
 struct webhook;
 
-struct webhook_conf { /* strings and kube are borrowed, and alive until @closed */
+/* The strings and the client are borrowed and must stay valid until the @closed callback has run. */
+struct webhook_conf {
         struct kube *kube;
         const char *ns, *lb_class;
-        int port; /* 0: any free one, see webhook_port() */
+        int port; /* TCP port; 0 picks a free port, see webhook_server_port(). */
         const struct tlsopt *tls;
-        bool rotate; /* certificates are ours to make; else they come from files */
-        const char *cert_dir; /* with tls.crt and tls.key */
-        const char *secret; /* of the certificates, with rotate */
-        const char *dns; /* in the certificate */
+        /* If true, the server generates and rotates its certificates. Otherwise it reads them from files. */
+        bool rotate;
+        const char *cert_dir; /* Directory that contains tls.crt and tls.key. */
+        const char *secret; /* Name of the Secret that stores the certificates; used with @rotate. */
+        const char *dns; /* DNS name for the certificate. */
         int64_t cert_life_s;
-        /* A complete cache of the kind, or NULL; may be NULL. Asked anew for each question. */
+        /* Returns a synced informer for @kind, or NULL if there is none. Called for each request. The
+         * callback itself may be NULL. */
         const struct informer *(*cache)(void *ctx, enum admit_kind kind);
         void *ctx;
 };
 
 int webhook_new(struct webhook **ret, const struct webhook_conf *conf) MUST_CHECK;
-void webhook_close(struct webhook *w, void (*closed)(void *ctx), void *ctx); /* asynchronous */
+/* Closes asynchronously, then calls @closed. */
+void webhook_close(struct webhook *w, void (*closed)(void *ctx), void *ctx);
 
-/* The listener answers with a certificate that is good, clients are told to trust it, and the caches are complete; else
- * @why says what is missing. Also true where the installation has no webhooks. */
+/* True if the server listens with a valid certificate, clients are configured to trust it, and the caches
+ * have synced. Also true if the installation has no webhooks. Otherwise appends an explanation to @reason. */
 bool webhook_is_ready(const struct webhook *w, struct buf *why);
-uint16_t webhook_port(const struct webhook *w); /* 0: does not listen yet */
+/* Returns the TCP port, or 0 if the server is not listening yet. */
+uint16_t webhook_port(const struct webhook *w);

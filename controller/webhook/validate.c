@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reading a review, what holds for every kind, and writing the answer. Pure. */
+/* Implements validate.h: parses a review, applies the rules common to all kinds, and writes the response.
+ * Pure: no I/O, clock or logging. */
 #include "controller/webhook/validate.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@
 #define REVIEW_VERSION "admission.k8s.io/v1"
 #define GROUP          "metallb.io"
 #define UID_MAX        128
-#define UNNAMED        "(unnamed)" /* no object can be called so */
+#define UNNAMED        "(unnamed)" /* Placeholder name that no real object can have. */
 
 static const struct admit_rule rules[] = {
         { "/validate-metallb-io-v1beta1-ipaddresspool", "IPAddressPool", pool_decode, admit_pool_needs,
@@ -26,14 +27,14 @@ static const struct admit_rule rules[] = {
         { "/validate-metallb-io-v1beta2-bgppeer", "BGPPeer", NULL, NULL, admit_peer },
 };
 
-/* ---- verdicts ---- */
+/* ---- denials and warnings ---- */
 
 static int PRINTF_LIKE(3, 0) deny(struct admit *a, int code, const char *fmt, va_list ap)
 {
         if (a->code)
                 return 0;
         a->code = code;
-        (void)vsnprintf(a->why.text, sizeof(a->why.text), fmt, ap); /* cut when too long */
+        (void)vsnprintf(a->why.text, sizeof(a->why.text), fmt, ap); /* Truncates a long message. */
         return 0;
 }
 
@@ -70,10 +71,11 @@ void admit_warn(struct admit *a, const char *fmt, ...)
         a->n_warnings++;
 }
 
-/* ---- reading ---- */
+/* ---- parsing ---- */
 
-/* A hostile body of 7 MiB may hold millions of values, each of which costs 64 bytes of tree: counts what can separate
- * them, also inside of texts, where a few more do no harm. */
+/* Estimates the number of JSON values before parsing. A malicious body of 7 MiB could hold millions of
+ * values, and each one takes 64 bytes in the parsed tree. The estimate counts separators, including those
+ * inside strings; a slight overestimate is harmless. */
 static bool is_too_rich(const char *body, size_t len)
 {
         size_t n = 0;
@@ -126,7 +128,8 @@ static int read_review(struct admit *a, struct err *e)
         return 0;
 }
 
-/* Objects that get their name from generateName may come without one, which no decoder takes. */
+/* Decodes an object. An object that uses generateName may have no name yet. It gets a placeholder, because
+ * the decoders require a name. */
 static int decode(struct object **ret, const struct admit *a, const cJSON *json)
 {
         cJSON *meta = cJSON_GetObjectItemCaseSensitive(json, "metadata");
@@ -137,7 +140,8 @@ static int decode(struct object **ret, const struct admit *a, const cJSON *json)
         return a->rule->decode(ret, json);
 }
 
-/* The API server writes members in order, so equal trees print equally; cJSON_Compare() takes quadratic time. */
+/* Compares two JSON trees by their printed text, because cJSON_Compare() takes quadratic time. The API server
+ * writes members in a fixed order, so equal trees give equal text. */
 static bool same_text(const cJSON *a, const cJSON *b)
 {
         char *x = a ? cJSON_PrintUnformatted(a) : NULL, *y = b ? cJSON_PrintUnformatted(b) : NULL;
@@ -203,7 +207,7 @@ struct admit *admit_free(struct admit *a)
         return NULL;
 }
 
-/* ---- answering ---- */
+/* ---- responding ---- */
 
 static bool is_judged(const struct admit *a)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* BGP kinds: what one object can be judged by itself, and the warning that nothing acts on them. Pure. */
+/* validate_bgp - validates the BGP kinds. Creates and updates are checked on their own, without other
+ * objects, and get a warning that this implementation ignores them. Pure: no I/O, clock or logging. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,9 +17,10 @@ static void warn_inert(struct admit *a)
                         admit_what(a));
 }
 
-/* ---- fields ---- */
+/* ---- field checks ---- */
 
-/* A spec that was good enough for an older rule must not keep its labels from being changed. */
+/* True if the request is already denied, is a DELETE, or leaves the spec unchanged. An unchanged spec is not
+ * checked, so that the labels of an object accepted under older rules remain editable. */
 static bool is_settled(const struct admit *a)
 {
         return a->code != 0 || a->op == ADMIT_DELETE || a->spec_same;
@@ -40,7 +42,7 @@ static int check_selectors(struct admit *a, const cJSON *spec, const char *field
         return r < 0 ? admit_deny(a, "%s", e.text) : 0;
 }
 
-/* A list of texts in which none stands twice. */
+/* Denies the request unless @field is a list of strings without duplicates. */
 static int check_names(struct admit *a, const cJSON *spec, const char *field)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(1024);
@@ -67,7 +69,7 @@ static void check_ip(struct admit *a, const cJSON *spec, const char *field)
                 (void)admit_deny(a, "invalid BGPPeer address: %s \"%.60s\" is no address", field, text);
 }
 
-/* What Go's time.ParseDuration() takes: "90s", "1m30s", "1.5h", "0". */
+/* Parses a duration in the syntax of Go's time.ParseDuration(), such as "90s", "1m30s", "1.5h" or "0". */
 static bool parse_duration(double *ret_s, const char *p)
 {
         static const struct {
@@ -107,7 +109,8 @@ static bool parse_duration(double *ret_s, const char *p)
         return true;
 }
 
-/* False: the field is not there. */
+/* Reads a duration field and denies the request if the value is invalid. Returns false if the field is
+ * absent. */
 static bool read_duration(struct admit *a, const cJSON *spec, const char *field, double *ret_s)
 {
         const char *text = json_str_at(spec, field, NULL);
@@ -118,7 +121,8 @@ static bool read_duration(struct admit *a, const cJSON *spec, const char *field,
         return text;
 }
 
-/* RFC 4271 section 4.2: the hold time is zero or at least three seconds; on the wire it is whole seconds. */
+/* Checks the BGP timers. The hold time must be zero or at least three seconds, and it is transmitted in whole
+ * seconds (RFC 4271, section 4.2). */
 static void check_timers(struct admit *a, const cJSON *spec)
 {
         double hold, keepalive, connect;
@@ -135,7 +139,7 @@ static void check_timers(struct admit *a, const cJSON *spec)
                 (void)admit_deny(a, "invalid BGPPeer timers: keepaliveTime must not be longer than holdTime");
 }
 
-/* ---- communities (RFC 1997: 16 bits twice; RFC 8092: "large:", 32 bits three times) ---- */
+/* ---- Community (RFC 1997: two 16-bit parts; RFC 8092: "large:" and three 32-bit parts) ---- */
 
 static bool is_community(const char *text)
 {
@@ -186,7 +190,7 @@ int admit_community(struct admit *a, const struct admit_world *w UNUSED)
         return 0;
 }
 
-/* ---- advertisements ---- */
+/* ---- BGPAdvertisement ---- */
 
 static void check_length(struct admit *a, const cJSON *spec, const char *field, int64_t max)
 {
@@ -202,7 +206,7 @@ static void check_communities(struct admit *a, const cJSON *spec)
 
         (void)json_arr(spec, "communities", &list);
         cJSON_ArrayForEach (item, list) {
-                /* Without a colon it is the name of an alias, which may be made later. */
+                /* A value without a colon is the name of an alias, which may be defined later. */
                 if (cJSON_IsString(item) && strchr(item->valuestring, ':') &&
                         !is_community(item->valuestring))
                         (void)admit_deny(a,
@@ -236,7 +240,7 @@ int admit_bgp_ad(struct admit *a, const struct admit_world *w UNUSED)
         return r;
 }
 
-/* ---- peers ---- */
+/* ---- BGPPeer ---- */
 
 static bool has_text(const cJSON *spec, const char *field)
 {
@@ -277,7 +281,7 @@ int admit_peer(struct admit *a, const struct admit_world *w UNUSED)
         return check_selectors(a, spec, "nodeSelectors");
 }
 
-/* ---- BFD ---- */
+/* ---- BFDProfile ---- */
 
 unsigned admit_bfd_needs(const struct admit *a)
 {

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pools and L2 advertisements. What is wrong with one object its decoder has said. Pure. */
+/* validate_l2 - validates IPAddressPools and L2Advertisements. The decoders have already found the errors
+ * within a single object; this file reports them and checks the object against other objects. Pure: no I/O,
+ * clock or logging. */
 #include <errno.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -11,7 +13,7 @@
 
 #define BIT(kind) (1u << (kind))
 
-/* ---- overlaps ---- */
+/* ---- overlapping pools ---- */
 
 static int judge_overlap(struct admit *a, struct pool *p, const struct admit_view *pools)
 {
@@ -21,7 +23,8 @@ static int judge_overlap(struct admit *a, struct pool *p, const struct admit_vie
         if (!pools->known)
                 return 0;
         if (a->op == ADMIT_CREATE)
-                p->meta.created_s = INT64_MAX; /* whatever the clock says, the others were first */
+                /* A new pool counts as the youngest, whatever its timestamp says. */
+                p->meta.created_s = INT64_MAX;
         r = overlap_judge(&o, pools->v, pools->n, p);
         if (r < 0 || !o.error)
                 return r;
@@ -34,7 +37,7 @@ static int judge_overlap(struct admit *a, struct pool *p, const struct admit_vie
         return 0;
 }
 
-/* ---- who announces what ---- */
+/* ---- IPAddressPool ---- */
 
 static int by_name(const void *a, const void *b)
 {
@@ -109,7 +112,7 @@ int admit_pool(struct admit *a, const struct admit_world *w)
         return warn_uncovered(a, p, w);
 }
 
-/* ---- advertisements ---- */
+/* ---- L2Advertisement ---- */
 
 unsigned admit_ad_needs(const struct admit *a)
 {
