@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements failover_events.h. */
 #include "speaker/status/failover_events.h"
 
 #include <stdio.h>
@@ -23,8 +24,9 @@ void dutyreport_init(struct dutyreport *r, const char *node, struct metrics *reg
         r->held = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_held_total",
                 "Times that this node would have taken an address over, but somebody on the LAN answered for it.",
                 cause, NULL, 0);
-        for (int c = 0; c < DUTY_N_CAUSES;
-                c++) { /* from 0 on, or the first one is no increase to Prometheus */
+        for (int c = 0; c < DUTY_N_CAUSES; c++) {
+                /* Create every series with the value 0. Otherwise Prometheus would not see the first
+                         * increment as an increase. */
                 (void)metrics_with(r->taken, duty_cause_name((enum duty_cause)c));
                 (void)metrics_with(r->lost, duty_cause_name((enum duty_cause)c));
                 (void)metrics_with(r->held, duty_cause_name((enum duty_cause)c));
@@ -132,11 +134,11 @@ void dutyreport_say(struct dutyreport *r, struct view *view, const struct duty_e
         case DUTY_HELD: say_held(r, view, ev); break;
         case DUTY_KEPT: say_kept(r, view, ev); break;
         case DUTY_CONFLICT: say_conflict(r, view, ev); break;
-        case DUTY_PASSED: break; /* that it was held was said */
+        case DUTY_PASSED: break; /* The blocked takeover was reported earlier; its end needs no report. */
         }
 }
 
-/* ---- the self-test ---- */
+/* ---- self-test results ---- */
 
 void dutyreport_fini(struct dutyreport *r)
 {
@@ -178,7 +180,7 @@ void dutyreport_wrong(struct dutyreport *r, struct view *view, const struct self
         char ip[IP_TEXT_MAX];
 
         if (!ips)
-                return; /* the next change will do */
+                return; /* Out of memory. The next change reports the failures. */
         for (size_t i = 0; i < n; i++) {
                 ips[i] = wrong[i].ip;
                 if (!has_ip(r->wrong_ips, r->n_wrong, &ips[i]))

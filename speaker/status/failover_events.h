@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* dutyreport - tells users what the wire thread decided by itself (duty.h): log lines, events on the Services that hold the
- * address, metrics of take-overs. */
+/* failover_events - reports the decisions that the failover state machine (speaker/failover/failover.h) makes
+ * on the dataplane thread. The output consists of log lines, events on the Services that use the VIP, and
+ * takeover metrics. */
 #include "common/kube/event.h"
 #include "common/runtime/metrics.h"
 #include "speaker/failover/failover.h"
@@ -9,16 +10,19 @@
 #include "speaker/view/view.h"
 
 struct dutyreport {
-        const char *node; /* borrowed */
-        struct events *events; /* borrowed; may be set later; NULL: none are written */
-        struct family *taken, *lost, *held; /* by cause */
+        const char *node; /* Name of this node; borrowed. */
+        /* Borrowed, and may be set after initialization. If NULL, no events are recorded. */
+        struct events *events;
+        struct family *taken, *lost, *held; /* Counters labeled by cause. */
         struct series *conflicts, *detection, *takeover, *handover, *wrong;
-        struct ip *wrong_ips; /* owned: what the self-test had found when it was told of last */
+        struct ip *wrong_ips; /* The VIPs that failed the self-test at the last report; owned. */
         size_t n_wrong;
 };
 
 void dutyreport_init(struct dutyreport *r, const char *node, struct metrics *reg);
 void dutyreport_fini(struct dutyreport *r);
-/* All that the self-test finds wrong now; new findings, and what is well again, are told. */
+/* Takes the complete list of current self-test failures. Reports the VIPs that have started to fail and logs
+ * those that have recovered. */
 void dutyreport_wrong(struct dutyreport *r, struct view *view, const struct selftest_wrong *wrong, size_t n);
+/* Reports one event of the failover state machine. */
 void dutyreport_say(struct dutyreport *r, struct view *view, const struct duty_event *ev);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements l2object.h. */
 #include "speaker/status/l2object.h"
 
 #include <errno.h>
@@ -8,13 +9,13 @@
 #include "common/api/label.h"
 #include "common/base/fnv.h"
 
-/* 64 bits tell apart what one node announces. */
+/* A 64-bit hash is enough to distinguish the Services that one node announces. */
 uint64_t l2object_identity(const char *node, const char *service_ns, const char *service_name)
 {
         return fnv_text(fnv_text(fnv_text(FNV_BASIS, node), service_ns), service_name);
 }
 
-/* A sum, so that the order does not count. */
+/* The hashes of the names are added up, so that their order does not matter. */
 uint64_t l2object_interfaces(const char *const *interfaces, size_t n)
 {
         uint64_t sum = n;
@@ -138,7 +139,7 @@ void l2object_add_status(struct buf *b, const struct l2announcement *a)
         buf_add_json(b, a->service_ns);
         buf_adds(b, ",\"interfaces\":");
         if (a->n_interfaces == 0)
-                buf_adds(b, "null"); /* removes an older list */
+                buf_adds(b, "null"); /* In a merge patch, null removes the existing list. */
         for (size_t i = 0; i < a->n_interfaces; i++) {
                 buf_adds(b, i == 0 ? "[{\"name\":" : ",{\"name\":");
                 buf_add_json(b, a->interfaces[i]);

@@ -1,19 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* l2object - a ServiceL2Status as its writer needs it: read back as little more than digests, since there may be thousands,
- * and the bodies that make and change it. Pure. */
+/* l2object - decodes ServiceL2Status objects and builds the request bodies that create and update them. Pure:
+ * no I/O, clock or logging.
+ *
+ * A node may have thousands of these objects, so the decoded form consists mostly of hashes. */
 #include "common/api/object.h"
 #include "common/base/buf.h"
 
-struct l2object { /* what is stored; labels and texts of the status are not kept */
+struct l2object { /* A stored ServiceL2Status. The label list and the strings of the status are not kept. */
         struct object meta;
-        const char *service_ns, *service_name; /* from the labels; "" when absent */
+        const char *service_ns, *service_name; /* Taken from the labels; "" if absent. */
         bool has_status;
-        uint64_t identity; /* of status.node, serviceName and serviceNamespace, which can be set only once */
-        bool is_named; /* the status has these two; else, as with the kinds of MetalLB 0.14, they are the labels' */
-        uint64_t interfaces; /* of the set in the status, whatever its order */
-        bool is_sorted; /* the set is written as we would */
-        uint64_t owner; /* of the owner's uid; 0: none, or several */
+        /* Hash of status.node, serviceName and serviceNamespace, which are immutable once set. */
+        uint64_t identity;
+        /* The status has serviceName and serviceNamespace. The CRD of MetalLB 0.14 lacks these fields;
+         * identity_hash then uses the labels. */
+        bool is_named;
+        uint64_t interfaces; /* Order-independent hash of status.interfaces. */
+        /* status.interfaces is sorted and has no duplicates, as this speaker would write it. */
+        bool is_sorted;
+        uint64_t owner; /* Hash of the owner's UID; 0 unless there is exactly one owner. */
 };
 
 int l2object_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -22,20 +28,22 @@ static inline const struct l2object *l2object_of(const struct object *o)
         return (const struct l2object *)o;
 }
 
-struct l2announcement { /* what should be stored; borrowed */
+struct l2announcement { /* The desired content of a ServiceL2Status. All pointers are borrowed. */
         const char *node, *service_ns, *service_name;
-        const char *const *interfaces; /* sorted; none: every one */
+        const char *const *interfaces; /* Sorted. An empty list means all interfaces. */
         size_t n_interfaces;
 };
 
 uint64_t l2object_identity(const char *node, const char *service_ns, const char *service_name);
 uint64_t l2object_interfaces(const char *const *interfaces, size_t n);
 uint64_t l2object_owner(const char *uid);
-/* The names behind their pointers in one block, for free(); NULL for none. 0 or -ENOMEM. */
+/* Copies an array of strings into a single allocation, which the caller releases with free(). Sets *ret to
+ * NULL if @n is 0. Returns 0 or -ENOMEM. */
 int l2object_copy_names(char ***ret, const char *const *names, size_t n) MUST_CHECK;
 
-/* Bodies: POST of the collection (the server chooses the name), PATCH (merge) of the object, PATCH (merge) of its status.
- * @pod NULL: without an owner. */
+/* These functions append request bodies: a POST that creates the object (the API server generates the name),
+ * a merge patch of its owner, and a merge patch of its status. If @pod is NULL, the object is created without
+ * an owner. */
 void l2object_add_new(struct buf *b, const struct l2announcement *a, const char *pod, const char *uid);
 void l2object_add_owner(struct buf *b, const char *pod, const char *uid);
 void l2object_add_status(struct buf *b, const struct l2announcement *a);

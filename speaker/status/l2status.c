@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* l2status - an entry for each Service that is announced here or has an object of ours. An entry with something to
- * write stands in a queue once; at most IN_FLIGHT entries are busy. A new object takes two requests (POST, then PATCH of
- * the status under the name the server chose), everything else one. Fixed names would save neither, a status being a
- * subresource; and objects with chosen names, MetalLB's and ours, would still have to be taken over.
+/* Implements l2status.h with one entry for each Service that this node announces or has an object for. An
+ * entry that needs a write is queued at most once, and at most IN_FLIGHT requests run at a time.
  *
- * After a write the entry waits until the watch brings the version the server answered with (or ECHO_MS passed), so
- * that an older copy is not mended again. A failed write puts the entry back and pauses all of them. */
+ * Creating an object takes two requests: a POST, then a PATCH of the status under the name that the API
+ * server generated. Every other action takes one request. Fixed names would not save a request, because the
+ * status is a subresource. Objects with generated names, from upstream MetalLB or from metallb-c, would also
+ * still have to be adopted.
+ *
+ * After a write, the entry waits until the watch delivers the resourceVersion from the response, or until
+ * OBSERVE_TIMEOUT_MS has passed. This prevents a stale cached copy from causing the same write again. A
+ * failed write requeues the entry and pauses all entries. */
 #include "speaker/status/l2status.h"
 
 #include <errno.h>
@@ -29,34 +33,43 @@
 #define IN_FLIGHT 8
 #define ECHO_MS   30000
 #define SAY_MS    3600000
-#define MERCY_MS  600000 /* before what was refused for its own sake is tried again */
-#define SWEEP_MAX 50 /* Services a sweep asks for by name; beyond, it reads everything ... */
-#define ALL_MS    30000 /* ... which is much, so not more often than this while Services keep coming */
-#define GONE      1 /* an echo: the deletion */
+#define MERCY_MS  600000 /* Wait before retrying a write that was rejected for one object only. */
+/* Maximum number of Services that a sweep selects by name. With more, it lists the objects of all
+ * Services. */
+#define SWEEP_MAX 50
+/* Minimum time between two sweeps of all Services while new Services keep arriving, because such a list is
+ * expensive. */
+#define ALL_MS 30000
+#define GONE   1 /* Value of l2status_entry.expected while waiting to observe a deletion. */
 
-struct entry { /* there may be thousands */
-        struct tree_node node; /* by namespace and name */
+struct entry { /* The state of one Service. Keep it small: there may be thousands. */
+        struct tree_node node; /* Ordered by namespace and name. */
         struct l2status_writer *w;
-        const struct object *have; /* in the informer's store; NULL: none */
-        TAILQ_ENTRY(entry) link; /* of the queue, or of those that wait for an echo */
+        const struct object *have; /* The Service's object in the informer's store; NULL if none. */
+        TAILQ_ENTRY(entry) link; /* Link in either the queue or the expecting list. */
         struct kube_request *request;
-        uint64_t echo; /* digest of the version to wait for; 0: none */
+        /* Hash of the resourceVersion that the watch must deliver, or EXPECT_DELETED; 0 if not waiting. */
+        uint64_t echo;
         uint64_t echo_due_ms;
-        char **interfaces; /* one block; NULL: every one */
+        char **interfaces; /* A single allocation; NULL means all interfaces. */
         unsigned n_interfaces;
         bool wanted, queued, busy;
-        bool refused; /* the server does not take it; until something changes, or mercy_ms. Busy: nothing has changed yet */
-        bool fresh; /* came to this node since the last sweep */
-        bool came; /* was wanted since this speaker began */
-        bool said; /* its status was written since: what it lacks now the kind has no room for */
-        char ns[]; /* of the Service, and behind it its name: see name_of() */
+        /* The last write was rejected or had no effect. No write is sent until the entry changes or
+         * retry_rejected_ms is reached. While busy is set, this flag instead means that the entry has not
+         * changed since the request was sent. */
+        bool refused;
+        bool fresh; /* This node started announcing the Service after the last sweep. */
+        bool came; /* This process has announced the Service at some time. */
+        /* This process has written the status. Fields that are still missing are not in the installed CRD. */
+        bool said;
+        char ns[]; /* The Service's namespace, followed by its name; see service_name(). */
 };
 TAILQ_HEAD(entry_list, entry);
 
-struct spare { /* an object that should not be: a second one of ours, or another node's */
+struct spare { /* An object to delete: a duplicate from this node, or a leftover from another node. */
         TAILQ_ENTRY(spare) link;
         struct l2status_writer *w;
-        struct kube_request *request; /* NULL: waits */
+        struct kube_request *request; /* The DELETE in flight; NULL while queued. */
         char name[];
 };
 TAILQ_HEAD(spare_list, spare);
@@ -75,29 +88,31 @@ struct l2status_writer {
         bool begun, paused, known;
         void (*on_new)(void *ctx, const char *ns, const char *name);
         void *ctx;
-        bool sweep_all; /* the next sweep is not limited to Services that came since */
+        bool sweep_all; /* The next sweep covers all Services, not only the newly announced ones. */
         unsigned sweep_ms, keep_ms;
-        uint64_t sweep_at_ms; /* 0: none planned */
-        uint64_t all_at_ms; /* when the last sweep that reads everything began; 0: never */
-        uint64_t keep_until_ms; /* 0: not any more */
+        uint64_t sweep_at_ms; /* When the next sweep is due; 0 if not scheduled. */
+        uint64_t all_at_ms; /* When the last sweep of all Services started; 0 if never. */
+        /* Until when an earlier speaker's objects are retained; 0 outside that period. */
+        uint64_t keep_until_ms;
         uint64_t pause_until_ms;
-        uint64_t mercy_ms; /* 0: nothing is refused */
-        struct right rights[DELETE + 1]; /* to patch: at STATUS */
+        uint64_t mercy_ms; /* When rejected entries are retried; 0 if there are none. */
+        struct right rights[DELETE + 1]; /* Indexed by action. Both kinds of patch use ACTION_SET_STATUS. */
         uv_timer_t timer;
         struct backoff backoff;
         struct rng rng;
         struct log_limit said;
         bool closing;
-        unsigned n_open; /* informer, timer, requests, a running sweep */
+        unsigned n_open; /* Counts the informer, the timer, requests in flight and a running sweep. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-/* ---- small helpers ---- */
+/* ---- entries ---- */
 
 static uint64_t echo_of(const char *rv)
 {
-        return l2object_owner(rv) | 2; /* any digest will do; never 0 or GONE */
+        /* Any string hash works here. Setting bit 1 keeps the result distinct from 0 and EXPECT_DELETED. */
+        return l2object_owner(rv) | 2;
 }
 
 static const char *name_of(const struct entry *e)
@@ -114,7 +129,7 @@ static struct l2announcement announcement(const struct entry *e)
                 .n_interfaces = e->n_interfaces };
 }
 
-static struct entry *entry_at(struct tree_node *node) /* NULL stays NULL */
+static struct entry *entry_at(struct tree_node *node) /* Returns NULL if @node is NULL. */
 {
         return node ? container_of(node, struct entry, node) : NULL;
 }
@@ -122,7 +137,7 @@ static struct entry *entry_at(struct tree_node *node) /* NULL stays NULL */
 static int key_cmp(const void *key, struct tree_node *node)
 {
         const struct entry *e = entry_at(node);
-        const char *const *service = key; /* its namespace, its name */
+        const char *const *service = key; /* The namespace, then the name. */
         int order = strcmp(service[0], e->ns);
 
         return order != 0 ? order : strcmp(service[1], name_of(e));
@@ -133,7 +148,7 @@ static int entry_cmp(struct tree_node *a, struct tree_node *b)
         return key_cmp((const char *[]){ entry_at(a)->ns, name_of(entry_at(a)) }, b);
 }
 
-/* Needs no memory: what is deleted must be found. */
+/* Finds an entry without allocating, because handling a deletion must not fail when memory is short. */
 static struct entry *entry_find(const struct l2status_writer *w, const char *ns, const char *name)
 {
         return entry_at(tree_find(&w->entries, (const char *[]){ ns, name }, key_cmp));
@@ -152,7 +167,7 @@ static struct entry *entry_make(struct l2status_writer *w, const char *ns, const
         e->w = w;
         memcpy(e->ns, ns, ns_len);
         memcpy(e->ns + ns_len, name, name_len);
-        (void)tree_insert(&w->entries, &e->node, entry_cmp); /* it was not there */
+        (void)tree_insert(&w->entries, &e->node, entry_cmp); /* Cannot fail: the key is not in the tree. */
         return e;
 }
 
@@ -179,7 +194,8 @@ static enum need entry_need(const struct entry *e)
         if (!e->wanted || !have)
                 return e->wanted ? CREATE : have ? DELETE : NOTHING;
         if (have->has_status && have->identity != l2object_identity(w->node, e->ns, name_of(e)))
-                return DELETE; /* these fields cannot be changed; then a new one is made */
+                /* These status fields are immutable, so the object is deleted and recreated. */
+                return DELETE;
         if (w->uid && have->owner != l2object_owner(w->uid))
                 return OWN;
         if (!have->has_status || !have->is_sorted || !(have->is_named || e->said) ||
@@ -188,7 +204,7 @@ static enum need entry_need(const struct entry *e)
         return NOTHING;
 }
 
-/* ---- the timer: pauses, echoes that do not come, sweeps ---- */
+/* ---- timer: backoff, unobserved writes, sweeps ---- */
 
 static void pump(struct l2status_writer *w);
 static void settle(struct entry *e);
@@ -234,7 +250,8 @@ static void await(struct entry *e, uint64_t echo)
         if (!echo)
                 return;
         e->echo_due_ms = uv_now(e->w->timer.loop) + ECHO_MS;
-        TAILQ_INSERT_TAIL(&e->w->echoing, e, link); /* the wait is the same for all: in order of time */
+        /* All entries have the same timeout, so appending keeps the list sorted by deadline. */
+        TAILQ_INSERT_TAIL(&e->w->echoing, e, link);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -253,7 +270,9 @@ static void on_timer(uv_timer_t *t)
         if (w->sweep_at_ms && now >= w->sweep_at_ms && w->begun && !w->sweep)
                 sweep(w);
         if (w->keep_until_ms && now >= w->keep_until_ms) {
-                w->keep_until_ms = 0; /* what an earlier speaker left and nobody has asked for may go now */
+                /* The objects of an earlier speaker whose Services were not announced again can now be
+                 * deleted. */
+                w->keep_until_ms = 0;
                 settle_all(w, false);
         }
         if (w->mercy_ms && now >= w->mercy_ms) {
@@ -266,12 +285,12 @@ static void on_timer(uv_timer_t *t)
 static void pause_writing(struct l2status_writer *w, unsigned retry_after_s)
 {
         if (w->paused)
-                return; /* those that were under way together fail together */
+                return; /* Concurrent requests tend to fail together; back off only once for them. */
         w->paused = true;
         w->pause_until_ms = uv_now(w->timer.loop) + backoff_next_after(&w->backoff, &w->rng, retry_after_s);
 }
 
-/* The kind is not served, or not for us. */
+/* True if the resource is not served, RBAC denies access, or the API server rejects the request. */
 static bool is_final(int code)
 {
         return code == ERR_DENIED || code == ERR_MISSING || code == ERR_REJECTED;
@@ -340,7 +359,8 @@ static int request(struct l2status_writer *w, struct kube_request **ret, const c
         return 0;
 }
 
-/* Of an answer that holds the object: its version, and its name into @name if that is not NULL. 0: not understood. */
+/* Parses a response that contains the object. Returns the hash of its resourceVersion, or 0 if there is none.
+ * Appends the object's name to @name unless @name is NULL. */
 static uint64_t read_answer(const struct kube_response *res, struct buf *name)
 {
         struct peek p;
@@ -351,16 +371,19 @@ static uint64_t read_answer(const struct kube_response *res, struct buf *name)
         return p.rv[0] != '\0' ? echo_of(p.rv) : 0;
 }
 
-/* Waits for @echo unless the watch was faster than the answer. */
+/* Makes the entry wait for the watch to deliver @expected, unless the cache already shows that state. */
 static void await_version(struct entry *e, uint64_t echo)
 {
         bool here = echo == GONE ? !e->have : e->have && echo_of(e->have->rv) == echo;
 
         await(e, here ? 0 : echo);
-        e->refused = e->refused && here; /* all is said to be well, and is as before: some policy undoes it */
+        /* If the write succeeded but the cached object never changed, a policy is reverting the write. Treat
+         * that as a rejection. */
+        e->refused = e->refused && here;
 }
 
-/* The last request for the entry is answered; where @code is 0 the watch is to bring @echo. */
+/* Handles the response to the last request of an action. If @code is 0, the watch is expected to deliver
+ * @expected. */
 static void ended(struct entry *e, int code, uint64_t echo, const struct kube_response *res)
 {
         struct l2status_writer *w = e->w;
@@ -392,7 +415,7 @@ static void on_written(void *ctx, const struct kube_response *res)
         int code = judge_write(e->w->kube, &e->w->rights[STATUS], res);
 
         if (code == ERR_MISSING && e->have)
-                ended(e, 0, GONE, res); /* the watch will say so */
+                ended(e, 0, GONE, res); /* The object was deleted; wait for the watch to confirm that. */
         else
                 ended(e, code, read_answer(res, NULL), res);
 }
@@ -405,8 +428,8 @@ static void on_deleted(void *ctx, const struct kube_response *res)
         ended(e, code == ERR_MISSING ? 0 : code, GONE, res);
 }
 
-/* The object is there, without a status: that is the second request. Should it fail, the watch brings the object and it
- * is mended like any other. */
+/* The POST creates the object without a status, so send the status patch next. If that patch fails, the watch
+ * delivers the object and it is reconciled like any other. */
 static void on_created(void *ctx, const struct kube_response *res)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT, body = BUF_INIT;
@@ -456,7 +479,8 @@ static int start(struct entry *e, enum need need)
         return 0;
 }
 
-/* Queues what has something to write, and lets go of what has no more reason to be. */
+/* Queues the entry if it needs a write. Frees the entry if its Service is not announced, has no object, and
+ * has no write pending. */
 static void settle(struct entry *e)
 {
         if (entry_need(e) != NOTHING && !e->queued) {
@@ -531,14 +555,15 @@ static void add_spare(struct l2status_writer *w, const char *name)
         struct spare *s = malloc(sizeof(*s) + len);
 
         if (!s)
-                return; /* it stays; the next speaker or sweep will see it */
+                /* Out of memory. The object stays until a later sweep or the next speaker finds it. */
+                return;
         s->w = w;
         s->request = NULL;
         memcpy(s->name, name, len);
         TAILQ_INSERT_TAIL(&w->spares, s, link);
 }
 
-/* ---- what other nodes left ---- */
+/* ---- sweeping other nodes' stale objects ---- */
 
 static bool is_ours(void *ctx, const char *ns, const char *name)
 {
@@ -572,7 +597,8 @@ static void on_swept(void *ctx, int code)
         one_less(w);
 }
 
-/* What came since the last sweep: their number, and the names of the first. */
+/* Stores the names of the Services announced since the last sweep in @names and returns their number. Returns
+ * SWEEP_NAMES_MAX + 1 if they do not all fit. */
 static size_t list_fresh(const struct l2status_writer *w, const char *names[static SWEEP_MAX])
 {
         size_t n = 0;
@@ -625,7 +651,7 @@ static void sweep(struct l2status_writer *w)
         w->n_open++;
 }
 
-/* ---- what the watch brings ---- */
+/* ---- informer callbacks ---- */
 
 static bool has_service(const struct object *o)
 {
@@ -650,7 +676,7 @@ static void learn(struct l2status_writer *w, const struct object *old, const str
         struct entry *e = entry_make(w, l2object_of(now)->service_ns, l2object_of(now)->service_name);
 
         if (!e)
-                return; /* no memory: it stays as it is until its next change */
+                return; /* Out of memory. The object is ignored until it changes again. */
         if (e->have && e->have != old) {
                 add_spare(w, now->name);
                 return;
@@ -689,7 +715,9 @@ static void now_known(struct l2status_writer *w)
                 return;
         w->known = true;
         for (struct entry *e = TAILQ_FIRST(&w->queue); e && w->on_new; e = TAILQ_NEXT(e, link))
-                if (is_new(e)) /* nothing was written before, so all of these wait */
+                /* Nothing is written before the first sync, so every new announcement is still in the
+                 * queue. */
+                if (is_new(e))
                         w->on_new(w->ctx, e->ns, name_of(e));
 }
 
@@ -710,9 +738,10 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
                 now_known(w);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle and public functions ---- */
 
-static struct l2status_writer *writer_free(struct l2status_writer *w) /* before any handle is open */
+/* Frees a writer that has no open handles yet. */
+static struct l2status_writer *writer_free(struct l2status_writer *w)
 {
         if (!w)
                 return NULL;
@@ -762,7 +791,7 @@ int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
                         .ctx = w });
         if (r < 0)
                 return r;
-        (void)uv_timer_init(kube_loop(conf->kube), &w->timer); /* never fails */
+        (void)uv_timer_init(kube_loop(conf->kube), &w->timer); /* Never fails. */
         w->n_open = 2;
 
         *ret = TAKE(w);
@@ -801,7 +830,7 @@ void l2status_set_owner(struct l2status_writer *w, const char *pod, const char *
 {
         char *own_pod = strdup(pod), *own_uid = strdup(uid);
 
-        if (!own_pod || !own_uid) { /* goes on without an owner */
+        if (!own_pod || !own_uid) { /* Out of memory. Continue without setting the owner. */
                 free(own_pod);
                 free(own_uid);
                 return;

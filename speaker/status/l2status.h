@@ -1,45 +1,56 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* l2status - writes the ServiceL2Status objects of this node: one for each Service it announces.
+/* l2status - reconciles this node's ServiceL2Status objects, one for each Service that the node announces.
  *
- * Level-triggered: what is announced is compared with what the API holds, and only differences are written, a few
- * at a time. Objects of an earlier speaker on this node are taken over; those of Services that are not announced
- * here, and second ones, are deleted. Objects that other nodes left for a Service that came to us are deleted once, a
- * little after it came. Failures pause all writing (1 s doubling to 5 minutes) and disturb nothing else; what is refused for the
- * sake of one object, or undone by a policy, waits ten minutes alone. Where the kind is not served or not permitted, a log line
- * says so. Needs list, watch, create, patch and delete on servicel2statuses, and patch on servicel2statuses/status. */
+ * The writer is level-triggered. It compares the announced Services with the objects in the API and writes
+ * only the differences, a few at a time. Objects left by an earlier speaker on this node are adopted.
+ * Duplicates, and objects for Services that this node does not announce, are deleted. Shortly after a Service
+ * has moved to this node, the objects that other nodes left for it are deleted once.
+ *
+ * A failed request pauses all writes (for 1 s, doubling up to 5 minutes) and does not affect the rest of the
+ * speaker. If a write is rejected for one object only, or a policy reverts it, only that object waits, for up
+ * to ten minutes. If the CRD is not installed or RBAC denies access, a warning is logged.
+ *
+ * Required permissions: list, watch, create, patch and delete on servicel2statuses, and patch on
+ * servicel2statuses/status. */
 #include "common/kube/kube.h"
 
 struct l2status_writer;
 
-struct l2status_conf { /* copied */
+struct l2status_conf { /* The struct and its strings are copied. */
         struct kube *kube;
-        const char *ns; /* namespace of the installation */
+        const char *ns; /* The installation's namespace. */
         const char *node;
-        unsigned sweep_ms; /* how long after a Service came its other objects are looked for; 0: 2000 */
-        /* For how long after l2status_begin() objects of an earlier speaker here stay that nobody has asked for yet: an
-         * address is taken again only after the LAN was asked. 0: not at all. */
+        /* Delay from announcing a Service to searching for other nodes' objects for it; 0 means 2000. */
+        unsigned sweep_ms;
+        /* How long after l2status_start() to retain an earlier speaker's objects whose Services have not been
+         * announced again. The delay is needed because a restarted speaker probes the LAN before it takes an
+         * address back. 0 disables the delay. */
         unsigned keep_ms;
-        /* What the API holds is known now (or that it never will be): once for each Service that is announced and that
-         * the API does not name this node for. NULL is fine. */
+        /* Called when the initial list completes or fails permanently, once for each announced Service that
+         * has no status object from this node yet. May be NULL. */
         void (*on_new)(void *ctx, const char *ns, const char *name);
         void *ctx;
 };
 
 int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf) MUST_CHECK;
-void l2status_close(
-        struct l2status_writer *w, void (*closed)(void *ctx), void *ctx); /* before kube_close() */
+/* Closes asynchronously. Call this before kube_close(). */
+void l2status_close(struct l2status_writer *w, void (*closed)(void *ctx), void *ctx);
 
-/* Own Pod: the owner of what is written from now on; what is there gets it too. Without it objects have no owner. */
+/* Sets the speaker's Pod as the owner of all new and existing objects. Until this is called, objects are
+ * created without an owner. */
 void l2status_set_owner(struct l2status_writer *w, const char *pod, const char *uid);
-/* This node announces the Service on these interfaces (sorted; none: every one), or no longer does. Saying it again is
- * free. 0 or -ENOMEM, after which it should be said again. */
+/* Declares that this node announces the Service on @interfaces, which must be sorted; an empty list means all
+ * interfaces. Repeating the call causes no extra write. l2status_withdraw() ends the announcement. Returns 0,
+ * or -ENOMEM, in which case the caller should try again. */
 int l2status_announced(struct l2status_writer *w, const char *ns, const char *name,
         const char *const *interfaces, size_t n) MUST_CHECK;
-/* False until the first list: l2status_has() cannot say yet, on_new() will. */
+/* False until the initial list has completed or failed permanently. Until then l2status_exists() is not
+ * reliable, and on_new_announcement() reports the new Services later. */
 bool l2status_is_known(const struct l2status_writer *w);
-/* The API holds an object of this node with a status for the Service: it was announced from here before, and not withdrawn. */
+/* True if the API has an object from this node with a status for the Service. This means that the node
+ * announced the Service earlier and has not withdrawn it. */
 bool l2status_has(const struct l2status_writer *w, const char *ns, const char *name);
 void l2status_withdrawn(struct l2status_writer *w, const char *ns, const char *name);
-/* Everything that is announced has been said: only from now on is anything written or deleted. */
+/* Enables writes and deletions. Call this once all currently announced Services have been declared. */
 void l2status_begin(struct l2status_writer *w);

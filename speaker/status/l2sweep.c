@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements l2sweep.h with a streamed list request whose label selector excludes this node. */
 #include "speaker/status/l2sweep.h"
 
 #include <errno.h>
@@ -14,7 +15,7 @@
 #define OBJECT_MAX ((size_t)1 << 20)
 
 struct l2sweep {
-        struct l2sweep_conf conf; /* its strings are not used after the start */
+        struct l2sweep_conf conf; /* The strings in conf are not used after l2sweep_start() returns. */
         char node[LABEL_VALUE_MAX];
         struct stream *stream;
         struct kube_request *request;
@@ -40,7 +41,7 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
         int r;
 
         if (cut || json_parse(&tree, bytes, len) < 0)
-                return 0; /* none of ours, whatever it is */
+                return 0; /* Skip oversized or malformed objects; no speaker wrote them. */
         r = l2object_decode(&o, tree);
         if (r < 0)
                 return r == -ENOMEM ? r : 0;
@@ -82,7 +83,8 @@ static void add_query(struct buf *b, const struct l2sweep_conf *conf, const char
                 buf_adds(&selector, ")");
         if (!buf_ok(&selector))
                 b->bad = true;
-        /* Version 0: from the server's cache, since objects that lie around are old. */
+        /* resourceVersion=0 lets the API server respond from its cache. That is recent enough, because stale
+         * objects are old. */
         buf_adds(b, "?resourceVersion=0&labelSelector=");
         buf_add_url(b, buf_str(&selector));
 }

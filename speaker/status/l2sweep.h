@@ -1,22 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* l2sweep - one look for the ServiceL2Status objects that other nodes left for Services this node announces. A
- * single list, read object by object; nothing is kept of it but what is told. */
+/* l2sweep - finds the stale ServiceL2Status objects that other nodes left for Services that this node
+ * announces.
+ *
+ * A sweep is a single list request. The response is decoded one object at a time; matches are passed to a
+ * callback and nothing is stored. */
 #include "common/kube/kube.h"
 
 struct l2sweep;
 
-struct l2sweep_conf { /* copied, the names not */
+struct l2sweep_conf { /* The struct is copied, but not the strings that it points to. */
         struct kube *kube;
         const char *ns, *node;
-        const char *const *services; /* only objects of Services with these names; n 0: of all */
+        /* Limits the sweep to Services with these names. If n_services is 0, all Services are covered. */
+        const char *const *services;
         size_t n_services;
-        bool (*is_ours)(void *ctx, const char *ns, const char *name); /* this node announces that Service */
-        void (*on_foreign)(
-                void *ctx, const char *object); /* name of an object that should not be; not after a cancel */
-        void (*on_done)(void *ctx, int code); /* exactly once, last; not from l2sweep_start() */
+        /* Returns true if this node announces the Service. */
+        bool (*is_ours)(void *ctx, const char *ns, const char *name);
+        /* Called with the name of each stale object. Not called after l2sweep_cancel(). */
+        void (*on_foreign)(void *ctx, const char *object);
+        /* Called exactly once, as the last callback, and never from inside l2sweep_start(). */
+        void (*on_done)(void *ctx, int code);
         void *ctx;
 };
 
 int l2sweep_start(struct l2sweep **ret, const struct l2sweep_conf *conf) MUST_CHECK;
-void l2sweep_cancel(struct l2sweep *s); /* on_done follows with -ECANCELED */
+void l2sweep_cancel(struct l2sweep *s); /* Cancels the sweep. on_done() is then called with -ECANCELED. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Each kind of event brings one part of the report as a whole, and each part has its own arena, so that the next event
- * replaces it. */
+/* Implements node_report.h. Each type of dataplane event replaces one whole section of the report. Each
+ * section has its own arena, so that it can be freed independently of the others. */
 #include "speaker/status/node_report.h"
 
 #include <errno.h>
@@ -19,8 +19,8 @@
 #include "speaker/status/strictarp.h"
 
 #define PAUSE_MS 2000
-#define LOOK_MS  30000 /* the kernel does not tell when arp_ignore changes */
-#define TURN_MS  100 /* for each member of the ring */
+#define LOOK_MS  30000 /* arp_ignore is polled, because the kernel sends no notification when it changes. */
+#define TURN_MS  100 /* Each memberlist member adds this much to the range of the random delay. */
 #define NETS_MAX 16
 
 enum part { LINKS, RING, SELF, KERNEL, N_PARTS };
@@ -29,11 +29,15 @@ struct selfreport {
         struct selfreport_conf conf;
         struct nodereport report;
         struct arena *arenas[N_PARTS];
-        int64_t epoch_s; /* seconds since 1970 when the monotonic clock was 0; so that a time that stays is the same text */
-        char *text; /* given out last; NULL: none */
-        struct nodereport_address *tested; /* what self-tests found, ... */
+        /* Unix time at which the monotonic clock was 0. It is computed once, so that an unchanged timestamp
+         * always encodes to the same text. */
+        int64_t epoch_s;
+        char *text; /* The report last passed to write(); NULL if none. */
+        struct nodereport_address *tested; /* The addresses that failed the self-test. */
         size_t n_tested;
-        struct strictarp kernel; /* ... and this: together they are what is wrong */
+        /* The addresses that the kernel wrongly replies for. Together with selftest_failures, they form the
+         * report's "wrong" list. */
+        struct strictarp kernel;
         struct series *answers;
         uv_timer_t timer, looks;
         struct rng rng;
@@ -75,8 +79,8 @@ static void on_timer(uv_timer_t *t)
         r.n_wrong = put_wrong(s, wrong);
         nodereport_encode(&b, &r);
         if (!buf_ok(&b)) {
-                (void)uv_timer_start(
-                        &s->timer, on_timer, s->conf.pause_ms, 0); /* fails only for a closing handle */
+                /* Fails only for a closing handle. */
+                (void)uv_timer_start(&s->timer, on_timer, s->conf.pause_ms, 0);
                 return;
         }
         if (s->text && strcmp(s->text, buf_str(&b)) == 0)
@@ -88,7 +92,7 @@ static void on_timer(uv_timer_t *t)
 
 static void changed(struct selfreport *s, enum part part, struct arena *a)
 {
-        bool everywhere = part == RING || part == KERNEL; /* it is news to all nodes at once */
+        bool everywhere = part == RING || part == KERNEL; /* All nodes see these changes at the same time. */
         uint64_t turn = everywhere ? rng_below(&s->rng, s->report.n_members * TURN_MS) : 0;
 
         (void)arena_free(s->arenas[part]);
@@ -96,7 +100,7 @@ static void changed(struct selfreport *s, enum part part, struct arena *a)
         if (uv_is_active((uv_handle_t *)&s->timer) &&
                 (everywhere || uv_timer_get_due_in(&s->timer) <= s->conf.pause_ms))
                 return;
-        /* Fails only for a closing handle. */
+        /* Starting the timer fails only for a closing handle. */
         (void)uv_timer_start(&s->timer, on_timer, s->conf.pause_ms + turn, 0);
 }
 
@@ -111,13 +115,14 @@ static void put_link(struct nodereport_link *to, struct arena *a, const struct w
                 memcpy(to->subnets, l->subnets, to->n_subnets * sizeof(*to->subnets));
 }
 
-/* Something is announced there, or would be if that were possible. */
+/* True if addresses are announced on the interface, or would be if the interface were usable. */
 static bool is_used(const struct wire_link *l)
 {
         return l->arp != VOICE_UNKNOWN || l->ndp != VOICE_UNKNOWN;
 }
 
-/* Of more than fit, those that are used. */
+/* Copies the interfaces into the report. Used interfaces come first, so that they are kept if not all
+ * interfaces fit. */
 static void take_links(struct selfreport *s, const struct wire_link *links, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
@@ -221,9 +226,10 @@ void selfreport_on_wire(struct selfreport *s, const struct wire_event *ev)
         }
 }
 
-/* ---- what the kernel does beside us ---- */
+/* ---- ARP replies from the kernel ---- */
 
-/* net.ipv4.conf.NAME.arp_ignore; 8, for nothing, where it cannot be read: nobody is blamed for that. */
+/* Reads net.ipv4.conf.NAME.arp_ignore. If the value cannot be read, returns 8 ("never reply") to avoid a
+ * false warning. */
 static unsigned arp_ignore(const char *name)
 {
         char path[64], text[8] = "8";
@@ -235,12 +241,13 @@ static unsigned arp_ignore(const char *name)
                 return 8;
         if (read(fd, text, sizeof(text) - 1) < 0)
                 text[0] = '8';
-        (void)close(fd); /* only read from */
+        (void)close(fd); /* The file was only read, so errors do not matter. */
         return (unsigned)strtoul(text, NULL, 10);
 }
 
-/* Whether the kernel would answer on one of our links, of which @off has each; where some are on the subnet of @ip, on one of those:
- * who is on the other ones does not ask. */
+/* True if the kernel would reply to an ARP request for @ip on one of the report's interfaces. @not_strict has
+ * one flag per interface. If any interface is on the subnet of @ip, only such interfaces count, because hosts
+ * on other subnets send no ARP requests for @ip. */
 static bool is_heard(const struct selfreport *s, const bool *off, const struct ip *ip)
 {
         bool near = false, on_near = false, any = false;
@@ -298,7 +305,7 @@ static void on_look(uv_timer_t *t)
         struct selfreport *s = container_of(t, struct selfreport, looks);
         struct strictarp now = { .n = 0 };
 
-        if (s->closing || look(s, &now) < 0) /* the next time */
+        if (s->closing || look(s, &now) < 0) /* After a failure, wait for the next check. */
                 return;
         series_set(s->answers, (double)now.n);
         if (strictarp_equal(&s->kernel, &now))
@@ -308,7 +315,7 @@ static void on_look(uv_timer_t *t)
         changed(s, KERNEL, NULL);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 int selfreport_new(struct selfreport **ret, const struct selfreport_conf *conf)
 {
@@ -323,7 +330,7 @@ int selfreport_new(struct selfreport **ret, const struct selfreport_conf *conf)
         s->report.all_nodes = conf->all_nodes;
         s->rng.state = uv_hrtime() ^ (uint64_t)getpid();
         s->epoch_s = (int64_t)time(NULL) - (int64_t)(uv_hrtime() / 1000000000);
-        (void)uv_timer_init(conf->loop, &s->timer); /* never fails */
+        (void)uv_timer_init(conf->loop, &s->timer); /* Never fails. */
         (void)uv_timer_init(conf->loop, &s->looks);
         s->n_open = 2;
         if (conf->others)

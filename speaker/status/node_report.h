@@ -1,31 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* selfreport - gathers what this node is to tell others of itself (common/api/nodereport.h), and gives the text out when it
- * has changed: two seconds after a change, and not before two seconds after the last text. At rest it does nothing but look at
- * the node's kernel twice a minute.
+/* node_report - builds the report that this node publishes about itself (common/api/nodereport.h).
  *
- * What is new in the ring, or in what kube-proxy does, is so to all nodes at once: each waits a random time for it that grows
- * with the ring, so that the API server gets about ten texts a second, however many nodes there are. */
+ * The encoded report is passed to a callback whenever it has changed: two seconds after the change, and at
+ * least two seconds after the previous report. When nothing changes, the only activity is a check of the
+ * kernel's ARP behavior twice a minute.
+ *
+ * A change in the memberlist cluster or in kube-proxy's behavior reaches all nodes at the same time. For such
+ * changes, each node adds a random delay whose range grows with the number of members. The API server
+ * therefore receives about ten reports a second, regardless of the cluster size. */
 #include <uv.h>
 
 #include "speaker/dataplane/thread.h"
 
 struct selfreport;
 
-struct selfreport_conf { /* copied */
+struct selfreport_conf { /* The struct is copied. */
         uv_loop_t *loop;
         bool ring, all_nodes;
-        unsigned pause_ms; /* 0: two seconds */
-        void (*write)(void *ctx, const char *text); /* the next text, valid during the call */
-        /* IPv4 addresses of Services that this node does not announce. Its kernel may answer for them all the same (strictarp.h):
-         * that is looked for, and logged, too. NULL: it is not. */
+        unsigned pause_ms; /* Delay from a change to the report; 0 means two seconds. */
+        /* Receives each new report. @text is valid only during the call. */
+        void (*write)(void *ctx, const char *text);
+        /* Stores up to @max IPv4 addresses of Services that this node does not announce, and returns their
+         * number. The reporter checks whether the kernel replies to ARP for these addresses anyway
+         * (strictarp.h), and logs a warning if so. NULL disables the check. */
         size_t (*others)(void *ctx, struct ip *ips, size_t max);
-        struct metrics *reg; /* may be NULL */
+        struct metrics *reg; /* May be NULL. */
         void *ctx;
 };
 
-int selfreport_new(struct selfreport **ret, const struct selfreport_conf *conf) MUST_CHECK; /* 0 or -ENOMEM */
+/* Returns 0 or -ENOMEM. */
+int selfreport_new(struct selfreport **ret, const struct selfreport_conf *conf) MUST_CHECK;
 void selfreport_close(struct selfreport *s, void (*closed)(void *ctx), void *ctx);
 
-/* What the wire thread says of itself; events of other kinds are passed over. Without memory for it what was known stays. */
+/* Updates the report from a dataplane event about interfaces, members or this node's own state. Other events
+ * are ignored. If out of memory, the previous data is kept. */
 void selfreport_on_wire(struct selfreport *s, const struct wire_event *ev);

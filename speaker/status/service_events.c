@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements service_events.h. Where upstream MetalLB has an equivalent log message or event, the same text
+ * is used. */
 #include "speaker/status/service_events.h"
 
 #include <stdio.h>
@@ -26,7 +28,7 @@ void report_init(struct report *r, const char *node, struct metrics *reg)
                 "Addresses of Services by how many nodes are able to announce them.", able, NULL, 0);
 }
 
-/* ["a","b"] */
+/* Appends the address's interfaces as a JSON array, such as ["eth0","eth1"], or ["*"] for all interfaces. */
 static void add_interfaces(struct buf *b, const struct view_address *a)
 {
         if (a->n_interfaces == 0)
@@ -72,10 +74,12 @@ static bool has_come(const struct view_address *a)
 
 static bool is_alike(const struct view_address *a, const struct view_address *b)
 {
-        return strcmp(a->pool, b->pool) == 0 && a->interfaces == b->interfaces; /* each set is there once */
+        /* Interface sets are interned, so comparing pointers is enough. */
+        return strcmp(a->pool, b->pool) == 0 && a->interfaces == b->interfaces;
 }
 
-/* One line for the address @at and all that came with it and are like it. */
+/* Logs one line for the address at index @at and all other newly announced addresses with the same pool and
+ * interfaces. */
 static void say_come(const struct report *r, const struct view_change *c, size_t at, const char *service)
 {
         CLEANUP(buf_fini) struct buf ips = BUF_INIT, interfaces = BUF_INIT;
@@ -86,7 +90,7 @@ static void say_come(const struct report *r, const struct view_change *c, size_t
                 if (!has_come(&c->addresses[i]) || !is_alike(&c->addresses[i], first))
                         continue;
                 if (i < at)
-                        return; /* said with that one */
+                        return; /* The line for that earlier address already covers this group. */
                 add_ip(&ips, &c->addresses[i].ip);
         }
         buf_adds(&ips, "]");
@@ -111,10 +115,12 @@ static void say_announced(struct report *r, const struct view_change *c, const c
                 report_assigned(r, c->ns, c->name, c->service->meta.uid);
 }
 
-/* Of a node that may not announce at all, in MetalLB's words. */
+/* Explains why this node does not announce the address. For a node that may not announce at all, the text is
+ * upstream MetalLB's. */
 static const char *why(const struct view_address *a)
 {
-        if (a->reason == ELECT_NOT_OWNER && a->stranger) /* not first in line, and had it all the same */
+        /* A foreign host has the address. This node was not the elected node, but had been announcing it. */
+        if (a->reason == ELECT_NOT_OWNER && a->stranger)
                 return elect_reason_words(ELECT_CONFLICT);
         if (a->here == ELECT_NETWORK_UNAVAILABLE)
                 return "speaker's node has NodeNetworkUnavailable condition";
@@ -128,14 +134,15 @@ static void say_withdrawn(const struct view_address *a, const char *service)
         CLEANUP(buf_fini) struct buf ips = BUF_INIT;
 
         add_ip(&ips, &a->ip);
-        buf_adds(&ips, "]"); /* a list, as MetalLB writes it */
+        buf_adds(&ips, "]"); /* Upstream MetalLB logs this field as a list. */
         log_info("withdrawing service announcement", F_STR("event", "serviceWithdrawn"),
                 F_STR("service", service), F_JSON("ip", buf_ok(&ips) ? buf_str(&ips) : "[]"),
                 F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_metallb(a->reason)),
                 F_STR("why", why(a)), F_STR("announcer", a->winner ? a->winner : ""));
 }
 
-/* MetalLB has words for interfaces that are missing. Behind them: which ones. */
+/* Appends the message of the announceFailed event, followed by the interface names. For missing interfaces,
+ * the message is upstream MetalLB's. */
 static void add_failure(
         struct buf *b, const struct report *r, const struct view_address *a, const char *ip, bool missing)
 {
@@ -177,7 +184,8 @@ static void say_failed(const struct report *r, const struct view_change *c, cons
                         EVENT_WARNING, "announceFailed", "%s", buf_str(&words));
 }
 
-/* In MetalLB's words where it has some: people look for them. */
+/* Returns the message for not announcing. Upstream MetalLB's text is used where one exists, because users
+ * search for it. */
 static const char *skip_words(enum elect_reason reason)
 {
         switch (reason) {
@@ -225,7 +233,8 @@ void report_reasons(const struct report *r, const struct view_change *c)
         for (size_t i = 0; i < c->n; i++) {
                 const struct view_address *a = &c->addresses[i];
 
-                if (!a->other_reason || a->was != a->now) /* a withdrawal or a failure says it itself */
+                /* If the state changed too, the report of the withdrawal or failure gives the reason. */
+                if (!a->other_reason || a->was != a->now)
                         continue;
                 if (a->now == VIEW_SILENT)
                         say_silent(r, buf_str(&name), a);

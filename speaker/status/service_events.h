@@ -1,26 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* report - says what changed for a Service on this node: log lines, events, the gauge of announced addresses. Once for
- * each change; at rest it says nothing. */
+/* service_events - reports changes in how this node announces a Service, as log lines, Kubernetes events and
+ * metrics. Each change is reported once; nothing is reported in a steady state. */
 #include "common/kube/event.h"
 #include "common/runtime/metrics.h"
 #include "speaker/view/view.h"
 
 struct report {
-        const char *node; /* borrowed */
-        struct events *events; /* borrowed; NULL: none are written */
-        struct family *announced; /* metallb_speaker_announced */
+        const char *node; /* Name of this node; borrowed. */
+        struct events *events; /* Borrowed. If NULL, no events are recorded. */
+        struct family *announced; /* The metallb_speaker_announced gauge. */
         struct family *addresses, *candidates;
-        struct family *withdrawn; /* by reason */
+        struct family *withdrawn; /* Counter labeled by reason. */
 };
 
-/* Registers the families. Nothing to free. @events may be set later. */
+/* Registers the metric families. No cleanup is needed. The events field may be set afterwards. */
 void report_init(struct report *r, const char *node, struct metrics *reg);
-/* @known: the API already names this node as the Service's announcer, so that the event would repeat itself. */
+/* Reports the addresses whose state has changed. Set @already_recorded if the API already lists this node as
+ * the Service's announcer; the nodeAssigned event is then skipped, because it would be a duplicate. */
 void report_change(struct report *r, const struct view_change *c, bool known);
-/* Why this node announces nothing of it, each time that the reason is another one: what its owner has to mend by itself, the
- * rest with --log-level=debug. */
+/* Logs why this node does not announce an address of the Service, each time the reason changes. Problems that
+ * the user has to fix are logged by default, the others only with --log-level=debug. */
 void report_reasons(const struct report *r, const struct view_change *c);
-/* The event that this node began to announce a Service; what report_change() leaves out when @known. */
+/* Records the nodeAssigned event, which says that this node started announcing a Service. This is the event
+ * that service_events_report_change() skips if @already_recorded is set. */
 void report_assigned(struct report *r, const char *ns, const char *name, const char *uid);
 void report_counts(struct report *r, const struct view_counts *c);

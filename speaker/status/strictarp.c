@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements strictarp.h. The kernel uses the larger of the "all" and the per-interface arp_ignore values. */
 #include "speaker/status/strictarp.h"
 
 #include <stdio.h>
@@ -7,10 +8,12 @@
 bool strictarp_is_off(unsigned all, unsigned own)
 {
         switch (MAX(all, own)) {
-        case 1: /* only for what the interface itself has */
-        case 2: /* ... and only to its subnet */
-        case 8: return false; /* for nothing */
-        default: return true; /* 3: all but addresses of scope host; 4 to 7 mean nothing yet */
+        case 1: /* Reply only for addresses of the receiving interface. */
+        case 2: /* Like 1, and only to senders in the same subnet. */
+        case 8:
+                return false; /* Never reply. */
+        /* 0 replies for every address, and 3 for all except those with host scope. 4 to 7 are reserved. */
+        default: return true;
         }
 }
 
@@ -19,7 +22,7 @@ void strictarp_add(struct strictarp *s, const char *link, const struct ip *ip)
         if (strcmp(link, "lo") == 0 || s->n == STRICTARP_MAX)
                 return;
         s->v[s->n].ip = *ip;
-        (void)snprintf(s->v[s->n++].link, sizeof(s->v[0].link), "%s", link); /* no name is longer */
+        (void)snprintf(s->v[s->n++].link, sizeof(s->v[0].link), "%s", link); /* Every interface name fits. */
 }
 
 bool strictarp_equal(const struct strictarp *a, const struct strictarp *b)

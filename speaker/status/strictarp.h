@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* strictarp - does this node's kernel answer ARP for addresses that other nodes announce? Pure.
+/* strictarp - helps detect that this node's kernel replies to ARP for addresses that other nodes announce.
+ * Pure: no I/O, clock or logging.
  *
- * A kernel answers on every interface for what any of its interfaces has, unless net.ipv4.conf.*.arp_ignore forbids it. kube-proxy
- * in mode ipvs puts the addresses of all Services on kube-ipvs0 of each node, and forbids it only with strictARP. */
+ * Linux replies on every interface for the addresses of all its interfaces, unless the arp_ignore sysctl
+ * (net.ipv4.conf.NAME.arp_ignore) prevents it. In IPVS mode, kube-proxy adds the addresses of all Services to
+ * kube-ipvs0 on every node, and sets arp_ignore only if strictARP is enabled. */
 #include "common/base/ip.h"
 
-#define STRICTARP_MAX 64 /* addresses that are looked at: kube-ipvs0 has all or none */
+/* Maximum number of addresses checked. A sample is enough, because kube-ipvs0 has either all Service
+ * addresses or none. */
+#define STRICTARP_MAX 64
 
-struct strictarp { /* what was found in one look; zero-initialised */
+/* The addresses found by one check, each with the interface that has it. Must be zero-initialized. */
+struct strictarp {
         struct {
                 struct ip ip;
                 char link[16];
@@ -16,8 +21,10 @@ struct strictarp { /* what was found in one look; zero-initialised */
         size_t n;
 };
 
-/* With these values of arp_ignore, of `all` and of the interface that hears the question, it answers for other interfaces, too. */
+/* True if the kernel also replies for the addresses of other interfaces. @all is the arp_ignore value of
+ * "all", and @per_iface is that of the interface that receives the request. */
 bool strictarp_is_off(unsigned all, unsigned own);
-/* @link of this node has an address that it does not announce. */
+/* Records that the local interface @iface has @ip, although this node does not announce @ip. Addresses on
+ * "lo" are ignored. */
 void strictarp_add(struct strictarp *s, const char *link, const struct ip *ip);
 bool strictarp_equal(const struct strictarp *a, const struct strictarp *b);
