@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How often the status of an object is written, when its owner and when somebody else wants it so. */
+/* Tests for cr_sync: how often a status is written when the desired status changes, when another client
+ * changes the status, and when writes fail. */
 #include "controller/status/cr_sync.h"
 
 #include <stdio.h>
@@ -26,10 +27,10 @@ struct world {
         struct informer *pools;
         struct keeper *keeper;
         struct events *events;
-        int refuses; /* the API server, every write, like this; 0: it does not */
-        const char *only; /* of this object; NULL: of any */
-        int64_t want; /* status.assignedIPv4 */
-        unsigned writes; /* waited for */
+        int refuses; /* The fault that the API server injects into every write; 0 for none. */
+        const char *only; /* Limits the fault to the object with this name; NULL for all objects. */
+        int64_t want; /* The desired status.assignedIPv4. */
+        unsigned writes; /* The number of writes that has_written() waits for. */
         unsigned n_closed;
 };
 
@@ -137,7 +138,7 @@ static void world_open(struct world *w, unsigned again_ms)
         ck_assert(fake_run_until(&w->loop, is_synced, w));
         keeper_touch(w->keeper, "p", true);
         ck_assert(fake_run_until(&w->loop, has_written, w));
-        fake_run_for(&w->loop, 100); /* its echo */
+        fake_run_for(&w->loop, 100); /* Let the watch deliver the write. */
 }
 
 static void on_kube_closed(void *ctx)
@@ -173,7 +174,8 @@ static void world_close(struct world *w)
         ck_assert_uint_eq(w->n_closed, 4);
 }
 
-/* People try that; a minute would look like never. */
+/* Users try editing a status by hand. If the revert took a minute, they would conclude that it never
+ * happens. */
 START_TEST(what_somebody_changes_is_put_back)
 {
         struct world w;
@@ -196,7 +198,7 @@ START_TEST(what_somebody_keeps_changing_waits)
         w.writes = 2;
         ck_assert(fake_run_until(&w.loop, has_written, &w));
         mended_ms = uv_now(&w.loop);
-        fake_run_for(&w.loop, 100); /* its echo */
+        fake_run_for(&w.loop, 100); /* Let the watch deliver the write. */
         put(&w, 9);
         fake_run_for(&w.loop, 1500);
         ck_assert_uint_eq(n_writes(&w), 2);
@@ -211,7 +213,8 @@ START_TEST(what_somebody_keeps_changing_waits)
 }
 END_TEST
 
-/* Somebody keeps changing the one; then another one of that name is there, and its first status does not wait for that. */
+/* Repeated drift has rate-limited an object, which is then replaced by a new object of the same name. The
+ * first status write of the new object must not wait for that limit. */
 START_TEST(what_was_made_anew_does_not_wait)
 {
         struct world w;
@@ -220,7 +223,7 @@ START_TEST(what_was_made_anew_does_not_wait)
         put(&w, 9);
         w.writes = 2;
         ck_assert(fake_run_until(&w.loop, has_written, &w));
-        fake_run_for(&w.loop, 100); /* its echo */
+        fake_run_for(&w.loop, 100); /* Let the watch deliver the write. */
         put(&w, 9);
         fake_run_for(&w.loop, 500);
         ck_assert_uint_eq(n_writes(&w), 2);
@@ -264,7 +267,7 @@ START_TEST(nor_while_somebody_keeps_changing_it)
 }
 END_TEST
 
-/* Nothing wanted: the status that stands is left, and so is an object that is as it should be. */
+/* Enqueueing an object whose status is already correct causes no write. */
 START_TEST(what_is_right_is_not_written)
 {
         struct world w;
@@ -285,7 +288,8 @@ static int64_t written(const struct world *w, const char *name)
                 ->valueint;
 }
 
-/* Refused for half a minute (0), which passes, and for good (1). */
+/* Writes are denied for half a minute (case 0) or permanently (case 1). Only the permanent denial is
+ * logged. */
 START_TEST(only_a_missing_right_is_said)
 {
         FILE *log = tmpfile();
@@ -306,7 +310,8 @@ START_TEST(only_a_missing_right_is_said)
                 fake_run_for(&w.loop, 6000);
                 ck_assert_int_eq(written(&w, "p"), 2);
         }
-        fake_run_for(&w.loop, 15 * 60000); /* it worked before: that takes long to believe */
+        /* A permission that worked earlier takes a long time to be confirmed as missing. */
+        fake_run_for(&w.loop, 15 * 60000);
         ck_assert_uint_eq(unit_logged(log, "may not write the status"), (unsigned)_i);
         n = n_writes(&w);
         fake_run_for(&w.loop, 9 * 60000);
@@ -320,8 +325,8 @@ END_TEST
 
 static const int denials[] = { FAKECLUSTER_DENY, FAKECLUSTER_POLICY, FAKECLUSTER_INVALID, FAKECLUSTER_SPEC };
 
-/* Somebody's policy is against one object, or its own spec is: that is said to its owner, and all others are written as
- * ever. */
+/* An admission webhook, a policy or an invalid spec blocks the writes to one object. An event is recorded on
+ * that object, and other objects are written as usual. */
 START_TEST(a_refusal_hurts_one_object_alone)
 {
         struct world w;
@@ -333,7 +338,7 @@ START_TEST(a_refusal_hurts_one_object_alone)
         w.only = "p";
         w.want = 2;
         keeper_touch(w.keeper, "p", true);
-        for (int i = 0; i < 30; i++) { /* no other write may be put off by it */
+        for (int i = 0; i < 30; i++) { /* The rejections must not delay writes to the other object. */
                 fake_run_for(&w.loop, 30000);
                 w.want++;
                 keeper_touch(w.keeper, "q", true);
@@ -359,7 +364,8 @@ static double cpu_ms(void)
         return (double)t.tv_sec * 1e3 + (double)t.tv_nsec / 1e6;
 }
 
-/* A touch costs the same however many were touched before: all at once is what a new Service does to pools. */
+/* The cost of an enqueue does not depend on the number of queued items. This matters because a new Service
+ * can enqueue all pools at once. */
 START_TEST(a_touch_is_cheap)
 {
         struct world w;
@@ -373,7 +379,8 @@ START_TEST(a_touch_is_cheap)
                 keeper_touch(w.keeper, name, true);
         }
         took = cpu_ms() - began;
-        ck_assert_msg(took < 1000, "%.0f ms", took); /* 50; 10,000 if each looks at all others */
+        /* Typically 50 ms; about 10,000 ms if each enqueue scans all items. */
+        ck_assert_msg(took < 1000, "%.0f ms", took);
         world_close(&w);
 }
 END_TEST

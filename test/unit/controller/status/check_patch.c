@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests for patch: the exact patch bodies for Services, pools and L2Advertisements, and applying a patch
+ * locally. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +26,7 @@ static const struct plan_condition no = { "False", "PoolFull", "a\\b" };
 static const struct {
         const char *name;
         struct plan plan;
-        const char *old_status; /* of the condition that the Service has; NULL: none */
+        const char *old_status; /* Status of the Service's existing condition; NULL if it has none. */
         const char *want;
 } service_cases[] = {
         { "all three",
@@ -86,9 +88,9 @@ END_TEST
 
 static const struct {
         struct patch_announced w;
-        const char *old_status; /* NULL: none */
-        bool with_plan; /* the other condition goes along */
-        const char *want; /* conditions; NULL: no difference */
+        const char *old_status; /* Status of the existing Announced condition; NULL if there is none. */
+        bool with_plan; /* The same patch also changes the IPAllocated condition. */
+        const char *want; /* The expected conditions array; NULL if the patch must have none. */
 } announced_cases[] = {
         { { PATCH_KEEP, false, "", "" }, "True", false, NULL },
         { { PATCH_REMOVE, false, "", "" }, NULL, false, NULL },
@@ -218,7 +220,8 @@ START_TEST(builds_pool_patches)
 }
 END_TEST
 
-/* Of ours the one whose status changed has a new time; the place of others in the list does not matter. */
+/* Only a condition whose status changes gets a new lastTransitionTime. Conditions of other types are
+ * preserved, wherever they are in the list. */
 START_TEST(builds_advertisement_patches)
 {
         static struct condition there[] = { { CONDITION_EFFECTIVE, "True", "Effective", "old", 6,

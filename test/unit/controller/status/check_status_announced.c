@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The condition metallb.io/Announced, from what speakers say to what stands in the Service. */
+/* Tests for the metallb.io/Announced condition, from the objects that speakers write to the status of the
+ * Service. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,7 +42,7 @@ static void put_l2(struct scene *s, const char *name, const char *node)
         fakecluster_put(s->api, "servicel2statuses", buf_str(&b));
 }
 
-/* What the speaker of a node says of itself and others. */
+/* Stores the node report of the speaker on @node in its ConfigurationState. */
 static void put_state(struct scene *s, const char *node, const char *report)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -96,7 +97,8 @@ START_TEST(follows_what_speakers_say)
         ck_assert_str_eq(condition_of(service(&s), "metallb.io/IPAllocated", "status"), "True");
         writes = fakecluster_requests(s.api, "PATCH", "services/status");
 
-        put_l2(&s, "l2-b", "n2"); /* it moves: the new one is said once the old one is gone */
+        /* Handover: the condition names the new node only after the old node's object is deleted. */
+        put_l2(&s, "l2-b", "n2");
         fakecluster_delete(s.api, "servicel2statuses", "lb", "l2-a");
         wait_for(&s, "announced by node \"n2\"");
         ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), writes + 1);
@@ -115,7 +117,7 @@ START_TEST(follows_what_speakers_say)
 }
 END_TEST
 
-/* What the speaker of n2 says of the one of n1. */
+/* Stores a node report in which n2 sees n1 in the memberlist state @state. */
 static void put_vote(struct scene *s, const char *life)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -128,7 +130,8 @@ static void put_vote(struct scene *s, const char *life)
 #define N1_IS_DEAD \
         "10.0.0.10 is not announced: no node can: no living speaker on n1; no L2Advertisement of the pool selects n2"
 
-/* Only n1 may announce. Its objects stay when it loses power, and also when only its kubelet has ended. */
+/* Only n1 may announce. Its objects stay in the API both when the node loses power and when only its kubelet
+ * stops, so the memberlist state must distinguish the two cases. */
 START_TEST(a_dead_node_announces_nothing)
 {
         struct scene s;
@@ -157,16 +160,18 @@ START_TEST(a_dead_node_announces_nothing)
         put_node(&s, "n1", "Unknown");
         put_vote(&s, "dead");
         wait_for(&s, N1_IS_DEAD);
-        put_l2(&s, "l2-b", "n2"); /* beside what n1 left */
+        put_l2(&s, "l2-b", "n2"); /* The stale object of n1 still exists. */
         wait_for(&s, "announced by node \"n2\"");
-        put_node(&s, "n2", "Unknown"); /* all of them: it is not the nodes */
+        /* If all Nodes are Unknown, the fault is not with the nodes, so both speakers count as alive. */
+        put_node(&s, "n2", "Unknown");
         put_vote(&s, "alive");
         wait_for(&s, "announced by the nodes \"n1\" and \"n2\"");
         scene_fini(&s);
 }
 END_TEST
 
-/* Where the role may not watch nodes they are known for a moment each minute, which is no ground for a judgement. */
+/* If RBAC denies watching Nodes, they are known only briefly once a minute. That is not enough to declare a
+ * speaker dead. */
 START_TEST(who_cannot_see_nodes_doubts_none)
 {
         struct scene s;
@@ -190,7 +195,8 @@ START_TEST(who_cannot_see_nodes_doubts_none)
 }
 END_TEST
 
-/* Somebody else has the address: said while the self-test says so. */
+/* A foreign host also replies for the address. The condition shows this for as long as the self-test reports
+ * it. */
 START_TEST(what_the_lan_hears_counts)
 {
         struct scene s;
@@ -210,7 +216,7 @@ START_TEST(what_the_lan_hears_counts)
         ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "status"), "False");
         ck_assert_str_eq(condition_of(service(&s), ANNOUNCED_CONDITION, "reason"), "AnotherAnswers");
         writes = fakecluster_requests(s.api, "PATCH", "services/status");
-        put_node(&s, "n3", "True"); /* a look at all of it that finds the same */
+        put_node(&s, "n3", "True"); /* Triggers a full re-evaluation with the same result. */
         fake_run_for(&s.loop, 60000);
         ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), writes);
         put_state(&s, "n2", "{\"v\":1}");
@@ -222,7 +228,8 @@ END_TEST
 
 #define N1_SEES(life) "{\"v\":1,\"ring\":{\"members\":[{\"n\":\"n2\",\"s\":\"" life "\"}]}}"
 
-/* A ring falls apart, and its speakers find out later than they announce. */
+/* The memberlist cluster is partitioned. Both speakers announce the address before their reports show the
+ * partition. */
 START_TEST(two_that_do_not_hear_each_other)
 {
         struct scene s;
@@ -260,7 +267,8 @@ static void put_pod(struct scene *s, const char *ready)
         fakecluster_put(s->api, "pods", buf_str(&b));
 }
 
-/* A cluster of one: nobody else can tell that the speaker is gone, and its objects stay as long as its Pod. */
+/* In a single-node cluster, no peer can report that the speaker is down, and its objects stay for as long as
+ * its Pod exists. The Pod's readiness decides. */
 START_TEST(a_speaker_that_ends_again_and_again)
 {
         struct scene s;
@@ -277,7 +285,7 @@ START_TEST(a_speaker_that_ends_again_and_again)
         wait_for(&s, "10.0.0.10 is not announced: no speaker is ready (1 pod, in namespace lb)");
         put_pod(&s, "True");
         wait_for(&s, BY_N1);
-        put_node(&s, "n1", "Unknown"); /* its kubelet alone has ended */
+        put_node(&s, "n1", "Unknown"); /* Only the kubelet has stopped; the speaker may still be running. */
         put_pod(&s, "False");
         fake_run_for(&s.loop, 60000);
         wait_for(&s, BY_N1);
@@ -292,7 +300,7 @@ static bool has_address(void *ctx)
         return json_at(fakecluster_get(s->api, "services", "d", s->want_name), "status.loadBalancer") != NULL;
 }
 
-/* Also of one that comes when the reasons of others have just been looked for. */
+/* The deadline also holds for a Service that is created just after other Services were diagnosed. */
 START_TEST(a_reason_stands_within_two_seconds)
 {
         static const char *const names[] = { "s0", "s1", "s2" };
@@ -325,7 +333,8 @@ static void put_ad(struct scene *s, const char *name, const char *pools)
         fakecluster_put(s->api, "l2advertisements", buf_str(&b));
 }
 
-/* What a speaker says of a Service is said as soon as it announces one address of two. */
+/* A speaker writes a ServiceL2Status as soon as it announces one of two addresses. The condition must still
+ * report the other address. */
 START_TEST(one_address_of_two_is_not_all)
 {
         struct scene s;
@@ -360,7 +369,8 @@ static bool has_no_condition(void *ctx)
         return condition_of(service(ctx), ANNOUNCED_CONDITION, "status")[0] == '\0';
 }
 
-/* Until a speaker has said anything, there may be none yet: nothing is said, and only that is looked for. */
+/* Until a speaker has reported, the speakers may still be starting. No condition is set, and no
+ * EndpointSlices are listed. */
 START_TEST(is_quiet_while_speakers_start)
 {
         struct scene s;
@@ -379,7 +389,7 @@ START_TEST(is_quiet_while_speakers_start)
 }
 END_TEST
 
-/* Without a pod of one nothing is waited for. */
+/* If there is no speaker Pod, the controller does not wait for speakers to start. */
 START_TEST(no_speaker_at_all_is_said)
 {
         struct scene s;
@@ -397,7 +407,8 @@ START_TEST(no_speaker_at_all_is_said)
 }
 END_TEST
 
-/* On the way from MetalLB 0.14.5: what was said before is taken back, since it may well be announced. */
+/* During a migration from MetalLB 0.14.5, the elected speaker may publish no status. The earlier condition is
+ * removed, because the address may well be announced. */
 START_TEST(a_speaker_that_never_tells_is_not_blamed)
 {
         struct scene s;
@@ -421,7 +432,8 @@ END_TEST
 
 static const int refusals[] = { 403, 404 };
 
-/* MetalLB's own role, or kinds from before there was this one: what an earlier controller said is taken back. */
+/* ServiceL2Status objects cannot be listed with upstream MetalLB's role (403) or with CRDs that predate the
+ * kind (404). The condition left by an earlier controller is removed. */
 START_TEST(is_quiet_where_it_may_not_read)
 {
         struct scene s;
@@ -464,7 +476,7 @@ START_TEST(a_passing_refusal_takes_no_condition_away)
 }
 END_TEST
 
-/* Two installations in one cluster: neither touches what the other says of its Services. */
+/* With two installations in one cluster, neither changes the conditions on the other's Services. */
 START_TEST(another_class_is_left_alone)
 {
         struct scene s;
@@ -484,8 +496,8 @@ START_TEST(another_class_is_left_alone)
 }
 END_TEST
 
-/* Slices that cannot be had for the moment (0: no answer, 2: refused in passing) are no reason to blame something else; what the
- * role forbids (1) is done without. */
+/* A temporary failure to list EndpointSlices (case 0: 503; case 2: a single 403) must not change the reason.
+ * If the permission is missing (case 1), the diagnosis is made without EndpointSlices. */
 START_TEST(an_outage_changes_no_reason)
 {
         struct scene s;
@@ -512,13 +524,14 @@ START_TEST(an_outage_changes_no_reason)
         if (_i == 1)
                 wait_for(&s, "10.0.0.10 is not announced: no node can: n1 has no interface to announce on");
         s.faults_left = 0;
-        fake_run_for(&s.loop, 300000); /* what has an answer is looked at that rarely */
+        fake_run_for(&s.loop, 300000); /* A Service that has a diagnosis may be rechecked only this rarely. */
         wait_for(&s, no_endpoint);
         scene_fini(&s);
 }
 END_TEST
 
-/* It says so of one Service after the other; the last is not called silent meanwhile, nor for ever waited for. */
+/* A node that takes over many Services writes their ServiceL2Status objects one by one. The last Service is
+ * not reported as unannounced meanwhile, but the wait is bounded. */
 START_TEST(a_node_that_takes_many_is_given_time)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -549,7 +562,7 @@ START_TEST(a_node_that_takes_many_is_given_time)
 }
 END_TEST
 
-/* One that nobody announces is looked at ever more rarely, whatever else happens in the cluster. */
+/* An unannounced Service is rechecked less and less often, regardless of unrelated changes in the cluster. */
 START_TEST(silence_costs_little)
 {
         char text[256];
@@ -563,7 +576,7 @@ START_TEST(silence_costs_little)
         wait_for(&s, BY_N1);
         fake_run_for(&s.loop, 900000);
         looks = fakecluster_requests(s.api, "GET", "endpointslices");
-        for (int i = 0; i < 60; i++) { /* in 10 minutes */
+        for (int i = 0; i < 60; i++) { /* The loop covers 10 minutes. */
                 (void)snprintf(
                         text, sizeof(text), "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"job-%d\"}}", i);
                 fakecluster_put(s.api, "pods", text);
@@ -571,8 +584,9 @@ START_TEST(silence_costs_little)
                         "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"controller\",\"annotations\":{\"metallb.io/x\":\"%d\"}}}",
                         i);
                 fakecluster_put(s.api, "configurationstates", text);
-                put_state(&s, "n1", "{\"v\":1}"); /* the same again */
-                scene_put_service(&s, "s0", i % 2 ? "LoadBalancer" : "ClusterIP", "{}"); /* the pool counts */
+                put_state(&s, "n1", "{\"v\":1}"); /* The report is unchanged. */
+                /* Changes the pool's counters. */
+                scene_put_service(&s, "s0", i % 2 ? "LoadBalancer" : "ClusterIP", "{}");
                 fake_run_for(&s.loop, 10000);
         }
         looks = fakecluster_requests(s.api, "GET", "endpointslices") - looks;
@@ -581,7 +595,8 @@ START_TEST(silence_costs_little)
 }
 END_TEST
 
-struct turns { /* of the loop, in processor time: others on the machine change nothing */
+/* Measures the longest loop iteration in CPU time, so that other processes do not affect the result. */
+struct turns {
         uv_check_t check;
         double began_ms, longest_ms;
 };
@@ -599,7 +614,8 @@ static void on_turn(uv_check_t *h)
         t->began_ms = now_ms;
 }
 
-/* Many fall silent at once, as when speakers are removed: meanwhile the controller goes on with all else. */
+/* Many Services become unannounced at once, as when the speakers are removed. Diagnosing them must not block
+ * the event loop. */
 START_TEST(many_judgements_take_turns)
 {
         enum { NODES = 600, SERVICES = 400 };
@@ -636,7 +652,8 @@ START_TEST(many_judgements_take_turns)
                                       "reason")[0] != '\0',
                         "%s", text);
         }
-        ck_assert_msg(turns.longest_ms < 300, "%.0f ms", turns.longest_ms); /* 130; 510 if at once */
+        /* Typically 130 ms; about 510 ms without batching. */
+        ck_assert_msg(turns.longest_ms < 300, "%.0f ms", turns.longest_ms);
         uv_close((uv_handle_t *)&turns.check, NULL);
         scene_fini(&s);
 }
@@ -663,8 +680,8 @@ static bool has_no_faults_left(void *ctx)
         return ((const struct scene *)ctx)->faults_left == 0;
 }
 
-/* The first ServiceL2Status list breaks off after one object, and the retry gets 403 or 404. The controller then closes
- * the informer, which frees that object, so the object must not be used or counted afterwards. */
+/* The first ServiceL2Status list is truncated after one object, and the retry gets 403 or 404. The controller
+ * then closes the informer, which frees that object, so the object must not be used or counted afterwards. */
 START_TEST(objects_of_a_truncated_list_are_dropped_with_the_informer)
 {
         struct scene s;

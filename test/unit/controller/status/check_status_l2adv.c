@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Conditions on L2Advertisements and IPAddressPools: what they say, when they are written, and when they are not. */
+/* Tests for the conditions on L2Advertisements and IPAddressPools: their content, and when they are and are
+ * not written. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +10,7 @@
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-static int generation; /* a number for each edit */
+static int generation; /* metadata.generation, incremented by every put(). */
 
 static void put(struct scene *s, const char *resource, const char *name, const char *labels, const char *spec)
 {
@@ -96,16 +97,17 @@ START_TEST(says_what_is_in_vain)
         ck_assert_str_eq(ad_status(&s, "lost", "metallb.io/Effective"), "False");
         ck_assert_str_eq(ad_status(&s, "bad", "metallb.io/Valid"), "False");
         fake_run_for(&s.loop, 500);
-        ck_assert_uint_eq(n_writes(&s), 5); /* each object once */
+        ck_assert_uint_eq(n_writes(&s), 5); /* One write per object. */
 
-        /* Nothing is written when nothing is different, also by the next controller. */
+        /* A restarted controller writes nothing if nothing has changed. */
         writes = n_writes(&s);
         scene_restart(&s);
         scene_settle(&s);
         fake_run_for(&s.loop, 1000);
         ck_assert_uint_eq(n_writes(&s), writes);
 
-        /* The pool that was meant appears; a pool gets the label; the wrong one is put right. */
+        /* Fix the problems one by one: create the missing pool, label another pool, and correct the invalid
+         * L2Advertisement. */
         put(&s, "ipaddresspools", "nine", "{}", "{\"addresses\":[\"10.0.9.0/24\"]}");
         ad_is(&s, "lost", "Effective");
         pool_is(&s, "nine", "Advertised");
@@ -156,7 +158,8 @@ static void valid_is(struct scene *s, const char *reason, const char *message)
         ck_assert_str_eq(condition_of(o, "metallb.io/Valid", "message"), message);
 }
 
-/* What selects nothing yet is no fault, and says so. */
+/* A selector that matches nothing yet is not an error. The condition stays True, with the reason
+ * "Waiting". */
 START_TEST(selectors_wait_for_what_they_select)
 {
         struct scene s;
@@ -224,7 +227,8 @@ static void on_late(uv_timer_t *t)
         uv_close((uv_handle_t *)t, NULL);
 }
 
-/* The next controller, which asks the speakers anew: what was said stands meanwhile. */
+/* A restarted controller has to read the speakers' reports again. The existing conditions must not change
+ * while it waits for them. */
 START_TEST(a_restart_changes_nothing)
 {
         struct scene s;
@@ -255,7 +259,8 @@ START_TEST(a_restart_changes_nothing)
 }
 END_TEST
 
-/* A role without ServiceL2Statuses: nobody is asked, nor waited for. */
+/* If RBAC denies listing ServiceL2Status objects, the controller neither reads the speakers' reports nor
+ * waits for them. */
 START_TEST(who_may_not_ask_speakers_does_not_wait)
 {
         struct scene s;
@@ -267,14 +272,15 @@ START_TEST(who_may_not_ask_speakers_does_not_wait)
         s.faults_left = 1000;
         s.resource = "servicel2statuses";
         scene_open(&s);
-        fake_run_for(&s.loop, 31000); /* then it is believed */
+        fake_run_for(&s.loop, 31000); /* After 30 s the permission is confirmed to be missing. */
         ad_is(&s, "a", "Effective");
         pool_is(&s, "one", "Advertised");
         scene_fini(&s);
 }
 END_TEST
 
-/* Whose words somebody else changes: they come back at once the first time, then once a minute. Others' stay. */
+/* If another client removes the conditions, they are restored immediately the first time and then once a
+ * minute. Conditions of other types are preserved. */
 START_TEST(no_war)
 {
         struct scene s;
@@ -300,7 +306,7 @@ START_TEST(no_war)
 }
 END_TEST
 
-/* MetalLB's own definition: its status has no fields. */
+/* Simulates upstream MetalLB's CRDs, whose status lacks these fields. */
 static void prune(void *ctx, const char *resource, cJSON *object)
 {
         cJSON *status = cJSON_GetObjectItem(object, "status");
@@ -323,7 +329,9 @@ static bool pool_counts(void *ctx)
 
 static const struct {
         const char *name;
-        int fault; /* to a patch of an advertisement; NONE: it is pruned */
+        /* The response to an L2Advertisement status patch. With FAKECLUSTER_NONE, the patch is pruned
+         * instead. */
+        int fault;
         unsigned writes;
 } old_cases[] = {
         { "pruned", FAKECLUSTER_NONE, 1 },
@@ -338,7 +346,8 @@ START_TEST(old_definitions_and_roles_are_left_in_peace)
         unsigned writes;
 
         scene_init(&s);
-        /* Its counters are right already: our first write changes nothing on the server, and has no echo. */
+        /* The pool's counters are already correct, so the first write changes nothing on the server and
+         * causes no watch event. */
         fakecluster_put(s.api, "ipaddresspools",
                 "{\"metadata\":{\"name\":\"one\",\"namespace\":\"lb\",\"generation\":1},\"spec\":{\"addresses\":[\"10.0.1.0/30\"]},"
                 "\"status\":{\"assignedIPv4\":0,\"assignedIPv6\":0,\"availableIPv4\":4,\"availableIPv6\":0}}");
@@ -353,7 +362,7 @@ START_TEST(old_definitions_and_roles_are_left_in_peace)
         scene_open(&s);
         scene_settle(&s);
         fake_run_for(&s.loop, 400);
-        for (int i = 0; i < 2; i++) { /* whatever happens to them */
+        for (int i = 0; i < 2; i++) { /* Editing the L2Advertisements must not restart the failing writes. */
                 put_ad(&s, "a", "{\"interfaces\":[\"eth0\"]}");
                 fake_run_for(&s.loop, 400);
         }
@@ -366,7 +375,8 @@ START_TEST(old_definitions_and_roles_are_left_in_peace)
 }
 END_TEST
 
-/* No such resource, or not ours to read: the rest works, and no pool is said to be advertised or not. */
+/* L2Advertisements are denied by RBAC or not served. Everything else works, and pools get no Advertised
+ * condition. */
 START_TEST(without_advertisements)
 {
         static const int faults[] = { 403, 404 };
@@ -386,7 +396,7 @@ START_TEST(without_advertisements)
         ck_assert_str_eq(condition_of(o, "metallb.io/Advertised", "status"), "");
         ck_assert(reconcile_is_ready(s.r, NULL));
         put_ad(&s, "a", "{}");
-        s.faults_left = _i == 0 ? 0 : 1000; /* given later */
+        s.faults_left = _i == 0 ? 0 : 1000; /* In case 0, the permission is now granted. */
         if (_i == 0) {
                 pool_is(&s, "one", "Advertised");
                 ad_is(&s, "a", "Effective");
@@ -395,7 +405,7 @@ START_TEST(without_advertisements)
 }
 END_TEST
 
-/* Many objects, few writes at a time, all of them done. */
+/* All of many objects are written, although only a few writes run at a time. */
 START_TEST(a_hundred_pools)
 {
         struct scene s;

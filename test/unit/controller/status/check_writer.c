@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The writer against a server with bad days: every job is answered once, with the truth about what was carried out. */
+/* Tests for the status writer against an unreliable API server. Every job must complete exactly once, with a
+ * result that is consistent with the server's state. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +22,7 @@ struct scene {
         struct writer *w;
         struct metrics *m;
         bool closed;
-        unsigned n_answers, n[5]; /* by result */
+        unsigned n_answers, n[5]; /* n counts the responses by enum writer_result. */
         unsigned n_rooms;
         bool gate;
         int fault, faults_left;
@@ -173,8 +174,8 @@ static bool is_written(const struct scene *s, const char *name)
 
 static const struct {
         const char *name;
-        const char *object; /* that exists; the job is for "a" */
-        const char *rv; /* NULL: the right one */
+        const char *object; /* Name of the Service that exists. The job always targets "a". */
+        const char *rv; /* The job's resourceVersion; NULL for the current one. */
         int fault, n_faults;
         const char *fault_method;
         enum writer_result want;
@@ -244,7 +245,7 @@ START_TEST(a_put_keeps_what_others_wrote)
         ck_assert_str_eq(json_str_at(o, "metadata.annotations.x", ""), "y");
         ck_assert_int_eq(cJSON_GetArraySize(json_at(o, "status.conditions")), 1);
         s.n_answers = 0;
-        (void)send_job(&s, "a"); /* from now on without asking */
+        (void)send_job(&s, "a"); /* This job uses PUT without trying PATCH first. */
         ck_assert(fake_run_until(&s.loop, all_answered, &s));
         ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), 1);
         ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 2);
@@ -252,8 +253,8 @@ START_TEST(a_put_keeps_what_others_wrote)
 }
 END_TEST
 
-/* An API server that was just started refuses everything for a moment: that is no reason to do without PATCH, which our own
- * role allows alone. */
+/* An API server that has just started denies every request for a moment. The writer must not switch to PUT
+ * because of that: metallb-c's own role allows only PATCH. */
 START_TEST(a_server_that_does_not_know_the_roles_yet)
 {
         struct scene s;
@@ -261,7 +262,7 @@ START_TEST(a_server_that_does_not_know_the_roles_yet)
         scene_init(&s);
         put_service(&s, "a");
         s.fault = 403;
-        s.faults_left = 2; /* the PATCH, and the GET for a PUT */
+        s.faults_left = 2; /* Deny the PATCH and the GET of the PUT fallback. */
         (void)send_job(&s, "a");
         ck_assert(fake_run_until(&s.loop, all_answered, &s));
         ck_assert_uint_eq(s.n[WRITER_REFUSED], 1);
@@ -354,7 +355,8 @@ START_TEST(what_is_refused_for_one_is_not_for_others)
 }
 END_TEST
 
-/* The client sends in parallel once an answer has told it which HTTP the server speaks. */
+/* Completes one write. The client sends requests in parallel only after a first response has shown the
+ * server's HTTP version. */
 static void warm_up(struct scene *s)
 {
         put_service(s, "warm");
@@ -386,7 +388,7 @@ START_TEST(sixteen_at_a_time)
                 ck_assert(writer_has_room(s.w) == (i < 16));
                 (void)send_job(&s, name);
         }
-        ck_assert_uint_eq(s.n_answers, 0); /* nothing from within writer_send() */
+        ck_assert_uint_eq(s.n_answers, 0); /* No callback runs inside writer_send(). */
         ck_assert(fake_run_until(&s.loop, holds_sixteen, &s));
         fake_run_for(&s.loop, 100);
         ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), 17);
@@ -491,7 +493,7 @@ END_TEST
 
 static const int close_faults[] = { FAKECLUSTER_NONE, FAKECLUSTER_HOLD, FAKECLUSTER_LOSE, 403, 500, 503 };
 
-/* Closed after N turns of the loop, wherever the jobs are by then. */
+/* Closes the writer after 0 to 29 loop iterations, to cover every state that the jobs can be in. */
 START_TEST(closes_at_every_step)
 {
         for (int steps = 0; steps < 30; steps++) {

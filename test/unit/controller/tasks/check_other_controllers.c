@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Another controller beside ours, and a role that may not look for one. */
+/* Tests for other_controllers: detecting a second controller, and backing off when RBAC denies listing
+ * Pods. */
 #include <stdlib.h>
 #include <string.h>
 

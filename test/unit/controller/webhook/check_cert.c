@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Certificates made, judged, renewed; the openssl command as a second opinion; the objects they live in. */
+/* Tests for cert and cert_objects: generating, validating and renewing certificates, and the Kubernetes
+ * objects that store them. The openssl command serves as an independent check. */
 #include "controller/webhook/cert.h"
 
 #include <check.h>
@@ -23,7 +24,7 @@
 
 static const struct cert_terms terms = { .dns = DNS, .now_s = NOW, .life_s = YEAR };
 
-/* Keys take long to make: one set for all tests of the process. */
+/* One certificate set shared by all tests, because key generation is slow. */
 static struct cert_set first;
 
 static struct cert_verdict judge(const struct cert_set *s, int64_t now_s)
@@ -45,7 +46,7 @@ static void write_file(const char *name, const char *text)
         ck_assert_int_eq(fclose(f), 0);
 }
 
-/* The exit code of a command; words are separated by single blanks. */
+/* Runs a command whose arguments are separated by single spaces, and returns its exit code. */
 static int run(const char *line)
 {
         CLEANUP(freep) char *copy = strdup(line);
@@ -94,10 +95,11 @@ END_TEST
 
 START_TEST(shape)
 {
-        ck_assert_ptr_nonnull(
-                strstr(first.ca_key, "BEGIN RSA PRIVATE KEY")); /* PKCS#1, as MetalLB reads it */
+        /* PKCS#1, the format that upstream MetalLB reads. */
+        ck_assert_ptr_nonnull(strstr(first.ca_key, "BEGIN RSA PRIVATE KEY"));
         ck_assert_ptr_nonnull(strstr(first.tls_key, "BEGIN RSA PRIVATE KEY"));
-        ck_assert_ptr_null(strstr(strstr(first.ca_crt, "END CERT"), "BEGIN CERT")); /* one CA */
+        /* The bundle holds only one CA. */
+        ck_assert_ptr_null(strstr(strstr(first.ca_crt, "END CERT"), "BEGIN CERT"));
 }
 END_TEST
 
@@ -195,12 +197,12 @@ START_TEST(renews_leaf)
 }
 END_TEST
 
-/* MetalLB's manifests of 0.14.3 call the Service otherwise than all others. */
+/* The manifests of MetalLB 0.14.3 use a different name for the webhook Service than all other releases. */
 START_TEST(a_second_name)
 {
         static const struct {
                 const char *also;
-                enum cert_work first; /* what the certificate without it is good for */
+                enum cert_work first; /* The renewal required for a certificate that lacks alt_dns. */
         } rows[] = { { DNS, CERT_NOTHING }, { "webhook-service.metallb-system.svc", CERT_LEAF },
                 { "no name,IP:1.2.3.4", CERT_NOTHING } };
 
@@ -216,12 +218,14 @@ START_TEST(a_second_name)
                 ck_assert_int_eq(cert_make(&s, &first, CERT_LEAF, &t, 7), 0);
                 cert_judge(&v, &s, &t);
                 ck_assert_int_eq(v.work, CERT_NOTHING);
-                ck_assert_int_eq(judge(&s, NOW).work, CERT_NOTHING); /* good for who knows of one name only */
+                /* The certificate is also valid for the primary name alone. */
+                ck_assert_int_eq(judge(&s, NOW).work, CERT_NOTHING);
         }
 }
 END_TEST
 
-/* Until everybody has the new bundle, and everybody serves the new leaf, both leaves are trusted by it. */
+/* After a CA rotation, the new bundle trusts both the old and the new leaf. This covers the time until all
+ * clients have the new bundle and all replicas serve the new leaf. */
 START_TEST(renews_ca)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT, third = CERT_SET_INIT;
@@ -231,7 +235,7 @@ START_TEST(renews_ca)
 
         t.now_s = NOW + 100;
         ck_assert_int_eq(cert_make(&s, &first, CERT_ALL, &t, 7), 0);
-        ck_assert_ptr_nonnull(strstr(s.ca_crt, first.ca_crt)); /* behind the new one */
+        ck_assert_ptr_nonnull(strstr(s.ca_crt, first.ca_crt)); /* The old CA follows the new one. */
         ck_assert_ptr_ne(strstr(s.ca_crt, first.ca_crt), s.ca_crt);
         ck_assert_int_eq(judge(&s, t.now_s).work, CERT_NOTHING);
         mixed = (struct cert_set){ s.ca_crt, s.ca_key, first.tls_crt, first.tls_key };
@@ -241,16 +245,17 @@ START_TEST(renews_ca)
         ck_assert(
                 cert_vouches(s.ca_crt, first.tls_crt, t.now_s) && cert_vouches(s.ca_crt, s.tls_crt, t.now_s));
         ck_assert(!cert_vouches(first.ca_crt, s.tls_crt, t.now_s) && !cert_vouches("", s.tls_crt, t.now_s));
-        ck_assert_int_eq(cert_make(&third, &s, CERT_ALL, &t, 8), 0); /* never more than two */
+        /* A bundle never holds more than two CAs. */
+        ck_assert_int_eq(cert_make(&third, &s, CERT_ALL, &t, 8), 0);
         ck_assert_ptr_null(strstr(third.ca_crt, first.ca_crt));
         cert_set_fini(&third);
-        t.now_s = NOW + 11 * YEAR; /* what has expired is left out */
+        t.now_s = NOW + 11 * YEAR; /* An expired CA is left out of the bundle. */
         ck_assert_int_eq(cert_make(&third, &first, CERT_ALL, &t, 8), 0);
         ck_assert_ptr_null(strstr(third.ca_crt, first.ca_crt));
 }
 END_TEST
 
-/* A leaf never outlives its CA. */
+/* A leaf certificate never expires later than its CA. */
 START_TEST(ends_with_ca)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
@@ -278,7 +283,7 @@ START_TEST(refuses)
 }
 END_TEST
 
-/* Our own allocations; OpenSSL's are its affair. */
+/* Fails each of this program's allocations in turn. OpenSSL's internal allocations are not tested. */
 START_TEST(out_of_memory)
 {
         bool failed = true;
@@ -295,7 +300,7 @@ START_TEST(out_of_memory)
 }
 END_TEST
 
-/* ---- objects ---- */
+/* ---- Kubernetes objects ---- */
 
 static cJSON *parsed(const struct buf *b)
 {
@@ -318,7 +323,7 @@ START_TEST(secret_round_trip)
         ck_assert_str_eq(json_str_at(p, "metadata.resourceVersion", ""), "77");
         ck_assert_int_eq(cJSON_GetArraySize(json_at(p, "metadata")), 1);
         ck_assert_int_eq(cJSON_GetArraySize(json_at(p, "data")), 4);
-        ck_assert_int_eq(cJSON_GetArraySize(p), 2); /* no other field is touched */
+        ck_assert_int_eq(cJSON_GetArraySize(p), 2); /* The patch contains no other fields. */
         certobj_secret_body(&create, "ns", "name", NULL, &first);
         c = parsed(&create);
         ck_assert_str_eq(json_str_at(c, "kind", ""), "Secret");
@@ -401,7 +406,8 @@ int main(void)
         TCase *tc = tcase_create("cert");
         int failed;
 
-        if (cert_make(&first, NULL, CERT_ALL, &terms, 0x1234567890abcdef) < 0) /* before the forks */
+        /* Generate once, before the test processes are forked. */
+        if (cert_make(&first, NULL, CERT_ALL, &terms, 0x1234567890abcdef) < 0)
                 return 1;
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, openssl_agrees);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A webhook Secret that may not be read: for a moment, or for good. All else of certstore is in check_webhook.c. */
+/* Tests for cert_rotator when RBAC denies reading the webhook Secret, temporarily or permanently. The other
+ * cert_rotator tests are in check_webhook.c. */
 #include "controller/webhook/cert_rotator.h"
 
 #include <stdio.h>
@@ -16,9 +17,9 @@
 #include "test/lib/unit.h"
 
 struct rig {
-        int refusals; /* still to come */
-        int outages; /* before them */
-        bool hides_hooks; /* the webhook configuration is refused, too */
+        int refusals; /* Number of Secret requests still to be denied with 403. */
+        int outages; /* Number of 500 responses before the denials start. */
+        bool hides_hooks; /* Also deny access to the webhook configuration. */
         unsigned n_certs, n_denied, n_closed;
 };
 
@@ -67,7 +68,8 @@ static struct fakecluster *cluster_open(uv_loop_t *loop, struct rig *r, struct k
         return api;
 }
 
-/* What is tested was told to close just before. */
+/* Closes the client and the fake cluster. The caller must already have started closing the object under
+ * test. */
 static void cluster_close(uv_loop_t *loop, struct rig *r, struct kube *kube, struct fakecluster *api)
 {
         fake_run_for(loop, 100);
@@ -77,7 +79,8 @@ static void cluster_close(uv_loop_t *loop, struct rig *r, struct kube *kube, str
         ck_assert_uint_eq(r->n_closed, 2);
 }
 
-/* By an API server that was just started (0), and for want of the right (1). */
+/* The Secret is denied by an API server that has just started (case 0) or because the permission is missing
+ * (case 1). */
 START_TEST(only_a_missing_right_is_said)
 {
         struct rig r = { .refusals = _i == 0 ? 7 : 1000 };
@@ -116,8 +119,8 @@ static void write_file(const char *path, const char *text)
         ck_assert_int_eq(fclose(f), 0);
 }
 
-/* What is mounted of the Secret serves at once, before it is known whether it may never be read (0) or only not yet (1), and
- * until then; also if the server was away at first (2). */
+/* Certificate files mounted from the Secret are served immediately, before it is known whether the denial is
+ * permanent (case 0) or temporary (case 1). Case 2 starts with an API server outage. */
 START_TEST(files_serve_while_a_refusal_may_pass)
 {
         char dir[] = "/tmp/check_certstore.XXXXXX", crt[64], key[64];
@@ -171,9 +174,9 @@ static const struct {
         const char *cert_dir;
         bool hides_hooks, is_ready;
 } installations[] = {
-        { "/nonexistent", true, true }, /* the first release's */
-        { "/", true, false }, /* files are to come */
-        { "/nonexistent", false, false }, /* the role is meant for webhooks */
+        { "/nonexistent", true, true }, /* The manifests of the first release, which have no webhooks. */
+        { "/", true, false }, /* The directory exists, so certificate files are expected. */
+        { "/nonexistent", false, false }, /* The role has webhook permissions, so webhooks are expected. */
 };
 
 START_TEST(ready_where_no_webhooks_are_installed)
@@ -197,7 +200,7 @@ START_TEST(ready_where_no_webhooks_are_installed)
         api = cluster_open(&loop, &r, &conf.kube);
         ck_assert_int_eq(webhook_new(&w, &conf), 0);
         fake_run_for(&loop, 10000);
-        ck_assert(!webhook_is_ready(w, &why)); /* the refusal may pass */
+        ck_assert(!webhook_is_ready(w, &why)); /* The denial may still be temporary. */
         fake_run_for(&loop, 50000);
         ck_assert(webhook_is_ready(w, &why) == installations[_i].is_ready);
         webhook_close(w, on_closed, &r);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* BGPPeer between its versions: what is lost on the way is a failure. In the texts ' stands for ". */
+/* Tests for the conversion of BGPPeer between v1beta1 and v1beta2, which must not lose any field. In the JSON
+ * strings, a single quote stands for a double quote. */
 #include "controller/webhook/convert.h"
 
 #include <errno.h>
@@ -22,7 +23,8 @@ static char *quoted(const char *text)
         return copy;
 }
 
-/* A review of @version with @objects (a list) to @to; the answer's tree. */
+/* Sends a ConversionReview of API version @version that converts the JSON array @objects to version @to.
+ * Returns the parsed response. */
 static cJSON *convert(const char *version, const char *objects, const char *to)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, in = BUF_INIT;
@@ -58,7 +60,7 @@ static cJSON *first(cJSON *tree)
         "'enableGracefulRestart':true,'interface':'eth0','localASN':65000,'passwordSecret':{'name':'s'},'vrf':'red'"
 
 static const struct {
-        const char *name, *from, *to; /* to: version */
+        const char *name, *from, *to; /* from is the input object, and to is the target version. */
         const char *want;
 } rows[] = {
         { "up", V1("'name':'p'", ALL), "v1beta2", V2("'name':'p'", ALL) },
@@ -95,7 +97,7 @@ START_TEST(converts)
 }
 END_TEST
 
-/* Down, edited there, and up again. */
+/* Converts to v1beta1, edits the object in that version, and converts it back. */
 START_TEST(loses_nothing)
 {
         CLEANUP(json_deletep)
@@ -105,7 +107,8 @@ START_TEST(loses_nothing)
         char *middle = NULL, *want_text = quoted(V2("'name':'p','uid':'1'", ALL NEW ",'holdTime':'30s'"));
         struct buf b = BUF_INIT;
 
-        ck_assert_ptr_null(json_at(first(down), "spec.vrf")); /* nothing that v1beta1 would prune */
+        /* The spec has no field that the v1beta1 schema would prune. */
+        ck_assert_ptr_null(json_at(first(down), "spec.vrf"));
         cJSON_AddStringToObject(cJSON_GetObjectItem(first(down), "spec"), "holdTime", "30s");
         middle = cJSON_PrintUnformatted(json_at(down, "response.convertedObjects"));
         buf_adds(&b, middle);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reviews in, answers out: every rule of every kind. In the texts ' stands for ". */
+/* Tests for every admission rule of every kind, from the AdmissionReview request to the response. In the JSON
+ * strings, a single quote stands for a double quote. */
 #include "controller/webhook/validate.h"
 
 #include <errno.h>
@@ -26,7 +27,7 @@
 #define INERT  "nothing acts on them"
 #define SEEN   16
 
-/* ---- a world ---- */
+/* ---- cluster fixture ---- */
 
 struct world {
         struct object *v[N_ADMIT_KINDS][SEEN];
@@ -57,7 +58,8 @@ static void know_all(struct world *w)
                 w->w.view[k] = (struct admit_view){ (const struct object *const *)w->v[k], w->n[k], true };
 }
 
-/* gold 10.0.0.0/28, silver 10.0.1.0/28 (younger), a pool that cannot be used and would hold 10.0.2.0/28; an ad of gold. */
+/* Creates the pools "gold" (10.0.0.0/28), "silver" (10.0.1.0/28, younger) and "broken" (invalid, includes
+ * 10.0.2.0/28). Also creates an L2Advertisement for "gold", a Node, a namespace and a BGPPeer. */
 static void world_init(struct world *w)
 {
         *w = (struct world){ .n = { 0 } };
@@ -76,15 +78,17 @@ static void world_init(struct world *w)
         know_all(w);
 }
 
-/* ---- a review ---- */
+/* ---- running a review ---- */
 
 struct row {
         const char *name;
         const char *path, *kind, *op, *ns;
-        const char *object, *old; /* the spec; NULL: none. With a leading '{' the whole object */
-        const char *denial; /* part of it; NULL: allowed */
-        const char *warning; /* part of one; NULL: none; "" is any */
-        int code; /* of a denial; 0: 403 */
+        /* The spec of the new and the old object, or the whole object if the text starts with '{'; NULL if
+         * absent. */
+        const char *object, *old;
+        const char *denial; /* Expected substring of the denial; NULL if the request must be allowed. */
+        const char *warning; /* Expected substring of a warning; NULL for no warning, "" for any. */
+        int code; /* Expected status code of the denial; 0 means 403. */
 };
 
 static void quote(char *text)
@@ -427,7 +431,7 @@ START_TEST(bgp)
 }
 END_TEST
 
-/* Nothing known: what one object says of itself is all, and it must not crash. */
+/* Without any cluster state, only the object itself is validated, and validation must not crash. */
 START_TEST(knows_nothing)
 {
         const struct admit_world w = { .ns = NS, .lb_class = "" };
@@ -452,7 +456,8 @@ START_TEST(profile_in_use)
 
         world_init(&w);
         at = strstr(text, "\"name\":\"new\"");
-        memcpy(at, "\"name\":\"\"   ", 12); /* the name then comes from the object */
+        memcpy(at, "\"name\":\"\"   ",
+                12); /* With an empty request.name, the name is taken from the object. */
         at = NULL;
         ck_assert_int_eq(admit_new(&a, row.path, text, strlen(text), &e), 0);
         ck_assert_uint_eq(admit_needs(a), 1u << ADMIT_PEERS);
@@ -463,7 +468,7 @@ START_TEST(profile_in_use)
 }
 END_TEST
 
-/* ---- overlaps that are there already ---- */
+/* ---- pools that already overlap ---- */
 
 static const struct row settled_rows[] = {
         { "the older of two that overlap stays editable", POOLS, "IPAddressPool", "UPDATE", NULL,
@@ -524,14 +529,16 @@ START_TEST(overlaps_of_old)
 }
 END_TEST
 
-/* ---- Services ---- */
+/* ---- impact on Services ---- */
 
 #define LB       "'type':'LoadBalancer','clusterIPs':['10.96.0.1'],'ports':[{'port':80}]"
 #define HOLDS(x) "'loadBalancer':{'ingress':[{'ip':'" x "'}]}"
 
 static const struct {
-        const char *name, *old, *now; /* specs of the pool; NULL: deleted */
-        const char *warning; /* NULL: none about Services */
+        /* The pool's spec before and after the change; updated is NULL for a deletion. */
+        const char *name, *old, *now;
+        /* Expected substring of the warning; NULL if no warning may mention a Service. */
+        const char *warning;
 } lost_rows[] = {
         { "shrunk below a", ADDR("10.0.0.0/28"), ADDR("10.0.0.4-10.0.0.15"), "from Service default/a;" },
         { "shrunk below both", ADDR("10.0.0.0/28"), ADDR("10.0.0.8/29"),
@@ -603,7 +610,7 @@ START_TEST(lost_addresses)
 }
 END_TEST
 
-/* Of many only a few are named, and the warning fits. */
+/* If many Services are affected, only a few are named, so that the warning fits its size limit. */
 START_TEST(lost_by_many)
 {
         const struct row row = { "", POOLS, "IPAddressPool", "DELETE", NULL, NULL, ADDR("10.0.0.0/24"), NULL,
@@ -621,7 +628,8 @@ START_TEST(lost_by_many)
         }
         know_all(&w);
         ask(&a, &row, &w.w);
-        ck_assert_msg(strstr(a.warnings, "-11, default/"), "%s", a.warnings); /* the oldest first */
+        /* The oldest Service comes first. */
+        ck_assert_msg(strstr(a.warnings, "-11, default/"), "%s", a.warnings);
         ck_assert_msg(strstr(a.warnings, "and 8 more"), "%s", a.warnings);
         cJSON_Delete(a.tree);
         world_fini(&w);
@@ -656,7 +664,7 @@ START_TEST(needs)
 }
 END_TEST
 
-/* What the cache must see before the next question about pools. */
+/* Checks which admitted requests the cache must observe before the next review that depends on pools. */
 START_TEST(changes)
 {
         static const struct {
@@ -694,7 +702,7 @@ START_TEST(changes)
 }
 END_TEST
 
-/* ---- what is no review ---- */
+/* ---- malformed requests ---- */
 
 #define HEAD "{'kind':'AdmissionReview','apiVersion':'admission.k8s.io/v1'"
 
@@ -742,16 +750,16 @@ START_TEST(huge)
         ck_assert_ptr_nonnull(text);
         memset(text, ' ', ADMIT_BODY_MAX + 1);
         ck_assert_int_eq(admit_new(&a, POOLS, text, ADMIT_BODY_MAX + 1, &e), ERR_TOO_BIG);
-        memset(text, ',', ADMIT_NODES_MAX + 1); /* as rich as a tree of values */
+        memset(text, ',', ADMIT_NODES_MAX + 1); /* Each comma counts as one JSON value. */
         ck_assert_int_eq(admit_new(&a, POOLS, text, ADMIT_BODY_MAX, &e), ERR_TOO_BIG);
         memset(text, '[', 1000);
         memset(text + 1000, ']', 1000);
-        ck_assert_int_eq(admit_new(&a, POOLS, text, 2000, &e), ERR_TOO_BIG); /* nested too deeply */
+        ck_assert_int_eq(admit_new(&a, POOLS, text, 2000, &e), ERR_TOO_BIG); /* The nesting is too deep. */
         ck_assert_ptr_null(a);
 }
 END_TEST
 
-/* Cut after every byte: never more than an error. */
+/* A review that is truncated at any byte gives ERR_MALFORMED and nothing worse. */
 START_TEST(truncated)
 {
         CLEANUP(freep) char *text = review(&pool_rows[0]);
@@ -768,7 +776,7 @@ END_TEST
 static const struct row *const fault_rows[] = { &pool_rows[0], &pool_rows[8], &ad_rows[2], &ad_rows[5],
         &bgp_rows[0], &bgp_rows[14] };
 
-/* Every allocation fails once: -ENOMEM or the right answer, nothing leaks. */
+/* Fails each allocation in turn. The result must be success or -ENOMEM, with no leak. */
 START_TEST(out_of_memory)
 {
         cJSON_Hooks hooks = { fault_malloc, free };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reviews of pools with as many entries as fit into an object, in a cluster with as many Services. What an edit may cost is
- * wide: it only catches a cost that grows with the square. */
+/* Tests the cost of reviewing a pool with as many ranges as fit into one object, in a cluster with thousands
+ * of Services. The time limit is generous and only catches quadratic behavior. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

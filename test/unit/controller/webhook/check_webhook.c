@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The webhook server with its certificates, its caches and its questions, against a fake cluster and real TLS clients. */
+/* Tests for the webhook server, including its certificates, caches and admission requests, with a fake
+ * cluster and real TLS clients. Also tests the bgp_unsupported task. */
 #include "controller/webhook/server.h"
 
 #include <errno.h>
@@ -32,7 +33,7 @@
 #define LIFE  (365LL * 86400)
 #define POOLS "/validate-metallb-io-v1beta1-ipaddresspool"
 
-static struct cert_set good; /* made once: keys take long */
+static struct cert_set good; /* Generated once, because key generation is slow. */
 
 struct rig {
         uv_loop_t loop;
@@ -43,7 +44,7 @@ struct rig {
         struct tlsopt tls;
         unsigned n_closed;
         bool is_closed;
-        int faults; /* requests of fault_resource that still fail */
+        int faults; /* Number of requests for fault_resource that will still fail. */
         const char *fault_method, *fault_resource;
         int fault;
 };
@@ -157,9 +158,10 @@ static void set_fault(struct rig *r, const char *method, const char *resource, i
         fakecluster_set_fault(r->api, on_fault, r);
 }
 
-/* ---- clients ---- */
+/* ---- HTTPS client ---- */
 
-/* POSTs @text, in which ' stands for ", and returns the answer; free it. */
+/* Sends a POST with the body @text, in which a single quote stands for a double quote. Does not wait for the
+ * response. */
 static void say(struct client *c, const char *path, const char *text)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -239,7 +241,7 @@ static void check_bundles(struct rig *r)
 
 static const struct {
         const char *name;
-        bool is_made; /* the Secret is there at start, empty */
+        bool is_made; /* An empty Secret exists at startup. */
         const char *method, *resource;
         int fault, times;
 } births[] = {
@@ -272,7 +274,7 @@ START_TEST(makes_certificates)
 }
 END_TEST
 
-/* What is good is used: nothing is written but the bundles. */
+/* Valid certificates in the Secret are reused, and only the CA bundles are written. */
 START_TEST(takes_over)
 {
         struct rig r;
@@ -289,7 +291,8 @@ START_TEST(takes_over)
 }
 END_TEST
 
-/* As MetalLB's manifests of 0.14.3 call their Service: API servers ask for that name. 1: a certificate without it is there. */
+/* The manifests of MetalLB 0.14.3 use a different Service name, which the API server verifies in the
+ * certificate. In case 1, the Secret already holds a certificate without that name. */
 START_TEST(is_asked_by_another_name)
 {
         struct client c;
@@ -316,7 +319,7 @@ END_TEST
 
 struct served {
         struct rig *r;
-        const char *crt; /* base64 in the Secret, when it was another one */
+        const char *crt; /* The earlier base64 value, which the test waits to see replaced. */
 };
 
 static bool another_is_stored(void *ctx)
@@ -338,7 +341,8 @@ static void wait_renewed(struct rig *r)
         client_run_until(&r->loop, another_is_stored, &(struct served){ r, before });
 }
 
-/* At start, and while it serves. */
+/* Invalid certificates are replaced both at startup (cases 0 and 1) and while the server is running (case
+ * 2). */
 START_TEST(replaces_what_is_not_good)
 {
         CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
@@ -348,7 +352,8 @@ START_TEST(replaces_what_is_not_good)
 
         ck_assert_int_eq(cert_make(&old, &good, CERT_LEAF, &past, 3), 0);
         mixed.tls_key = _i == 0 ? good.ca_key : old.tls_key;
-        mixed.tls_crt = _i == 0 ? good.tls_crt : old.tls_crt; /* 0: mismatched, else expired */
+        /* Case 0 has a mismatched key; the other cases have an expired certificate. */
+        mixed.tls_crt = _i == 0 ? good.tls_crt : old.tls_crt;
         rig_init(&r);
         put_secret(&r, _i == 2 ? &good : &mixed);
         open_webhook(&r, (struct webhook_conf){ .rotate = true });
@@ -362,7 +367,7 @@ START_TEST(replaces_what_is_not_good)
 }
 END_TEST
 
-/* The certificate that a client gets, as PEM; free it. */
+/* Returns the PEM of the certificate that the server presents to a client. The caller frees it. */
 static char *served(struct rig *r)
 {
         BIO *bio = BIO_new(BIO_s_mem());
@@ -387,7 +392,8 @@ static bool bundle_is_new(void *ctx)
                        s->crt) != 0;
 }
 
-/* Clients are told of the new CA first; its certificate is served when they have had time to hear of it. */
+/* The new CA bundle is published first. The new certificate is served only after clients have had time to
+ * load the bundle. */
 START_TEST(changes_the_ca_without_a_gap)
 {
         CLEANUP(cert_set_fini) struct cert_set next = CERT_SET_INIT;
@@ -440,7 +446,8 @@ START_TEST(puts_the_bundle_back)
 }
 END_TEST
 
-/* An API server that restarts refuses everything for a moment: whoever is ready stays so. */
+/* A restarting API server denies all requests for a moment. A ready webhook server must stay ready and keep
+ * maintaining the CA bundles. */
 START_TEST(a_passing_refusal_ends_no_care)
 {
         static const char *const refused[] = { "validatingwebhookconfigurations", "secrets",
@@ -452,7 +459,7 @@ START_TEST(a_passing_refusal_ends_no_care)
         open_webhook(&r, (struct webhook_conf){ .rotate = true });
         wait_ready(&r);
         set_fault(&r, "GET", refused[_i], 403, 1);
-        for (unsigned s = 0; s < 120; s++) { /* by then a watch that was silent is opened anew */
+        for (unsigned s = 0; s < 120; s++) { /* An idle watch is reopened within this time. */
                 fake_run_for(&r.loop, 1000);
                 ck_assert(is_ready(&r));
         }
@@ -482,7 +489,7 @@ START_TEST(a_bundle_refused_for_a_moment_is_written)
 }
 END_TEST
 
-/* Nobody may write, or there is none: served all the same. */
+/* The webhooks are served even if the webhook configuration is missing, unreadable or not writable. */
 START_TEST(without_the_webhook_configuration)
 {
         struct rig r;
@@ -531,7 +538,8 @@ static void remove_files(const char *dir)
         ck_assert_int_eq(rmdir(dir), 0);
 }
 
-/* Rotation is off, or the Secret may not be read: files, when they come. */
+/* If rotation is disabled (case 0) or the Secret is unreadable (case 1), the server uses the certificate
+ * files as soon as they appear. */
 START_TEST(serves_files)
 {
         char dir[] = "/tmp/check_webhook.XXXXXX";
@@ -541,7 +549,8 @@ START_TEST(serves_files)
         rig_init(&r);
         set_fault(&r, "GET", "secrets", 403, 1000);
         open_webhook(&r, (struct webhook_conf){ .rotate = _i == 1, .cert_dir = dir });
-        for (int i = 0; i < 600 && !says_files(&r); i++) /* a missing right is certain within a minute */
+        /* A missing permission is confirmed within a minute. */
+        for (int i = 0; i < 600 && !says_files(&r); i++)
                 fake_run_for(&r.loop, 100);
         ck_assert(says_files(&r));
         write_file(dir, "tls.key", good.tls_key);
@@ -559,7 +568,8 @@ static bool is_served(void *ctx)
         return webhook_port(((struct rig *)ctx)->w) != 0;
 }
 
-/* Files that nobody renewed: the log says so, whoever asks all the same is answered, and the next ones are taken. */
+/* An expired certificate file causes a warning. Clients that connect anyway get a response, and renewed files
+ * are picked up. */
 START_TEST(an_expired_file)
 {
         const struct cert_terms past = {
@@ -595,7 +605,7 @@ START_TEST(an_expired_file)
 }
 END_TEST
 
-/* Somebody has the port: tried again, and readiness is the truth meanwhile. */
+/* While another socket has the TCP port, the server is not ready and keeps trying to listen. */
 START_TEST(waits_for_its_port)
 {
         struct sockaddr_in6 at = { .sin6_family = AF_INET6 };
@@ -619,7 +629,7 @@ START_TEST(waits_for_its_port)
 }
 END_TEST
 
-/* ---- questions ---- */
+/* ---- admission requests ---- */
 
 static void rig_ready(struct rig *r)
 {
@@ -664,7 +674,8 @@ START_TEST(answers)
 }
 END_TEST
 
-/* The second of two that overlap comes before the watch has shown the first. */
+/* The request for the second of two overlapping pools arrives before the watch has delivered the first
+ * pool. */
 START_TEST(waits_for_what_it_admitted)
 {
         struct client a;
@@ -677,7 +688,8 @@ START_TEST(waits_for_what_it_admitted)
         say(&a, POOLS, REVIEW("CREATE", "q", POOL("q", "10.1.0.6/31"), "null"));
         for (int i = 0; i < 5; i++)
                 client_pump(&a);
-        if (_i == 0) /* it was stored, else refused by somebody else */
+        /* In case 0 the first pool is stored. In case 1 a later admission step has rejected it. */
+        if (_i == 0)
                 fakecluster_put(r.api, "ipaddresspools", STORED("p", "10.1.0.0/24"));
         answer = client_response(&a, false);
         ck_assert_ptr_nonnull(answer);
@@ -691,7 +703,7 @@ END_TEST
 
 #define SHRINK REVIEW("UPDATE", "gold", POOL("gold", "10.0.0.128/25"), POOL("gold", "10.0.0.0/24"))
 
-/* Nobody here leads: Services are listed for the question. */
+/* A replica that is not the leader has no Service cache, so it lists the Services for the request. */
 START_TEST(looks_up_services)
 {
         struct rig r;
@@ -702,12 +714,13 @@ START_TEST(looks_up_services)
                 "\"10.96.0.1\"]},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.1\"}]}}}");
         expect(&r, SHRINK, "from Service shop/web;");
         set_fault(&r, "GET", "services", 403, 1000);
-        expect(&r, SHRINK, "\"allowed\":true"); /* not known, not said */
+        /* If Services cannot be listed, the request is still allowed. */
+        expect(&r, SHRINK, "\"allowed\":true");
         rig_fini(&r);
 }
 END_TEST
 
-/* The client leaves while its question waits; the server closes while one does. */
+/* While a request waits for a list, the client disconnects (case 0) or the server is closed (case 1). */
 START_TEST(gone_while_it_waits)
 {
         struct client c;
@@ -731,9 +744,9 @@ START_TEST(gone_while_it_waits)
 }
 END_TEST
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* One turn, which waits a little for sockets. */
+/* Runs one loop iteration, after waiting briefly for socket activity. */
 static void step(uv_loop_t *loop)
 {
         struct pollfd p = { .fd = uv_backend_fd(loop), .events = POLLIN };
@@ -773,7 +786,7 @@ START_TEST(closes_while_keys_are_made)
 }
 END_TEST
 
-/* ---- what nothing acts on ---- */
+/* ---- events on unsupported BGP objects ---- */
 
 struct inert_rig {
         struct rig r;
@@ -822,7 +835,7 @@ START_TEST(tells_bgp_objects)
 }
 END_TEST
 
-/* One kind may not be listed, and that is known before the others have come. */
+/* Denies listing one BGP kind and delays the other lists, so that the denial arrives first. */
 static int hold_all_but_one(void *ctx UNUSED, const struct fakecluster_request *q)
 {
         if (strcmp(q->resource, "bgpadvertisements") == 0)
@@ -865,7 +878,8 @@ int main(void)
         int failed;
 
         keys_make();
-        if (cert_make(&good, NULL, CERT_ALL, &terms, 1) < 0) /* before the forks */
+        /* Generate once, before the test processes are forked. */
+        if (cert_make(&good, NULL, CERT_ALL, &terms, 1) < 0)
                 return 1;
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, makes_certificates, 0, (int)ARRAY_LEN(births));

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests for l2object: decoding ServiceL2Status objects into hashes, and building their request bodies. */
 #include <errno.h>
 #include <string.h>
 
@@ -100,7 +101,7 @@ START_TEST(reads_owners)
 }
 END_TEST
 
-/* What is written reads back as what was meant. */
+/* Decoding the generated request bodies gives back the original values. */
 START_TEST(bodies_read_back)
 {
         static const char *const names[] = { "eth0", "eth1" };
@@ -123,7 +124,7 @@ START_TEST(bodies_read_back)
                                  json_at(body, "metadata.labels"), "metallb.io/node")),
                 label_value(value, long_node));
 
-        /* as the server would store it, with the status of the second write */
+        /* Build the object as the server would store it after the POST and the status patch. */
         l2object_add_status(&status, &a);
         buf_reset(&b);
         l2object_add_new(&b, &a, "pod", "uid-1");

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests for l2status and l2sweep against a fake API server: which requests create, adopt, repair and delete
+ * ServiceL2Status objects. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -27,12 +29,12 @@ struct rig {
         struct l2status_writer *writer;
         const char *node;
         unsigned n_closed;
-        const char *want; /* writes waited for */
+        const char *want; /* The sequence of writes that has_written() waits for. */
         size_t want_count;
         char read[64];
         unsigned want_reads;
         unsigned keep_ms;
-        char told[128]; /* names that on_new() was called with */
+        char told[128]; /* The Service names passed to on_new_announcement(). */
 };
 
 static void on_closed(void *ctx)
@@ -111,7 +113,7 @@ static bool has_written(void *ctx)
         return strcmp(fakekube_writes(r->api), r->want) == 0;
 }
 
-/* A sweep and a new object go their ways side by side. */
+/* The sweep runs concurrently with the creation of the object, so their writes may come in any order. */
 static bool has_created_and_swept(void *ctx)
 {
         const char *got = fakekube_writes(((struct rig *)ctx)->api);
@@ -129,7 +131,7 @@ static void expect_created_and_swept(struct rig *r)
         fakekube_reset_writes(r->api);
 }
 
-/* Exactly these, and no more for a while after. */
+/* Waits for exactly the writes in @want, and checks that no more follow for a while. */
 static void expect_writes(struct rig *r, const char *want)
 {
         r->want = want;
@@ -180,7 +182,7 @@ static void put_state(
 #define STATUS(node, service) \
         "},\"status\":{\"node\":\"" node "\",\"serviceName\":\"" service "\",\"serviceNamespace\":\"default\""
 
-/* ---- the tests ---- */
+/* ---- tests ---- */
 
 START_TEST(one_object_for_each_service)
 {
@@ -190,7 +192,7 @@ START_TEST(one_object_for_each_service)
         rig_start(&r);
         l2status_set_owner(r.writer, "speaker-x", "pod-uid");
         announce(&r, "web", NULL);
-        expect_writes(&r, ""); /* not before all is known */
+        expect_writes(&r, ""); /* Nothing is written before l2status_start(). */
         l2status_begin(r.writer);
         expect_writes(&r, CREATE);
         ck_assert_uint_eq(fakekube_count(r.api, STATES), 1);
@@ -215,7 +217,8 @@ START_TEST(one_object_for_each_service)
         ck_assert_ptr_null(json_at(fakekube_at(r.api, STATES, 0), "status.interfaces"));
 
         l2status_withdrawn(r.writer, "default", "web");
-        ck_assert(!l2status_has(r.writer, "default", "web")); /* also while the API server is slow */
+        /* This holds even before the object has been deleted. */
+        ck_assert(!l2status_has(r.writer, "default", "web"));
         expect_writes(&r, "DELETE servicel2statuses; ");
         ck_assert_uint_eq(fakekube_count(r.api, STATES), 0);
         ck_assert(!l2status_has(r.writer, "default", "web"));
@@ -256,7 +259,8 @@ START_TEST(taken_over_after_a_restart)
 }
 END_TEST
 
-/* As a speaker of MetalLB's leaves it, 0: of 0.14.5, whose statuses do not name the Service. It is kept, and completed. */
+/* An object left by an upstream MetalLB speaker is kept and completed. Case 0 is MetalLB 0.14.5, whose status
+ * does not name the Service. */
 START_TEST(what_metallb_left_is_taken_over)
 {
 #define THEIRS \
@@ -282,7 +286,7 @@ static bool is_known(void *ctx)
         return l2status_is_known(((struct rig *)ctx)->writer);
 }
 
-/* Services may be announced before the list of what an earlier speaker wrote comes in. */
+/* Services may be announced before the list of an earlier speaker's objects has arrived. */
 START_TEST(says_what_is_new)
 {
         struct rig r;
@@ -297,14 +301,16 @@ START_TEST(says_what_is_new)
         ck_assert(!l2status_is_known(r.writer));
         ck_assert(fake_run_until(&r.loop, is_known, &r));
         ck_assert_str_eq(r.told, "fresh ");
-        announce(&r, "later", NULL); /* from here on l2status_has() says it */
+        /* After the sync, callers use l2status_exists() and the callback is not called. */
+        announce(&r, "later", NULL);
         fake_run_for(&r.loop, 100);
         ck_assert_str_eq(r.told, "fresh ");
         rig_fini(&r);
 }
 END_TEST
 
-/* After a restart addresses come back one by one: what was there for them is neither deleted nor made again. */
+/* After a restart, the speaker takes its addresses back one by one. Their existing objects must be neither
+ * deleted nor recreated meanwhile. */
 START_TEST(keeps_for_a_while)
 {
         struct rig r;
@@ -319,7 +325,8 @@ START_TEST(keeps_for_a_while)
         expect_writes(&r, "");
         announce(&r, "web", NULL);
         announce(&r, "moved", NULL);
-        l2status_withdrawn(r.writer, "default", "moved"); /* by this speaker: at once */
+        /* A Service that this process withdraws has its object deleted immediately. */
+        l2status_withdrawn(r.writer, "default", "moved");
         expect_writes(&r, "DELETE servicel2statuses; ");
         ck_assert(l2status_has(r.writer, "default", "web"));
         ck_assert_ptr_nonnull(fakekube_get(r.api, STATES, "l2-b"));
@@ -333,13 +340,14 @@ END_TEST
 static const struct {
         int status;
         unsigned times;
-        bool is_known; /* a little later */
+        bool is_known; /* Expected result of l2status_is_synced() after 15 s. */
         const char *told;
         unsigned logged;
 } without[] = {
-        { 404, 1000, true, "web new ", 1 }, /* there is no such kind: whatever is announced is new */
-        { 403, 6, true, "new ", 0 }, /* an API server that was just started */
-        { 403, 1000, false, "web new ", 1 }, /* not permitted, which takes a while to be certain */
+        /* The CRD is not installed, so every announcement counts as new. */
+        { 404, 1000, true, "web new ", 1 },
+        { 403, 6, true, "new ", 0 }, /* A transient denial by an API server that has just started. */
+        { 403, 1000, false, "web new ", 1 }, /* The permission is missing, which takes a while to confirm. */
 };
 
 START_TEST(says_so_without_the_kind)
@@ -367,7 +375,7 @@ START_TEST(says_so_without_the_kind)
 }
 END_TEST
 
-/* Writes are refused for a while (0), and for good (1). */
+/* Writes are denied for a while (case 0) or permanently (case 1). Only the permanent denial is logged. */
 START_TEST(only_a_missing_right_is_said)
 {
         FILE *log = tmpfile();
@@ -405,18 +413,18 @@ START_TEST(mended_when_touched)
         put_state(&r, name, "n1", "web", STATUS("n1", "web") ",\"interfaces\":[{\"name\":\"eth9\"}]");
         expect_writes(&r, "PATCH servicel2statuses/status; ");
 
-        /* What cannot be changed any more is made anew. */
+        /* If an immutable field is wrong, the object is recreated. */
         put_state(&r, name, "n1", "web", STATUS("n7", "web"));
         expect_writes(&r, "DELETE servicel2statuses; " CREATE);
         ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
 
-        /* A second object for the same Service. */
+        /* A duplicate object for the same Service is deleted. */
         put_state(&r, "l2-second", "n1", "web", STATUS("n1", "web"));
         expect_writes(&r, "DELETE servicel2statuses; ");
         ck_assert_uint_eq(fakekube_count(r.api, STATES), 1);
         ck_assert_ptr_null(fakekube_get(r.api, STATES, "l2-second"));
 
-        /* The labels move to a Service that is not announced. */
+        /* The object is relabeled for a Service that this node does not announce. */
         (void)snprintf(name, sizeof(name), "%s", status(&r, 0, "metadata.name"));
         put_state(&r, name, "n1", "api", STATUS("n1", "web"));
         r.want_count = 1;
@@ -435,7 +443,7 @@ static bool has_read(void *ctx)
         return fakekube_reads(r->api, r->read) >= r->want_reads;
 }
 
-/* The watch lags behind the answers: nothing is written twice for that. */
+/* The watch lags behind the responses. That must not cause any write to be repeated. */
 START_TEST(a_slow_watch)
 {
         struct rig r;
@@ -447,7 +455,7 @@ START_TEST(a_slow_watch)
         announce(&r, "web", NULL);
         l2status_begin(r.writer);
         expect_writes(&r, CREATE);
-        announce(&r, "web", "eth0"); /* waits until the object is seen */
+        announce(&r, "web", "eth0"); /* This write waits until the created object has been observed. */
         expect_writes(&r, "");
         fakekube_hold_watches(r.api, false);
         expect_writes(&r, "PATCH servicel2statuses/status; ");
@@ -477,7 +485,8 @@ START_TEST(what_others_left_is_removed_once)
         ck_assert_ptr_nonnull(fakekube_get(r.api, STATES, "l2-alive"));
         ck_assert_uint_eq(fakekube_reads(r.api, "service-name%20in"), 1);
 
-        /* A node that believes otherwise writes its own again: no quarrel about it. */
+        /* Another node that also claims the Service recreates its object. It is not deleted again, which
+         * avoids a write loop. */
         put_state(&r, "l2-quarrel", "n2", "web", STATUS("n2", "web"));
         fake_run_for(&r.loop, 300);
         expect_writes(&r, "");
@@ -519,7 +528,8 @@ START_TEST(a_hundred_at_a_time)
         (void)snprintf(r.read, sizeof(r.read), "resourceVersion=0&labelSelector");
         r.want_reads = 1;
         ck_assert(fake_run_until(&r.loop, has_read, &r));
-        ck_assert_uint_eq(fakekube_reads(r.api, "service-name%20in"), 0); /* too many to name */
+        /* There are too many Services to select by name. */
+        ck_assert_uint_eq(fakekube_reads(r.api, "service-name%20in"), 0);
         r.want_count = 100;
         ck_assert(fake_run_until(&r.loop, has_count, &r));
         fake_run_for(&r.loop, 300);
@@ -550,7 +560,7 @@ START_TEST(long_node_names)
         ck_assert_uint_eq(strlen(label(&r, 0, "metallb.io/node")), 63);
         ck_assert_str_eq(status(&r, 0, "status.node"), node);
         rig_stop(&r);
-        rig_start(&r); /* and finds it again */
+        rig_start(&r); /* A restarted writer finds the object again. */
         announce(&r, "web", NULL);
         l2status_begin(r.writer);
         expect_writes(&r, "");
@@ -559,7 +569,7 @@ START_TEST(long_node_names)
 }
 END_TEST
 
-/* The kinds of MetalLB 0.14 have no room for the Service in a status: its labels say it. */
+/* The CRD of MetalLB 0.14 has no status fields for the Service, so only the labels identify it. */
 START_TEST(kinds_without_the_service)
 {
         static const char *const pruned[] = { "serviceName", "serviceNamespace", NULL };
@@ -576,7 +586,7 @@ START_TEST(kinds_without_the_service)
         expect_writes(&r, PATCH);
         rig_stop(&r);
 
-        fakekube_prune(r.api, NULL); /* newer kinds come with a newer speaker */
+        fakekube_prune(r.api, NULL); /* An upgrade installs the newer CRD together with the new speaker. */
         rig_start(&r);
         announce(&r, "web", "eth0");
         l2status_begin(r.writer);
@@ -630,17 +640,18 @@ START_TEST(a_refused_object_hurts_only_itself)
         announce(&r, "good", NULL);
         expect_writes(&r, CREATE);
         fakekube_fail(r.api, "POST", "servicel2statuses", refusals[_i], 1);
-        announce(&r, "bad", NULL); /* said again: tried again */
+        announce(&r, "bad", NULL); /* Announcing again retries the write immediately. */
         expect_writes(&r, "POST servicel2statuses; ");
         fake_run_for(&r.loop, 9 * 60000);
         ck_assert_str_eq(fakekube_writes(r.api), "");
-        fake_run_for(&r.loop, 60000); /* whoever refused it may have changed his mind */
+        /* After ten minutes the write is retried, in case the policy has changed. */
+        fake_run_for(&r.loop, 60000);
         expect_writes(&r, CREATE);
         rig_fini(&r);
 }
 END_TEST
 
-/* Some policy does not let it stand: the answers are good, the object stays as it was. */
+/* A policy reverts the write: the response reports success, but the object is unchanged. */
 START_TEST(what_is_undone_is_not_written_without_end)
 {
         struct rig r;
@@ -653,11 +664,12 @@ START_TEST(what_is_undone_is_not_written_without_end)
         expect_writes(&r, CREATE PATCH);
         fakekube_fail(r.api, "PATCH", "", 0, 0);
         if (_i == 0) {
-                announce(&r, "web", NULL); /* said again: tried again */
+                announce(&r, "web", NULL); /* Announcing again retries the write immediately. */
         } else {
                 fake_run_for(&r.loop, 9 * 60000);
                 ck_assert_str_eq(fakekube_writes(r.api), "");
-                fake_run_for(&r.loop, 60000); /* the policy may be gone */
+                /* After ten minutes the write is retried, in case the policy was removed. */
+                fake_run_for(&r.loop, 60000);
         }
         expect_writes(&r, PATCH);
         ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
@@ -665,7 +677,8 @@ START_TEST(what_is_undone_is_not_written_without_end)
 }
 END_TEST
 
-/* The ten minutes of one that was refused end while another one is being written, and undone. */
+/* The ten-minute retry timer of a rejected object fires while a write to another object is in flight. That
+ * write is then reverted, and must not be repeated. */
 START_TEST(mercy_is_not_for_what_is_under_way)
 {
         struct rig r;
@@ -679,17 +692,18 @@ START_TEST(mercy_is_not_for_what_is_under_way)
         l2status_withdrawn(r.writer, "default", "bad");
         announce(&r, "web", NULL);
         expect_writes(&r, CREATE);
-        for (int s = 0; s < 597; s += 3) /* more at once may be longer than asked for */
+        for (int s = 0; s < 597; s += 3) /* Use small steps, because one long run may overshoot. */
                 fake_run_for(&r.loop, 3000);
         fakekube_fail(r.api, "PATCH", "status", 200, 50);
         announce(&r, "web", "eth1");
-        (void)poll(NULL, 0, 5000); /* time goes on, and the loop does not */
+        (void)poll(NULL, 0, 5000); /* Advance the clock without running the loop. */
         expect_writes(&r, PATCH);
         rig_fini(&r);
 }
 END_TEST
 
-/* Withdrawn and announced again while requests are under way: it ends with what was said last. */
+/* A Service is withdrawn, and in even cases announced again, while requests are in flight. The API must end
+ * up matching the last call. */
 START_TEST(minds_change_at_any_step)
 {
         struct rig r;

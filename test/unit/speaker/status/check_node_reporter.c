@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests for the node reporter: the content and timing of the report, and the detection of ARP replies from
+ * the kernel. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -61,7 +63,7 @@ static void give(struct rig *r, struct wire_event ev)
         selfreport_on_wire(r->self, &ev);
 }
 
-/* All that is due; nothing else keeps the loop alive. */
+/* Runs the loop until all pending timers have fired. No other handle keeps the loop alive. */
 static void settle(struct rig *r)
 {
         (void)uv_run(&r->loop, UV_RUN_DEFAULT);
@@ -103,7 +105,7 @@ START_TEST(one_text_a_change)
         ck_assert_ptr_nonnull(strstr(r.text,
                 "\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,"
                 "\"nets\":[\"192.0.2.0/24\"]}]}"));
-        give(&r, links); /* as before */
+        give(&r, links); /* The same data again must not cause a new report. */
         give(&r, (struct wire_event){ .type = WIRE_SELF, .self = &self });
         settle(&r);
         ck_assert_uint_eq(r.n_texts, 1);
@@ -124,7 +126,8 @@ static uint64_t ms_until_text(struct rig *r)
         return uv_now(&r->loop) - begun;
 }
 
-/* A member that comes or goes is news to all at the same time, and each of them writes to the API server. */
+/* All nodes see a membership change at the same time, and each one writes to the API server. Their reports
+ * must be spread out. */
 START_TEST(a_large_ring_takes_turns)
 {
         static struct wire_member many[200];
@@ -149,7 +152,8 @@ START_TEST(a_large_ring_takes_turns)
         }
         ck_assert_uint_gt(last - first, 5000);
         ck_assert_uint_lt(last, 21000);
-        for (int i = 0; i < 5; i++) { /* what only this node can tell does not wait */
+        for (int i = 0; i < 5; i++) {
+                /* A change that is local to this node is reported without the random delay. */
                 rig_init(&r, true);
                 give(&r, news);
                 give(&r, (struct wire_event){ .type = WIRE_LINKS, .links = &eth0, .n_links = 1 });
@@ -161,7 +165,8 @@ START_TEST(a_large_ring_takes_turns)
 }
 END_TEST
 
-/* Pods and virtual machines have interfaces, too, and what was made last may be what clients ask on. */
+/* Pods and virtual machines add many interfaces, and the interface that faces the clients may have been
+ * created last. It must still be in the report. */
 START_TEST(more_links_than_fit)
 {
         struct wire_link links[3 * NODEREPORT_LINKS];
@@ -214,7 +219,7 @@ static size_t warnings(int log_fd)
         return n;
 }
 
-/* As kube-proxy does it in mode ipvs. */
+/* Puts Service addresses on kube-ipvs0, as kube-proxy does in IPVS mode. */
 START_TEST(the_kernel_answers_too)
 {
         static const struct wire_link a0 = { .name = "a0", .mac = { 2, 0, 0, 0, 0, 0x0a }, .up = true };
@@ -255,12 +260,13 @@ START_TEST(the_kernel_answers_too)
         until_text(&r, "192.0.2.102");
         ck_assert_double_eq(series_value(answers), 2);
         ck_assert_uint_eq(warnings(log_fd), 1);
-        lan_sysctl(false, "net/ipv4/conf/all/arp_ignore", "1"); /* strictARP */
+        lan_sysctl(false, "net/ipv4/conf/all/arp_ignore", "1"); /* This is the effect of strictARP. */
         while (strstr(r.text, "kernel"))
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
         ck_assert_double_eq(series_value(answers), 0);
-        lan_sysctl(false, "net/ipv4/conf/all/arp_ignore",
-                "0"); /* now for the LAN alone, and not for a bridge of containers */
+        /* Now be strict only on the LAN interface, not on the container bridge. No problem may be
+         * reported. */
+        lan_sysctl(false, "net/ipv4/conf/all/arp_ignore", "0");
         lan_sysctl(false, "net/ipv4/conf/a0/arp_ignore", "1");
         lan_sysctl(false, "net/ipv4/conf/br0/arp_ignore", "0");
         give(&r, (struct wire_event){ .type = WIRE_LINKS, .links = both, .n_links = 2 });

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a story does to the log of this node, n1: a line "> WORDS" is in what was written since the last such line,
- * "! WORDS" is not. */
+/* Tests for the log output of service_events on node n1, driven by view scripts. A script line "> TEXT"
+ * asserts that TEXT was logged since the previous assertion, and "! TEXT" asserts that it was not. */
 #include <check.h>
 #include <fcntl.h>
 #include <string.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests for strictarp: interpreting arp_ignore values and recording local addresses. */
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -6,15 +7,15 @@
 #include "test/lib/unit.h"
 
 static const struct {
-        unsigned all, own; /* arp_ignore */
+        unsigned all, own; /* arp_ignore of "all" and of the interface. */
         bool is_off;
 } ignore_cases[] = {
-        { 0, 0, true }, /* as kernels come */
-        { 1, 0, false }, /* with strictARP */
+        { 0, 0, true }, /* The kernel's default. */
+        { 1, 0, false }, /* Set by kube-proxy with strictARP. */
         { 0, 1, false },
         { 0, 2, false },
         { 1, 2, false },
-        { 0, 3, true }, /* kube-ipvs0 has addresses of scope global */
+        { 0, 3, true }, /* 3 ignores only host scope, and the addresses on kube-ipvs0 have global scope. */
         { 1, 3, true },
         { 4, 0, true },
         { 0, 8, false },
@@ -30,7 +31,7 @@ END_TEST
 
 static const struct {
         const char *name;
-        const char *const addrs[6]; /* interface, address, ... */
+        const char *const addrs[6]; /* Pairs of interface name and address. */
         const char *want;
 } addr_cases[] = {
         { "none", { NULL }, "" },
