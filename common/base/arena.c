@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the arena as a first block embedded in struct arena, plus a linked list of further blocks. */
 #include "common/base/arena.h"
 
 #include <stdarg.h>
@@ -8,24 +9,25 @@
 
 #define ALIGN     _Alignof(max_align_t)
 #define BLOCK_MIN 512
-#define BLOCK_MAX 65536 /* of those made for growth; a larger request gets a block of its own size */
-#define TOTAL_MAX ((size_t)1 << 30) /* of one arena */
+#define BLOCK_MAX 65536 /* Size limit for growth. A larger request gets a block of its own size. */
+#define TOTAL_MAX ((size_t)1 << 30) /* Size limit of one arena, in bytes. */
 #define FAILED    UINT32_MAX
 
-/* What is handed out is counted as one run of bytes, whatever blocks it lies in: a place is its number in the run. */
+/* A block after the first. All allocations of an arena are numbered as one contiguous byte range, regardless
+ * of their block. An "offset" in this file is a position in that range. */
 struct block {
         struct block *next;
-        uint32_t from; /* the place of data[0] */
-        uint32_t total; /* of the arena, this block included */
+        uint32_t from; /* Offset of data[0]. */
+        uint32_t total; /* Size of the whole arena in bytes, including this block. */
         _Alignas(max_align_t) char data[];
 };
 
-/* Ten thousand of these are alive at once: 16 bytes on 64-bit machines. */
+/* Ten thousand arenas can exist at once, so this header is kept small: 16 bytes on 64-bit machines. */
 struct arena {
-        struct block *more; /* all blocks but the first; the newest is being filled */
-        uint32_t used; /* FAILED: an allocation did */
-        uint32_t end; /* of the block being filled */
-        _Alignas(max_align_t) char data[]; /* the first block */
+        struct block *more; /* All blocks except the first, newest first. Allocations go to the newest. */
+        uint32_t used; /* Offset of the next free byte, or USED_FAILED after a failed allocation. */
+        uint32_t end; /* Offset at which the current block ends. */
+        _Alignas(max_align_t) char data[]; /* The first block. */
 };
 
 struct arena *arena_new(size_t first)
@@ -72,7 +74,7 @@ static void *fail(struct arena *a)
         return NULL;
 }
 
-/* A block with room for @size bytes at the place @at. */
+/* Adds a block that has room for @size bytes at @offset. */
 static bool grow(struct arena *a, size_t at, size_t size)
 {
         size_t total = arena_size(a), from = at - at % ALIGN;
@@ -89,7 +91,8 @@ static bool grow(struct arena *a, size_t at, size_t size)
         return true;
 }
 
-/* @align is a power of two, and blocks start aligned for anything. */
+/* Allocates @size bytes. @align must be a power of two. Aligning the offset is enough, because every block
+ * starts at maximum alignment. */
 static void *take(struct arena *a, size_t size, size_t align)
 {
         size_t at = (a->used + align - 1) & -align;
@@ -104,7 +107,7 @@ static void *take(struct arena *a, size_t size, size_t align)
 
 void *arena_calloc(struct arena *a, size_t n, size_t size)
 {
-        size_t align = size & -size; /* the size of a type is a multiple of its alignment */
+        size_t align = size & -size; /* A type's size is a multiple of its alignment. */
         void *p;
 
         if (n == 0)
@@ -146,7 +149,8 @@ const char *arena_printf(struct arena *a, const char *fmt, ...)
         if (n >= 0)
                 p = take(a, (size_t)n + 1, 1);
         if (p)
-                (void)vsnprintf(p, (size_t)n + 1, fmt, again); /* measured just above */
+                /* Cannot truncate: the length was measured above. */
+                (void)vsnprintf(p, (size_t)n + 1, fmt, again);
         else
                 (void)fail(a);
         va_end(again);

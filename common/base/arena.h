@@ -1,29 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* arena - memory that is freed as a whole: one decoded object, one decision. Pure.
+/* arena - a bump allocator whose memory is freed all at once, for example for one decoded object or one
+ * decision. Pure: no I/O, clock or logging.
  *
- * Errors are sticky: after a failed allocation every call returns NULL (those that return a text: ""), and
- * arena_ok() is false, so that a decoder fills everything and tests once. */
+ * Errors are sticky. After a failed allocation arena_ok() is false and every allocation returns NULL
+ * (functions that return a string return ""). A decoder can therefore fill in all fields and check for
+ * failure once. */
 #include "common/base/base.h"
 
 struct arena;
 
-/* @first is the room of the first block in bytes; it is part of the same allocation, so an arena that never needs more
- * costs one malloc(). Further blocks grow with the arena, to 1 GiB in all. NULL: no memory. */
+/* Creates an arena whose first block holds @first_size bytes. The first block shares one allocation with the
+ * arena, so an arena that never outgrows that block costs one malloc(). Later blocks get larger as the arena
+ * grows, up to 1 GiB in total. Returns NULL if out of memory. */
 struct arena *arena_new(size_t first) MUST_CHECK;
-struct arena *arena_free(struct arena *a); /* NULL is fine; returns NULL */
+struct arena *arena_free(struct arena *a); /* Accepts NULL. Always returns NULL. */
 DEFINE_CLEANUP(struct arena, arena_free);
 
 bool arena_ok(const struct arena *a);
-size_t arena_size(const struct arena *a); /* bytes held, for limits and metrics */
-/* Bytes handed out: the @first with which the same calls would have needed one block. */
+size_t arena_size(const struct arena *a); /* Bytes taken from malloc(), for limits and metrics. */
+/* Returns the bytes allocated from the arena so far. With this value as @first_size, the same calls would fit
+ * into a single block. */
 size_t arena_used(const struct arena *a);
 
-/* Zeroed, and aligned for any type of @size bytes. n == 0: NULL, and no error. */
+/* Allocates a zeroed array of @n elements, aligned for any type of @size bytes. If @n is 0, returns NULL
+ * without marking the arena as failed. */
 void *arena_calloc(struct arena *a, size_t n, size_t size);
-const char *arena_dup(struct arena *a, const char *text); /* NULL stays NULL */
+const char *arena_dup(struct arena *a, const char *text); /* Returns NULL if @text is NULL. */
 const char *arena_dup_n(struct arena *a, const char *text, size_t len);
 const char *arena_printf(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
-/* The @n texts in the order of strcmp(), in an array of the arena's; the texts themselves are not copied.
- * n == 0: NULL, and no error. */
+/* Returns a new array in the arena with the @n strings in strcmp() order. Only the pointers are copied. If @n
+ * is 0, returns NULL without marking the arena as failed. */
 const char **arena_sort(struct arena *a, const char *const *texts, size_t n);

@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* backoff - how long to wait before the next try. Pure.
+/* backoff - exponential backoff between retries. Pure: no I/O, clock or logging.
  *
- * The pause doubles from @base_ms to @cap_ms, and each is drawn at random from its upper half ("equal jitter"), so
- * that many clients of one dead server do not come back in step, and none comes back at once. */
+ * The delay doubles from @base_ms up to @cap_ms. The actual delay is drawn at random from the upper half of
+ * that value ("equal jitter"). This keeps the clients of a failed server from retrying in lockstep, and keeps
+ * any client from retrying immediately. */
 #include "common/base/rng.h"
 
 struct backoff {
-        uint32_t base_ms; /* at least 1 */
-        uint32_t cap_ms; /* at least base_ms */
-        unsigned tries; /* failures in a row so far */
+        uint32_t base_ms; /* First delay; at least 1. */
+        uint32_t cap_ms; /* Longest delay; at least base_ms. */
+        unsigned tries; /* Number of consecutive failures so far. */
 };
 
-/* The pause before the next try, in ms: between half of min(base << tries, cap) and all of it. Counts one failure. */
+/* Counts one failure and returns the delay before the next attempt, in ms. The delay is between 50% and 100%
+ * of min(base_ms << tries, cap_ms). */
 uint64_t backoff_next(struct backoff *b, struct rng *rng);
-/* The same, but not before the server's Retry-After (seconds, 0: none; more than 300 s counts as 300 s). Up to
- * a tenth is added to a Retry-After, since many clients are told the same. */
+/* Like backoff_next(), but the delay is at least the server's Retry-After value (@retry_after_s; 0 if absent;
+ * capped at 300 s). Up to 10% of jitter is added to Retry-After, because the server sends the same value to
+ * many clients. */
 uint64_t backoff_next_after(struct backoff *b, struct rng *rng, unsigned retry_after_s);
 void backoff_reset(struct backoff *b);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* base - the few macros that every file shares: ownership, attributes, sizes.
- * Pure. Nothing here allocates or keeps state. */
+/* base - macros that every file uses: ownership helpers, compiler attributes and sizes. Pure: nothing here
+ * allocates memory or keeps state. */
 #include <assert.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -13,15 +13,16 @@
 #define NORETURN          __attribute__((noreturn))
 #define UNUSED            __attribute__((unused))
 #define ARRAY_LEN(a)      (sizeof(a) / sizeof((a)[0]))
-#ifndef MIN /* <sys/param.h>, which <uv.h> includes, has the same two */
-/* These two evaluate one argument twice: no calls in them. */
+#ifndef MIN /* <uv.h> includes <sys/param.h>, which also defines MIN and MAX. */
+/* MIN and MAX evaluate one argument twice, so do not pass function calls. */
 #define MIN(a, b) ((a) < (b) ? (a) : (b))
 #define MAX(a, b) ((a) > (b) ? (a) : (b))
 #endif
 
 #define container_of(p, T, m) ((T *)(void *)((char *)(p)-offsetof(T, m)))
 
-/* Moves a value out of an owner, so that the owner's cleanup does nothing. */
+/* Returns the pointer @p and sets @p to NULL. This transfers ownership: the CLEANUP handler of @p then does
+ * nothing. */
 #define TAKE(p) \
         __extension__({ \
                 __typeof__(p) *src_ = &(p), tmp_ = *src_; \
@@ -29,7 +30,7 @@
                 tmp_; \
         })
 
-/* Emits "void fnp(T **)" for CLEANUP(fnp), given "T *fn(T *)". */
+/* Given a destructor "T *fn(T *)", defines "void fnp(T **)" for use as CLEANUP(fnp). */
 #define DEFINE_CLEANUP(T, fn) \
         static inline UNUSED void fn##p(T **p) \
         { \
@@ -37,5 +38,5 @@
         } \
         struct require_semicolon
 
-/* For locals from malloc() and friends: CLEANUP(freep) char *text = NULL; */
+/* Cleanup handler for a local variable that must be passed to free(): CLEANUP(freep) char *text = NULL; */
 void freep(void *p);

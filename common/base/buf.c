@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the growable string buffer and its JSON and URL escaping. */
 #include "common/base/buf.h"
 
 #include <stdarg.h>
@@ -42,7 +43,7 @@ char *buf_take(struct buf *b)
         return p;
 }
 
-/* Makes room for @more bytes and a terminator. */
+/* Reserves space for @extra more bytes plus the terminating NUL. */
 static bool buf_room(struct buf *b, size_t more)
 {
         size_t need, cap;
@@ -99,7 +100,8 @@ void buf_addf(struct buf *b, const char *fmt, ...)
         va_copy(again, ap);
         n = vsnprintf(NULL, 0, fmt, ap);
         if (n >= 0 && buf_room(b, (size_t)n)) {
-                (void)vsnprintf(b->p + b->len, (size_t)n + 1, fmt, again); /* measured just above */
+                /* Cannot truncate: the length was measured above. */
+                (void)vsnprintf(b->p + b->len, (size_t)n + 1, fmt, again);
                 b->len += (size_t)n;
         } else {
                 b->bad = true;
@@ -147,7 +149,7 @@ void buf_add_json_n(struct buf *b, const char *text, size_t len)
                         buf_adds(b, "\\n");
                 else if (p[i] < 0x20 || p[i] == 0x7f)
                         buf_addf(b, "\\u%04x", p[i]);
-                else if (p[i] == 0xc2 && p[i + 1] < 0xa0) /* U+0080 to U+009F: control characters, too */
+                else if (p[i] == 0xc2 && p[i + 1] < 0xa0) /* U+0080 to U+009F are also control characters. */
                         buf_addf(b, "\\u%04x", p[i + 1]);
                 else
                         buf_add(b, p + i, n);

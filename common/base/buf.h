@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* buf - a growable text, for building paths, bodies and pages. Pure.
+/* buf - a growable string buffer for building paths, HTTP bodies and other output. Pure: no I/O, clock or
+ * logging.
  *
- * Errors are sticky: after a failed allocation or past @max every call does nothing and buf_ok() is
- * false, so that a builder writes everything and tests once. What was written before stays readable. */
+ * Errors are sticky. After an allocation fails or an append would exceed @max, buf_ok() is false and further
+ * appends do nothing. A caller can therefore append everything and check for failure once. The content
+ * written before the error stays readable. */
 #include "common/base/base.h"
 
 struct buf {
-        char *p; /* owned; NULL before the first append, else terminated */
-        size_t len; /* without the terminator */
+        char *p; /* Owned content; NULL before the first append, NUL-terminated afterwards. */
+        size_t len; /* Length in bytes, without the terminating NUL. */
         size_t cap;
-        size_t max; /* 0: no limit but memory */
+        size_t max; /* Maximum length in bytes; 0 means unlimited. */
         bool bad;
 };
 
@@ -19,11 +21,12 @@ struct buf {
                 0 \
         }
 
-void buf_fini(struct buf *b); /* idempotent; fits CLEANUP(buf_fini) */
-void buf_reset(struct buf *b); /* empties, keeps the memory, clears the error */
+void buf_fini(struct buf *b); /* Frees the content. Idempotent; usable as CLEANUP(buf_fini). */
+void buf_reset(struct buf *b); /* Empties the buffer and clears the error, but keeps the memory. */
 bool buf_ok(const struct buf *b);
-const char *buf_str(const struct buf *b); /* borrowed, "" when empty */
-/* The text, which the caller frees; the buffer is empty then. NULL if bad: the buffer keeps what it has. */
+const char *buf_str(const struct buf *b); /* Returns the content (borrowed), or "" if empty. */
+/* Returns the content and leaves the buffer empty. The caller must free the result. After an error, returns
+ * NULL and the buffer keeps its content. */
 char *buf_take(struct buf *b);
 
 void buf_add(struct buf *b, const void *bytes, size_t len);
@@ -31,12 +34,14 @@ void buf_adds(struct buf *b, const char *text);
 void buf_addc(struct buf *b, char c);
 void buf_addf(struct buf *b, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
-/* The text as a JSON string with its quotes (RFC 8259 section 7). Bytes that are no UTF-8 become U+FFFD. */
+/* Appends @text as a quoted JSON string (RFC 8259 section 7). Bytes that are not valid UTF-8 become
+ * U+FFFD. */
 void buf_add_json(struct buf *b, const char *text);
 void buf_add_json_n(struct buf *b, const char *text, size_t len);
-/* "a,b" as ["a","b"]. */
+/* Appends a comma-separated list as a JSON array of strings: "a,b" becomes ["a","b"]. */
 void buf_add_json_list(struct buf *b, const char *words);
-/* Percent-encodes all but unreserved characters (RFC 3986 section 2.3). */
+/* Appends @text, percent-encoding everything except unreserved characters (RFC 3986 section 2.3). */
 void buf_add_url(struct buf *b, const char *text);
-/* Length of the well-formed UTF-8 sequence that @p begins with (RFC 3629 section 4); 0: none. @left >= 1. */
+/* Returns the length of the well-formed UTF-8 sequence at @p (RFC 3629 section 4), or 0 if the sequence is
+ * invalid. @remaining is the number of readable bytes and must be at least 1. */
 size_t buf_utf8_len(const unsigned char *p, size_t left);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements error messages and the names of error codes. Also defines freep(), which base.h declares. */
 #include "common/base/err.h"
 
 #include <stdarg.h>
@@ -20,7 +21,7 @@ static const struct {
         { ERR_REJECTED, "rejected" },
         { ERR_BUSY, "server busy" },
         { ERR_STRANGER, "credentials not accepted" },
-        /* Those of libuv (include/uv/errno.h) that are no errno. */
+        /* libuv codes (include/uv/errno.h) that have no errno equivalent. */
         { -3001, "temporary failure in name resolution" },
         { -3003, "permanent failure in name resolution" },
         { -3007, "no address for this name" },
@@ -36,7 +37,8 @@ void freep(void *p)
         *owner = NULL;
 }
 
-/* Drops a character that was cut in the middle, so that JSON encoders keep the rest as it is. */
+/* Removes an incomplete UTF-8 sequence that truncation left at the end of @text, so that JSON encoders pass
+ * the message through unchanged. */
 static void drop_cut_character(char *text)
 {
         size_t len = strlen(text), at = len;
@@ -54,7 +56,7 @@ static void drop_cut_character(char *text)
 
 int err_set(struct err *e, int code, const char *fmt, ...)
 {
-        struct err whole; /* an argument may point into *e */
+        struct err whole; /* Format into a copy, because an argument may point into *e. */
         va_list ap;
         int n;
 
@@ -98,7 +100,9 @@ const char *err_name(int code)
                 if (own[i].code == code)
                         return own[i].name;
         if (code < 0 && code > -2000)
-                return strerror_r(-code, text, sizeof(text)); /* GNU's: never NULL, need not be our buffer */
+                /* The GNU strerror_r() never returns NULL, but may return a static string instead of the
+                 * buffer. */
+                return strerror_r(-code, text, sizeof(text));
         (void)snprintf(text, sizeof(text), "error %d", code);
         return text;
 }

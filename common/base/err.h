@@ -1,35 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* err - one signed code space, and words for a human beside it.
+/* err - negative error codes, and a human-readable message to go with a code.
  *
- * Every fallible function returns 0 (or a count) or a negative code: -errno for the system, libuv's codes
- * unchanged (on Linux they are -errno and a few below -3000), ours from -2000 down to -2099. A code of
- * ours is an answer that the caller must handle; the header of the function lists it.
- * Pure: formats into the caller's storage. */
+ * Every function that can fail returns 0 (or a count) on success and a negative code on failure. All codes
+ * share one number space: -errno for system errors, libuv's codes unchanged (on Linux these are -errno, plus
+ * a few below -3000), and the project's ERR_* codes from -2000 down to -2099. An ERR_* code is an expected
+ * result that the caller must handle; each function's header lists the codes that the function returns.
+ *
+ * Pure: messages are formatted into the caller's storage. */
 #include "common/base/base.h"
 
 enum {
-        ERR_MALFORMED = -2000, /* bytes or text that break their format */
-        ERR_TOO_BIG = -2001, /* beyond a stated limit */
-        ERR_FULL = -2002, /* no room left: pool, queue, table */
-        ERR_CONFLICT = -2003, /* somebody else holds it; HTTP 409 */
-        ERR_GONE = -2004, /* HTTP 410: the asked-for history is no longer kept */
-        ERR_DENIED = -2005, /* HTTP 403 */
-        ERR_MISSING = -2006, /* HTTP 404, unknown name */
-        ERR_REJECTED = -2007, /* HTTP 400, 422 and other final refusals */
-        ERR_BUSY = -2008, /* HTTP 429 or 5xx: the same request may work later */
-        ERR_STRANGER = -2009, /* HTTP 401: the server does not know who asks */
+        ERR_MALFORMED = -2000, /* The input violates its format. */
+        ERR_TOO_BIG = -2001, /* The input exceeds a documented limit. */
+        ERR_FULL = -2002, /* A pool, queue or table has no room left. */
+        ERR_CONFLICT = -2003, /* The resource has another owner; HTTP 409. */
+        ERR_GONE = -2004, /* HTTP 410: the server no longer has the requested history. */
+        ERR_DENIED = -2005, /* HTTP 403. */
+        ERR_MISSING = -2006, /* HTTP 404, or an unknown name. */
+        ERR_REJECTED = -2007, /* HTTP 400, 422 and other permanent rejections. */
+        ERR_BUSY = -2008, /* HTTP 429 or 5xx: the same request may succeed later. */
+        ERR_STRANGER = -2009, /* HTTP 401: the server could not authenticate the client. */
 };
 
 struct err {
-        char text[256]; /* always terminated; "" when nothing was said */
+        char text[256]; /* Always NUL-terminated; "" if no message was set. */
 };
 
-/* Both return @code, so that a leaf can say: return err_set(e, -EINVAL, "...", ...);
- * @e may be NULL. err_wrap() puts "<formatted>: " in front of what is there. Over-long text is cut. */
+/* err_set() replaces the message in @e. err_wrap() prefixes the existing message with "<formatted text>: ".
+ * Both truncate a message that is too long and accept NULL for @e. Both return @code, so a function can fail
+ * with: return err_set(e, -EINVAL, "...", ...); */
 int err_set(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 int err_wrap(struct err *e, int code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
-/* A short text for any code of the space above; never NULL. Static storage, except that for unknown
- * codes it is written into a thread-local buffer valid until the next call. */
+/* Returns a short description of any error code; never NULL. The string is static, except for unknown codes:
+ * their text is in a thread-local buffer that is valid until the next call. */
 const char *err_name(int code);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the command-line parser. The value syntax follows Go's strconv package. */
 #include "common/base/flags.h"
 
 #include <errno.h>
@@ -7,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Go's strconv.ParseBool: these and nothing else. */
+/* Exactly the spellings that Go's strconv.ParseBool accepts. */
 static const struct {
         const char *text;
         bool value;
@@ -46,7 +47,7 @@ static unsigned digit(char c)
         return UINT_MAX;
 }
 
-/* Go's strconv.ParseInt with base 0, without underscores. */
+/* Parses like Go's strconv.ParseInt with base 0, except that underscores are not accepted. */
 static bool parse_int(int *ret, const char *text)
 {
         bool negative = *text == '-';
@@ -75,7 +76,8 @@ static bool parse_int(int *ret, const char *text)
         return true;
 }
 
-/* @where: "flag --port" or "$METALLB_PORT", for the error. */
+/* Parses @text and stores the value in the flag's field. @origin names the source of the value in error
+ * messages: "flag --port" or "$METALLB_PORT". */
 static int store(void *options, const struct flag_def *d, const char *text, const char *where, struct err *e)
 {
         char *at = (char *)options + d->at;
@@ -133,10 +135,10 @@ static void note_inert(struct flags_found *found, const char *before, const char
 struct line {
         int argc, next;
         char *const *argv;
-        uint64_t seen; /* a bit for each flag of the table */
+        uint64_t seen; /* Bit i is set if flag i of the table was on the command line. */
 };
 
-/* One flag at argv[next]: moves past it and its value. */
+/* Parses the flag at argv[next] and advances past the flag and its value. */
 static int parse_one(
         struct line *l, struct flags_found *found, void *options, const struct flag_set *set, struct err *e)
 {

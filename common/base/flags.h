@@ -1,19 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* flags - command lines in the syntax of Go's flag package, from a static table. Pure.
+/* flags - parses a command line in the syntax of Go's flag package, driven by a static table. Pure: no I/O,
+ * clock or logging.
  *
  *     struct options { int port; bool wan; const char *ns; };
  *     static const struct flag_def defs[] = {
- *             FLAG_INT("port", struct options, port, "7472", NULL, 0, 65535, "port for metrics; 0 turns them off"),
- *             FLAG_BOOL("ml-wan-config", struct options, wan, NULL, NULL, "use the wide-area timing"),
- *             FLAG_STRING("namespace", struct options, ns, "", "METALLB_NAMESPACE", "own namespace"),
- *             FLAG_INERT("host", false),
+ *         FLAG_INT("port", struct options, port, "7472", NULL, 0, 65535, "port for metrics"),
+ *         FLAG_BOOL("ml-wan-config", struct options, wan, NULL, NULL, "use the wide-area timing"),
+ *         FLAG_STRING("namespace", struct options, ns, "", "METALLB_NAMESPACE", "own namespace"),
+ *         FLAG_IGNORED("host", false),
  *     };
  *
- * One or two dashes are the same. A value follows as "--x=v" or "--x v"; a bool takes none or "--x=v". "--" and the
- * first argument that is no flag end the flags. The last of several wins. A value comes from the command line, else
- * from the environment (where it is set and not empty), else from the table. Integers may be written 0x1f, 0o17, 017 or
- * 0b11 as well. "-h", "--help" ask for the usage text. */
+ * - A flag starts with one or two dashes; there is no difference.
+ * - A value is written "--x=v" or "--x v". A boolean flag is written "--x" or "--x=v".
+ * - Parsing stops at "--" or at the first argument that is not a flag.
+ * - If a flag is repeated, the last value wins.
+ * - The command line takes precedence, then the environment variable (if set and not empty), then the default
+ *   in the table.
+ * - Integers may also be written as 0x1f, 0o17, 017 or 0b11.
+ * - "-h" and "--help" request the usage text. */
 #include "common/base/buf.h"
 #include "common/base/err.h"
 
@@ -22,15 +27,17 @@ enum flag_type { FLAG_TYPE_STRING, FLAG_TYPE_BOOL, FLAG_TYPE_INT };
 struct flag_def {
         const char *name;
         enum flag_type type;
-        bool inert; /* taken and reported, but nothing is done with it: flags of other eras and modes */
-        size_t at; /* offset of the field in the options: const char *, bool or int */
-        const char *initial; /* as text; NULL: "", false, 0 */
-        const char *env; /* NULL: none */
-        int min, max; /* of an int, both allowed */
+        /* The flag is accepted and reported but has no effect. Used for flags of other MetalLB versions and
+         * modes. */
+        bool inert;
+        size_t at; /* Offset of the field (const char *, bool or int) in the options struct. */
+        const char *initial; /* Default as text; NULL means "", false or 0. */
+        const char *env; /* Name of the environment variable, or NULL. */
+        int min, max; /* Inclusive range of an int flag. */
         const char *help;
 };
 
-/* The offset of @m, and a compile error unless its type is @type. */
+/* Yields the offset of member @m in @T. Fails to compile unless the member has type @type. */
 #define FLAG_AT_(T, m, type) \
         (offsetof(T, m) + 0 * sizeof(char[_Generic(((T *)0)->m, type : 1, default : -1)]))
 
@@ -52,26 +59,32 @@ struct flag_def {
                 (name), (is_bool) ? FLAG_TYPE_BOOL : FLAG_TYPE_STRING, true, 0, NULL, NULL, 0, 0, NULL \
         }
 
-#define FLAGS_MAX 64 /* in one table */
+#define FLAGS_MAX 64 /* Maximum number of flags in one table. */
 
 struct flag_set {
         const struct flag_def *defs;
         size_t n_defs;
-        char *(*env)(const char *name); /* getenv in programs; NULL: no environment */
+        char *(*env)(const char *name); /* getenv, or a test double; NULL ignores the environment. */
 };
 
 struct flags_found {
-        bool help; /* print the usage text and exit 0; the options are incomplete */
-        /* What has no effect of the command line: inert flags, and all that follows the end of the flags, as after
-         * "--wan true", which Go programs ignore silently. "--host, all from 'true' on"; "" when nothing. */
+        /* Help was requested: the caller prints the usage text and exits with 0. The options are
+         * incomplete. */
+        bool help;
+        /* Describes the parts of the command line that have no effect, for example "--host, all from 'true'
+         * on"; "" if there are none. These parts are the ignored flags and all arguments after the point
+         * where parsing stopped (as in "--wan true"), which Go programs ignore silently. */
         char inert[200];
 };
 
-/* Fills every field of @options that the table names; a flag on the command line hides its environment variable.
- * Strings are borrowed from @argv, the environment and the table. argv[0] is skipped. 0, or -EINVAL with words for the user, who then should see the usage text (Go exits with 2);
- * @options is then incomplete. */
+/* Fills in every field of @options that the table lists. If a flag is on the command line, its environment
+ * variable is not read. argv[0] is skipped. Strings are borrowed from @argv, the environment and the table.
+ *
+ * Returns 0, or -EINVAL with a message for the user. On error @options is incomplete, and the caller should
+ * print the usage text (Go programs then exit with 2). */
 int flags_parse(struct flags_found *ret, void *options, const struct flag_set *set, int argc,
         char *const *argv, struct err *e) MUST_CHECK;
 
-/* One paragraph a flag, in the table's order; inert ones are only named, at the end. */
+/* Appends the usage text: one paragraph per flag, in table order. Ignored flags are listed by name only, at
+ * the end. */
 void flags_usage(struct buf *out, const struct flag_set *set, const char *program);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* fnv - FNV-1a, 64 bits: tells apart what one process compares with what it had before. Pure. */
+/* fnv - the 64-bit FNV-1a hash. A process uses the hash to detect whether data has changed since the process
+ * last saw the data. Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
-#define FNV_BASIS ((uint64_t)14695981039346656037u) /* to begin with */
+#define FNV_BASIS ((uint64_t)14695981039346656037u) /* Initial hash value. */
 
 static inline uint64_t fnv_byte(uint64_t h, uint8_t byte)
 {
@@ -17,7 +18,8 @@ static inline uint64_t fnv_bytes(uint64_t h, const void *bytes, size_t n)
         return h;
 }
 
-/* The end of the text included, so that two in a row are not one. */
+/* Hashes a string including its terminating NUL, so that hashing "a" and then "b" differs from hashing
+ * "ab". */
 static inline uint64_t fnv_text(uint64_t h, const char *text)
 {
         do

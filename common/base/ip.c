@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Parsing is hand-written, and not inet_pton(): the answers must be those of Go's net and net/netip packages, which
- * read the same texts in MetalLB, kube-proxy and the API server, and they must not depend on the libc. */
+/* Implements address parsing, formatting and arithmetic. The parser is hand-written instead of calling
+ * inet_pton(). Its results must not depend on the libc, and must match Go's net and net/netip packages, which
+ * parse the same strings in MetalLB, kube-proxy and the API server. */
 #include "common/base/ip.h"
 
 #include <stdio.h>
@@ -9,12 +10,13 @@
 #define V4_BITS 32u
 #define V6_BITS 128u
 
-struct text { /* borrowed, not terminated */
+struct text { /* A borrowed string that is not NUL-terminated. */
         const char *p;
         size_t len;
 };
 
-static const uint8_t mapped[12] = { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff }; /* RFC 4291 section 2.5.5.2 */
+/* Prefix of IPv4-mapped addresses (RFC 4291 section 2.5.5.2). */
+static const uint8_t mapped[12] = { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff };
 
 static int hex_value(char c)
 {
@@ -27,8 +29,8 @@ static int hex_value(char c)
         return -1;
 }
 
-/* Exactly four decimal octets and nothing behind them. A leading zero is refused: some readers take it as octal
- * (RFC 6943 section 3.1.1). */
+/* Parses exactly four decimal octets with no trailing characters. Leading zeros are rejected because some
+ * parsers read them as octal (RFC 6943 section 3.1.1). */
 static bool parse_v4(uint8_t out[static 4], struct text t)
 {
         size_t at = 0;
@@ -50,7 +52,7 @@ static bool parse_v4(uint8_t out[static 4], struct text t)
         return at == t.len;
 }
 
-/* RFC 4291 section 2.2, forms 1 to 3. "::" stands for at least one group. */
+/* Parses text forms 1 to 3 of RFC 4291 section 2.2. "::" must replace at least one group. */
 static bool parse_v6(uint8_t out[static 16], struct text t)
 {
         uint8_t b[16] = { 0 };
@@ -71,7 +73,7 @@ static bool parse_v6(uint8_t out[static 16], struct text t)
                 }
                 if (at == start)
                         return false;
-                if (at < t.len && t.p[at] == '.') { /* the last two groups as a dotted quad */
+                if (at < t.len && t.p[at] == '.') { /* The last two groups may be written as a dotted quad. */
                         if (n > 12 || !parse_v4(b + n, (struct text){ t.p + start, t.len - start }))
                                 return false;
                         n += 4;
@@ -139,7 +141,8 @@ int ip_parse(struct ip *ret, const char *text)
         return ip_parse_n(ret, text, strlen(text));
 }
 
-/* The longest run of two or more zero groups, the first one on a tie (RFC 5952 section 4.2). 8: none. */
+/* Finds the longest run of two or more zero groups; the first run wins a tie (RFC 5952 section 4.2). Returns
+ * the index of the run's first group, or 8 if there is no such run. */
 static unsigned zero_run(const struct ip *ip, unsigned *ret_len)
 {
         unsigned best = 8, best_len = 1;
@@ -159,7 +162,8 @@ static unsigned zero_run(const struct ip *ip, unsigned *ret_len)
         return best;
 }
 
-/* Without snprintf(): plans and sets format each address several times. */
+/* Formats a dotted quad. Avoids snprintf() for speed, because allocation plans and the speaker's desired
+ * state format each address several times. */
 static void format_dotted(const uint8_t b[static 4], char out[static 16])
 {
         for (unsigned i = 0; i < 4; i++) {
@@ -181,7 +185,8 @@ const char *ip_format(const struct ip *ip, char out[static IP_TEXT_MAX])
                 format_dotted(ip->b, out);
                 return out;
         }
-        if (memcmp(ip->b, mapped, sizeof(mapped)) == 0) { /* RFC 5952 section 5 */
+        if (memcmp(ip->b, mapped, sizeof(mapped)) == 0) {
+                /* IPv4-mapped addresses use mixed notation (RFC 5952 section 5). */
                 format_dotted(ip->b + 12, stpcpy(out, "::ffff:"));
                 return out;
         }
@@ -222,7 +227,7 @@ uint32_t ip_hash(const struct ip *ip)
         struct u128 v = ip_to_u128(ip);
         uint64_t z = (v.hi ^ ip->family) * 0x9e3779b97f4a7c15u + v.lo;
 
-        /* The finisher of splitmix64: neighbours must not share buckets. */
+        /* Apply the splitmix64 finalizer, so that adjacent addresses land in different buckets. */
         z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
         z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
         return (uint32_t)((z ^ (z >> 31)) >> 32);
@@ -270,9 +275,9 @@ bool ip_is_buggy(const struct ip *ip)
 bool ip_is_link_local(const struct ip *ip)
 {
         if (ip->family == IP_V4)
-                return ip->b[0] == 169 && ip->b[1] == 254; /* RFC 3927 section 2.1 */
-        return ip->family == IP_V6 && ip->b[0] == 0xfe &&
-                (ip->b[1] & 0xc0) == 0x80; /* RFC 4291 section 2.5.6 */
+                return ip->b[0] == 169 && ip->b[1] == 254; /* 169.254.0.0/16 (RFC 3927 section 2.1). */
+        /* fe80::/10 (RFC 4291 section 2.5.6). */
+        return ip->family == IP_V6 && ip->b[0] == 0xfe && (ip->b[1] & 0xc0) == 0x80;
 }
 
 bool ip_is_multicast(const struct ip *ip)
@@ -284,7 +289,7 @@ bool ip_is_multicast(const struct ip *ip)
         return ip->family == IP_V6 && ip->b[0] == 0xff;
 }
 
-/* The mask length behind the slash, as Go reads it: digits only, leading zeros allowed. */
+/* Parses the prefix length after the slash as Go does: digits only, with leading zeros allowed. */
 static bool parse_len(struct text t, unsigned max, unsigned *ret)
 {
         unsigned value = 0;
@@ -378,7 +383,8 @@ static struct text trimmed(const char *p, size_t len)
         return (struct text){ p, len };
 }
 
-/* What is wrong in ways that the eye passes over; NULL: nothing. */
+/* Detects typos that are easy to overlook: a non-ASCII dash or space, a comma, or whitespace in a CIDR.
+ * Returns a description, or NULL if there is no such typo. */
 static const char *slip_in(const char *text, bool has_dash)
 {
         for (const char *c = text; *c; c++)
@@ -436,7 +442,7 @@ bool ip_range_overlaps(const struct ip_range *a, const struct ip_range *b)
                 ip_cmp(&b->first, &a->last) <= 0;
 }
 
-/* @a - @b, where @a is not smaller; UINT64_MAX when it does not fit. */
+/* Returns @a - @b, saturating at UINT64_MAX. @a must not be less than @b. */
 static uint64_t difference(const struct ip *a, const struct ip *b)
 {
         struct u128 x = ip_to_u128(a), y = ip_to_u128(b);
@@ -452,7 +458,7 @@ uint64_t ip_range_count(const struct ip_range *r)
         return d == UINT64_MAX ? d : d + 1;
 }
 
-/* How many of 0 .. @n - 1 have a last octet of 0 or 255. */
+/* Counts the IPv4 addresses in 0 .. @n - 1 whose last octet is 0 or 255. */
 static uint64_t buggy_below(uint64_t n)
 {
         return 2 * (n >> 8) + ((n & 0xff) > 0);

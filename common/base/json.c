@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cJSON parses; this file decides what it may see. One pass over the bytes first makes sure of four things that cJSON does
- * not: nesting is bounded (it recurses), brackets and quotes are closed (CVE-2023-53154: before 1.7.18 it reads past the
- * end otherwise), no NUL byte hides what follows, and no \u0000 does: its strings end at the first NUL, so a name
- * "a\u0000b" would read as "a". The escape is turned into U+FFFD, which no valid name contains. */
+/* Implements JSON parsing, typed access and RFC 3339 timestamps. cJSON does the parsing, but a first pass
+ * over the input enforces four rules that cJSON does not:
+ *
+ * - Nesting is bounded, because cJSON recurses.
+ * - All brackets and quotes are closed. Before 1.7.18, cJSON otherwise reads past the end of the input
+ *   (CVE-2023-53154).
+ * - There is no NUL byte, which would hide the rest of the input.
+ * - No string contains \u0000. cJSON strings end at the first NUL, so the name "a\u0000b" would read as "a".
+ *   The escape is replaced by U+FFFD, which no valid name contains. */
 #include "common/base/json.h"
 
 #include <errno.h>
@@ -12,15 +17,16 @@
 
 #include "common/base/err.h"
 
-#define INT_MAX_EXACT 9007199254740991.0 /* 2^53 - 1: beyond it neighbours share one double */
+/* 2^53 - 1. Adjacent integers above this limit map to the same double. */
+#define INT_MAX_EXACT 9007199254740991.0
 
 struct scan {
         unsigned depth;
         bool in_string;
-        bool nul_escape; /* a \u0000 was seen */
+        bool nul_escape; /* The input contains a \u0000 escape. */
 };
 
-/* The character at @at of a string; returns how many were used. */
+/* Scans the character or escape at @p, which is inside a string. Returns the number of bytes consumed. */
 static size_t scan_string(struct scan *s, const char *p, size_t left)
 {
         if (p[0] == '"')
@@ -52,7 +58,7 @@ static int scan(struct scan *s, const char *p, size_t len)
         return s->in_string || s->depth > 0 ? ERR_MALFORMED : 0;
 }
 
-/* A copy with each \u0000 written \ufffd; NULL: no memory. */
+/* Returns a copy of the input with each \u0000 replaced by \ufffd, or NULL if out of memory. */
 static char *without_nul_escapes(const char *bytes, size_t len)
 {
         char *copy = malloc(len);
@@ -65,7 +71,7 @@ static char *without_nul_escapes(const char *bytes, size_t len)
                         continue;
                 if (memcmp(copy + i, "\\u0000", 6) == 0)
                         memcpy(copy + i, "\\ufffd", 6);
-                i++; /* what a backslash escapes starts no escape */
+                i++; /* Skip the escaped character, which cannot start another escape. */
         }
         return copy;
 }
@@ -77,13 +83,15 @@ static const char *skip_blanks(const char *p, const char *end)
         return p;
 }
 
-/* The document that begins at *@p, which moves behind it and what blanks follow. */
+/* Parses the document at *@p and advances *@p past the document and any trailing whitespace. */
 static int parse_one(cJSON **ret, const char **p, const char *end)
 {
         const char *next = NULL;
         cJSON *tree;
 
-        errno = 0; /* the only way to tell apart cJSON's two reasons to return NULL */
+        /* cJSON returns NULL for both a syntax error and a failed allocation. Only errno distinguishes the
+         * two cases. */
+        errno = 0;
         tree = cJSON_ParseWithLengthOpts(*p, (size_t)(end - *p), &next, false);
         if (!tree)
                 return errno == ENOMEM ? -ENOMEM : ERR_MALFORMED;
@@ -92,7 +100,7 @@ static int parse_one(cJSON **ret, const char **p, const char *end)
         return 0;
 }
 
-/* At most @max documents, as an array. */
+/* Parses at most @max concatenated documents into an array. */
 static int parse(cJSON **ret, const char *bytes, size_t len, size_t max)
 {
         CLEANUP(json_deletep) cJSON *all = NULL;
@@ -121,7 +129,7 @@ static int parse(cJSON **ret, const char *bytes, size_t len, size_t max)
                 r = parse_one(&one, &bytes, end);
                 if (r < 0)
                         return r;
-                (void)cJSON_AddItemToArray(all, one); /* fails only for NULL */
+                (void)cJSON_AddItemToArray(all, one); /* Fails only if an argument is NULL. */
         }
         *ret = TAKE(all);
         return 0;
@@ -142,7 +150,7 @@ int json_parse(cJSON **ret, const char *bytes, size_t len)
         return r;
 }
 
-/* NULL: absent or null. */
+/* Returns member @key of @obj, or NULL if the member is absent or null. */
 static const cJSON *member(const cJSON *obj, const char *key)
 {
         const cJSON *item = cJSON_GetObjectItemCaseSensitive(obj, key);
@@ -260,7 +268,7 @@ const char *json_str_at(const cJSON *obj, const char *path, const char *fallback
         return text ? text : fallback;
 }
 
-/* Exactly @n digits at *@p, which moves behind them; -1: something else is there. */
+/* Reads exactly @n decimal digits and advances *@p past them. Returns the value, or -1 on a non-digit. */
 static int digits(const char **p, unsigned n)
 {
         int value = 0;
@@ -293,15 +301,17 @@ static int month_days(int year, int month)
         return days[month - 1] + (month == 2 && is_leap(year));
 }
 
-/* Days from 1970-01-01 to the first of January of @year, 0 .. 10000. */
+/* Returns the number of days from 1970-01-01 to January 1 of @year (0 .. 10000). */
 static int64_t year_start(int year)
 {
-        int y = year - 1 + 400; /* one whole cycle up, so that division rounds down */
+        /* Add one 400-year leap cycle to keep y positive, so that the divisions round down. */
+        int y = year - 1 + 400;
 
         return (int64_t)365 * year + y / 4 - y / 100 + y / 400 - 97 - 719527;
 }
 
-/* "Z", "+hh:mm" or "-hh:mm" in seconds; false: none of them, or text behind it. */
+/* Parses a time zone ("Z", "+hh:mm" or "-hh:mm") into an offset in seconds. Returns false for any other form
+ * or for trailing text. */
 static bool parse_zone(const char *p, int64_t *ret)
 {
         int sign = *p == '-' ? -1 : 1, h, m;
@@ -343,7 +353,7 @@ int json_time(const char *text, int64_t *ret)
         if (m < 0 || m > 59 || !literal(&p, ':'))
                 return ERR_MALFORMED;
         s = digits(&p, 2);
-        if (s < 0 || s > 60) /* 60: a leap second, RFC 3339 section 5.7 */
+        if (s < 0 || s > 60) /* 60 is a leap second (RFC 3339 section 5.7). */
                 return ERR_MALFORMED;
         if (literal(&p, '.')) {
                 if (digits(&p, 1) < 0)
@@ -369,14 +379,15 @@ const char *json_time_format(int64_t seconds, char out[static 32])
         seconds = MIN(seconds, year_start(10000) * 86400 - 1);
         days = seconds / 86400 - (seconds % 86400 < 0);
         rest = (unsigned)(seconds - days * 86400) % 86400;
-        year = (int)(1970 +
-                (days < 0 ? days / 365 - 1 : days / 366)); /* never late, at most a few years early */
+        /* This estimate of the year is never too high and at most a few years too low. */
+        year = (int)(1970 + (days < 0 ? days / 365 - 1 : days / 366));
         while (days >= year_start(year + 1))
                 year++;
         days -= year_start(year);
         for (; days >= month_days(year, month); month++)
                 days -= month_days(year, month);
-        /* The remainders change nothing; they show the compiler that 20 characters are enough. */
+        /* The modulo operations do not change any value. They prove to the compiler that the output fits in
+         * 20 characters. */
         (void)snprintf(out, 32, "%04u-%02u-%02uT%02u:%02u:%02uZ", (unsigned)year % 10000,
                 (unsigned)month % 100, ((unsigned)days + 1) % 100, rest / 3600, rest / 60 % 60, rest % 60);
         return out;

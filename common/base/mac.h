@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* mac - a hardware address as text: "02:00:00:00:00:01". Pure. */
+/* mac - formats a MAC address as text: "02:00:00:00:00:01". Pure: no I/O, clock or logging. */
 #include <stdio.h>
 
 #include "common/base/base.h"

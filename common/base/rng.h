@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* rng - a small seeded generator (splitmix64), so that pure code can be replayed. Not for secrets. */
+/* rng - a small seeded pseudo-random generator (splitmix64), which makes runs of pure code reproducible. Do
+ * not use the generator for secrets. */
 #include "common/base/base.h"
 
 struct rng {
@@ -16,13 +17,15 @@ static inline uint64_t rng_next(struct rng *r)
         return z ^ (z >> 31);
 }
 
-/* 0 .. @bound - 1; 0 for a bound of 0. The bias is below 2^-32 for bounds under 2^32. */
+/* Returns a value in 0 .. @bound - 1, or 0 if @bound is 0. For bounds under 2^32 the modulo bias is below
+ * 2^-32. */
 static inline uint64_t rng_below(struct rng *r, uint64_t bound)
 {
         return bound ? rng_next(r) % bound : 0;
 }
 
-/* @ms (below 2^57) shortened or lengthened by at most @percent; more than 100 counts as 100. */
+/* Returns @ms (which must be below 2^57) randomly decreased or increased by at most @percent. @percent is
+ * capped at 100. */
 static inline uint64_t rng_jitter(struct rng *r, uint64_t ms, unsigned percent)
 {
         uint64_t span = ms * MIN(percent, 100u) / 100;

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* table - uthash the way this project uses it. Pure.
- * Running out of memory is not fatal: after HASH_ADD*, an element whose hh.tbl is NULL was not added. The hash is FNV-1a
- * with MurmurHash3's finalizer (uthash takes the low bits); uthash's own falls through in ways clang warns about. */
+/* table - includes uthash with this project's settings. Pure: no I/O, clock or logging.
+ *
+ * Running out of memory is not fatal: if an element's hh.tbl is NULL after HASH_ADD*, the element was not
+ * added.
+ *
+ * The hash function is FNV-1a followed by MurmurHash3's finalizer, which is needed because uthash uses only
+ * the low bits. uthash's default hash is not used because its switch fall-throughs trigger clang warnings. */
 #include "common/base/base.h"
 
 static inline UNUSED unsigned table_hash(const void *key, size_t len)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tree - AVL: the heights of two siblings differ by at most one, kept as "balance" (right minus left) in the low bits
- * of the parent pointer. Pure. */
+/* Implements the AVL tree. The heights of two sibling subtrees differ by at most one. The difference (right
+ * minus left) is the balance factor, which is stored in the low bits of the parent pointer. Pure: no I/O,
+ * clock or logging. */
 #include "common/base/tree.h"
 
 #define BALANCE_BITS ((uintptr_t)3)
@@ -25,7 +26,7 @@ static void set_balance(struct tree_node *n, int balance)
         n->up = (n->up & ~BALANCE_BITS) | (uintptr_t)(balance + 1);
 }
 
-/* Puts @now (may be NULL) where @old hangs. */
+/* Puts @replacement (which may be NULL) in the position of @old under @parent. */
 static void replace_child(
         struct tree *t, struct tree_node *parent, const struct tree_node *old, struct tree_node *now)
 {
@@ -37,7 +38,8 @@ static void replace_child(
                 set_parent(now, parent);
 }
 
-/* @p goes down to side @dir, its other child comes up and is returned. Balances are the caller's. */
+/* Rotates @p down in direction @dir. The child on the other side moves up and is returned. The caller must
+ * update the balance factors. */
 static struct tree_node *rotate(struct tree *t, struct tree_node *p, int dir)
 {
         struct tree_node *c = p->child[!dir], *inner = c->child[dir];
@@ -51,14 +53,15 @@ static struct tree_node *rotate(struct tree *t, struct tree_node *p, int dir)
         return c;
 }
 
-/* @p is two higher on side @heavy. Returns the new top of this subtree; *@shrunk says whether it got lower. */
+/* Rebalances @p, whose subtree on side @heavy is two levels taller than the other. Returns the new subtree
+ * root. Sets *@shrunk if the height of the subtree decreased. */
 static struct tree_node *fix(struct tree *t, struct tree_node *p, int heavy, bool *shrunk)
 {
         int d = heavy ? 1 : -1, b;
         struct tree_node *c = p->child[heavy], *top;
 
         if (balance_of(c) != -d) {
-                bool was_even = balance_of(c) == 0; /* only after a removal */
+                bool was_even = balance_of(c) == 0; /* Possible only after a removal. */
 
                 top = rotate(t, p, !heavy);
                 set_balance(p, was_even ? d : 0);
@@ -120,7 +123,7 @@ struct tree_node *tree_insert(struct tree *t, struct tree_node *node, tree_cmp c
         return NULL;
 }
 
-/* The side @dir under @p got lower by one. */
+/* Restores the balance from @p up to the root after the subtree on side @dir of @p has lost one level. */
 static void shrunk_at(struct tree *t, struct tree_node *p, int dir)
 {
         while (p) {
@@ -152,7 +155,8 @@ void tree_remove(struct tree *t, struct tree_node *node)
                 shrunk_at(t, p, dir);
                 return;
         }
-        /* Two children: the next node takes the place; the hole is where that one was. */
+        /* The node has two children, so its in-order successor replaces it. Rebalancing starts at the
+         * successor's old position. */
         while (next->child[0])
                 next = next->child[0];
         hole = parent_of(next);
@@ -214,7 +218,7 @@ struct tree_node *tree_at_most(const struct tree *t, const void *key, tree_key_c
         return best;
 }
 
-/* The outermost node of the subtree @n on side @dir. */
+/* Returns the leftmost (@dir 0) or rightmost (@dir 1) node of the subtree @n. */
 static struct tree_node *outermost(struct tree_node *n, int dir)
 {
         while (n && n->child[dir])
@@ -261,7 +265,8 @@ struct tree_node *tree_pop_any(struct tree *t)
                 return NULL;
         while (n->child[0] || n->child[1])
                 n = n->child[0] ? n->child[0] : n->child[1];
-        p = parent_of(n); /* a leaf: no rebalancing, balances mean nothing from here on */
+        /* Unlink this leaf without rebalancing. The balance factors are invalid from now on. */
+        p = parent_of(n);
         if (p)
                 p->child[p->child[1] == n] = NULL;
         else

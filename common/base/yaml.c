@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* libyaml gives events, this file builds the tree by recursive descent. The dangers of YAML are bounded here: depth, also
- * that of expanded aliases; the size of the tree, counted before it grows, so that ten nested aliases do not become
- * gigabytes; the number of anchors. */
+/* Implements the YAML parser: libyaml produces events, and recursive descent builds the tree from them. Three
+ * limits protect against hostile input: the nesting depth (including expanded aliases), the size of the tree,
+ * and the number of anchors. The size is checked before the tree grows, so ten nested aliases cannot expand
+ * to gigabytes. */
 #include "common/base/yaml.h"
 
 #include <errno.h>
@@ -11,12 +12,12 @@
 #include <yaml.h>
 
 #define ANCHORS_MAX 256
-#define NODE_COST   (sizeof(cJSON) + 16) /* with what malloc adds */
+#define NODE_COST   (sizeof(cJSON) + 16) /* Bytes per node, including malloc overhead. */
 #define CORE_TAG    "tag:yaml.org,2002:"
 
 struct anchor {
         char *name;
-        const cJSON *node; /* in the tree that is being built */
+        const cJSON *node; /* Borrowed from the tree under construction. */
 };
 
 struct reader {
@@ -24,7 +25,7 @@ struct reader {
         struct err *e;
         struct anchor anchors[ANCHORS_MAX];
         size_t n_anchors;
-        size_t cost, cost_max; /* bytes of the trees so far */
+        size_t cost, cost_max; /* Total size of the trees so far and its limit, in bytes. */
 };
 
 static void event_fini(yaml_event_t *ev)
@@ -58,7 +59,7 @@ static int pay(struct reader *r, size_t cost)
         return 0;
 }
 
-/* ---- scalars ---- */
+/* ---- Scalars ---- */
 
 static bool is_one_of(const char *text, const char *const *words, size_t n)
 {
@@ -68,7 +69,7 @@ static bool is_one_of(const char *text, const char *const *words, size_t n)
         return false;
 }
 
-/* The number of characters of [@p, ...) that are digits of @base. */
+/* Returns the number of leading characters of @p that are digits in @base. */
 static size_t span_digits(const char *p, unsigned base)
 {
         static const char hex[] = "0123456789abcdefABCDEF";
@@ -80,7 +81,8 @@ static size_t span_digits(const char *p, unsigned base)
         return strspn(p, allowed);
 }
 
-/* [-+]? then 0x, 0o, 0b or 0 (octal) and digits, or decimal digits. */
+/* Parses an integer: an optional sign, followed by decimal digits or by 0x, 0o, 0b or 0 (octal) and
+ * digits. */
 static bool parse_int(const char *p, double *ret)
 {
         bool negative = *p == '-';
@@ -98,13 +100,14 @@ static bool parse_int(const char *p, double *ret)
         for (; *p; p++) {
                 int digit = *p <= '9' ? *p - '0' : (*p | 0x20) - 'a' + 10;
 
-                value = value * base + digit; /* beyond 2^53 it rounds; json_int() refuses those */
+                /* Values beyond 2^53 are rounded here, and json_int() rejects them later. */
+                value = value * base + digit;
         }
         *ret = negative && value > 0 ? -value : value;
         return true;
 }
 
-/* [-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)? */
+/* Parses a float of the form [-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)? */
 static bool parse_float(const char *text, double *ret)
 {
         const char *p = text;
@@ -136,7 +139,8 @@ static bool parse_float(const char *text, double *ret)
 
 enum type { TYPE_STR, TYPE_NULL, TYPE_TRUE, TYPE_FALSE, TYPE_INT, TYPE_FLOAT, TYPE_NOT_FINITE };
 
-/* Underscores between digits are dropped, as in YAML 1.1; what no double holds stays a text. TYPE_* or -ENOMEM. */
+/* Resolves a plain scalar that may be a number. Underscores in the number are dropped, as in YAML 1.1. A
+ * number that is too large for a double stays a string. Returns a TYPE_* value or -ENOMEM. */
 static int resolve_number(const char *text, double *ret)
 {
         CLEANUP(freep) char *plain = NULL;
@@ -156,7 +160,7 @@ static int resolve_number(const char *text, double *ret)
         return type != TYPE_STR && !isfinite(*ret) ? TYPE_STR : type;
 }
 
-/* What a plain scalar means. TYPE_* or -ENOMEM. */
+/* Determines the type of a plain scalar. Returns a TYPE_* value or -ENOMEM. */
 static int resolve(const char *text, double *ret_number)
 {
         static const char *const nulls[] = { "", "~", "null", "Null", "NULL" };
@@ -178,7 +182,7 @@ static int resolve(const char *text, double *ret_number)
         return resolve_number(text, ret_number);
 }
 
-/* What the tag of a scalar asks for, against what was found; a float may be written as an integer. */
+/* True if a scalar's explicit @tag agrees with its resolved @type. The float tag also accepts an integer. */
 static bool tag_fits(const char *tag, int type)
 {
         if (strcmp(tag, CORE_TAG "null") == 0)
@@ -190,7 +194,7 @@ static bool tag_fits(const char *tag, int type)
         return strcmp(tag, CORE_TAG "float") == 0 && (type == TYPE_INT || type == TYPE_FLOAT);
 }
 
-/* An item of @type; NULL: no memory. */
+/* Creates a cJSON item of @type. Returns NULL if out of memory. */
 static cJSON *make_scalar(int type, const char *text, double number)
 {
         if (type == TYPE_STR)
@@ -226,7 +230,7 @@ static int read_scalar(struct reader *r, const yaml_event_t *ev, cJSON **ret)
         return *ret ? 0 : -ENOMEM;
 }
 
-/* ---- anchors ---- */
+/* ---- Anchors and aliases ---- */
 
 static int remember(struct reader *r, const yaml_event_t *ev, const yaml_char_t *name, const cJSON *node)
 {
@@ -251,7 +255,8 @@ static void forget_anchors(struct reader *r)
                 free(r->anchors[--r->n_anchors].name);
 }
 
-/* Nesting and cost of a finished node, which is at most JSON_DEPTH_MAX deep. */
+/* Returns the nesting depth of a complete node and adds the node's size to *@cost. The recursion is bounded
+ * because a complete node is at most JSON_DEPTH_MAX deep. */
 static unsigned measure(const cJSON *node, size_t *cost)
 {
         const cJSON *item;
@@ -273,14 +278,15 @@ static int too_deep(struct reader *r, const yaml_event_t *ev)
                 JSON_DEPTH_MAX);
 }
 
-/* An anchor is known once its node is complete, so no alias can contain itself. */
+/* Expands an alias by copying the anchored node. An anchor is registered only when its node is complete, so
+ * an alias cannot refer to a node that contains the alias. */
 static int read_alias(struct reader *r, const yaml_event_t *ev, unsigned depth, cJSON **ret)
 {
         const char *name = (const char *)ev->data.alias.anchor;
         size_t cost = 0;
         int paid;
 
-        for (size_t i = r->n_anchors; i-- > 0;) { /* the last one of that name counts */
+        for (size_t i = r->n_anchors; i-- > 0;) { /* The most recent anchor with this name wins. */
                 if (strcmp(r->anchors[i].name, name) != 0)
                         continue;
                 if (measure(r->anchors[i].node, &cost) + depth > JSON_DEPTH_MAX)
@@ -295,7 +301,7 @@ static int read_alias(struct reader *r, const yaml_event_t *ev, unsigned depth, 
                 r->e, ERR_MALFORMED, "line %zu: alias \"%.60s\" of nothing", ev->start_mark.line + 1, name);
 }
 
-/* ---- collections ---- */
+/* ---- Sequences and mappings ---- */
 
 static int read_node(struct reader *r, const yaml_event_t *ev, unsigned depth, cJSON **ret);
 
@@ -325,7 +331,8 @@ static int read_sequence(struct reader *r, const yaml_event_t *start, unsigned d
                 err = read_node(r, &ev, depth, &item);
                 if (err < 0)
                         return err;
-                (void)cJSON_AddItemToArray(list, item); /* cannot fail: both are there and differ */
+                /* Cannot fail: the arguments are non-NULL and distinct. */
+                (void)cJSON_AddItemToArray(list, item);
         }
         *ret = TAKE(list);
         return 0;
@@ -418,7 +425,7 @@ static int read_mapping(struct reader *r, const yaml_event_t *start, unsigned de
         return err;
 }
 
-/* @depth: collections around this node. */
+/* Reads the node that starts with @ev. @depth is the number of collections that enclose the node. */
 static int read_node(struct reader *r, const yaml_event_t *ev, unsigned depth, cJSON **ret)
 {
         CLEANUP(json_deletep) cJSON *node = NULL;
@@ -445,7 +452,7 @@ static int read_node(struct reader *r, const yaml_event_t *ev, unsigned depth, c
         return err;
 }
 
-/* ---- documents ---- */
+/* ---- Documents ---- */
 
 static int read_documents(struct reader *r, cJSON *docs)
 {
@@ -468,7 +475,8 @@ static int read_documents(struct reader *r, cJSON *docs)
                 if (cJSON_IsNull(node))
                         cJSON_Delete(node);
                 else
-                        (void)cJSON_AddItemToArray(docs, node); /* cannot fail: both are there and differ */
+                        /* Cannot fail: the arguments are non-NULL and distinct. */
+                        (void)cJSON_AddItemToArray(docs, node);
         }
 }
 
@@ -481,7 +489,7 @@ int yaml_parse_large(cJSON **ret, const char *bytes, size_t len, size_t max, str
         if (len > max)
                 return err_set(e, ERR_TOO_BIG, "more than %zu bytes", max);
         docs = cJSON_CreateArray();
-        r = calloc(1, sizeof(*r)); /* 6 KiB with the anchors */
+        r = calloc(1, sizeof(*r)); /* On the heap, because the anchor table makes the reader 6 KiB large. */
         if (!docs || !r || !yaml_parser_initialize(&r->parser))
                 return -ENOMEM;
         r->e = e;

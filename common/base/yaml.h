@@ -1,21 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* yaml - YAML text into the same cJSON tree that json_parse() makes, so that one set of accessors reads both. Pure.
+/* yaml - parses YAML into the same cJSON tree that json_parse() produces, so the json_* accessors work for
+ * both formats. Pure: no I/O, clock or logging.
  *
- * Scalars resolve as in the tools of Kubernetes (YAML 1.1, sigs.k8s.io/yaml): quoted ones stay strings; plain ones become
- * null, booleans (true/false, yes/no, y/n, on/off), integers (decimal, 0x, 0o, 0b, octal with a leading zero) or floats
- * where they look so; dates stay strings. Keys are always strings. Anchors and aliases work within bounds.
- * Refused with words: merge keys (<<), other tags than those of the core schema, keys that are no scalars, a key
- * twice, NUL characters, .inf and .nan. */
+ * Scalars are resolved as in the Kubernetes tools (YAML 1.1, sigs.k8s.io/yaml). Quoted scalars are strings. A
+ * plain scalar becomes null, a boolean (true/false, yes/no, y/n, on/off), an integer (decimal, 0x, 0o, 0b, or
+ * octal with a leading zero) or a float if the scalar has that form. Dates stay strings, and keys are always
+ * strings. Anchors and aliases are supported within size limits.
+ *
+ * The following are rejected with an error message: merge keys (<<), tags outside the core schema, non-scalar
+ * keys, duplicate keys, NUL characters, .inf and .nan. */
 #include "common/base/json.h"
 
-#define YAML_BYTES_MAX (1 << 20) /* of text */
-#define YAML_TREE_MAX  (16 << 20) /* of the tree with its aliases expanded; nesting: JSON_DEPTH_MAX */
+#define YAML_BYTES_MAX (1 << 20) /* Maximum input size in bytes. */
+/* Maximum size of the tree in bytes, with aliases expanded. JSON_DEPTH_MAX limits the nesting. */
+#define YAML_TREE_MAX (16 << 20)
 
-/* The one document of @bytes; a JSON null when the text is empty. 0, ERR_MALFORMED or ERR_TOO_BIG with words
- * that name the line, -ENOMEM. Free with cJSON_Delete(). */
+/* Parses input that holds a single document; empty input gives a JSON null. Free the tree with
+ * cJSON_Delete(). Returns 0, -ENOMEM, or ERR_MALFORMED or ERR_TOO_BIG with a message that includes the line
+ * number. */
 int yaml_parse(cJSON **ret, const char *bytes, size_t len, struct err *e) MUST_CHECK;
-/* Any number of documents as a JSON array; empty ones are left out, as kubectl does. */
+/* Parses any number of documents into a JSON array. Empty documents are skipped, as kubectl does. */
 int yaml_parse_all(cJSON **ret, const char *bytes, size_t len, struct err *e) MUST_CHECK;
-/* The same with a limit other than YAML_BYTES_MAX, and a tree sixteen times as large: for a person's own files. */
+/* Like yaml_parse_all(), but the input may have @max bytes and the tree sixteen times as many. Intended for
+ * files that the user supplies. */
 int yaml_parse_large(cJSON **ret, const char *bytes, size_t len, size_t max, struct err *e) MUST_CHECK;
