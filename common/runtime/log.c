@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the logger. Each line is built in a size-limited buffer and written with one write(2). */
 #include "common/runtime/log.h"
 
 #include <errno.h>
@@ -11,10 +12,11 @@
 
 #include "common/base/buf.h"
 
-#define MAX_FIELDS 24 /* of the caller's */
-#define N_OWN      4 /* caller, level, msg, ts */
-#define OWN_ROOM   1024 /* what these may need; the caller's fields share the rest */
-#define VALUE_MAX  2048 /* of a text, before escapes */
+#define MAX_FIELDS 24 /* Maximum number of caller-supplied fields. */
+#define N_OWN      4 /* The fields caller, level, msg and ts. */
+/* Bytes of a line that are reserved for the standard fields. The caller's fields share the rest. */
+#define OWN_ROOM  1024
+#define VALUE_MAX 2048 /* Maximum bytes of a string value, before escaping. */
 
 static const char *const level_names[] = { "debug", "info", "warn", "error", "none" };
 
@@ -44,7 +46,8 @@ void log_set_fd(int fd)
         atomic_store(&out_fd, fd);
 }
 
-/* Outside of its strings JSON may hold line ends, and inside it cannot: as blanks they change nothing. */
+/* Appends @json with line breaks replaced by spaces. JSON allows raw line breaks only outside strings, so the
+ * meaning is unchanged. */
 static void add_json_line(struct buf *b, const char *json)
 {
         for (; *json; json++)
@@ -82,7 +85,8 @@ static bool is_own(const struct log_field *f)
         return false;
 }
 
-/* A field that does not fit is cut if it is a text, else left out. */
+/* Appends one field. If the field does not fit, a string value is truncated and any other field is
+ * omitted. */
 static void add_field(struct buf *b, const struct log_field *f, size_t max)
 {
         size_t before = b->len;
@@ -103,7 +107,7 @@ static void add_field(struct buf *b, const struct log_field *f, size_t max)
 
 static void sort_fields(struct log_field *v, size_t n)
 {
-        for (size_t i = 1; i < n; i++) { /* insertion sort: a handful */
+        for (size_t i = 1; i < n; i++) { /* Insertion sort, because there are only a few fields. */
                 struct log_field f = v[i];
                 size_t at = i;
 
@@ -121,7 +125,7 @@ static void write_all(int fd, const char *p, size_t left)
                 if (n < 0 && errno == EINTR)
                         continue;
                 if (n <= 0)
-                        return; /* nobody to tell */
+                        return; /* There is nowhere to report a failed log write. */
                 p += n;
                 left -= (size_t)n;
         }

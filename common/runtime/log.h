@@ -1,17 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* log - one JSON object a line on stdout, keys sorted, as MetalLB's own lines are.
+/* log - structured logging to stdout: one JSON object per line, with sorted keys, like MetalLB's logs.
  *
- * Every line has ts (RFC 3339, UTC, seconds), level, caller (file.c:line) and msg; facts are typed fields.
+ * Every line has four standard fields: ts (RFC 3339, UTC, whole seconds), level, caller (file.c:line) and
+ * msg. Variable data goes into typed fields:
  *     log_warn("pool ignored", F_STR("pool", name), F_INT("free", n), F_ERR(r));
- * The message is a literal (the macro makes a variable a compile error). Thread-safe: a line is one
- * write(2) of at most LOG_LINE_MAX bytes, which a pipe takes as a whole; over-long values are cut, and the line stays
- * valid JSON. The four fields above are never left out, nor more than 24 others kept.
- * Shells and mains log, once, where the thing is handled; libraries and pure files never do.
- * Stable keys: service pool ip node interface peer error event op reason. */
+ * The message must be a string literal; passing a variable is a compile error.
+ *
+ * Logging is thread-safe. Each line is a single write(2) of at most LOG_LINE_MAX bytes, which is atomic on a
+ * pipe. Long values are truncated in a way that keeps the line valid JSON. The standard fields are always
+ * present, and at most 24 other fields are kept.
+ *
+ * Log an event once, in the I/O layer or the main() that handles the event. Libraries and pure files never
+ * log.
+ *
+ * These keys are stable: service, pool, ip, node, interface, peer, error, event, op, reason. */
 #include "common/base/base.h"
 
-#define LOG_LINE_MAX 4096 /* PIPE_BUF: lines of several threads never mix */
+#define LOG_LINE_MAX 4096 /* Equals PIPE_BUF, so lines from different threads never interleave. */
 
 enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR, LOG_NONE };
 
@@ -19,7 +25,8 @@ struct log_field {
         const char *key;
         enum { LOG_STR, LOG_INT, LOG_UINT, LOG_BOOL, LOG_JSON } type;
         union {
-                const char *str; /* NULL prints as null; LOG_JSON is printed as it is, on one line */
+                /* NULL is printed as null. A LOG_JSON value is printed verbatim, on one line. */
+                const char *str;
                 int64_t i;
                 uint64_t u;
                 bool b;
@@ -31,12 +38,13 @@ struct log_field {
 #define F_UINT(k, x) ((struct log_field){ (k), LOG_UINT, { .u = (x) } })
 #define F_BOOL(k, x) ((struct log_field){ (k), LOG_BOOL, { .b = (x) } })
 #define F_JSON(k, x) ((struct log_field){ (k), LOG_JSON, { .str = (x) } })
-#define F_ERR(code)  F_STR("error", err_name(code)) /* needs common/base/err.h */
+#define F_ERR(code)  F_STR("error", err_name(code)) /* Requires common/base/err.h. */
 
-/* "all" and "debug", "info", "warn", "error", "none": 0, or -EINVAL for any other text. */
+/* Sets the log level to "debug" (or its alias "all"), "info", "warn", "error" or "none". Returns 0, or
+ * -EINVAL for any other name. */
 int log_set_level(const char *name) MUST_CHECK;
 bool log_enabled(enum log_level level);
-/* Lines go to @fd from now on (default 1). For tests. */
+/* Redirects the log to @fd (the default is stdout). For tests. */
 void log_set_fd(int fd);
 
 void log_write(enum log_level level, const char *file, int line, const char *msg,
@@ -55,8 +63,9 @@ void log_write(enum log_level level, const char *file, int line, const char *msg
 #define log_warn(msg, ...)  log_at(LOG_WARN, msg, ##__VA_ARGS__)
 #define log_error(msg, ...) log_at(LOG_ERROR, msg, ##__VA_ARGS__)
 
-/* True at most once per @period_ms for one @state (zero-initialised, one thread): for lines that would
- * otherwise repeat. @ret_suppressed counts those held back since the last true; may be NULL. */
+/* Rate limiter for log lines that would otherwise repeat. Zero-initialize the state and use it from one
+ * thread only. log_limit_ok() returns true at most once per @period_ms. On true, *@ret_suppressed (optional)
+ * is set to the number of calls that returned false since the previous true. */
 struct log_limit {
         uint64_t next_ms;
         uint64_t held;

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements periodic memory trimming. dl_iterate_phdr() finds the read-only segments of the program and its
+ * libraries. */
 #include "common/runtime/memtrim.h"
 
 #include <link.h>
@@ -19,7 +21,8 @@ static int drop(struct dl_phdr_info *info, size_t size UNUSED, void *ctx UNUSED)
                 if (h->p_type != PT_LOAD || h->p_flags & PF_W)
                         continue;
                 begin &= ~(page - 1);
-                (void)madvise((void *)begin, end - begin, MADV_DONTNEED); /* refused: it stays */
+                /* On failure the pages simply stay resident. */
+                (void)madvise((void *)begin, end - begin, MADV_DONTNEED);
         }
         return 0;
 }
@@ -51,14 +54,16 @@ static void on_timer(uv_timer_t *timer)
                 t->before(t->ctx);
         if (trim_is_due(t, procstat_resident()))
                 trim_now();
-        else /* work that comes and goes touches one free page after the other: 700 KiB in an hour of churn */
+        /* Always trim the heap. Short-lived allocations gradually touch one free page after another, which
+         * added 700 KiB in an hour of churn. */
+        else
                 (void)malloc_trim(0);
 }
 
 void trim_start(struct trim *t, uv_loop_t *loop, void (*before)(void *ctx), void *ctx)
 {
         *t = (struct trim){ .before = before, .ctx = ctx };
-        (void)uv_timer_init(loop, &t->timer); /* never fails */
+        (void)uv_timer_init(loop, &t->timer); /* Cannot fail. */
         t->timer.data = t;
         (void)uv_timer_start(&t->timer, on_timer, TRIM_EVERY_MS, TRIM_EVERY_MS);
         uv_unref((uv_handle_t *)&t->timer);

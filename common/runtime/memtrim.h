@@ -1,32 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* trim - what a busy time needed and the next hours do not is given back: heap that is free (malloc_trim(3)), and those pages
- * of the program and its libraries that can be read again from their files, of which a start, a list of thousands of objects or
- * a TLS handshake used many (MADV_DONTNEED of what is mapped read-only; madvise(2)). What is in use comes back at once, from
- * the page cache. One thread: the loop's. */
+/* memtrim - returns memory to the kernel after a busy period. Use only from the event loop's thread.
+ *
+ * Two kinds of memory are released:
+ * - Free heap, with malloc_trim(3).
+ * - Read-only pages of the program and its libraries, with madvise(2) and MADV_DONTNEED. Startup, a list of
+ *   thousands of objects or a TLS handshake touches many such pages that are then not needed for hours. Pages
+ *   that are still in use are faulted back in at once from the page cache. */
 #include <stdint.h>
 #include <uv.h>
 
 #include "common/base/base.h"
 
 #define TRIM_EVERY_MS 10000
-#define TRIM_GROWN    (1u << 20) /* bytes above what was needed after the last time ... */
-#define TRIM_QUIET    (128u << 10) /* ... when it grows by less than that any more */
+/* A full trim requires the resident size to be at least this many bytes above the baseline. */
+#define TRIM_GROWN (1u << 20)
+/* A full trim also requires the resident size to have grown by fewer bytes than this since the previous
+ * check. */
+#define TRIM_QUIET (128u << 10)
 
 struct trim {
         uv_timer_t timer;
-        uint64_t needed; /* bytes that were resident a while after the last time */
-        uint64_t seen; /* at the last look */
+        uint64_t needed; /* Resident bytes at the first check after the last full trim. */
+        uint64_t seen; /* Resident bytes at the previous check. */
         void (*before)(void *ctx);
         void *ctx;
-        bool given; /* nothing is known yet of what came back */
+        bool given; /* The previous check triggered a full trim, so the new baseline is not known yet. */
 };
 
-/* Gives back the free heap every TRIM_EVERY_MS, all else when trim_is_due(), and keeps no loop alive. @before is called each time,
- * and frees what the program keeps for busy times; NULL: nothing. After trim_close() the loop must run once more. */
+/* Starts a timer that releases free heap every MEMTRIM_INTERVAL_MS, and also releases read-only pages when
+ * memtrim_is_due() is true. The timer does not keep the loop alive. @before_trim (optional) is called on
+ * every tick, so that the program can free memory that it keeps for busy periods. After memtrim_close() the
+ * loop must run once more. */
 void trim_start(struct trim *t, uv_loop_t *loop, void (*before)(void *ctx), void *ctx);
 void trim_close(struct trim *t);
 
-bool trim_is_due(
-        struct trim *t, uint64_t resident); /* to be asked each time; 0 bytes: unknown, and so never */
+/* True if a full trim is due. Call on every tick, because the function updates @t. A @resident size of 0
+ * means unknown and always gives false. */
+bool trim_is_due(struct trim *t, uint64_t resident);
 void trim_now(void);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the metrics registry. Families form a list sorted by name, and each family keeps its series in
+ * an array sorted by label values. */
 #include "common/runtime/metrics.h"
 
 #include <errno.h>
@@ -9,23 +11,27 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Locks: the registry's guards the list of families (which only grows), a family's guards its table of series.
- * Values are atomics and need neither. Printing holds a family's lock for PRINT_BATCH series at a time and finds
- * its place again by key, so that a thread which makes a series never waits for a whole page. */
+/* Locking: the registry's lock protects the list of families, which only grows. Each family's lock protects
+ * its table of series. Values are atomic and need no lock. Printing holds a family's lock for only
+ * PRINT_BATCH series at a time and then resumes by key, so a thread that creates a series never waits for a
+ * whole scrape. */
 
 #define SERIES_MAX  20000
 #define PRINT_BATCH 64
-#define NUMBER_LEN  32 /* "-1.7976931348623157e+308" and the terminator fit */
+#define NUMBER_LEN  32 /* Fits "-1.7976931348623157e+308" and the terminating NUL. */
 
-struct series { /* one block, for there are several for each address: the key stands behind the buckets */
+/* One time series. The key is stored after the buckets in the same allocation, to save memory: there are
+ * several series per IP address. */
+struct series {
         struct family *family;
-        _Atomic double value; /* histograms: the sum */
+        _Atomic double value; /* For a histogram, the sum of all observations. */
         size_t key_len;
-        _Atomic uint64_t buckets[]; /* histograms: one for each bound, then the rest */
+        /* Histograms only: one count per bound, then one for +Inf. The counts are not cumulative. */
+        _Atomic uint64_t buckets[];
 };
 
 struct family {
-        struct family *next; /* by name */
+        struct family *next; /* The list is sorted by name. */
         enum metric_type type;
         const char *name, *help;
         const char *const *labels;
@@ -33,7 +39,7 @@ struct family {
         const double *bounds;
         size_t n_bounds, n_buckets;
         pthread_mutex_t lock;
-        struct series **table; /* by key */
+        struct series **table; /* Sorted by key. */
         size_t n_series, cap;
 };
 
@@ -48,7 +54,7 @@ int metrics_new(struct metrics **ret)
 
         if (!m)
                 return -ENOMEM;
-        pthread_mutex_init(&m->lock, NULL); /* cannot fail on Linux without attributes */
+        pthread_mutex_init(&m->lock, NULL); /* Cannot fail on Linux with default attributes. */
         *ret = m;
         return 0;
 }
@@ -98,7 +104,8 @@ static struct family *family_new(
         return f;
 }
 
-/* Puts a new family in its place, unless one of that name is there. */
+/* Inserts @f into the sorted list and returns @f. If the name is already registered, returns the existing
+ * family instead, or NULL if that family has another type. */
 static struct family *family_insert(struct metrics *m, struct family *f)
 {
         struct family **at;
@@ -134,7 +141,8 @@ struct family *metrics_family(struct metrics *m, enum metric_type type, const ch
                 f->n_bounds = n_bounds;
                 f->n_buckets = n_bounds + 1;
         }
-        /* Without labels there is one series, and it shows 0 before the first event: alerts compare with it. */
+        /* A family without labels has exactly one series. Create the series now, so that alerts see 0 before
+         * the first event. */
         if (f->n_labels == 0 && !metrics_series(f, NULL))
                 return NULL;
         got = family_insert(m, f);
@@ -143,12 +151,13 @@ struct family *metrics_family(struct metrics *m, enum metric_type type, const ch
         return got;
 }
 
-static size_t series_size(const struct family *f) /* without the key */
+static size_t series_size(const struct family *f) /* Excludes the key. */
 {
         return sizeof(struct series) + f->n_buckets * sizeof(uint64_t);
 }
 
-/* Label values, each with its terminator: memcmp() then sorts label by label. */
+/* Returns the key of a series: its label values, each with a terminating NUL. memcmp() on such keys sorts
+ * label by label. */
 static const char *key_of(const struct series *s)
 {
         return (const char *)s + series_size(s->family);
@@ -161,7 +170,7 @@ static int key_cmp(const char *a, size_t a_len, const char *b, size_t b_len)
         return order != 0 ? order : (a_len > b_len) - (a_len < b_len);
 }
 
-/* Index of the first series whose key is not below @key. The family is locked. */
+/* Returns the index of the first series whose key is >= @key. The caller must hold the family's lock. */
 static size_t table_find(const struct family *f, const char *key, size_t len, bool *ret_equal)
 {
         size_t lo = 0, hi = f->n_series;
@@ -181,7 +190,7 @@ static size_t table_find(const struct family *f, const char *key, size_t len, bo
         return lo;
 }
 
-/* Makes room for one more. */
+/* Makes room in the table for one more series. */
 static bool table_grow(struct family *f)
 {
         size_t cap = f->cap ? f->cap * 2 : 1;
@@ -219,7 +228,8 @@ static struct series *table_get(struct family *f, struct series *s)
         return s;
 }
 
-/* In no table yet. NULL: no memory, or another number of values than of labels. */
+/* Allocates a series without adding it to the table. Returns NULL if out of memory or if the number of values
+ * differs from the number of labels. */
 static struct series *series_new(struct family *f, const char *const *values)
 {
         size_t n = 0, len = 0;
@@ -284,7 +294,7 @@ void series_add(struct series *s, double by)
         if (!s || s->family->type == METRIC_HISTOGRAM)
                 return;
         if (s->family->type == METRIC_COUNTER && !(by >= 0))
-                return; /* a counter that falls reads as a restart */
+                return; /* Prometheus would interpret a decreasing counter as a restart. */
         value_add(s, by);
 }
 
@@ -319,7 +329,8 @@ double series_value(const struct series *s)
         return (double)n;
 }
 
-/* Nearly all values are such, and snprintf() would take a third of printing them. Somewhere in @out. */
+/* Formats an integer. Nearly all values are integers, and snprintf() would account for a third of the
+ * printing time. Returns a pointer into @out, not necessarily to its start. */
 static const char *integer(long long v, char out[static NUMBER_LEN])
 {
         char *p = out + NUMBER_LEN - 1;
@@ -334,7 +345,8 @@ static const char *integer(long long v, char out[static NUMBER_LEN])
         return p;
 }
 
-/* The shortest text that reads back as @v. A double has at most 17 digits; with 15 or fewer there is only one. */
+/* Formats @v as the shortest text that parses back to @v. A double needs at most 17 digits. The search starts
+ * at 15 digits, because at most one decimal of 15 or fewer digits parses to @v. */
 static const char *number(double v, char out[static NUMBER_LEN])
 {
         if (isnan(v))
@@ -342,7 +354,8 @@ static const char *number(double v, char out[static NUMBER_LEN])
         if (isinf(v))
                 return v > 0 ? "+Inf" : "-Inf";
         if (fabs(v) < 9007199254740992.0 && trunc(v) == v)
-                return integer((long long)v, out); /* 2^53 has 16 digits; no "-0" */
+                /* Integers below 2^53 have at most 16 digits. This path also avoids printing "-0". */
+                return integer((long long)v, out);
         for (int digits = 15; digits <= 17; digits++) {
                 (void)snprintf(out, NUMBER_LEN, "%.*g", digits, v);
                 if (strtod(out, NULL) == v)
@@ -351,7 +364,7 @@ static const char *number(double v, char out[static NUMBER_LEN])
         return out;
 }
 
-/* Of the ASCII at @p that stands for itself everywhere. */
+/* Returns the number of leading ASCII characters at @p that never need escaping. */
 static size_t plain_length(const unsigned char *p)
 {
         size_t n = 0;
@@ -361,8 +374,8 @@ static size_t plain_length(const unsigned char *p)
         return n;
 }
 
-/* Text format 0.0.4: a line feed and a backslash are escaped everywhere, a quote in label values. What is not UTF-8
- * would make the reader refuse the whole page, so such bytes become U+FFFD. */
+/* Appends @text, escaped for text format 0.0.4: line feeds and backslashes always, and quotes in label values
+ * (@quoted). Invalid UTF-8 would make Prometheus reject the whole scrape, so such bytes become U+FFFD. */
 static void print_escaped(struct buf *out, const char *text, bool quoted)
 {
         const unsigned char *p = (const unsigned char *)text;
@@ -385,7 +398,7 @@ static void print_escaped(struct buf *out, const char *text, bool quoted)
         }
 }
 
-/* "name_suffix{a="x",le="0.5"} value"; @le NULL: no such label. */
+/* Appends one sample line: name_suffix{a="x",le="0.5"} value. If @le is NULL, the le label is omitted. */
 static void print_sample(
         struct buf *out, const struct series *s, const char *suffix, const char *le, double value)
 {
@@ -432,7 +445,7 @@ static void print_series(struct buf *out, const struct series *s)
                         (double)below);
         }
         print_sample(out, s, "_sum", NULL, atomic_load_explicit(&s->value, memory_order_relaxed));
-        print_sample(out, s, "_count", NULL, (double)below); /* equals the last bucket by construction */
+        print_sample(out, s, "_count", NULL, (double)below); /* The count always equals the +Inf bucket. */
 }
 
 static void print_head(struct buf *out, const struct family *f)
@@ -450,7 +463,8 @@ static void print_head(struct buf *out, const struct family *f)
         buf_addc(out, '\n');
 }
 
-/* Prints the series after @last (its key; empty: from the start) and leaves the new last key there. */
+/* Prints up to PRINT_BATCH series: from the start if *@first is set, otherwise after the key in @last.
+ * Returns true if more series remain, and then stores the last printed key in @last. */
 static bool print_batch(struct buf *out, struct family *f, struct buf *last, bool *first)
 {
         bool equal = false, more;

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* metrics - a registry of counters, gauges and histograms, printed in the Prometheus text format 0.0.4. Pure.
+/* metrics - a registry of counters, gauges and histograms, printed in the Prometheus text format 0.0.4. Pure:
+ * no I/O, clock or logging.
  *
- * Handles are stable until removed. Updates of one series are atomic, so the wire thread may count while another
- * thread prints; creating and removing series takes a lock inside and is for slow paths. */
+ * A handle stays valid until its series is removed. Updates to a series are atomic, so the dataplane thread
+ * can count while another thread prints. Creating or removing a series takes an internal lock, so keep those
+ * calls out of fast paths. */
 #include "common/base/base.h"
 #include "common/base/buf.h"
 
@@ -17,27 +19,32 @@ int metrics_new(struct metrics **ret) MUST_CHECK;
 struct metrics *metrics_free(struct metrics *m);
 DEFINE_CLEANUP(struct metrics, metrics_free);
 
-/* Registers a family, or returns the one of that name. @labels: NULL-terminated names, in printing order; NULL: none.
- * @bounds: ascending upper bounds for a histogram, without +Inf. All strings must be static. NULL: no memory, or the
- * name exists with another type. */
+/* Registers a metric family, or returns the existing family with that name. @labels is a NULL-terminated list
+ * of label names in output order, or NULL for no labels. @bounds holds the ascending bucket upper bounds of a
+ * histogram, without +Inf. All strings must be static. Returns NULL if out of memory or if the name is
+ * already registered with another type. */
 struct family *metrics_family(struct metrics *m, enum metric_type type, const char *name, const char *help,
         const char *const *labels, const double *bounds, size_t n_bounds);
 
-/* The series with these label values (NULL-terminated, same count as the names), made if missing. NULL: no memory or
- * more than 20,000 series in the family. Copies the values. @f may be NULL: gives NULL. */
+/* Returns the series with the given label values, and creates the series if needed. @values is
+ * NULL-terminated, has one entry per label name, and is copied. Returns NULL if out of memory, if the family
+ * would exceed 20,000 series, or if @f is NULL. */
 struct series *metrics_series(struct family *f, const char *const *values);
-/* Removes it; unknown ones are fine. */
+/* Removes the series with the given label values. Does nothing if there is no such series. */
 void metrics_remove(struct family *f, const char *const *values);
 
-/* All take NULL and then do nothing. */
-void series_add(struct series *s, double by); /* counters: by >= 0 */
+/* The series_* functions accept a NULL series and then do nothing. */
+void series_add(struct series *s, double by); /* For a counter, @by must be >= 0. */
 void series_set(struct series *s, double to);
 void series_observe(struct series *s, double value);
-double series_value(const struct series *s); /* 0 for NULL; a histogram's count */
+/* Returns the value, the observation count for a histogram, or 0 for NULL. */
+double series_value(const struct series *s);
 
-/* Families sorted by name, series by label values; HELP and TYPE for every family that has a series or no labels. */
+/* Appends all metrics to @out, with families sorted by name and series sorted by label values. HELP and TYPE
+ * lines are printed for every family that has a series or has no labels. */
 void metrics_print(struct metrics *m, struct buf *out);
 
-/* Variadic sugar: metrics_with(f, "a", "b") for label values a, b. */
+/* Variadic shorthands: metrics_with(f, "a", "b") returns the series with the label values a and b, and
+ * metrics_drop() removes that series. */
 #define metrics_with(f, ...) metrics_series((f), (const char *const[]){ __VA_ARGS__, NULL })
 #define metrics_drop(f, ...) metrics_remove((f), (const char *const[]){ __VA_ARGS__, NULL })

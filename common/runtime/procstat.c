@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the process_* metrics using /proc/self, getrlimit() and getrusage(). */
 #include "common/runtime/procstat.h"
 
 #include <dirent.h>
@@ -24,7 +25,8 @@ static bool read_proc(const char *path, char *out, size_t size)
         return true;
 }
 
-/* Field @n (3 is the first after the name) of /proc/self/stat, proc(5). The name may hold blanks and brackets. */
+/* Returns field @n of /proc/self/stat, numbered as in proc(5): field 3 is the first after the command name.
+ * Counting starts at the last ')', because the name may contain spaces and parentheses. */
 static unsigned long long stat_field(const char *text, int n)
 {
         const char *p = strrchr(text, ')');
@@ -45,14 +47,14 @@ static int count_fds(void)
         while ((d = readdir(dir)))
                 n += d->d_name[0] != '.';
         (void)closedir(dir);
-        return n - 1; /* without the directory itself */
+        return n - 1; /* Exclude the descriptor of the directory itself. */
 }
 
 static double seconds(clockid_t clock)
 {
         struct timespec t = { 0 };
 
-        (void)clock_gettime(clock, &t); /* these clocks exist since Linux 2.6.39 */
+        (void)clock_gettime(clock, &t); /* Cannot fail: the clocks used here exist since Linux 2.6.39. */
         return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* procstat - the process_* metrics that every Prometheus client library offers, from /proc. */
+/* procstat - the standard process_* metrics that every Prometheus client library exports, read from /proc. */
 #include "common/runtime/metrics.h"
 
-struct procstat { /* series that could not be made stay NULL and are left out */
+struct procstat { /* A series that could not be created stays NULL and is not exported. */
         struct series *resident, *virtual, *open_fds, *max_fds, *cpu, *start;
 };
 
 void procstat_init(struct procstat *p, struct metrics *reg);
-uint64_t procstat_resident(void); /* bytes; 0: unknown */
-void procstat_update(
-        const struct procstat *p); /* before a page is printed; reads /proc, which never blocks */
+uint64_t procstat_resident(void); /* Returns the resident set size in bytes, or 0 if unknown. */
+/* Refreshes the metrics; call before each scrape is printed. Reads /proc, which never blocks. */
+void procstat_update(const struct procstat *p);

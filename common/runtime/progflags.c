@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. */
+/* Implements the defaults that link --port and --metrics-plain-http, by parsing a second time with a modified
+ * table. Pure: no I/O, clock or logging. */
 #include "common/runtime/progflags.h"
 
 #include <assert.h>
@@ -32,7 +33,8 @@ int progflags_parse(struct flags_found *ret, void *options, const struct flag_se
         was_plain = *plain;
         assert(set->n_defs <= ARRAY_LEN(defs));
         memcpy(defs, set->defs, set->n_defs * sizeof(*defs));
-        for (size_t i = 0; i < set->n_defs; i++) { /* where they were not given */
+        for (size_t i = 0; i < set->n_defs; i++) {
+                /* Change only the defaults, so that explicit flags still win. */
                 if (was_plain && strcmp(defs[i].name, "port") == 0)
                         defs[i].initial = PORT_PLAIN_TEXT;
                 if (!was_plain && strcmp(defs[i].name, "metrics-plain-http") == 0)

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* progflags - what the flag tables of both programs have in common: how to be reached, and how to reach the API. Pure. */
+/* progflags - the command-line flags that the controller and the speaker share: listener settings and API
+ * server access. Pure: no I/O, clock or logging. */
 #include "common/base/flags.h"
 
-/* The rows; the struct @T has fields of these names. @where: on which address the health port listens. */
+/* Expands to the shared rows of a flag table. The struct @T must have the fields named here. @where is help
+ * text that describes the address of the health listener. */
 #define PROGFLAGS(T, where) \
         FLAG_INT("port", T, port, "9120", NULL, 0, 65535, \
                 "port for Prometheus metrics (HTTPS); 0 turns them off"), \
@@ -28,7 +30,9 @@
                         "log-level", T, log_level, "info", NULL, "all, debug, info, warn, error or none"), \
                 FLAG_INERT("enable-pprof", true), FLAG_INERT("pprof-bind-address", false)
 
-/* flags_parse(); then, unless given, the port is that of MetalLB up to 0.15 with metrics by plain HTTP, and metrics are
- * so on that port: its manifests say nothing else, and their probes ask by plain HTTP. */
+/* Calls flags_parse() and then applies two defaults, each only if the flag was not given explicitly:
+ * - With --metrics-plain-http, --port defaults to 7472, the metrics port of MetalLB up to 0.15.
+ * - With --port=7472, --metrics-plain-http defaults to true. The manifests of those versions set only the
+ *   port, and their probes use plain HTTP. */
 int progflags_parse(struct flags_found *ret, void *options, const struct flag_set *set, int argc,
         char *const *argv, struct err *e) MUST_CHECK;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the shutdown signal handlers with libuv signal handles. */
 #include "common/runtime/signals.h"
 
 #include <signal.h>
@@ -17,7 +18,7 @@ int stop_start(struct stop *s, uv_loop_t *loop, void (*on_stop)(void *ctx, int n
 
         *s = (struct stop){ .on_stop = on_stop, .ctx = ctx };
         for (size_t i = 0; i < ARRAY_LEN(s->v); i++) {
-                (void)uv_signal_init(loop, &s->v[i]); /* fails only where uv_loop_init() did */
+                (void)uv_signal_init(loop, &s->v[i]); /* Can fail only if uv_loop_init() failed. */
                 s->v[i].data = s;
                 if (r == 0)
                         r = uv_signal_start(&s->v[i], on_signal, numbers[i]);

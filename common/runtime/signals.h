@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* stop - the signals by which somebody ends a program in order: SIGTERM, SIGINT and SIGQUIT, which as PID 1 would not
- * reach it by themselves. */
+/* signals - handles the signals that request a graceful shutdown: SIGTERM, SIGINT and SIGQUIT. A process that
+ * runs as PID 1 receives these signals only if it installs handlers. */
 #include <uv.h>
 
 #include "common/base/base.h"
@@ -12,6 +12,7 @@ struct stop {
         void *ctx;
 };
 
-/* 0 or libuv's code; stop_close() is needed after both, and the loop must then run once more. */
+/* Installs the handlers. Returns 0 or a libuv error code. In both cases the caller must call signals_close()
+ * and then run the loop once more. */
 int stop_start(struct stop *s, uv_loop_t *loop, void (*on_stop)(void *ctx, int number), void *ctx) MUST_CHECK;
 void stop_close(struct stop *s);

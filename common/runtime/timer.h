@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* timer - "in the next turn of the loop", after a look at the sockets. libuv 1.44 runs a timer that is started with 0 from a
- * timer's callback in the same turn: one that starts itself so keeps the loop from everything else. */
+/* timer - starts a libuv timer so that the timer fires in a later loop iteration, after the sockets have been
+ * polled.
+ *
+ * libuv 1.44 runs a timer in the same iteration if a timer callback starts it with a timeout of 0. A timer
+ * that keeps restarting itself that way would starve all other events. */
 #include <uv.h>
 
 #include "common/base/base.h"
 
-/* Starting fails only for a handle that is being closed. */
+/* Runs @cb in the next loop iteration. The result of uv_timer_start() is ignored, because the call fails only
+ * for a closing handle. */
 static inline void timer_soon(uv_timer_t *t, uv_timer_cb cb)
 {
         (void)uv_timer_start(t, cb, 1, 0);
 }
 
-/* @due_ms: by uv_now(); soon if it has passed. */
+/* Runs @cb at @due_ms on the uv_now() clock, or in the next loop iteration if that time has passed. */
 static inline void timer_at(uv_timer_t *t, uv_timer_cb cb, uint64_t due_ms)
 {
         uint64_t now = uv_now(t->loop);
