@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Decodes an EndpointSlice by sorting its endpoints by node and counting them. */
 #include "common/api/endpointslice.h"
 
 #include <errno.h>
@@ -7,12 +8,13 @@
 
 #define SERVICE_NAME_LABEL "kubernetes.io/service-name"
 
-struct place { /* one endpoint; borrows from the JSON tree */
+struct place { /* One endpoint. The node name is borrowed from the JSON tree. */
         const char *node;
         bool usable;
 };
 
-/* Ready, where absent means yes; or still serving while it terminates (API: EndpointConditions). */
+/* An endpoint is usable if it is ready (an absent condition counts as ready), or if it is still serving while
+ * it terminates. See EndpointConditions in the Kubernetes API. */
 static bool is_usable(const cJSON *endpoint)
 {
         const cJSON *conditions = json_at(endpoint, "conditions");

@@ -1,17 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* slice - discovery.k8s.io/v1 EndpointSlice, reduced to what an election asks: where are usable endpoints?
- * Pure. Addresses are not kept (but for those of the API servers), only counts by node, and of the metadata no uid, labels or
- * annotations, so that 10,000 slices stay small. */
+/* endpointslice - decodes a discovery.k8s.io/v1 EndpointSlice into the only information that the election
+ * needs: which nodes have usable endpoints. Pure: no I/O, clock or logging.
+ *
+ * To keep 10,000 EndpointSlices small, only per-node counts are stored. Endpoint addresses (except those of
+ * the API servers), the uid, labels and annotations are dropped. */
 #include "common/api/object.h"
 
 struct slice_node {
-        const char *node; /* endpoints[].nodeName, "" when absent */
-        uint32_t usable; /* ready (absent counts as true), or serving */
+        const char *node; /* endpoints[].nodeName; "" if absent. */
+        /* Number of endpoints that are ready or serving. An absent ready condition counts as true. */
+        uint32_t usable;
         uint32_t not_usable;
 };
 
-struct slice_servers { /* the usable endpoints of the slice default/kubernetes, which API servers write themselves */
+/* The usable endpoints of the EndpointSlice default/kubernetes, in which the API servers publish their own
+ * addresses. */
+struct slice_servers {
         struct ip *ips;
         size_t n;
         uint16_t port;
@@ -19,10 +24,12 @@ struct slice_servers { /* the usable endpoints of the slice default/kubernetes, 
 
 struct slice {
         struct object meta;
-        const char *service; /* label kubernetes.io/service-name, "" when absent */
-        struct slice_node *nodes; /* sorted by node, each once */
+        const char *service; /* Value of the label kubernetes.io/service-name; "" if absent. */
+        struct slice_node *nodes; /* One entry per node, sorted by node name. */
         size_t n_nodes;
-        const struct slice_servers *servers; /* NULL: another slice, or no endpoint or port */
+        /* Set only for default/kubernetes, and only if that EndpointSlice has an endpoint and a port.
+         * Otherwise NULL. */
+        const struct slice_servers *servers;
 };
 
 int slice_decode(struct object **ret, const cJSON *json) MUST_CHECK;

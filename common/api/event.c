@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Decodes Event and ConfigurationState objects. */
 #include "common/api/event.h"
 
 #include <string.h>

@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* told - what programs tell about their work: core/v1 Event and metallb.io ConfigurationState. Pure. */
+/* event - decodes the objects in which the controller and the speakers report on their work: core/v1 Event
+ * and metallb.io ConfigurationState. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
 struct event {
         struct object meta;
-        const char *kind, *on_ns, *on_name; /* involvedObject */
+        const char *kind, *on_ns, *on_name; /* Fields of involvedObject. */
         const char *reason, *message;
-        const char *source; /* source.component, else reportingComponent */
-        const char *host; /* source.host, else reportingInstance */
+        const char *source; /* source.component, falling back to reportingComponent. */
+        const char *host; /* source.host, falling back to reportingInstance. */
         bool is_warning;
-        int64_t count; /* 1 when absent */
-        int64_t last_s; /* lastTimestamp, else eventTime, else creationTimestamp; 0: none of them */
+        int64_t count; /* Number of occurrences; 1 if absent. */
+        /* Unix time of the last occurrence: the first of lastTimestamp, eventTime and creationTimestamp that
+         * is set; 0 if none is. */
+        int64_t last_s;
 };
 
 int event_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -22,8 +25,8 @@ static inline const struct event *event_of(const struct object *o)
 
 struct confstate_object {
         struct object meta;
-        const char *result; /* "Valid", "Invalid", "Unknown"; "" when absent */
-        const char *summary; /* errorSummary */
+        const char *result; /* status.result: "Valid", "Invalid" or "Unknown"; "" if absent. */
+        const char *summary; /* status.errorSummary. */
 };
 
 int confstate_decode(struct object **ret, const cJSON *json) MUST_CHECK;

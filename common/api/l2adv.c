@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Decodes an L2Advertisement. An invalid selector causes a warning, and the remaining selectors stay in
+ * effect. */
 #include "common/api/l2adv.h"
 
 #include <errno.h>
@@ -59,7 +61,8 @@ static int fill_preferences(struct l2adv *l, const cJSON *spec)
                         l->is_cut = true;
                         continue;
                 }
-                /* The schema wants 1..100; whatever stands there, sums of it must not overflow. */
+                /* The CRD schema requires a weight of 1..100. Clamp the weight anyway, so that sums of
+                 * weights cannot overflow. */
                 p->weight = json_int_clamped(item, "weight", 0);
                 p->weight = MAX(MIN(p->weight, (int64_t)INT32_MAX), (int64_t)INT32_MIN);
                 l->n_preferences++;

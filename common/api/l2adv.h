@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* l2adv - metallb.io/v1beta1 L2Advertisement. Pure. Wrong content decodes with words for its owner, as in pool.h. */
+/* l2adv - decodes a metallb.io/v1beta1 L2Advertisement. As in pool.h, an invalid object still decodes and
+ * carries an error message for the user. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
 struct l2adv_preference {
@@ -10,16 +11,20 @@ struct l2adv_preference {
 
 struct l2adv {
         struct object meta;
-        struct str_list pools; /* spec.ipAddressPools */
-        struct selector_list pool_selectors; /* with pools both empty: every pool */
-        struct selector_list node_selectors; /* empty: every node */
+        struct str_list pools; /* spec.ipAddressPools. */
+        /* If both this list and @pools are empty, every pool is selected. */
+        struct selector_list pool_selectors;
+        struct selector_list node_selectors; /* An empty list selects every node. */
         struct selector_list service_selectors;
-        struct str_list interfaces; /* sorted, unique; empty: all interfaces */
+        struct str_list interfaces; /* Sorted, without duplicates. An empty list means all interfaces. */
         struct l2adv_preference *preferences;
         size_t n_preferences;
-        const char *error; /* NULL: fine; else the advertisement must not be used */
-        const char *warning; /* NULL: fine; else what could be read is filled, and is to be used */
-        bool is_cut; /* a selector could not be read: it matches nothing */
+        /* Why the L2Advertisement is invalid and must not be used; NULL if it is usable. */
+        const char *error;
+        /* A problem that leaves the L2Advertisement usable, or NULL. The valid parts are filled in and
+         * apply. */
+        const char *warning;
+        bool is_cut; /* At least one selector could not be parsed. Such a selector matches nothing. */
         struct condition_list conditions;
 };
 
@@ -29,11 +34,11 @@ static inline const struct l2adv *l2adv_of(const struct object *o)
         return (const struct l2adv *)o;
 }
 
-/* What is wrong with it, whether it can be used or not; NULL: nothing. */
+/* Returns the error or, if there is no error, the warning. Returns NULL if @l is fully valid. */
 static inline const char *l2adv_mistake(const struct l2adv *l)
 {
         return l->error ? l->error : l->warning;
 }
 
-/* The advertisement is about this pool, by name or label, or about all. Says nothing of l->error. */
+/* True if @l selects @pool by name or by label, or selects all pools. Does not check l->error. */
 bool l2adv_covers(const struct l2adv *l, const struct object *pool);

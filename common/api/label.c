@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Shortens long names to label values by replacing the end of the name with a hash. */
 #include "common/api/label.h"
 
 #include <openssl/evp.h>

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* label - a name as the value of a label, which takes at most 63 bytes where names may have 253. Pure. */
+/* label - converts an object name to a label value. A name may have 253 bytes, but a label value only 63.
+ * Pure: no I/O, clock or logging. */
 #include "common/base/base.h"
 
-#define LABEL_VALUE_MAX 64 /* with the terminator */
+#define LABEL_VALUE_MAX 64 /* Buffer size, including the terminating NUL. */
 
-/* @name itself where it fits; else its first 40 bytes, "-" and 22 hex digits of its SHA-256, which is what tells two long
- * names apart. Returns @out; "" if OpenSSL has no memory. */
+/* Copies @name to @out if the name fits. Otherwise writes the first 40 bytes of the name, "-" and 22 hex
+ * digits of the name's SHA-256 hash; the hash keeps long names distinct. Returns @out, which is "" if OpenSSL
+ * runs out of memory. */
 const char *label_value(char out[static LABEL_VALUE_MAX], const char *name);

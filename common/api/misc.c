@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Decodes Pod, ServiceL2Status, ConfigMap, BGPPeer and metadata-only objects. */
 #include "common/api/misc.h"
 
 #include <string.h>
@@ -59,7 +60,9 @@ static int fill_l2status(struct object *o, const cJSON *json)
         s->node = object_text(o->arena, status, "node");
         s->service_name = object_text(o->arena, status, "serviceName");
         s->service_ns = object_text(o->arena, status, "serviceNamespace");
-        if (s->service_name[0] == '\0') { /* no room for it in the kinds of MetalLB 0.14 */
+        if (s->service_name[0] == '\0') {
+                /* The CRD of MetalLB 0.14 has no status fields for the Service, so read the labels
+                 * instead. */
                 const cJSON *labels = json_at(json, "metadata.labels");
 
                 s->service_name = object_text(o->arena, labels, "metallb.io/service-name");

@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* misc - kinds of which we read little: Namespace, Pod, and objects of which only metadata counts. Pure. */
+/* misc - decoders for kinds of which only a few fields are needed: Pod, ServiceL2Status, BGPPeer, ConfigMap,
+ * and metadata-only kinds such as Namespace. Pure: no I/O, clock or logging. */
 #include "common/api/object.h"
 
 struct pod {
         struct object meta;
-        const char *node; /* spec.nodeName, "" when absent */
-        const char *phase; /* status.phase, "" when absent */
-        struct ip *ips; /* status.podIPs (else podIP) that parse */
+        const char *node; /* spec.nodeName; "" if absent. */
+        const char *phase; /* status.phase; "" if absent. */
+        struct ip *ips; /* The valid addresses in status.podIPs, falling back to status.podIP. */
         size_t n_ips;
-        bool ready; /* condition Ready is "True" */
-        const char *account; /* spec.serviceAccountName, "" when absent */
-        const char *image; /* of the first container, "" when absent */
-        struct str_list args; /* of the first container */
+        bool ready; /* The Ready condition is "True". */
+        const char *account; /* spec.serviceAccountName; "" if absent. */
+        const char *image; /* Image of the first container; "" if absent. */
+        struct str_list args; /* Arguments of the first container. */
 };
 
 int pod_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -21,11 +22,12 @@ static inline const struct pod *pod_of(const struct object *o)
         return (const struct pod *)o;
 }
 
-/* metallb.io/v1beta1 ServiceL2Status: which node announces a Service. */
+/* A metallb.io/v1beta1 ServiceL2Status, which records the node that announces a Service. */
 struct l2status {
         struct object meta;
-        const char *node, *service_name, *service_ns; /* status, or else the labels; "" when absent */
-        struct str_list interfaces; /* status.interfaces[].name; empty: all */
+        /* From the status; "" if absent. The Service's name and namespace fall back to the labels. */
+        const char *node, *service_name, *service_ns;
+        struct str_list interfaces; /* status.interfaces[].name. An empty list means all interfaces. */
 };
 
 int l2status_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -34,10 +36,11 @@ static inline const struct l2status *l2status_of(const struct object *o)
         return (const struct l2status *)o;
 }
 
-/* metallb.io BGPPeer of any version; nothing acts on it but the question who uses a BFDProfile. */
+/* A metallb.io BGPPeer of any version. BGPPeers are decoded only to find out whether a BFDProfile is in
+ * use. */
 struct bgppeer {
         struct object meta;
-        const char *bfd_profile; /* spec.bfdProfile, "" when absent */
+        const char *bfd_profile; /* spec.bfdProfile; "" if absent. */
 };
 
 int bgppeer_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -46,7 +49,8 @@ static inline const struct bgppeer *bgppeer_of(const struct object *o)
         return (const struct bgppeer *)o;
 }
 
-/* ConfigMap; only whether it is one that MetalLB read before 0.13: data.config with address-pools. */
+/* A ConfigMap, reduced to one flag: whether data.config contains "address-pools", the configuration format of
+ * MetalLB before 0.13. */
 struct config_map {
         struct object meta;
         bool old;
@@ -58,5 +62,6 @@ static inline const struct config_map *config_map_of(const struct object *o)
         return (const struct config_map *)o;
 }
 
-/* Only struct object: for Namespaces and everything else of which metadata is enough. */
+/* Decodes only the metadata, into a bare struct object. Used for Namespaces and any other kind whose metadata
+ * is sufficient. */
 int metadata_decode(struct object **ret, const cJSON *json) MUST_CHECK;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Decodes a Node. Addresses and Pod CIDRs that do not parse are skipped. */
 #include "common/api/node.h"
 
 #include <string.h>

@@ -1,19 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* node - core/v1 Node: labels, addresses and the conditions that matter for announcing. Pure. */
+/* node - decodes a core/v1 Node: its labels, its addresses and the conditions that affect announcing. Pure:
+ * no I/O, clock or logging. */
 #include "common/api/object.h"
 
-#define NODE_EXCLUDE_LABEL "node.kubernetes.io/exclude-from-external-load-balancers" /* presence counts */
+/* A node with this label is excluded, whatever the label's value. */
+#define NODE_EXCLUDE_LABEL "node.kubernetes.io/exclude-from-external-load-balancers"
 
 struct node {
         struct object meta;
-        bool network_unavailable; /* condition NetworkUnavailable is "True" */
-        bool ready; /* condition Ready is "True" */
-        bool unready; /* it is there and says something else */
-        bool excluded; /* carries NODE_EXCLUDE_LABEL */
-        struct ip *addresses; /* status.addresses of type InternalIP and ExternalIP that parse */
+        bool network_unavailable; /* The NetworkUnavailable condition is "True". */
+        bool ready; /* The Ready condition is "True". */
+        bool unready; /* The Ready condition is present but not "True". */
+        bool excluded; /* The node has NODE_EXCLUDE_LABEL. */
+        struct ip *addresses; /* The valid InternalIP and ExternalIP entries of status.addresses. */
         size_t n_addresses;
-        struct ip_prefix *pod_cidrs; /* spec.podCIDRs that parse */
+        struct ip_prefix *pod_cidrs; /* The valid entries of spec.podCIDRs. */
         size_t n_pod_cidrs;
 };
 

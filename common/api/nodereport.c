@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pure. The encoder writes an entry and takes it back if the text has become too long for what must still follow. */
+/* Encodes and decodes node reports. The encoder appends each list entry and then removes it again if too
+ * little space remains for the end of the report. Pure: no I/O, clock or logging. */
 #include "common/api/nodereport.h"
 
 #include <errno.h>
@@ -10,7 +11,7 @@
 #include "common/base/json.h"
 #include "common/base/mac.h"
 
-#define TAIL 64 /* bytes kept free for closing brackets, keys of empty lists and "cut" */
+#define TAIL 64 /* Bytes reserved for closing brackets, the keys of empty lists and "cut". */
 
 static const char *const lives[NODEREPORT_LIVES] = { "alive", "suspect", "dead", "left" };
 static const char *const whys[NODEREPORT_WHYS] = { "hold", "conflict", "silent", "other", "more", "kernel" };
@@ -21,7 +22,7 @@ const char *nodereport_life_name(enum nodereport_life l)
         return lives[l];
 }
 
-/* ---- writing ---- */
+/* ---- Encoding ---- */
 
 static int by_member(const void *a, const void *b)
 {
@@ -131,7 +132,7 @@ static void put_link(struct buf *b, const struct nodereport *r, size_t i)
         buf_adds(b, l->n_subnets > 0 ? "]}" : "}");
 }
 
-/* The list, or as much of it as fits; nothing when it is empty. */
+/* Appends the list @key with as many entries as fit. Appends nothing for an empty list. */
 static void put_list(struct buf *b, const char *key, struct nodereport *r, size_t n,
         void (*put)(struct buf *b, const struct nodereport *r, size_t i))
 {
@@ -198,7 +199,7 @@ void nodereport_encode(struct buf *out, struct nodereport *r)
         buf_adds(out, r->cut ? ",\"cut\":true}" : "}");
 }
 
-/* ---- reading ---- */
+/* ---- Decoding ---- */
 
 static size_t index_of(const char *text, const char *const *names, size_t n)
 {
@@ -224,7 +225,8 @@ static bool mac_parse(uint8_t out[static 6], const char *text)
         return true;
 }
 
-/* Room for the list named @key, and the list; NULL for none. */
+/* Stores the JSON array @key in *@ret and allocates one element of @size bytes per array item. Returns the
+ * elements, or NULL if the array is absent or empty. */
 static void *list_of(struct arena *a, const cJSON *obj, const char *key, size_t size, const cJSON **ret)
 {
         *ret = NULL;
@@ -242,7 +244,7 @@ static bool flag(const cJSON *obj, const char *key)
 {
         bool yes = false;
 
-        (void)json_bool(obj, key, &yes); /* absent: false */
+        (void)json_bool(obj, key, &yes); /* An absent key means false. */
         return yes;
 }
 
@@ -295,7 +297,8 @@ static struct nodereport_address *get_addresses(
                 *at = (struct nodereport_address){ .why = (enum nodereport_why)why };
                 if (why < first || why >= end || ip_parse(&at->ip, json_str_at(item, "ip", "")) < 0)
                         continue;
-                (void)mac_parse(at->mac, json_str_at(item, "mac", "")); /* else unknown */
+                /* On failure the MAC address stays zero (unknown). */
+                (void)mac_parse(at->mac, json_str_at(item, "mac", ""));
                 at->link = arena_dup(a, json_str_at(item, "if", ""));
                 at->node = arena_dup(a, json_str_at(item, "node", ""));
                 at->since_s = seconds(item, "since");

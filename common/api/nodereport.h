@@ -1,30 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* nodereport - what a speaker says of its node for others to read: the text in the annotation of its own
- * ConfigurationState object "speaker-<node>". JSON with short keys, in a fixed order. Pure.
+/* nodereport - the report that a speaker publishes about its node, in an annotation on its ConfigurationState
+ * object "speaker-<node>". The report is JSON with short keys in a fixed order. Pure: no I/O, clock or
+ * logging.
  *
  *   {"v":1,"ver":VERSION,"cut":true,"allnodes":true,
  *    "ring":{"joined":B,"leaving":B,"withhold":UNTIL,"alive":N,"suspect":N,"dead":N,"left":N,
  *            "members":[{"n":NODE,"s":"alive|suspect|dead|left","ip":IP,"ours":B}]},
- *    "held":[{"ip":IP,"s":"hold|conflict","mac":MAC,"if":INTERFACE,"node":OWNER,"since":TIME}],
- *    "wrong":[{"ip":IP,"s":"silent|other|more|kernel","mac":MAC,"if":INTERFACE,"node":OWNER,"since":TIME}],
+ *    "held":[{"ip":IP,"s":"hold|conflict","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME}],
+ *    "wrong":[{"ip":IP,"s":"silent|other|more|kernel","mac":MAC,"if":IFACE,"node":OWNER,"since":TIME}],
  *    "links":[{"n":NAME,"mac":MAC,"up":B,"nets":[PREFIX]}]}
  *
- * Times are seconds since 1970. What is false, zero, empty or unknown is left out; without a ring, so is "ring". Where the
- * whole does not fit, entries are left out from the end of each list, and "cut" says so. */
+ * "ring" describes the memberlist cluster and is omitted without memberlist. "withhold" is the end of the
+ * failback delay, "ours" marks a metallb-c speaker, "held" lists blocked VIPs and "wrong" lists anomalies
+ * (see enum nodereport_reason). Times are Unix times in seconds. Values that are false, zero, empty or
+ * unknown are omitted, except "joined". If the report is too large, entries are dropped from the end of each
+ * list and "cut" is set. */
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 #include "common/base/ip.h"
 
 #define NODEREPORT_ANNOTATION "metallb.io/node-report"
-#define NODEREPORT_MAX        32768 /* bytes of the text */
-#define NODEREPORT_MEMBERS    64 /* beyond so many only those that are not alive are listed */
-#define NODEREPORT_LINKS      64 /* more are left out */
+#define NODEREPORT_MAX        32768 /* Maximum size of the encoded report in bytes. */
+/* With more members than this, only members that are not alive are listed. */
+#define NODEREPORT_MEMBERS 64
+#define NODEREPORT_LINKS   64 /* Interfaces beyond this number are omitted. */
 
-struct nodereport_link { /* an interface that this node announces on, or could */
+struct nodereport_link { /* An interface on which this node announces or could announce. */
         const char *name;
         uint8_t mac[6];
-        bool up; /* with carrier, and packet sockets where they are needed */
+        bool up; /* The interface has carrier, and any packet sockets that it needs are open. */
         struct ip_prefix *subnets;
         size_t n_subnets;
 };
@@ -37,43 +42,48 @@ enum nodereport_life {
         NODEREPORT_LIVES
 };
 
-struct nodereport_member { /* of the gossip ring, this node among them */
+struct nodereport_member { /* A member of the memberlist cluster. The reporting node is listed too. */
         const char *name;
         enum nodereport_life life;
-        struct ip ip; /* family IP_NONE: unknown */
-        bool ours; /* a speaker of this program; else one of MetalLB's */
+        struct ip ip; /* The family is IP_NONE if the address is unknown. */
+        bool ours; /* True for a metallb-c speaker, false for MetalLB's Go speaker. */
 };
 
 enum nodereport_why {
-        /* of held: not announced although it is this node's turn, since mac answers for it, */
-        NODEREPORT_HOLD, /* ... which is another member's */
-        NODEREPORT_CONFLICT, /* ... which is no member's */
-        /* of wrong: this node asked the LAN for an address of another node, and */
-        NODEREPORT_SILENT, /* ... nobody answered */
-        NODEREPORT_OTHER, /* ... only mac answered, which is not the owner's */
-        NODEREPORT_MORE, /* ... mac did, beside the owner */
-        NODEREPORT_KERNEL, /* no question: its own kernel answers for it, since it has it on link */
+        /* Reasons in the blocked list. This node is elected for the VIP but does not announce it, because
+         * another MAC address already answers for the VIP. */
+        NODEREPORT_HOLD, /* The MAC address belongs to another cluster member. */
+        NODEREPORT_CONFLICT, /* The MAC address belongs to a host outside the cluster. */
+        /* Reasons in the anomalies list. Except for NODEREPORT_KERNEL, each is the result of a probe that
+         * this node sent for another node's VIP. */
+        NODEREPORT_SILENT, /* No host replied. */
+        NODEREPORT_OTHER, /* Only a MAC address other than the owner's replied. */
+        NODEREPORT_MORE, /* Another MAC address replied in addition to the owner. */
+        /* This node's kernel answers for the VIP, because the VIP is configured on a local interface. */
+        NODEREPORT_KERNEL,
         NODEREPORT_WHYS
 };
 
 struct nodereport_address {
         struct ip ip;
         enum nodereport_why why;
-        uint8_t mac[6]; /* who answers; zero: unknown */
-        const char *link; /* on which interface it was heard; "": unknown */
-        const char *node; /* whose the address is; "": unknown */
-        int64_t since_s; /* 0: unknown */
+        uint8_t mac[6]; /* MAC address that answers for the VIP; all zero if unknown. */
+        const char *link; /* Interface on which the MAC address was seen; "" if unknown. */
+        const char *node; /* Node that owns the VIP; "" if unknown. */
+        int64_t since_s; /* Unix time at which the condition began; 0 if unknown. */
 };
 
 struct nodereport {
         const char *version;
         bool cut;
-        bool all_nodes; /* --ignore-exclude-lb: labelled nodes announce, too */
-        bool has_ring; /* else all of the ring is zero */
-        bool joined; /* another speaker was reached, or each that is known was tried */
-        bool leaving; /* it hands everything over and ends */
-        int64_t withhold_until_s; /* it has just come (back) and takes nothing that others have until then; 0: no */
-        size_t lives[NODEREPORT_LIVES]; /* how many members of each */
+        bool all_nodes; /* --ignore-exclude-lb is set, so nodes with the exclude label also announce. */
+        bool has_ring; /* Memberlist is in use. If false, all memberlist fields are zero. */
+        bool joined; /* The speaker has reached another speaker, or has tried every known speaker. */
+        bool leaving; /* The speaker is handing over all its VIPs and shutting down. */
+        /* Unix time at which the failback delay ends; 0 if there is none. Until then, this newly started or
+         * recovered speaker does not take VIPs from other nodes. */
+        int64_t withhold_until_s;
+        size_t lives[NODEREPORT_LIVES]; /* Number of members in each state. */
         struct nodereport_member *members;
         size_t n_members;
         struct nodereport_address *held, *wrong;
@@ -82,7 +92,7 @@ struct nodereport {
         size_t n_links;
 };
 
-/* It has every interface of its node. */
+/* True if the report lists every interface of its node. */
 static inline bool nodereport_has_all_links(const struct nodereport *r)
 {
         return !r->cut && r->n_links < NODEREPORT_LINKS;
@@ -90,10 +100,11 @@ static inline bool nodereport_has_all_links(const struct nodereport *r)
 
 const char *nodereport_life_name(enum nodereport_life l);
 
-/* Puts the lists in order (by name, by address), counts lives, and appends the text to the empty @out. The same content
- * gives the same text. Failures are @out's. */
+/* Encodes @r into @out, which must be empty. First sorts the lists of @r (by name or address) and computes
+ * state_counts, so equal content always gives equal text. Check buf_ok(@out) for failure. */
 void nodereport_encode(struct buf *out, struct nodereport *r);
 
-/* Everything lies in @a; texts are never NULL. Entries that make no sense are left out, and unknown members are passed
- * over, so that a later version can be read. 0; ERR_MALFORMED: no report; ERR_TOO_BIG; -ENOMEM. */
+/* Decodes a report. All memory is allocated from @a, and strings are never NULL. Invalid entries and unknown
+ * JSON keys are skipped, so that reports of later versions can be read. Returns 0, ERR_MALFORMED if @text is
+ * not a report, ERR_TOO_BIG or -ENOMEM. */
 int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text) MUST_CHECK;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the shared parts of all decoders: metadata, reference counting, conditions and string lists. */
 #include "common/api/object.h"
 
 #include <errno.h>
@@ -6,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SCRATCH 4096 /* room in which most objects can be measured without a second block */
+#define SCRATCH 4096 /* Large enough to measure most objects without a second block. */
 
 const char *const object_annotation_prefixes[] = { "metallb.io/", "metallb.universe.tf/", NULL };
 
@@ -21,7 +22,8 @@ struct object *object_free(struct object *o)
 
 struct object *object_keep(const struct object *o)
 {
-        struct object *mine = (struct object *)(uintptr_t)o; /* nobody else looks at the count */
+        /* Casting away const is safe, because only this file reads the reference count. */
+        struct object *mine = (struct object *)(uintptr_t)o;
 
         mine->kept++;
         return mine;
@@ -31,7 +33,7 @@ const char *object_text(struct arena *a, const cJSON *obj, const char *key)
 {
         const char *text = "";
 
-        (void)json_str(obj, key, &text); /* absent, or another type: stays "" */
+        (void)json_str(obj, key, &text); /* If the member is absent or not a string, text stays "". */
         return text[0] != '\0' ? arena_dup(a, text) : "";
 }
 
@@ -43,10 +45,14 @@ void object_complain(const char **error, struct arena *a, const char *fmt, ...)
         if (*error)
                 return;
         va_start(ap, fmt);
-        (void)vsnprintf(text, sizeof(text), fmt, ap); /* cut is fine: words for a human */
+        /* Truncation is acceptable in a message for the user. */
+        (void)vsnprintf(text, sizeof(text), fmt, ap);
         va_end(ap);
         for (char *c = text; *c;
-                c++) /* foreign text may be cut anywhere, and a status must be read back equal */
+                /* Replace everything but printable ASCII. The message quotes user input that may be truncated
+                 * mid-character, and a status that contains the message must read back unchanged from the API
+                 * server. */
+                c++)
                 if (*c < ' ' || *c > '~')
                         *c = '?';
         *error = arena_dup(a, text);
@@ -94,13 +100,13 @@ static int build_in(struct object **ret, size_t room, const struct object_kind *
         r = kind->fill ? kind->fill(o, json) : 0;
         if (r < 0 || !arena_ok(a))
                 return -ENOMEM;
-        (void)TAKE(a); /* the object owns it now */
+        (void)TAKE(a); /* The object now owns the arena. */
         *ret = o;
         return 0;
 }
 
-/* Ten thousand objects are kept for hours and decoded in a second, so each is measured first and then built in a
- * block without slack. */
+/* Each object is decoded twice: once to measure it, and again into a block of exactly that size. Memory
+ * matters more than time here, because ten thousand objects decode in a second but are kept for hours. */
 int object_build(struct object **ret, const struct object_kind *kind, const cJSON *json)
 {
         CLEANUP(object_freep) struct object *measured = NULL;

@@ -1,60 +1,69 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* object - what every decoded Kubernetes object has: metadata, conditions, one arena that holds it all. Pure.
+/* object - the parts that all decoded Kubernetes objects share: metadata, conditions, and one arena that
+ * holds the whole object. Pure: no I/O, clock or logging.
  *
- * A decoder takes the JSON of one object and copies only the fields we use, so the tree can be freed at
- * once. Decoders are total: what the API server can store never fails to decode for its content; a field of an
- * unexpected type reads as absent. The only failures are ERR_MALFORMED (no metadata.name) and -ENOMEM.
- * A mistake in the content (a range that does not parse) is kept in the object as words, for its owner. */
+ * A decoder takes the JSON of one object and copies only the fields that the programs use, so the JSON tree
+ * can be freed immediately. No content that the API server can store makes a decoder fail: a field of an
+ * unexpected type is treated as absent. The only errors are ERR_MALFORMED (metadata.name is missing) and
+ * -ENOMEM. A configuration error, such as a range that does not parse, is stored in the object as a message
+ * for the user. */
 #include "common/api/selector.h"
 #include "common/base/arena.h"
 #include "common/base/ip.h"
 #include "common/base/json.h"
 
-struct object { /* first member of every decoded kind */
-        struct arena *arena; /* owns this object and all it points to */
-        const char *ns; /* "" for cluster-scoped kinds */
+struct object { /* Object metadata. This struct is the first member of every decoded kind. */
+        struct arena *arena; /* Owns this object and everything that the object points to. */
+        const char *ns; /* Namespace; "" for cluster-scoped kinds. */
         const char *name;
         const char *uid;
-        const char *rv; /* metadata.resourceVersion: opaque text */
-        int64_t created_s; /* seconds since 1970, 0 when absent */
-        uint32_t generation; /* 0 when absent */
-        bool deleting; /* metadata.deletionTimestamp is set */
-        uint16_t kept; /* object_keep() less object_free() */
+        const char *rv; /* metadata.resourceVersion, an opaque string. */
+        int64_t created_s; /* metadata.creationTimestamp as Unix time; 0 if absent. */
+        uint32_t generation; /* metadata.generation; 0 if absent. */
+        bool deleting; /* metadata.deletionTimestamp is set. */
+        uint16_t kept; /* Number of object_ref() calls that no object_free() has matched yet. */
         struct kv_list labels;
-        struct kv_list annotations; /* only those with one of the prefixes in object_annotation_prefixes */
+        /* Only the annotations whose key starts with one of object_annotation_prefixes. */
+        struct kv_list annotations;
 };
 
-/* NULL-terminated: "metallb.io/", "metallb.universe.tf/". Others are not kept: they can be large. */
+/* The annotation prefixes that are kept: "metallb.io/" and "metallb.universe.tf/", followed by NULL. Other
+ * annotations are dropped because they can be large. */
 extern const char *const object_annotation_prefixes[];
 
-/* Decodes one object of a kind. On success *ret is owned by the caller; free with object_free(). */
+/* Decodes one object of a specific kind. On success the caller owns *ret and frees it with object_free(). */
 typedef int (*object_decode_fn)(struct object **ret, const cJSON *json);
 
-/* Frees any decoded kind, or takes one object_keep() back. NULL is fine; returns NULL. */
+/* Releases one reference to an object of any kind, and frees the object with the last reference. Accepts
+ * NULL. Always returns NULL. */
 struct object *object_free(struct object *o);
-/* One more object_free() until @o is gone: for who wants an old version after its successor has come. Not for two threads. */
+/* Takes an extra reference to @o, which object_free() releases. Lets a caller keep an old version of an
+ * object after a newer version has replaced it. Not thread-safe. */
 struct object *object_keep(const struct object *o);
 DEFINE_CLEANUP(struct object, object_free);
 
-/* For decoders: what object_build() must know of a kind. */
+/* Describes a kind to object_build(). Used only by decoders. */
 struct object_kind {
-        size_t size; /* of its struct, which begins with struct object */
-        bool lean; /* uid, labels and annotations are not kept ("", empty lists) */
-        /* Copies the fields of the kind from @json into @o, which is zeroed but for the metadata; texts and arrays go to
-         * o->arena, whose failure needs no test here. Called twice: the first time only measures. 0 or -ENOMEM. NULL:
-         * nothing but metadata. */
+        size_t size; /* Size of the kind's struct, which starts with a struct object. */
+        bool lean; /* Do not keep the uid, labels and annotations; they stay "" or empty. */
+        /* Copies the kind's fields from @json into @o, which is zeroed except for the metadata. Allocate
+         * strings and arrays from o->arena; object_build() checks the arena for failure. The callback runs
+         * twice per object, the first time only to measure the size. Returns 0 or -ENOMEM. NULL for a kind
+         * that has only metadata. */
         int (*fill)(struct object *o, const cJSON *json);
 };
-/* An object in an arena of exactly its size. 0, ERR_MALFORMED (no metadata.name), -ENOMEM. */
+/* Decodes an object into an arena of exactly the required size. Returns 0, ERR_MALFORMED (metadata.name is
+ * missing) or -ENOMEM. */
 int object_build(struct object **ret, const struct object_kind *kind, const cJSON *json) MUST_CHECK;
-/* Keeps the first thing found wrong, as printable words in the arena; does nothing when *error is set. */
+/* Stores a formatted message of printable ASCII in *@error, allocated from @a. Does nothing if *@error is
+ * already set, so the first error wins. */
 void object_complain(const char **error, struct arena *a, const char *fmt, ...) PRINTF_LIKE(3, 4);
-/* The string member, copied; "" when it is absent or no string. */
+/* Returns a copy of the string member @key, or "" if the member is absent or not a string. */
 const char *object_text(struct arena *a, const cJSON *obj, const char *key);
 
-struct condition { /* meta/v1 Condition */
-        const char *type, *status, *reason, *message; /* never NULL */
+struct condition { /* A meta/v1 Condition. */
+        const char *type, *status, *reason, *message; /* Never NULL. */
         int64_t observed_generation, last_transition_s;
 };
 
@@ -64,18 +73,19 @@ struct condition_list {
 };
 
 struct condition_list condition_list_from(struct arena *a, const cJSON *json);
-const struct condition *condition_get(const struct condition_list *l, const char *type); /* NULL: absent */
+/* Returns the condition of the given @type, or NULL if there is none. */
+const struct condition *condition_get(const struct condition_list *l, const char *type);
 
 struct str_list {
         const char **v;
         size_t n;
 };
 
-/* Members that are no strings are left out. */
+/* Copies a JSON array of strings. Items that are not strings are skipped. */
 struct str_list str_list_from(struct arena *a, const cJSON *json);
-/* The same for a field named @field that must be a list of strings or absent: anything else is complained about, because
- * reading a restriction of the wrong type as absent would lift it. */
+/* Like str_list_from(), for a member @field that must be either absent or a list of strings. Any other value
+ * sets *@error, because treating a mistyped restriction as absent would lift the restriction. */
 struct str_list str_list_field(struct arena *a, const cJSON *obj, const char *field, const char **error);
 bool str_list_has(const struct str_list *l, const char *text);
-/* A text that stands in the list twice, or NULL. Needs the arena to sort. */
+/* Returns a string that occurs more than once in @l, or NULL. Allocates a sorted copy of the list from @a. */
 const char *str_list_repeated(const struct str_list *l, struct arena *a);

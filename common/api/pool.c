@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Decodes an IPAddressPool and validates its ranges, reserved addresses and selectors. */
 #include "common/api/pool.h"
 
 #include <errno.h>
@@ -7,7 +8,7 @@
 
 #include "common/api/service.h"
 
-struct entry { /* a range and where it stands in spec.addresses */
+struct entry { /* A parsed range and its index in spec.addresses. */
         struct ip_range range;
         size_t at;
 };
@@ -19,8 +20,9 @@ static int by_first(const void *a, const void *b)
         return ip_cmp(&x->range.first, &y->range.first);
 }
 
-/* In order of their first addresses, ranges that do not overlap their neighbours overlap nobody: a pool of ten thousand
- * entries costs no hundred million comparisons. */
+/* Sets the pool's error if two of its ranges overlap. After sorting by first address, any overlap shows up
+ * between adjacent ranges. A pool of ten thousand entries therefore does not need a hundred million
+ * comparisons. */
 static void check_overlap(struct pool *p, struct entry *v, size_t n)
 {
         qsort(v, n, sizeof(*v), by_first);
@@ -63,7 +65,8 @@ static int fill_ranges(struct pool *p, const cJSON *list)
         return 0;
 }
 
-/* One entry of the annotation: what spec.addresses allows, or a bare address. */
+/* Parses one entry of the reserved-addresses annotation: a single address, or any form that spec.addresses
+ * allows. */
 static int parse_reserved(struct ip_range *ret, const char *text, struct err *e)
 {
         struct ip ip;

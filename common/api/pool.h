@@ -1,30 +1,37 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* pool - metallb.io/v1beta1 IPAddressPool. Pure.
- * A pool whose content is wrong still decodes: pool.error then says what is wrong, in words for its owner,
- * and the parts that could be read are filled. */
+/* pool - decodes a metallb.io/v1beta1 IPAddressPool. Pure: no I/O, clock or logging.
+ *
+ * An invalid pool still decodes. pool.error then holds a message for the user, and the valid parts are filled
+ * in. */
 #include "common/api/object.h"
 
-/* Annotation on a pool: addresses and ranges inside it that are never handed out, separated by commas or line ends. */
-#define POOL_RESERVED_ANNOTATION "reserved-addresses" /* with either prefix */
+/* Pool annotation that lists addresses and ranges of the pool that are never allocated, separated by commas
+ * or newlines. */
+#define POOL_RESERVED_ANNOTATION "reserved-addresses" /* Key suffix; both annotation prefixes work. */
 
 struct pool {
         struct object meta;
-        struct str_list addresses; /* spec.addresses as written */
-        struct ip_range *ranges; /* those that parsed, in the order written */
+        struct str_list addresses; /* spec.addresses, unparsed. */
+        struct ip_range *ranges; /* The valid entries of spec.addresses, in their original order. */
         size_t n_ranges;
-        struct ip_range *reserved; /* from POOL_RESERVED_ANNOTATION; bare addresses are allowed there */
+        /* Ranges from POOL_RESERVED_ANNOTATION, which also accepts single addresses. */
+        struct ip_range *reserved;
         size_t n_reserved;
-        bool auto_assign; /* default true */
+        bool auto_assign; /* spec.autoAssign; true if absent. */
         bool avoid_buggy_ips;
-        bool pinned; /* spec.serviceAllocation is present */
-        int64_t priority; /* 0 or absent: last; negative values read as 0, with pool.error unset */
+        bool pinned; /* spec.serviceAllocation is present. */
+        /* spec.serviceAllocation.priority. 0 (or absent) ranks last. A negative value is read as 0 and does
+         * not set pool.error. */
+        int64_t priority;
         struct str_list namespaces;
         struct selector_list ns_selectors, service_selectors;
-        const char *error; /* NULL: fine */
+        const char *error; /* Why the pool is invalid; NULL if it is valid. */
         bool has_status;
-        int64_t assigned4, assigned6, available4, available6; /* status, when has_status */
-        int64_t withheld4, withheld6; /* 0 when absent: older CRDs have none */
+        /* Counters from the status; valid only if has_status is true. */
+        int64_t assigned4, assigned6, available4, available6;
+        /* status.withheldIPv4 and withheldIPv6; 0 if absent, as with older CRDs. */
+        int64_t withheld4, withheld6;
         struct condition_list conditions;
 };
 
@@ -33,5 +40,5 @@ static inline const struct pool *pool_of(const struct object *o)
 {
         return (const struct pool *)o;
 }
-/* As written: the same in another order is not the same. */
+/* True if both pools have the same ranges in the same order. */
 bool pool_same_ranges(const struct pool *a, const struct pool *b);

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A selector becomes a list of requirements: matchLabels first, in the order of their keys, each as In with one value, then
- * matchExpressions as written. Every requirement has a text of its own; equality of anything is equality of texts,
- * which is safe because keys and values are checked to be label keys and values, so they hold no separator. */
+/* Implements label selectors and key-value lists.
+ *
+ * A selector is compiled to a list of requirements. The matchLabels come first, sorted by key, each as an In
+ * with one value. The matchExpressions follow in their original order. Every requirement has a text form, and
+ * all equality checks compare text. That is unambiguous because keys and values are validated as label keys
+ * and values, so they cannot contain a separator. */
 #include "common/api/selector.h"
 
 #include <errno.h>
@@ -11,8 +14,8 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 
-#define NAME_MAX_LEN      63 /* of a label's name and of its value */
-#define SUBDOMAIN_MAX_LEN 253 /* of the prefix of a label key */
+#define NAME_MAX_LEN      63 /* Maximum length of a label name or label value. */
+#define SUBDOMAIN_MAX_LEN 253 /* Maximum length of the prefix of a label key. */
 
 enum op { OP_IN, OP_NOT_IN, OP_EXISTS, OP_DOES_NOT_EXIST };
 
@@ -29,14 +32,14 @@ static const struct {
 struct requirement {
         const char *key;
         enum op op;
-        const char **values; /* sorted */
+        const char **values; /* Sorted. */
         size_t n_values;
 };
 
 struct selector {
         struct requirement *v;
-        const char **texts; /* one a requirement */
-        size_t n, n_labels; /* the first n_labels stood in matchLabels */
+        const char **texts; /* The text form of each requirement. */
+        size_t n, n_labels; /* The first n_labels of the n requirements come from matchLabels. */
         const char *canonical;
 };
 
@@ -59,7 +62,8 @@ static bool is_wanted(const cJSON *item, const char *const *prefixes)
         return false;
 }
 
-/* Thousands of objects are kept, and most have some of these, so they are not copied. */
+/* Returns a static string for a well-known label or annotation key, or else a copy in the arena. This saves
+ * memory, because most of the thousands of cached objects have some of these keys. */
 static const char *key_text(struct arena *a, const char *key)
 {
         static const char *const known[] = {
@@ -100,12 +104,14 @@ struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const c
         }
         qsort(l.v, l.n, sizeof(*l.v), kv_cmp);
         for (size_t i = 0; i < l.n; i++) {
-                if (kept > 0 &&
-                        strcmp(l.v[kept - 1].key, l.v[i].key) == 0) { /* twice: qsort() is not stable */
+                if (kept > 0 && strcmp(l.v[kept - 1].key, l.v[i].key) == 0) {
+                        /* Duplicate key. qsort() is not stable, so look up the first value in the JSON
+                         * again. */
                         const char *first = l.v[i].value;
 
-                        (void)json_str(
-                                json, l.v[i].key, &first); /* another type there: any of the texts will do */
+                        /* If the first member with this key is not a string, any of the string values is
+                         * acceptable. */
+                        (void)json_str(json, l.v[i].key, &first);
                         l.v[kept - 1].value = arena_dup(a, first);
                         continue;
                 }
@@ -143,7 +149,7 @@ static bool is_alnum(char c)
         return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
-/* One to 63 of [A-Za-z0-9-_.], the first and the last alphanumeric. */
+/* True for 1 to 63 characters of [A-Za-z0-9-_.] that start and end with a letter or digit. */
 static bool is_name(const char *p, size_t len)
 {
         if (len == 0 || len > NAME_MAX_LEN || !is_alnum(p[0]) || !is_alnum(p[len - 1]))
@@ -154,7 +160,7 @@ static bool is_name(const char *p, size_t len)
         return true;
 }
 
-/* RFC 1123 labels, lower case, joined by dots. */
+/* True for a DNS subdomain: lower-case RFC 1123 labels joined by dots. */
 static bool is_subdomain(const char *p, size_t len)
 {
         if (len == 0 || len > SUBDOMAIN_MAX_LEN)
@@ -204,7 +210,7 @@ static const char *requirement_text(struct arena *a, const struct requirement *q
         return buf_ok(&b) ? arena_dup_n(a, buf_str(&b), b.len) : NULL;
 }
 
-/* The texts joined; one that repeats the text before it is left out. */
+/* Joins the strings with commas, skipping any string that equals its predecessor. */
 static const char *join(struct arena *a, const char *const *texts, size_t n)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -262,7 +268,7 @@ static int read_expression(struct requirement *q, struct arena *a, const cJSON *
 
         if (!cJSON_IsObject(json))
                 return err_set(e, -EINVAL, "not an object");
-        (void)json_str(json, "key", &key); /* a wrong type reads as "", which is no key */
+        (void)json_str(json, "key", &key); /* A key of the wrong type stays "", which is rejected below. */
         (void)json_str(json, "operator", &op);
         if (json_arr(json, "values", &values) == -EPROTOTYPE)
                 return err_set(e, -EINVAL, "values is not a list");
@@ -327,8 +333,8 @@ int selector_parse(const struct selector **ret, struct arena *a, const cJSON *js
         if (!s)
                 return -ENOMEM;
         s->v = arena_calloc(a, count(labels) + count(expressions), sizeof(*s->v));
-        s->texts =
-                arena_calloc(a, count(labels) + count(expressions) + 1, sizeof(*s->texts)); /* never NULL */
+        /* Allocate one extra element so that the array is never NULL. */
+        s->texts = arena_calloc(a, count(labels) + count(expressions) + 1, sizeof(*s->texts));
         if (!arena_ok(a))
                 return -ENOMEM;
         r = read_requirements(s, a, labels, expressions, e);
@@ -383,7 +389,7 @@ const char *selector_text(const struct selector *s)
         return s->canonical;
 }
 
-/* The first text that stands twice in @sorted, or NULL. */
+/* Returns the first string that occurs more than once in @sorted, or NULL. */
 static const char *repeated(const char *const *sorted, size_t n)
 {
         for (size_t i = 1; i < n; i++)
@@ -409,8 +415,9 @@ static int check_expressions(const struct selector *s, struct arena *a, const ch
         return twice ? err_set(e, -EINVAL, "duplicate definition of %s expression \"%s\"", field, twice) : 0;
 }
 
-/* Selectors with the same expressions in another order are no duplicates to MetalLB, so they are none here: a
- * configuration that it accepts must load. */
+/* Rejects a list that contains the same selector twice. MetalLB does not treat selectors with the same
+ * expressions in a different order as duplicates. This check does the same, because every configuration that
+ * MetalLB accepts must load. */
 static int check_selectors(
         const struct selector *const *v, size_t n, struct arena *a, const char *field, struct err *e)
 {
@@ -462,7 +469,7 @@ int selector_list_parse(struct selector_list *ret, struct arena *a, const cJSON 
         return r;
 }
 
-/* One of no values. */
+/* Returns a selector that matches nothing: a single In requirement without values. */
 static const struct selector *match_nothing(struct arena *a)
 {
         struct selector *s = arena_calloc(a, 1, sizeof(*s));
@@ -517,7 +524,8 @@ bool selector_list_is_lost(const struct selector_list *l)
         return l->n > 0;
 }
 
-/* The texts of single requirements stay behind: only selector_list_parse() reads them. */
+/* Copies a selector. The text forms of the requirements are not copied, because only selector_list_parse()
+ * needs them. */
 static const struct selector *selector_dup(struct arena *a, const struct selector *from)
 {
         struct selector *s = arena_calloc(a, 1, sizeof(*s));

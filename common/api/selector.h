@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* selector - Kubernetes label selectors (meta/v1 LabelSelector): compile once, match often. Pure.
+/* selector - Kubernetes label selectors (meta/v1 LabelSelector), compiled once and matched many times, and
+ * the key-value lists that hold labels. Pure: no I/O, clock or logging.
  *
- * matchLabels and matchExpressions are ANDed; an empty selector matches everything. Operators In, NotIn,
- * Exists, DoesNotExist. A list of selectors is ORed by its users. */
+ * matchLabels and matchExpressions are ANDed, and an empty selector matches everything. The operators are In,
+ * NotIn, Exists and DoesNotExist. The selectors in a list are ORed. */
 #include <cjson/cJSON.h>
 
 #include "common/base/arena.h"
@@ -13,45 +14,51 @@ struct kv {
         const char *key, *value;
 };
 
-struct kv_list { /* sorted by key; keys are unique */
+struct kv_list { /* Key-value pairs with unique keys, sorted by key. */
         struct kv *v;
         size_t n;
 };
 
-/* From an object of strings (labels, annotations, spec.selector); members that are no strings are left out, of a key that
- * stands twice the first counts. Memory is the arena's. @json may be NULL (empty list). */
+/* Copies a JSON object of strings (labels, annotations, spec.selector) into the arena. Members that are not
+ * strings are skipped. For a duplicate key, the first value wins. A NULL @json gives an empty list. */
 struct kv_list kv_list_from(struct arena *a, const cJSON *json);
-/* The same, but only members whose key begins with one of @prefixes (NULL-terminated; NULL: all). */
+/* Like kv_list_from(), but keeps only keys that start with one of @prefixes, a NULL-terminated list. If
+ * @prefixes is NULL, all keys are kept. */
 struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const char *const *prefixes);
-const char *kv_get(const struct kv_list *l, const char *key); /* NULL: absent */
+const char *kv_get(const struct kv_list *l, const char *key); /* Returns NULL if @key is absent. */
 bool kv_list_equal(const struct kv_list *a, const struct kv_list *b);
 
 struct selector;
 
-/* Compiles one LabelSelector object into @a. 0; -EINVAL with words: unknown operator, In/NotIn without values,
- * Exists/DoesNotExist with values, a key or value that is no valid label (RFC 1123 rules of the API); -ENOMEM.
- * Values inside an expression are sorted. */
+/* Compiles one LabelSelector into @a and sorts the values of each expression. Returns 0, -ENOMEM, or -EINVAL
+ * with a message for:
+ * - an unknown operator;
+ * - In or NotIn without values, or Exists or DoesNotExist with values;
+ * - an invalid label key or label value (by the RFC 1123 rules of the Kubernetes API). */
 int selector_parse(const struct selector **ret, struct arena *a, const cJSON *json, struct err *e) MUST_CHECK;
 bool selector_matches(const struct selector *s, const struct kv_list *labels);
-/* A text that is equal for selectors that mean the same (values and expressions sorted). Arena memory. */
+/* Returns the canonical text of @s, with values and expressions sorted, so that equivalent selectors have
+ * equal text. The string belongs to the selector's arena. */
 const char *selector_text(const struct selector *s);
 
-struct selector_list { /* ORed */
+struct selector_list { /* Selectors that are ORed. */
         const struct selector **v;
         size_t n;
 };
 
-/* A JSON array of LabelSelectors; NULL is the empty list. @field names it in words ("serviceSelectors").
- * Besides selector_parse()'s errors: two equal selectors, two equal expressions in one selector, a value twice
- * in one expression: -EINVAL, "duplicate definition of <field> ..." (unless @allow_duplicates). */
+/* Compiles a JSON array of LabelSelectors; a NULL @json gives an empty list. @field names the list in error
+ * messages, for example "serviceSelectors". Returns the errors of selector_parse(). Unless @allow_duplicates
+ * is set, also returns -EINVAL ("duplicate definition of <field> ...") for two equal selectors, two equal
+ * expressions in one selector, or a repeated value in one expression. */
 int selector_list_parse(struct selector_list *ret, struct arena *a, const cJSON *json, const char *field,
         bool allow_duplicates, struct err *e) MUST_CHECK;
-/* What can be read of a list that selector_list_parse() refuses: doubles stay, and do no harm; what is no selector matches
- * nothing. How many of these there are, or -ENOMEM. */
+/* Compiles the usable part of a list that selector_list_parse() rejected. Duplicates are harmless and are
+ * kept. Each invalid entry becomes a selector that matches nothing. Returns the number of invalid entries, or
+ * -ENOMEM. */
 int selector_list_salvage(struct selector_list *ret, struct arena *a, const cJSON *json) MUST_CHECK;
-/* True when any matches, or when the list is empty. */
+/* True if any selector matches, or if the list is empty. */
 bool selector_list_matches(const struct selector_list *l, const struct kv_list *labels);
-/* There are some, and selector_list_salvage() could read none of them. */
+/* True if the list is not empty and selector_list_parse_lenient() found every entry invalid. */
 bool selector_list_is_lost(const struct selector_list *l);
-/* A copy that needs nothing of the original's arena. 0 or -ENOMEM. */
+/* Makes a deep copy of @l in @a that does not depend on the original's arena. Returns 0 or -ENOMEM. */
 int selector_list_dup(struct selector_list *ret, struct arena *a, const struct selector_list *l) MUST_CHECK;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Decodes a Service at three levels of detail: full, brief, and only the fields needed to announce. */
 #include "common/api/service.h"
 
 #include <errno.h>
@@ -68,7 +69,8 @@ static void fill_ports(struct service *s, const cJSON *spec)
         }
 }
 
-/* The list as compact JSON: nobody here reads it, but whoever rewrites the status must give it back. */
+/* Stores the ports of an ingress entry as compact JSON. The list is never interpreted, but must be written
+ * back when the status is rewritten. */
 static int ingress_ports(const char **ret, struct arena *a, const cJSON *item)
 {
         const cJSON *list = NULL;
@@ -153,7 +155,8 @@ static int fill_brief(struct object *o, const cJSON *json)
         return fill_ingress(s, json);
 }
 
-/* The API server lets nothing but addresses pass. */
+/* Decodes spec.externalIPs. Entries that do not parse are skipped without an error, because the API server
+ * accepts only valid addresses. */
 static const struct ip *external_ips(struct arena *a, const cJSON *spec)
 {
         const cJSON *list = json_at(spec, "externalIPs"), *item;
@@ -173,7 +176,8 @@ const char *service_ingress_manager(const cJSON *json)
         const cJSON *entry;
         const char *name = "";
 
-        cJSON_ArrayForEach (entry, json_at(json, "metadata.managedFields")) /* the last one wrote last */
+        /* The last matching entry is the most recent writer. */
+        cJSON_ArrayForEach (entry, json_at(json, "metadata.managedFields"))
                 if (json_at(entry, "fieldsV1.f:status.f:loadBalancer.f:ingress"))
                         name = json_str_at(entry, "manager", name);
         return *name == '\0' || strcmp(name, "controller") == 0 || strcasestr(name, "metallb") ? NULL : name;
