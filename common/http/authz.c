@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements token authentication and authorization through the API server, with two small result caches. */
 #include "common/http/authz.h"
 
 #include <errno.h>
@@ -13,10 +14,13 @@
 #include "common/base/json.h"
 #include "common/runtime/log.h"
 
-/* A question lives until its request completes, which the client guarantees; who asked, or the whole struct authz, may
- * be gone by then. So a question has up to two requests one after the other and is freed in one place, finish(). */
+/* A check (struct authz_request) sends up to two API requests in sequence. The check stays allocated until
+ * its current API request completes, which the API client guarantees. By then the caller may have cancelled,
+ * or the struct authz may have been freed. A pending check is therefore freed in only one place, finish(). */
 
-#define REVIEW_MS     4000 /* each; both fit into the 10 s of an HTTP request and a scrape */
+/* Timeout of each review. Two reviews fit into the 10 s limit of an HTTP request and of a Prometheus
+ * scrape. */
+#define REVIEW_MS     4000
 #define TOKEN_TTL_MS  60000
 #define ALLOW_TTL_MS  300000
 #define DENY_TTL_MS   30000
@@ -26,9 +30,10 @@
 
 struct entry {
         unsigned char key[32];
-        uint64_t until_ms; /* 0: free */
+        uint64_t until_ms; /* Expiry time; 0 marks an unused entry. */
         bool yes;
-        char *user; /* tokens: status.user of the review; NULL when it is nobody's */
+        /* Token cache only: status.user of the TokenReview as JSON; NULL if the token is invalid. */
+        char *user;
 };
 
 struct cache {
@@ -39,11 +44,12 @@ TAILQ_HEAD(ask_list, authz_ask);
 
 struct authz_ask {
         TAILQ_ENTRY(authz_ask) link;
-        struct authz *a; /* NULL: nobody waits for the answer */
-        void (*done)(void *ctx, enum authz_verdict v); /* NULL: dropped */
+        struct authz *a; /* NULL after authz_free(); the result is then discarded. */
+        void (*done)(void *ctx, enum authz_verdict v); /* NULL after authz_cancel(). */
         void *ctx;
-        bool counted; /* in a->open */
-        unsigned char key[32]; /* of the token, then of the user and what they want */
+        bool counted; /* The check is in a->pending and counts towards PENDING_MAX. */
+        /* Cache key: first the hash of the token, later the hash of the user, verb and path. */
+        unsigned char key[32];
         char *user, *verb, *path;
 };
 
@@ -70,7 +76,8 @@ static const struct entry *cache_get(
         return NULL;
 }
 
-/* Takes the place of an older answer for @key, else of the one that ends first. */
+/* Stores a result and takes ownership of @user. Replaces the existing entry for @key, or else the entry that
+ * expires first. */
 static void cache_put(
         struct cache *c, const unsigned char key[static 32], uint64_t until_ms, bool yes, char *user)
 {
@@ -91,7 +98,8 @@ static void cache_put(
         at->user = user;
 }
 
-/* SHA-256 over the parts with their terminators. False: OpenSSL has no memory. */
+/* Computes the SHA-256 of the strings, including their terminating NULs. Returns false if OpenSSL runs out of
+ * memory. */
 static bool hash(unsigned char ret[static 32], const char *const *parts, size_t n)
 {
         EVP_MD_CTX *md = EVP_MD_CTX_new();
@@ -172,7 +180,7 @@ static void warn(struct authz *a, const char *op, const char *why)
                 log_warn("metrics access not checked, answering 500", F_STR("op", op), F_STR("error", why));
 }
 
-/* ---- reviews ---- */
+/* ---- TokenReview and SubjectAccessReview ---- */
 
 static enum authz_verdict post(struct authz_ask *q, const char *path, const char *resource, struct buf *body,
         void (*on_done)(void *ctx, const struct kube_response *res))
@@ -193,14 +201,15 @@ static enum authz_verdict post(struct authz_ask *q, const char *path, const char
         if (r == 0)
                 r = q->a->conf.send(q->a->conf.ctx, NULL, &call);
         if (body->p)
-                OPENSSL_cleanse(body->p, body->cap); /* the token */
+                OPENSSL_cleanse(body->p, body->cap); /* The body may contain the token. */
         if (r == 0)
                 return AUTHZ_PENDING;
         warn(q->a, resource, err_name(r));
         return AUTHZ_FAILED;
 }
 
-/* The member "status" of a review that was answered, to be freed with @ret_tree. NULL: it was not, which is told. */
+/* Returns the "status" member of a review response; the member belongs to *@ret_tree, which the caller frees.
+ * If the review failed, logs a warning and returns NULL. */
 static const cJSON *status_of(
         struct authz_ask *q, const char *op, cJSON **ret_tree, const struct kube_response *res)
 {
@@ -239,7 +248,8 @@ static void on_access(void *ctx, const struct kube_response *res)
         finish(q, v);
 }
 
-/* SubjectAccessReview.spec wants what TokenReview.status.user has, the name under another name. */
+/* Builds a SubjectAccessReview. Its spec takes the members of the TokenReview's status.user, with "username"
+ * renamed to "user". */
 static bool access_body(struct buf *out, const struct authz_ask *q)
 {
         static const struct {
@@ -269,7 +279,8 @@ static bool access_body(struct buf *out, const struct authz_ask *q)
         return true;
 }
 
-/* The user is known; AUTHZ_PENDING when the API server has to be asked what they may. */
+/* Checks the access of an authenticated user. Returns the cached result, or sends a SubjectAccessReview and
+ * returns AUTHZ_PENDING. */
 static enum authz_verdict ask_access(struct authz_ask *q)
 {
         static const char path[] = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
@@ -287,7 +298,7 @@ static enum authz_verdict ask_access(struct authz_ask *q)
         return post(q, path, "subjectaccessreviews", &body, on_access);
 }
 
-/* @user of an authenticated token as text; NULL: nobody, for us. */
+/* Sets *@ret to the JSON text of status.user, or to NULL if the token is unauthenticated or anonymous. */
 static int user_text(char **ret, const cJSON *status)
 {
         const char *name = json_str_at(status, "user.username", "");

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the HTTP/1.1 head parser, a byte-by-byte state machine for chunked bodies, and the formatting of
+ * response heads. */
 #include "common/http/parser.h"
 
 #include <errno.h>
@@ -6,7 +8,7 @@
 #include <strings.h>
 #include <time.h>
 
-#define CHUNK_LINE_MAX 256 /* size, extensions; one trailer */
+#define CHUNK_LINE_MAX 256 /* Maximum bytes of a chunk-size line with extensions, or of one trailer line. */
 
 size_t http_head_end(const char *bytes, size_t len, size_t from)
 {
@@ -14,7 +16,8 @@ size_t http_head_end(const char *bytes, size_t len, size_t from)
 
         while (len - start >= 2 && bytes[start] == '\r' && bytes[start + 1] == '\n')
                 start += 2;
-        from = from > start + 3 ? from - 3 : start; /* the four bytes may have come in two parts */
+        /* Go back three bytes, because CRLF CRLF may be split across two reads. */
+        from = from > start + 3 ? from - 3 : start;
         for (size_t i = from; i + 4 <= len; i++) {
                 const char *hit = memchr(bytes + i, '\r', len - i);
 
@@ -27,7 +30,7 @@ size_t http_head_end(const char *bytes, size_t len, size_t from)
         return 0;
 }
 
-/* tchar of RFC 9110 section 5.6.2. */
+/* True if the string is not empty and has only tchar characters (RFC 9110 section 5.6.2). */
 static bool is_token(const char *p, size_t len)
 {
         for (size_t i = 0; i < len; i++) {
@@ -45,7 +48,8 @@ struct line {
         size_t len;
 };
 
-/* Takes the next CRLF-ended line. A bare CR or LF breaks the format: readers differ on what it means. */
+/* Consumes the next line, which must end in CRLF. A bare CR or LF is an error, because parsers disagree on
+ * its meaning. */
 static bool take_line(struct line *ret, char **p, char *end)
 {
         char *cr = memchr(*p, '\r', (size_t)(end - *p));
@@ -57,13 +61,14 @@ static bool take_line(struct line *ret, char **p, char *end)
         return memchr(ret->p, '\n', ret->len) == NULL;
 }
 
-/* RFC 9112 section 3.2: origin form, absolute form, or "*". */
+/* Parses the request target: origin form, absolute form or "*" (RFC 9112 section 3.2). */
 static int parse_target(struct http_head *h, char *p, size_t len)
 {
         char *query;
 
         for (size_t i = 0; i < len; i++)
-                if (p[i] <= ' ' || p[i] > '~' || p[i] == '#') /* signed char or not: no 8-bit either */
+                /* These comparisons reject non-ASCII bytes whether or not char is signed. */
+                if (p[i] <= ' ' || p[i] > '~' || p[i] == '#')
                         return ERR_MALFORMED;
         if (p[0] != '/' && memmem(p, len, "://", 3)) {
                 char *host = (char *)memmem(p, len, "://", 3) + 3,
@@ -76,7 +81,7 @@ static int parse_target(struct http_head *h, char *p, size_t len)
         }
         if (p[0] != '/' && !(len == 1 && p[0] == '*'))
                 return ERR_MALFORMED;
-        p[len] = '\0'; /* was the blank before the version */
+        p[len] = '\0'; /* Overwrites the space before the HTTP version. */
         query = strchr(p, '?');
         if (query)
                 *query++ = '\0';
@@ -131,7 +136,8 @@ static int parse_length(struct http_head *h, struct seen *seen, struct line v)
 {
         uint64_t n = 0;
 
-        if (v.len == 0 || v.len > 18 || seen->length) /* 18 digits fit; RFC 9110 section 8.6 on repeats */
+        /* 18 digits cannot overflow. A repeated Content-Length is rejected (RFC 9110 section 8.6). */
+        if (v.len == 0 || v.len > 18 || seen->length)
                 return ERR_MALFORMED;
         for (size_t i = 0; i < v.len; i++) {
                 if (v.p[i] < '0' || v.p[i] > '9')
@@ -143,7 +149,7 @@ static int parse_length(struct http_head *h, struct seen *seen, struct line v)
         return 0;
 }
 
-/* A comma-separated list of tokens (RFC 9110 section 7.6.1). */
+/* Parses the Connection field, a comma-separated list of tokens (RFC 9110 section 7.6.1). */
 static void parse_connection(struct seen *seen, struct line v)
 {
         while (v.len > 0) {
@@ -169,7 +175,7 @@ static void parse_authorization(struct http_head *h, struct line v)
                 return;
         while (skip < v.len && v.p[skip] == ' ')
                 skip++;
-        v.p[v.len] = '\0'; /* was a blank or the CR of the line's end */
+        v.p[v.len] = '\0'; /* Overwrites trailing whitespace or the CR that ends the line. */
         h->bearer = v.p + skip;
 }
 
@@ -178,7 +184,7 @@ static int parse_value(struct http_head *h, struct seen *seen, enum field f, str
         switch (f) {
         case F_AUTHORIZATION:
                 if (h->bearer)
-                        return ERR_MALFORMED; /* which one counts? */
+                        return ERR_MALFORMED; /* A second Authorization field would be ambiguous. */
                 parse_authorization(h, v);
                 return 0;
         case F_CONNECTION: parse_connection(seen, v); return 0;
@@ -209,7 +215,7 @@ static int parse_field(struct http_head *h, struct seen *seen, struct line l)
         struct line v;
 
         if (!colon || !is_token(l.p, (size_t)(colon - l.p)))
-                return ERR_MALFORMED; /* also a folded line and a blank before the colon */
+                return ERR_MALFORMED; /* This also rejects folded lines and whitespace before the colon. */
         v = (struct line){ colon + 1, l.len - (size_t)(colon - l.p) - 1 };
         while (v.len > 0 && (v.p[0] == ' ' || v.p[0] == '\t')) {
                 v.p++;
@@ -251,7 +257,8 @@ int http_head_parse(struct http_head *ret, char *bytes, size_t len)
                 if (r < 0)
                         return r;
         }
-        /* RFC 9112 sections 3.2 and 6.1: a request that readers could frame in two ways is no request. */
+        /* Reject a request that lacks the required Host field or has ambiguous body framing (RFC 9112
+         * sections 3.2 and 6.1). */
         if (p != end || (!old && !seen.host) || (seen.coding && (seen.length || old)))
                 return ERR_MALFORMED;
         h.body = seen.coding ? HTTP_BODY_CHUNKED : seen.length ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
@@ -269,7 +276,7 @@ static int hex(char c)
         return c >= '0' && c <= '9' ? c - '0' : low >= 'a' && low <= 'f' ? low - 'a' + 10 : -1;
 }
 
-/* The one byte that may come here, and what comes after it. */
+/* Moves the decoder to state @next if the current byte is acceptable (@ok). Returns @ok. */
 static bool expect(struct http_chunks *c, bool ok, int next)
 {
         if (ok)
@@ -291,7 +298,8 @@ static bool size_byte(struct http_chunks *c, char b)
         return expect(c, b == '\r' || b == ';' || b == ' ' || b == '\t', b == '\r' ? C_SIZE_LF : C_EXT);
 }
 
-/* Every byte but those of the data. */
+/* Processes one byte of chunk framing, that is, any byte other than chunk data. Returns false on a syntax
+ * error. */
 static bool frame_byte(struct http_chunks *c, char b)
 {
         switch (c->state) {
@@ -367,14 +375,15 @@ const char *http_reason(int status)
         return "";
 }
 
-/* IMF-fixdate of RFC 9110 section 5.6.7; strftime() would follow the locale. */
+/* Appends the Date field as an IMF-fixdate (RFC 9110 section 5.6.7). strftime() is not used because its
+ * output depends on the locale. */
 static void add_date(struct buf *out, int64_t date)
 {
         static const char days[] = "SunMonTueWedThuFriSat", months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
         time_t t = (time_t)date;
         struct tm tm = { .tm_mday = 1 };
 
-        (void)gmtime_r(&t, &tm); /* fails beyond year 2^31 only; then it is 1900 */
+        (void)gmtime_r(&t, &tm); /* Fails only for years beyond 2^31; the date is then in 1900. */
         buf_addf(out, "Date: %.3s, %02d %.3s %04d %02d:%02d:%02d GMT\r\n", days + 3 * tm.tm_wday, tm.tm_mday,
                 months + 3 * tm.tm_mon, tm.tm_year + 1900, tm.tm_hour, tm.tm_min, tm.tm_sec);
 }
@@ -387,7 +396,8 @@ void http_response_head(
         if (content_type)
                 buf_addf(out, "Content-Type: %s\r\nX-Content-Type-Options: nosniff\r\n", content_type);
         if (status == 401)
-                buf_adds(out, "WWW-Authenticate: Bearer\r\n"); /* RFC 9110 section 15.5.2 */
+                /* A 401 response must have this field (RFC 9110 section 15.5.2). */
+                buf_adds(out, "WWW-Authenticate: Bearer\r\n");
         buf_addf(out, "Content-Length: %zu\r\n", len);
         if (!keep_alive)
                 buf_adds(out, "Connection: close\r\n");

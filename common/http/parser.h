@@ -1,51 +1,60 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* http - reads HTTP/1.1 requests and writes response heads (RFC 9112, RFC 9110). Pure.
+/* parser - parses HTTP/1.1 requests and formats response heads (RFC 9112, RFC 9110). A head is the start line
+ * plus the header fields. Pure: no I/O, clock or logging.
  *
- * Strict where leniency lets two readers disagree: lines end in CRLF, no folded fields, no blank before a colon, one
- * Host, one length, never a length beside a transfer coding. Upgrade and unknown fields are ignored. */
+ * The parser is strict wherever leniency could make two parsers read a request differently. Lines must end in
+ * CRLF. Folded fields, whitespace before a colon, a repeated Host or Content-Length, and Content-Length
+ * together with Transfer-Encoding are rejected. Upgrade and unknown fields are ignored. */
 #include "common/base/buf.h"
 #include "common/base/err.h"
 
-#define HTTP_HEAD_MAX 8192 /* bytes of request line and fields that a server should take */
+/* Maximum size in bytes of the request line and header fields that a server should accept. */
+#define HTTP_HEAD_MAX 8192
 
 enum http_body { HTTP_BODY_NONE, HTTP_BODY_LENGTH, HTTP_BODY_CHUNKED };
 
-struct http_head { /* strings are terminated and point into the parsed bytes */
+/* A parsed request head. The strings are NUL-terminated and point into the parsed bytes. */
+struct http_head {
         const char *method;
-        const char *path; /* as sent, without query; of an absolute URL only the path; "*" of OPTIONS */
-        const char *query; /* "" when none */
-        const char *bearer; /* token of "Authorization: Bearer"; NULL when none */
+        /* The path as sent, without the query. For an absolute URL this is only the path part; for OPTIONS it
+         * may be "*". */
+        const char *path;
+        const char *query; /* "" if there is no query. */
+        const char *bearer; /* Token from "Authorization: Bearer"; NULL if absent. */
         enum http_body body;
-        uint64_t length; /* of HTTP_BODY_LENGTH */
-        bool keep_alive; /* the client will take another response on this connection */
-        bool expect_continue; /* it waits for "100 Continue" before it sends the body */
+        uint64_t length; /* Content-Length, if body is HTTP_BODY_LENGTH. */
+        bool keep_alive; /* The client wants to reuse the connection after this response. */
+        bool expect_continue; /* The client waits for "100 Continue" before sending the body. */
 };
 
-/* Number of bytes up to and including the empty line that ends a head, 0 when it has not come yet. Empty lines before
- * the request line count (RFC 9112 section 2.2). @from: how much an earlier call has seen without finding it. */
+/* Returns the length of the head, including the empty line that ends it, or 0 if the head is still
+ * incomplete. Empty lines before the request line count as part of the head (RFC 9112 section 2.2). @from is
+ * the number of bytes that an earlier call has already searched. */
 size_t http_head_end(const char *bytes, size_t len, size_t from);
 
-/* Parses a head of exactly @len bytes, as measured by http_head_end(), and writes terminators into it. 0, or
- * ERR_MALFORMED (answer 400), ERR_REJECTED (well-formed but not offered: another version, coding or
- * expectation; answer 501). *ret is untouched on failure. */
+/* Parses a head of exactly @len bytes, as measured by http_head_end(), and writes NUL terminators into
+ * @bytes. Returns 0, ERR_MALFORMED (respond with 400), or ERR_REJECTED for an unsupported version, transfer
+ * coding or expectation (respond with 501). On failure *ret is unchanged. */
 int http_head_parse(struct http_head *ret, char *bytes, size_t len) MUST_CHECK;
 
-/* Reads the chunked coding (RFC 9112 section 7.1); zero-initialise it. Trailers are dropped. */
+/* State of the decoder for the chunked transfer coding (RFC 9112 section 7.1). Must be zero-initialized.
+ * Trailer fields are discarded. */
 struct http_chunks {
         int state;
-        uint64_t left; /* bytes to come of this chunk */
-        unsigned n; /* digits of a size, or bytes of a line */
+        uint64_t left; /* Remaining bytes of the current chunk. */
+        unsigned n; /* Digits of the chunk size, or bytes of the line, read so far. */
 };
 
-/* Takes up to @len bytes and appends what they carry to @body. Returns how many were taken (all of them unless the end
- * was reached; what follows belongs to the next request), or ERR_MALFORMED, ERR_TOO_BIG (beyond body->max, which must
- * be set), -ENOMEM. */
+/* Decodes up to @len bytes and appends the chunk data to @body, whose max must be set. Returns the number of
+ * bytes consumed. That is less than @len only if the body has ended; the remaining bytes belong to the next
+ * request. On failure returns ERR_MALFORMED, ERR_TOO_BIG (the data exceeds body->max) or -ENOMEM. */
 int http_chunks_read(struct http_chunks *c, struct buf *body, const char *bytes, size_t len);
 bool http_chunks_done(const struct http_chunks *c);
 
-/* "HTTP/1.1 200 OK" and the fields of a response with @len bytes of body. @date: seconds since 1970. @content_type may
- * be NULL when there is no body. */
+/* Appends the status line and header fields of a response whose body has @len bytes. @date is a Unix time.
+ * @content_type may be NULL if there is no body. */
 void http_response_head(
         struct buf *out, int status, const char *content_type, size_t len, bool keep_alive, int64_t date);
-const char *http_reason(int status); /* "Not Found"; "" for one that we never send */
+/* Returns the reason phrase, such as "Not Found", or "" for a status that the server never sends. */
+const char *http_reason(int status);

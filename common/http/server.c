@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the HTTP server's listener, the connection list with its limits, and certificate reloading.
+ * server_conn.c handles the individual connections. */
 #include "common/http/server.h"
 
 #include <arpa/inet.h>
@@ -13,18 +15,17 @@
 #include "common/http/server_conn.h"
 #include "common/runtime/log.h"
 
-/* The listener, the list of connections with its bounds, and the certificate files.
- *
- * One timer looks at deadlines, at a listener that ran out of file descriptors, and every CHECK_MS at the files: a worker
- * thread compares and, if they changed, reads them into a new context. When that fails the old one stays and the
- * next look tries again. Without connections and files the timer rests. */
+/* A single timer enforces connection deadlines, resumes a listener that ran out of file descriptors, and
+ * starts a certificate check every CERT_CHECK_INTERVAL_MS. The check runs on a worker thread, which loads the
+ * files into a new TLS context if they have changed. If loading fails, the old context stays in use and the
+ * next check retries. The timer is stopped while there are no connections and no certificate files. */
 
 #define BACKLOG      128
-#define ACCEPT_BATCH 16 /* in one turn of the loop */
+#define ACCEPT_BATCH 16 /* Maximum connections accepted per loop iteration. */
 #define TICK_MS      1000
 #define CHECK_MS     2000
 
-struct check { /* one look at the files, on a worker thread */
+struct check { /* One check of the certificate files, run on a worker thread. */
         uv_work_t work;
         struct serve *s;
         struct tlsctx_source *source;
@@ -35,7 +36,7 @@ struct check { /* one look at the files, on a worker thread */
         struct err err;
 };
 
-/* ---- listening ---- */
+/* ---- Listening socket ---- */
 
 static int open_socket(int family, const struct sockaddr *at, socklen_t len)
 {
@@ -64,7 +65,7 @@ static int listen_on(const char *address, uint16_t port, struct err *e)
                 return err_set(e, -EINVAL, "listen on \"%s\": not an IP address", address);
         if (is_v6)
                 fd = open_socket(AF_INET6, (struct sockaddr *)&v6, sizeof(v6));
-        /* A kernel without IPv6 has no dual-stack wildcard; then IPv4 is all there is. */
+        /* A kernel without IPv6 has no dual-stack wildcard address, so fall back to IPv4 only. */
         if (!is_v6 || (all && (fd == -EAFNOSUPPORT || fd == -EADDRNOTAVAIL)))
                 fd = open_socket(AF_INET, (struct sockaddr *)&v4, sizeof(v4));
         if (fd < 0)
@@ -75,7 +76,7 @@ static int listen_on(const char *address, uint16_t port, struct err *e)
 
 static uint16_t port_of(int fd)
 {
-        struct sockaddr_in6 at = { 0 }; /* the port is at the same place in both families */
+        struct sockaddr_in6 at = { 0 }; /* The port has the same offset in sockaddr_in and sockaddr_in6. */
         socklen_t len = sizeof(at);
 
         if (getsockname(fd, (struct sockaddr *)&at, &len) < 0)
@@ -83,11 +84,12 @@ static uint16_t port_of(int fd)
         return ntohs(at.sin6_port);
 }
 
-/* ---- the timer ---- */
+/* ---- Timer and connection limits ---- */
 
 static void on_tick(uv_timer_t *t);
 
-/* Later deadlines never move an armed timer, or a stream of new connections would keep it from firing. */
+/* Schedules the next tick. A running timer is never postponed, because a steady stream of new connections
+ * would then keep the timer from ever firing. */
 static void arm(struct serve *s)
 {
         uint64_t now = uv_now(s->loop), due = UINT64_MAX;
@@ -101,7 +103,8 @@ static void arm(struct serve *s)
                 return;
         }
         if (!uv_is_active((uv_handle_t *)&s->tick) || uv_timer_get_due_in(&s->tick) > due - now)
-                (void)uv_timer_start(&s->tick, on_tick, due - now, 0); /* fails only when closing */
+                /* Fails only if the handle is closing. */
+                (void)uv_timer_start(&s->tick, on_tick, due - now, 0);
 }
 
 static bool is_idle(const struct serve_request *c)
@@ -109,7 +112,8 @@ static bool is_idle(const struct serve_request *c)
         return c->state != CONN_HANDLING && c->state != CONN_WRITING;
 }
 
-/* Closes the connection that has been idle longest, else the one that has been reading its answer longest. */
+/* Closes the connection that has been idle longest. If no connection is idle, closes the connection that has
+ * been sending its response longest. Returns false if no connection can be evicted. */
 static bool evict(struct serve *s)
 {
         struct serve_request *c, *victim = NULL;
@@ -152,7 +156,7 @@ static void on_connection(uv_poll_t *h, int status, int events UNUSED)
                 if (errno == EAGAIN)
                         break;
                 if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-                        /* The socket stays readable: polling on would spin. */
+                        /* The listening socket stays readable, so pause polling to avoid a busy loop. */
                         (void)uv_poll_stop(h);
                         s->paused = true;
                         break;
@@ -174,7 +178,9 @@ static void on_tick(uv_timer_t *t)
         if (s->paused)
                 s->paused = uv_poll_start(&s->listener, UV_READABLE, on_connection) < 0;
         for (c = TAILQ_FIRST(&s->conns); c && !s->closing; c = next) {
-                next = TAILQ_NEXT(c, link); /* conn_expire() unlinks @c only, or, by its owner, everything */
+                /* Saving the next pointer is safe. http_server_conn_expire() unlinks only @c, unless a
+                 * callback closes the whole server, which ends this loop. */
+                next = TAILQ_NEXT(c, link);
                 if (c->deadline_ms <= now)
                         conn_expire(c);
         }
@@ -184,7 +190,7 @@ static void on_tick(uv_timer_t *t)
         arm(s);
 }
 
-/* ---- certificates ---- */
+/* ---- Certificates ---- */
 
 static void check_files(uv_work_t *w)
 {
@@ -223,7 +229,8 @@ enum serve_cert serve_cert(const struct serve *s, struct buf *why)
         return SERVE_CERT_GOOD;
 }
 
-/* What is known of the certificate goes to the metrics, and once to the log when its time is over. */
+/* Updates the certificate metrics, and logs one warning when the certificate is outside its validity
+ * period. */
 static void tell_cert(struct serve *s)
 {
         CLEANUP(buf_fini) struct buf why = BUF_INIT;
@@ -260,7 +267,8 @@ static void on_checked(uv_work_t *w, int status)
                         log_info("certificate loaded", F_STR("listener", s->name ? s->name : ""));
                 } else {
                         s->tls_error = k->err;
-                        if (s->tls || k->r != -ENOENT) { /* that they are not there yet was said at start */
+                        if (s->tls || k->r != -ENOENT) {
+                                /* Files that do not exist yet were already logged at startup. */
                                 series_add(s->m_read_errors, 1);
                                 if (log_limit_ok(&s->read_errors, uv_now(s->loop), 60000, NULL))
                                         log_warn("certificate not loaded, trying again",
@@ -269,7 +277,7 @@ static void on_checked(uv_work_t *w, int status)
                         }
                 }
         } else if (status == 0 && !k->changed && k->source == s->source) {
-                s->tls_error.text[0] = '\0'; /* the files are again those in use */
+                s->tls_error.text[0] = '\0'; /* The files match the certificate in use again. */
         }
         if (!s->closing && k->source == s->source)
                 tell_cert(s);
@@ -287,7 +295,7 @@ static void start_check(struct serve *s)
 
         s->check_ms = uv_now(s->loop) + CHECK_MS;
         if (!k)
-                return; /* the next look will do */
+                return; /* The next check retries. */
         k->s = s;
         k->source = tlsctx_source_ref(s->source);
         k->stamp = s->stamp;
@@ -325,7 +333,7 @@ int serve_set_tls(struct serve *s, const struct serve_tls *tls, struct err *e)
         return 0;
 }
 
-/* ---- life ---- */
+/* ---- Creation and shutdown ---- */
 
 static struct serve *serve_free(struct serve *s)
 {
@@ -386,7 +394,8 @@ static int load_tls(struct serve *s, const struct serve_tls *tls, struct err *e)
         }
         if (!tlsctx_source_has_files(s->source) || r == -EINVAL || r == -ENOMEM)
                 return err_set(e, r, "%s", why->text);
-        /* Files may come, or be put right: that is no reason to keep a speaker from announcing. */
+        /* Missing or invalid files are not fatal. The files may appear or be fixed later, and a speaker must
+         * be able to announce in the meantime. */
         if (r == -ENOENT)
                 log_warn("certificate is not there yet, refusing connections until it is",
                         F_STR("listener", s->name ? s->name : ""), F_STR("error", why->text));
@@ -395,7 +404,9 @@ static int load_tls(struct serve *s, const struct serve_tls *tls, struct err *e)
                         F_STR("listener", s->name ? s->name : ""), F_STR("error", why->text));
         if (r != -ENOENT)
                 series_add(s->m_read_errors, 1);
-        memset(&s->stamp, 0xff, sizeof(s->stamp)); /* as no files are, nor missing ones: each look says why */
+        /* This stamp matches neither existing nor missing files, so every check tries to load the files and
+         * updates the error message. */
+        memset(&s->stamp, 0xff, sizeof(s->stamp));
         tell_cert(s);
         return 0;
 }
@@ -465,7 +476,8 @@ int serve_new(struct serve **ret, uv_loop_t *loop, const struct serve_conf *conf
                 if (r < 0)
                         return r;
         }
-        /* OpenSSL writes to sockets with write(2): a client that left must not end the process. */
+        /* OpenSSL writes to sockets with write(2), so a disconnected client would otherwise kill the process
+         * with SIGPIPE. */
         (void)signal(SIGPIPE, SIG_IGN);
         s->fd = listen_on(conf->address, conf->port, e);
         if (s->fd < 0)
@@ -474,12 +486,12 @@ int serve_new(struct serve **ret, uv_loop_t *loop, const struct serve_conf *conf
         r = uv_poll_init(loop, &s->listener, s->fd);
         if (r < 0)
                 return err_set(e, r, "listen: %s", uv_strerror(r));
-        (void)uv_timer_init(loop, &s->tick); /* cannot fail */
+        (void)uv_timer_init(loop, &s->tick); /* Cannot fail. */
         s->listener.data = s->tick.data = s;
         s->n_open = 2;
         s->check_ms = uv_now(loop) + CHECK_MS;
-        s->paused =
-                uv_poll_start(&s->listener, UV_READABLE, on_connection) < 0; /* then the tick tries again */
+        /* If polling cannot start, the next tick retries. */
+        s->paused = uv_poll_start(&s->listener, UV_READABLE, on_connection) < 0;
         arm(s);
         *ret = TAKE(s);
         return 0;

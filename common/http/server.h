@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* serve - a small HTTP(S) server for health, metrics and webhooks: HTTP/1.1 (common/http/parser.h) and OpenSSL on the caller's
- * libuv loop.
+/* server - a small HTTP(S) server for health probes, metrics and webhooks. The server uses
+ * common/http/parser.h and OpenSSL, and must be used only from the thread of the caller's libuv loop.
  *
- * Bounded: connections (beyond the limit the oldest idle one goes, then the slowest reader; requests under way stay and
- * newcomers are refused), header and body size, time for a request, for its answer and for a slow reader. One thread: the
- * loop's. TLS files are looked at every 2 s and read again when they change, without dropping connections; until they can
- * be used, at the start too, the old certificate stays, or connections are refused where there is none.
- * Process-wide side effect: SIGPIPE is ignored. */
+ * The server limits the number of connections, the head and body sizes, and the time to receive a request, to
+ * handle the request and to send the response. At the connection limit, the longest-idle connection is
+ * evicted first, then the connection that has been slowest to read its response. Connections whose request is
+ * being handled are never evicted; if only those remain, new connections are refused.
+ *
+ * Certificate files are checked every 2 s and reloaded on change, without dropping connections. While the
+ * files are unusable, the previous certificate stays in use. If there is no previous certificate (as at
+ * startup), connections are refused.
+ *
+ * Side effect: the whole process ignores SIGPIPE. */
 #include <uv.h>
 
 #include "common/base/buf.h"
@@ -15,62 +20,79 @@
 #include "common/runtime/metrics.h"
 
 struct serve;
-struct serve_request; /* one open exchange */
+struct serve_request; /* A request that is waiting for its response. */
 
-struct serve_tls { /* NULL strings: not given */
-        const char *cert_file,
-                *key_file; /* PEM; missing or wrong files: listener answers once they are right */
-        const char *cert_pem, *key_pem; /* alternatively, in memory */
-        int min_version; /* OpenSSL's TLS1_2_VERSION, TLS1_3_VERSION */
-        const char *ciphers; /* OpenSSL names for TLS 1.2; NULL: default */
-        const char *groups; /* OpenSSL group list; NULL: default */
+struct serve_tls { /* TLS settings. A NULL string means that the setting is not given. */
+        /* Paths of PEM files. If the files are missing or invalid, the server starts serving once they are
+         * fixed. */
+        const char *cert_file, *key_file;
+        const char *cert_pem, *key_pem; /* PEM text, as an alternative to the files. */
+        int min_version; /* An OpenSSL constant: TLS1_2_VERSION or TLS1_3_VERSION. */
+        const char *ciphers; /* OpenSSL cipher list for TLS 1.2; NULL for the default. */
+        const char *groups; /* OpenSSL group list; NULL for the default. */
 };
 
-struct serve_conf { /* copied */
-        const char *address; /* "" or NULL: all, both families */
-        uint16_t port; /* 0: any free one, see serve_port() */
-        const struct serve_tls *tls; /* NULL: plain HTTP */
-        const char *
-                name; /* static: what the certificate is called in logs and metrics; NULL: neither of the latter */
-        unsigned max_connections; /* 0: 256 */
-        size_t max_body; /* 0: 64 KiB */
-        size_t max_bodies; /* of all requests that are here; beyond, those with more than 64 KiB get a 503; 0: no limit */
-        unsigned request_ms; /* for a request to come in, and again for its answer; 0: 10000 */
-        /* A complete request. Answer with serve_reply() now or later, exactly once; if the client goes away or closes
-         * its side first, the time is over (it then gets a 503) or the server closes, on_gone (may be NULL) is called
-         * and the request must not be answered any more. Neither is called from inside a function below. */
+struct serve_conf { /* Server settings. http_server_new() copies the struct. */
+        const char *address; /* Listen address; "" or NULL means all IPv4 and IPv6 addresses. */
+        uint16_t port; /* 0 picks a free port; see http_server_port(). */
+        const struct serve_tls *tls; /* NULL for plain HTTP. */
+        /* Static name of the certificate in logs and metrics. If NULL, the per-certificate metrics are not
+         * exported. */
+        const char *name;
+        unsigned max_connections; /* 0 selects the default of 256. */
+        size_t max_body; /* Size limit of one request body in bytes; 0 selects 64 KiB. */
+        /* Size limit of all buffered request bodies together, in bytes; 0 means unlimited. Above the limit,
+         * requests with a body over 64 KiB get a 503. */
+        size_t max_bodies;
+        /* Time allowed to receive a request, and again to respond to it; 0 selects 10000. */
+        unsigned request_ms;
+        /* on_request is called for each complete request. The handler must call http_server_reply() exactly
+         * once, immediately or later.
+         *
+         * on_abort (optional) is called if, before the reply, the client disconnects or half-closes, the
+         * request times out (the client then gets a 503), or the server closes. The request must not be
+         * replied to after that.
+         *
+         * Neither callback is ever called from inside an http_server_* function. */
         void (*on_request)(void *ctx, struct serve_request *r);
         void (*on_gone)(void *ctx, struct serve_request *r);
         void *ctx;
-        struct metrics *reg; /* may be NULL */
+        struct metrics *reg; /* Metrics registry; may be NULL. */
 };
 
-/* Listens when it returns 0. Else a negative code with words: -EADDRINUSE, -EINVAL (no address), ... */
+/* Creates a server. Returns 0 once the server is listening. Otherwise returns a negative code with a message,
+ * such as -EADDRINUSE, or -EINVAL if the address is not an IP address. */
 int serve_new(struct serve **ret, uv_loop_t *loop, const struct serve_conf *conf, struct err *e) MUST_CHECK;
-/* Ends every connection, then calls @closed (may be NULL) once; after it @s is gone. Idempotent until then. */
+/* Closes all connections, then frees @s and calls @closed (optional) once. Until then, repeated calls do
+ * nothing. */
 void serve_close(struct serve *s, void (*closed)(void *ctx), void *ctx);
 uint16_t serve_port(const struct serve *s);
 
 enum serve_cert {
-        SERVE_CERT_GOOD, /* or plain HTTP */
-        SERVE_CERT_OLD, /* one is in use, but the files now hold another that cannot be */
-        SERVE_CERT_EXPIRED, /* the one in use; or it is not valid yet */
-        SERVE_CERT_NONE, /* connections are refused */
+        SERVE_CERT_GOOD, /* The certificate is valid, or the server uses plain HTTP. */
+        /* A certificate is in use, but the files now hold a different one that cannot be loaded. */
+        SERVE_CERT_OLD,
+        SERVE_CERT_EXPIRED, /* The certificate in use has expired or is not valid yet. */
+        SERVE_CERT_NONE, /* There is no certificate, so connections are refused. */
 };
-enum serve_cert serve_cert(const struct serve *s, struct buf *why); /* adds words where it is not good */
-/* Other certificates from now on (new connections); reads files synchronously. 0 or a negative code with words, -ENOENT
- * too; on failure the old ones stay. */
+/* Returns the state of the certificate. Unless the state is HTTP_SERVER_CERT_GOOD, appends an explanation to
+ * @reason. */
+enum serve_cert serve_cert(const struct serve *s, struct buf *why);
+/* Replaces the TLS settings for new connections. Files are read synchronously. Returns 0, or a negative code
+ * with a message; missing files are an error here (-ENOENT). On failure the previous settings stay in use. */
 int serve_set_tls(struct serve *s, const struct serve_tls *tls, struct err *e) MUST_CHECK;
 
 const char *serve_method(const struct serve_request *r);
-const char *serve_path(const struct serve_request *r); /* without query */
-const char *serve_query(const struct serve_request *r); /* "" when none */
-const char *serve_bearer(
-        const struct serve_request *r); /* token of "Authorization: Bearer", NULL when none */
+const char *serve_path(const struct serve_request *r); /* Excludes the query. */
+const char *serve_query(const struct serve_request *r); /* "" if there is no query. */
+/* Returns the token from "Authorization: Bearer", or NULL if absent. */
+const char *serve_bearer(const struct serve_request *r);
 const char *serve_body(const struct serve_request *r, size_t *ret_len);
 void serve_set_user(struct serve_request *r, void *user);
 void *serve_user(const struct serve_request *r);
-/* Copies @body; @content_type is static text. @r is not to be touched afterwards. */
+/* Sends the response. @body is copied, and @content_type must be a static string. @r must not be used
+ * afterwards. */
 void serve_reply(struct serve_request *r, int status, const char *content_type, const void *body, size_t len);
-/* The same without a copy, for megabytes: @body, which must be buf_ok(), is empty afterwards. */
+/* Like http_server_reply(), but takes over the memory of @body, which avoids copying megabytes. @body must
+ * satisfy buf_ok() and is empty afterwards. */
 void serve_reply_take(struct serve_request *r, int status, const char *content_type, struct buf *body);

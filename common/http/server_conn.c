@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements one HTTP connection: the TLS handshake, reading requests, writing responses and closing. */
 #include "common/http/server_conn.h"
 
 #include <errno.h>
@@ -13,23 +14,25 @@
 
 #include <openssl/err.h>
 
-/* A connection is a small state machine: conn_run() takes steps until one would block, a budget is spent or the owner
- * holds the request. Answers given inside on_request are sent by the same run; later ones by the next turn of the loop,
- * so that no call into this file calls back into the owner.
+/* A connection is a small state machine. conn_run() executes steps until a step would block, the step budget
+ * is used up, or the request is waiting for the handler's reply. A reply given inside on_request is sent in
+ * the same run. A later reply is sent in the next loop iteration, so that no call into this file ever calls
+ * back into the handler.
  *
- * Closing: conn_close() unlinks at once and lets uv_close() finish. Until then the memory stays, so an owner that closes
- * the server inside on_request may read on; a request that was never answered is reported gone from the close callback. */
+ * http_server_conn_close() unlinks the connection at once, but the memory stays valid until the uv_close()
+ * callback. A handler that closes the server inside on_request can therefore still read the request. The
+ * close callback calls on_abort for a request that never got a reply. */
 
-#define STEPS      16 /* in one turn; a step reads 4 KiB or writes 16 KiB */
-#define WRITE_MAX  16384 /* a TLS record */
-#define IDLE_MS    120000 /* between requests; Prometheus scrapes every 15 to 60 s */
+#define STEPS      16 /* Step budget per loop iteration. A step reads 4 KiB or writes 16 KiB. */
+#define WRITE_MAX  16384 /* The size of one TLS record. */
+#define IDLE_MS    120000 /* Idle time allowed between requests. Prometheus scrapes every 15 to 60 s. */
 #define LINGER_MS  2000
-#define SMALL_BODY ((size_t)64 * 1024) /* has its place whatever others send */
-#define SLOWEST_BS 262144 /* bytes a second that a reader of an answer must take */
+#define SMALL_BODY ((size_t)64 * 1024) /* Bodies up to this size are accepted even above max_total_body. */
+#define SLOWEST_BS 262144 /* Slowest rate at which a client may read a response. */
 
 #define IN_SIZE (HTTP_HEAD_MAX + CONN_WINDOW)
 
-/* ---- bytes ---- */
+/* ---- Socket I/O ---- */
 
 static ssize_t ssl_result(struct serve_request *c, int r)
 {
@@ -41,7 +44,8 @@ static ssize_t ssl_result(struct serve_request *c, int r)
         }
 }
 
-/* Both return bytes, 0 at the end (reading), -EAGAIN with c->want set, or another error. */
+/* conn_read() and conn_write() return the number of bytes transferred, 0 at end of file (when reading),
+ * -EAGAIN with c->wanted_events set, or another negative code. */
 static ssize_t conn_read(struct serve_request *c, char *p, size_t len)
 {
         ssize_t n;
@@ -74,12 +78,12 @@ static ssize_t conn_write(struct serve_request *c, const char *p, size_t len)
         return n < 0 ? -errno : n;
 }
 
-/* ---- life ---- */
+/* ---- Opening and closing ---- */
 
 static void input_free(struct serve_request *c)
 {
         if (c->in)
-                OPENSSL_cleanse(c->in, IN_SIZE); /* bearer tokens */
+                OPENSSL_cleanse(c->in, IN_SIZE); /* The input may contain bearer tokens. */
         free(c->in);
         c->in = NULL;
         c->in_len = c->head_len = c->at = c->scanned = 0;
@@ -98,7 +102,7 @@ static void on_conn_closed(uv_handle_t *h)
 
         if (c->state == CONN_HANDLING && s->on_gone)
                 s->on_gone(s->ctx, c);
-        (void)close(c->fd); /* nothing is buffered that could fail */
+        (void)close(c->fd); /* No buffered data remains whose write could fail. */
         input_free(c);
         body_free(c);
         buf_fini(&c->out);
@@ -165,7 +169,8 @@ int conn_new(struct serve *s, int fd)
                 (void)close(fd);
                 return r;
         }
-        /* The end of an answer must not wait for the client's delayed acknowledgement. Without it, it is late: no more. */
+        /* Disable Nagle's algorithm, so that the end of a response does not wait for the client's delayed
+         * ACK. A failure here only adds latency. */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
         c->poll.data = c;
         c->want = UV_READABLE;
@@ -177,7 +182,7 @@ int conn_new(struct serve *s, int fd)
         return 0;
 }
 
-/* ---- answers ---- */
+/* ---- Responses ---- */
 
 static void answer(
         struct serve_request *c, int status, const char *content_type, const void *body, size_t len)
@@ -194,7 +199,7 @@ static void answer(
         else
                 buf_add(&c->out, body, len);
         if (!buf_ok(&c->out)) {
-                c->state = CONN_WRITING; /* answered: nobody is told that it is gone */
+                c->state = CONN_WRITING; /* Mark the request as replied to, so that on_abort is not called. */
                 conn_close(c, -1);
                 return;
         }
@@ -206,7 +211,8 @@ static void answer(
                 conn_poll(c);
 }
 
-/* Answers for the owner, and ends the connection after it: what follows in the stream cannot be trusted. */
+/* Sends an error response without calling the handler, and closes the connection afterwards, because the rest
+ * of the input stream cannot be trusted. */
 static void refuse(struct serve_request *c, int status)
 {
         char text[64];
@@ -221,7 +227,8 @@ void serve_reply(struct serve_request *r, int status, const char *content_type, 
 {
         assert(r->state == CONN_HANDLING);
         if (r->closing) {
-                r->state = CONN_WRITING; /* answered, though nobody will read it */
+                /* Mark the request as replied to, although the response is never sent. */
+                r->state = CONN_WRITING;
                 return;
         }
         answer(r, status, content_type, body, len);
@@ -258,7 +265,7 @@ void conn_expire(struct serve_request *c)
         answer(c, 503, "text/plain; charset=utf-8", "no answer in time\n", 18);
 }
 
-/* ---- steps: 0 to go on, -EAGAIN to wait, another error to close ---- */
+/* ---- State machine steps: each returns 0 to continue, -EAGAIN to wait, or another error to close ---- */
 
 static int step_handshake(struct serve_request *c)
 {
@@ -290,7 +297,9 @@ static int read_more(struct serve_request *c, size_t limit)
 
         if (n <= 0)
                 return n == 0 ? -ECONNRESET : (int)n;
-        if (c->in_len == 0) /* the first byte of a request that is not the first one */
+        /* The first byte of a request on a reused connection replaces the idle timeout with the request
+         * timeout. */
+        if (c->in_len == 0)
                 c->deadline_ms = MIN(c->deadline_ms, uv_now(c->s->loop) + c->s->request_ms);
         c->in_len += (size_t)n;
         return 0;
@@ -317,7 +326,8 @@ static int head_complete(struct serve_request *c)
                 return 0;
         }
         c->state = CONN_BODY;
-        /* Nothing else is under way in this direction, so these few bytes fit or the connection is dead. */
+        /* No other output is pending, so these few bytes fit into the socket buffer unless the connection is
+         * dead. */
         if (c->head.expect_continue && c->in_len == c->head_len)
                 return conn_write(c, go_on, sizeof(go_on) - 1) == (ssize_t)sizeof(go_on) - 1 ? 0
                                                                                              : -ECONNRESET;
@@ -343,7 +353,7 @@ static int step_head(struct serve_request *c)
         }
         r = read_more(c, HTTP_HEAD_MAX);
         if (r < 0 && c->in_len == 0)
-                input_free(c); /* an idle connection holds no buffer */
+                input_free(c); /* An idle connection keeps no input buffer. */
         return r;
 }
 
@@ -376,7 +386,7 @@ static int step_body(struct serve_request *c)
         c->at += (size_t)r;
         if (done)
                 return request_complete(c);
-        c->in_len = c->at = c->head_len; /* all was taken: the window is free again */
+        c->in_len = c->at = c->head_len; /* All buffered body bytes are consumed, so reuse the window. */
         return read_more(c, IN_SIZE);
 }
 
@@ -384,7 +394,7 @@ static int start_linger(struct serve_request *c)
 {
         if (c->ssl) {
                 ERR_clear_error();
-                (void)SSL_shutdown(c->ssl); /* tells the client; whether it answers does not matter */
+                (void)SSL_shutdown(c->ssl); /* Send close_notify, without waiting for the client's reply. */
         }
         (void)shutdown(c->fd, SHUT_WR);
         input_free(c);
@@ -393,7 +403,8 @@ static int start_linger(struct serve_request *c)
         return 0;
 }
 
-/* The answer is out: gets ready for the next request, which may be there already. */
+/* Prepares for the next request after a response has been sent. A pipelined request may already be in the
+ * input buffer. */
 static int next_request(struct serve_request *c)
 {
         size_t rest = c->in_len - c->at;
@@ -467,7 +478,9 @@ static void conn_run(struct serve_request *c)
                 return;
         }
         if (r == 0)
-                c->want = UV_WRITABLE; /* out of budget: which is at once, after the others had their turn */
+                /* The step budget is used up. The socket is normally writable, so the run resumes in the next
+                 * loop iteration, after the other connections. */
+                c->want = UV_WRITABLE;
         conn_poll(c);
 }
 
@@ -483,7 +496,7 @@ static void on_poll(uv_poll_t *h, int status, int events)
                 conn_run(c);
 }
 
-/* ---- what the owner sees ---- */
+/* ---- Request accessors ---- */
 
 const char *serve_method(const struct serve_request *r)
 {

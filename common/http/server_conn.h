@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* serve_conn - one connection of a server, shared by serve.c and serve_conn.c only. */
+/* server_conn - the internal state of the HTTP server and its connections. Only server.c and server_conn.c
+ * include this header. */
 #include <openssl/ssl.h>
 #include <sys/queue.h>
 
@@ -12,36 +13,45 @@
 enum serve_drop { DROP_EVICTED, DROP_REFUSED, DROP_TIMEOUT, DROP_TLS, DROP_MALFORMED, N_DROPS };
 
 enum conn_state {
-        CONN_HANDSHAKE, /* TLS */
-        CONN_HEAD, /* between requests, or a head is coming in */
+        CONN_HANDSHAKE, /* The TLS handshake is in progress. */
+        CONN_HEAD, /* Idle between requests, or receiving a request head. */
         CONN_BODY,
-        CONN_HANDLING, /* the owner has the request and owes the answer */
+        CONN_HANDLING, /* The handler has the request and has not replied yet. */
         CONN_WRITING,
-        CONN_LINGER, /* all is said; waits for the client to close, so that no reset overtakes the answer */
+        /* The last response is sent. The connection waits for the client to close, because a TCP reset could
+         * destroy the response before the client reads it. */
+        CONN_LINGER,
 };
 
-#define CONN_WINDOW 4096 /* bytes of the input buffer that are left beside the longest head */
+/* Bytes of the input buffer that remain for body data after the longest possible head. */
+#define CONN_WINDOW 4096
 
 TAILQ_HEAD(conn_list, serve_request);
 
-struct serve_request { /* a connection, and the one request it is busy with */
-        TAILQ_ENTRY(serve_request) link; /* serve.conns, until closing */
+/* A connection together with the single request that is in progress on the connection. */
+struct serve_request {
+        /* Entry in http_server.conns; removed when the connection starts closing. */
+        TAILQ_ENTRY(serve_request) link;
         struct serve *s;
         uv_poll_t poll;
         int fd;
-        SSL *ssl; /* NULL: plain */
+        SSL *ssl; /* NULL for plain HTTP. */
         enum conn_state state;
         bool closing, running, keep_alive, is_head;
-        int want,
-                polled; /* UV_READABLE or UV_WRITABLE: what the last -EAGAIN waits for; what is being polled */
+        /* The event (UV_READABLE or UV_WRITABLE) that the last -EAGAIN is waiting for, and the event that is
+         * currently being polled. */
+        int want, polled;
         uint64_t deadline_ms;
-        char *in; /* HTTP_HEAD_MAX + CONN_WINDOW bytes, only while there are any: head, then window on the body */
-        size_t in_len, head_len, at; /* bytes there; of them the head's; read so far */
+        /* Input buffer of HTTP_HEAD_MAX + HTTP_CONN_BODY_WINDOW bytes: the head, followed by a window onto
+         * the body. Allocated only while there is input. */
+        char *in;
+        /* Bytes in the input buffer, bytes of the head, and bytes consumed so far. */
+        size_t in_len, head_len, at;
         size_t scanned;
         struct http_head head;
         struct http_chunks chunks;
         struct buf body, out;
-        struct buf rest; /* of the answer, after @out: a body that was taken over */
+        struct buf rest; /* Response body from http_server_reply_take(), sent after @out. */
         size_t out_at;
         void *user;
 };
@@ -49,37 +59,41 @@ struct serve_request { /* a connection, and the one request it is busy with */
 struct serve {
         uv_loop_t *loop;
         uv_poll_t listener;
-        uv_timer_t tick; /* armed while there are connections, a paused listener or files to look at */
+        /* Runs while there are connections or certificate files, or while the listener is paused. */
+        uv_timer_t tick;
         int fd;
         uint16_t port;
-        unsigned n_open; /* handles, connections and worker jobs that still have a callback to come */
+        /* Number of handles, connections and worker jobs whose final callback is still outstanding. */
+        unsigned n_open;
         bool closing;
-        bool paused; /* out of file descriptors: accepting again at the next tick */
+        bool paused; /* File descriptors ran out; accepting resumes at the next tick. */
         unsigned max_connections, request_ms;
-        size_t max_body, max_bodies, bodies; /* the last: bytes of all bodies now */
+        /* total_body is the current size of all buffered request bodies, in bytes. */
+        size_t max_body, max_bodies, bodies;
         void (*on_request)(void *ctx, struct serve_request *r);
         void (*on_gone)(void *ctx, struct serve_request *r);
         void *ctx;
         void (*closed)(void *ctx);
         void *closed_ctx;
-        struct conn_list conns; /* the one that has been idle longest comes first */
+        struct conn_list conns; /* The connection that has been idle longest comes first. */
         unsigned n_conns;
-        struct tlsctx_source *source; /* NULL: plain */
-        struct tlsctx_stamp stamp; /* of the files in use */
-        SSL_CTX *tls; /* NULL while the files are missing or wrong */
-        int64_t not_before, not_after; /* of the certificate in use, in seconds since 1970 */
-        struct err tls_error; /* why the files cannot be used; "" when they are in use */
+        struct tlsctx_source *source; /* NULL for plain HTTP. */
+        struct tlsctx_stamp stamp; /* Identifies the version of the certificate files in use. */
+        SSL_CTX *tls; /* NULL until a usable certificate has been loaded. */
+        int64_t not_before, not_after; /* Validity period of the certificate in use, as Unix times. */
+        struct err tls_error; /* Why the certificate files cannot be used; "" if the files are in use. */
         const char *name;
         bool told_expired;
-        bool checking; /* a worker looks at the files */
+        bool checking; /* A worker thread is checking the certificate files. */
         uint64_t check_ms;
         struct log_limit read_errors;
         struct family *m_responses;
         struct series *m_drops[N_DROPS], *m_reads, *m_read_errors, *m_expiry, *m_good;
 };
 
-/* Takes over @fd, also on failure, and links the connection. */
+/* Creates a connection for @fd and adds it to the server's list. Takes ownership of @fd, even on failure. */
 int conn_new(struct serve *s, int fd) MUST_CHECK;
-void conn_close(struct serve_request *c, int drop); /* idempotent; @drop: why, or -1 */
-void conn_expire(struct serve_request *c); /* its deadline has passed */
-void serve_released(struct serve *s); /* one of n_open has ended; may free @s */
+/* Closes a connection; idempotent. @drop is the HTTP_DROP_* reason to count, or -1 for none. */
+void conn_close(struct serve_request *c, int drop);
+void conn_expire(struct serve_request *c); /* Handles a connection whose deadline has passed. */
+void serve_released(struct serve *s); /* Decrements n_open, and frees @s when the count reaches zero. */

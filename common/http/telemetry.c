@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the health and metrics endpoints on two HTTP servers. */
 #include "common/http/telemetry.h"
 
 #include <errno.h>
@@ -11,12 +12,13 @@
 #include "common/http/tlsctx.h"
 #include "common/runtime/procstat.h"
 
-/* A request for /metrics is either answered at once or waits for authz with its question as user pointer; on_gone drops
- * the question, so that a verdict always finds its request. */
+/* A request for /metrics either gets an immediate reply or waits for authorization, with the pending check as
+ * its user data. on_abort cancels the check, so an authorization result never arrives for a request that no
+ * longer exists. */
 
-#define DEFAULT_CERT_DIR "/tmp/k8s-metrics-server/serving-certs" /* controller-runtime's */
+#define DEFAULT_CERT_DIR "/tmp/k8s-metrics-server/serving-certs" /* The default of controller-runtime. */
 #define PAGE_MAX         ((size_t)32 * 1024 * 1024)
-#define CONNECTIONS      64 /* scrapers and probes are a handful */
+#define CONNECTIONS      64 /* Generous, because there are only a few scrapers and probes. */
 #define TEXT             "text/plain; charset=utf-8"
 #define PROMETHEUS       "text/plain; version=0.0.4; charset=utf-8"
 
@@ -32,8 +34,10 @@ struct telemetry {
         int (*send)(void *send_ctx, struct kube_request **ret, const struct kube_call *call);
         void *send_ctx;
         struct metrics *reg;
-        uv_check_t anchor; /* never started: its closing is what ends a telemetry without servers */
-        unsigned n_open; /* servers and the anchor */
+        /* Never started. Closing this handle provides the asynchronous close callback even if there are no
+         * servers. */
+        uv_check_t anchor;
+        unsigned n_open; /* Number of servers not yet closed, plus one for the anchor. */
         bool closing;
         void (*closed)(void *ctx);
         void *closed_ctx;
@@ -49,7 +53,7 @@ static bool is_get(const struct serve_request *r)
         return strcmp(serve_method(r), "GET") == 0 || strcmp(serve_method(r), "HEAD") == 0;
 }
 
-/* ---- health ---- */
+/* ---- Health probes ---- */
 
 static bool asks_verbose(const char *query)
 {
@@ -64,7 +68,8 @@ static bool asks_verbose(const char *query)
         return false;
 }
 
-/* @why: the reason; where it is @ok all the same, a remark. */
+/* Replies to a health probe. @detail is the reason for the failure or, if @ok is true, an optional
+ * warning. */
 static void reply_check(struct serve_request *r, const char *name, bool ok, const struct buf *why)
 {
         const char *reason = why->len > 0 ? buf_str(why) : ok ? "" : "not yet";
@@ -80,8 +85,9 @@ static void reply_check(struct serve_request *r, const char *name, bool ok, cons
         serve_reply(r, ok ? 200 : 503, TEXT, buf_str(&text), text.len);
 }
 
-/* A roll-out with a certificate that cannot be used stops at its first Pod. Later trouble with it is only told: it must not
- * take the webhooks of the same Pod away. */
+/* Readiness fails if no metrics certificate was ever loaded, so a rollout with an unusable certificate stops
+ * at its first Pod. Later certificate problems are only reported, because an unready Pod would also stop
+ * serving its webhooks. */
 static bool check_ready(struct telemetry *t, struct buf *why)
 {
         if (t->is_ready && !t->is_ready(t->ctx, why))
@@ -106,7 +112,7 @@ static void on_health(void *ctx, struct serve_request *r)
                 reply_text(r, 404, "404 page not found\n");
 }
 
-/* ---- metrics ---- */
+/* ---- Metrics ---- */
 
 static void reply_page(struct telemetry *t, struct serve_request *r)
 {
@@ -136,7 +142,7 @@ static void reply_verdict(struct telemetry *t, struct serve_request *r, enum aut
         }
 }
 
-struct pending { /* a request that waits for its verdict */
+struct pending { /* A /metrics request that is waiting for its authorization result. */
         struct telemetry *t;
         struct serve_request *r;
         struct authz_ask *ask;
@@ -204,7 +210,7 @@ static int send_review(void *ctx, struct kube_request **ret, const struct kube_c
         return t->send ? t->send(t->send_ctx, ret, call) : -ENOTCONN;
 }
 
-/* ---- life ---- */
+/* ---- Creation and shutdown ---- */
 
 static struct telemetry *telemetry_free(struct telemetry *t)
 {
@@ -343,7 +349,7 @@ int telemetry_new(struct telemetry **ret, uv_loop_t *loop, const struct telemetr
                 .send_ctx = conf->send_ctx,
                 .reg = conf->reg,
                 .n_open = 1 };
-        (void)uv_check_init(loop, &t->anchor); /* cannot fail */
+        (void)uv_check_init(loop, &t->anchor); /* Cannot fail. */
         t->anchor.data = t;
         procstat_init(&t->proc, conf->reg);
         if (conf->health_port != 0)

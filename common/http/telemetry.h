@@ -1,44 +1,56 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* telemetry - what a program shows of itself: /healthz and /readyz to the kubelet by plain HTTP, /metrics to
- * Prometheus by HTTPS with a check of who asks (common/http/authz.h), or by plain HTTP without one.
+/* telemetry - serves a program's health probes and metrics.
  *
- * Health: "/healthz", "/readyz", also "/healthz/healthz", "/readyz/readyz": 200 "ok", or 503 with the reason; "?verbose"
- * lists the one check. Not ready while there is no usable certificate for metrics; when one that was in use has expired or
- * was replaced by a wrong one, "ok, but" and the words. Metrics: 200; 401 without or with a wrong token, 403, 500 when the API server did not say. */
+ * The health listener serves the kubelet over plain HTTP, at "/healthz" and "/readyz" (also
+ * "/healthz/healthz" and "/readyz/readyz"). The response is 200 "ok", or 503 with the reason; "?verbose"
+ * lists the single check by name. The program is not ready while there is no usable metrics certificate. If a
+ * certificate in use expires or is replaced by an invalid one, the response is "ok, but" followed by the
+ * reason.
+ *
+ * The metrics listener serves "/metrics" to Prometheus, either over HTTPS with authorization
+ * (common/http/authz.h) or over plain HTTP without. The status is 200, 401 for a missing or invalid token,
+ * 403 for a missing permission, or 500 if the API server did not respond. */
 #include "common/http/tlsopt.h"
 #include "common/kube/kube.h"
 #include "common/runtime/metrics.h"
 
-#define TELEMETRY_ANY_PORT (-1) /* in place of a port number; for tests */
+#define TELEMETRY_ANY_PORT (-1) /* As a port number, picks any free port. For tests. */
 
 struct telemetry;
 
-struct telemetry_conf { /* copied; what it points to stays the owner's and must live on, but for address, cert_dir, tls */
-        const char *health_address; /* "" or NULL: all */
-        int health_port; /* 0: none */
-        int metrics_port; /* on all addresses; 0: none */
-        bool metrics_plain; /* HTTP, for everybody */
-        const char *
-                cert_dir; /* with tls.crt and tls.key; "": the library default if it has them, else self-signed */
+/* telemetry_new() copies this struct. Everything that the struct points to stays owned by the caller and must
+ * outlive the telemetry object, except health_address, cert_dir and tls. */
+struct telemetry_conf {
+        const char *health_address; /* "" or NULL means all addresses. */
+        int health_port; /* 0 disables the health listener. */
+        int metrics_port; /* Listens on all addresses; 0 disables the metrics listener. */
+        bool metrics_plain; /* Serve metrics over plain HTTP, without authorization. */
+        /* Directory with tls.crt and tls.key. If "", controller-runtime's default directory is used if it has
+         * both files, and otherwise a self-signed certificate. */
+        const char *cert_dir;
         const struct tlsopt *tls;
-        /* Add the reason to @why when not; NULL: always. Liveness should only ever fail when a restart would help. */
+        /* Liveness and readiness checks. A failing check appends an explanation to @reason. A NULL callback
+         * always passes. Liveness should fail only if a restart would help. */
         bool (*is_alive)(void *ctx, struct buf *why);
         bool (*is_ready)(void *ctx, struct buf *why);
-        void (*on_scrape)(void *ctx); /* the last chance to set gauges; may be NULL */
+        void (*on_scrape)(void *ctx); /* Optional; called before each scrape to update gauges. */
         void *ctx;
-        /* telemetry_kube_send with the client as @send_ctx; reviews go through it. NULL with plain metrics. */
+        /* Sends the TokenReviews and SubjectAccessReviews: telemetry_kube_send, with the API client as
+         * @send_ctx. NULL if metrics_plain is set. */
         int (*send)(void *send_ctx, struct kube_request **ret, const struct kube_call *call);
         void *send_ctx;
         struct metrics *reg;
 };
 
-/* Both listeners run when it returns 0, else none does, @e says why, and handles that are closing end with the next turns
- * of the loop. Reads certificates synchronously. */
+/* Starts the listeners, reading certificates synchronously. Returns 0 if all configured listeners are
+ * running. Otherwise no listener runs, @e holds the reason, and the loop must keep running to finish closing
+ * the handles. */
 int telemetry_new(
         struct telemetry **ret, uv_loop_t *loop, const struct telemetry_conf *conf, struct err *e) MUST_CHECK;
-void telemetry_close(struct telemetry *t, void (*closed)(void *ctx), void *ctx); /* before kube_close() */
-uint16_t telemetry_health_port(const struct telemetry *t); /* 0: none */
+/* Must be called before kube_close(). */
+void telemetry_close(struct telemetry *t, void (*closed)(void *ctx), void *ctx);
+uint16_t telemetry_health_port(const struct telemetry *t); /* Returns 0 if the listener is disabled. */
 uint16_t telemetry_metrics_port(const struct telemetry *t);
 
 int telemetry_kube_send(void *kube, struct kube_request **ret, const struct kube_call *call);

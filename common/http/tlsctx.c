@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements TLS context creation, change detection for certificate files, and self-signed certificates. */
 #include "common/http/tlsctx.h"
 
 #include <errno.h>
@@ -14,7 +15,7 @@
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
 
-#define PEM_MAX ((size_t)256 * 1024) /* chains are a few KiB */
+#define PEM_MAX ((size_t)256 * 1024) /* Size limit of a PEM file. Real chains have a few KiB. */
 
 struct tlsctx_source {
         unsigned refs;
@@ -96,7 +97,7 @@ void tlsctx_source_stamp(const struct tlsctx_source *t, struct tlsctx_stamp *ret
 static void close_fd(int *fd)
 {
         if (*fd >= 0)
-                (void)close(*fd); /* only read from */
+                (void)close(*fd); /* Errors do not matter, because the file was only read. */
 }
 
 static int read_file(struct buf *out, const char *path, struct err *e)
@@ -118,7 +119,7 @@ static int read_file(struct buf *out, const char *path, struct err *e)
         return 0;
 }
 
-/* What OpenSSL thinks was wrong, and a clean error queue. */
+/* Stores OpenSSL's most recent error in @e and clears OpenSSL's error queue. Returns @code. */
 static int openssl_error(struct err *e, int code, const char *what)
 {
         const char *why = ERR_reason_error_string(ERR_peek_last_error());
@@ -127,7 +128,8 @@ static int openssl_error(struct err *e, int code, const char *what)
         return err_set(e, code, "%s: %s", what, why ? why : "no memory");
 }
 
-/* Keys with a passphrase are refused; OpenSSL would ask on the terminal. */
+/* Passphrase callback that rejects encrypted keys. Without the callback, OpenSSL would prompt on the
+ * terminal. */
 static int no_passphrase(char *out UNUSED, int size UNUSED, int writing UNUSED, void *ctx UNUSED)
 {
         return -1;
@@ -179,7 +181,7 @@ static int use_chain(SSL_CTX *ctx, const char *pem, struct err *e)
         }
         if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
                 return openssl_error(e, ERR_MALFORMED, "certificate chain");
-        ERR_clear_error(); /* the end of the text reads as an error */
+        ERR_clear_error(); /* OpenSSL reports the end of the PEM text as an error. */
         return 0;
 }
 
@@ -198,7 +200,8 @@ static int use_key(SSL_CTX *ctx, const char *pem, struct err *e)
         return 0;
 }
 
-/* RFC 7301. Only HTTP/1.1 is spoken; a client that names others and not this one would not understand us. */
+/* ALPN callback (RFC 7301). The server supports only HTTP/1.1, so the handshake fails if a client offers only
+ * other protocols. */
 static int choose_alpn(SSL *ssl UNUSED, const unsigned char **out, unsigned char *out_len,
         const unsigned char *in, unsigned in_len, void *arg UNUSED)
 {
@@ -214,8 +217,8 @@ static int choose_alpn(SSL *ssl UNUSED, const unsigned char **out, unsigned char
 
 static int configure(SSL_CTX *ctx, const struct tlsctx_source *t, struct err *e)
 {
-        /* No tickets: a resumed session would outlive the certificate. Buffers are released between records, so that an
-         * idle connection costs little. */
+        /* Disable session tickets, because a resumed session would outlive the certificate. Release the
+         * buffers between records, so that an idle connection uses little memory. */
         SSL_CTX_set_options(ctx,
                 SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                         SSL_OP_IGNORE_UNEXPECTED_EOF);

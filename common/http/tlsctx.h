@@ -1,32 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* tlsctx - OpenSSL server contexts made from a struct serve_tls.
+/* tlsctx - creates OpenSSL server contexts from a struct http_server_tls.
  *
- * A context is never changed: another certificate means another context, and connections that run keep theirs (OpenSSL
- * counts references). A source may be read by one worker thread while the owner keeps using it. */
+ * A context is never modified. A new certificate gets a new context, and established connections keep their
+ * old context, which OpenSSL reference-counts. One worker thread may read a struct tlsctx_config while the
+ * owning thread keeps using it. */
 #include <openssl/ssl.h>
 
 #include "common/http/server.h"
 
-struct tlsctx_source; /* an immutable copy of a struct serve_tls; counted, but only on the owner's thread */
+/* An immutable, reference-counted copy of a struct http_server_tls. Only the owning thread may change the
+ * reference count. */
+struct tlsctx_source;
 
 int tlsctx_source_new(struct tlsctx_source **ret, const struct serve_tls *tls) MUST_CHECK;
 struct tlsctx_source *tlsctx_source_ref(struct tlsctx_source *t);
-struct tlsctx_source *tlsctx_source_unref(struct tlsctx_source *t); /* NULL is fine; returns NULL */
+struct tlsctx_source *tlsctx_source_unref(struct tlsctx_source *t); /* Accepts NULL. Always returns NULL. */
 bool tlsctx_source_has_files(const struct tlsctx_source *t);
 
-struct tlsctx_stamp { /* changes when a file does; all zero when one is missing */
+/* The inode, size and modification time of the certificate and key files, used to detect changes. All zero if
+ * either file is missing. */
+struct tlsctx_stamp {
         uint64_t field[8];
 };
 void tlsctx_source_stamp(const struct tlsctx_source *t, struct tlsctx_stamp *ret);
 
-/* Reads the files, if it is files. -ENOENT: one is missing; ERR_MALFORMED, ERR_CONFLICT (key of another certificate),
- * ERR_TOO_BIG, -EINVAL (a setting that OpenSSL does not know), -ENOMEM, and what reading gives. */
+/* Creates a context, reading the certificate and key files if @t has files. Returns 0, -ENOENT (a file is
+ * missing), ERR_MALFORMED, ERR_CONFLICT (the key does not match the certificate), ERR_TOO_BIG, -EINVAL
+ * (OpenSSL does not know a setting), -ENOMEM, or the -errno of a failed read. */
 int tlsctx_new(SSL_CTX **ret, const struct tlsctx_source *t, struct err *e) MUST_CHECK;
 
-/* When the certificate of @ctx begins and ends, in seconds since 1970; 0 where it does not say. */
+/* Returns the validity period of the certificate in @ctx as Unix times. A time that is not available is 0. */
 void tlsctx_validity(SSL_CTX *ctx, int64_t *ret_not_before, int64_t *ret_not_after);
 
-/* A certificate for localhost, 127.0.0.1 and ::1 with a new P-256 key, signed by itself, valid for ten years; PEM.
- * For endpoints whose clients have no way to check a name. */
+/* Generates a P-256 key and a self-signed certificate for localhost, 127.0.0.1 and ::1, valid for ten years,
+ * both as PEM. Intended for endpoints whose clients cannot verify a host name. */
 int tlsctx_self_signed(char **ret_cert, char **ret_key) MUST_CHECK;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Translates Go's TLS version, cipher suite and curve identifiers using static tables. */
 #include "common/http/tlsopt.h"
 
 #include <errno.h>
@@ -20,11 +21,11 @@ static const struct {
         { "VersionTLS13", TLS1_3_VERSION },
 };
 
-/* What Go's crypto/tls names, safe and unsafe. */
+/* All cipher suites that Go's crypto/tls knows by name, both secure and insecure. */
 static const struct {
         const char *iana;
-        const char *openssl; /* NULL: OpenSSL 3 is built without */
-        bool tls13; /* always on; Go ignores it in a list */
+        const char *openssl; /* OpenSSL's name; NULL if OpenSSL 3 is built without the suite. */
+        bool tls13; /* A TLS 1.3 suite. These suites are always enabled, and Go ignores them in a list. */
 } suites[] = {
         { "TLS_AES_128_GCM_SHA256", NULL, true },
         { "TLS_AES_256_GCM_SHA384", NULL, true },
@@ -55,10 +56,11 @@ static const struct {
         { "TLS_RSA_WITH_RC4_128_SHA", NULL, false },
 };
 
-/* What Go's crypto/tls implements, by the numbers of RFC 8446 section 4.2.7 and draft-ietf-tls-ecdhe-mlkem. */
+/* The groups that Go's crypto/tls implements, numbered as in RFC 8446 section 4.2.7 and
+ * draft-ietf-tls-ecdhe-mlkem. */
 static const struct {
         unsigned id;
-        const char *openssl; /* NULL: not in OpenSSL 3.0 */
+        const char *openssl; /* OpenSSL's name; NULL if OpenSSL 3.0 lacks the group. */
 } curves_known[] = {
         { 23, "P-256" }, { 24, "P-384" }, { 25, "P-521" }, { 29, "X25519" },
         { 4587, NULL }, /* SecP256r1MLKEM768 */
@@ -71,7 +73,8 @@ struct item {
         size_t len;
 };
 
-/* The next part of a list with commas, without blanks around it. False at the end. */
+/* Consumes the next item of a comma-separated list and strips the spaces around the item. Returns false at
+ * the end of the list. */
 static bool next_item(struct item *ret, const char **list)
 {
         const char *p = *list, *end;

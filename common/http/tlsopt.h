@@ -1,18 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* tlsopt - MetalLB's TLS flags (Go names and numbers) in OpenSSL's terms. Pure. */
+/* tlsopt - translates MetalLB's TLS flags, which use Go's names and numbers, into OpenSSL settings. Pure: no
+ * I/O, clock or logging. */
 #include "common/base/err.h"
 
-struct tlsopt { /* fits the fields of struct serve_tls */
-        int min_version; /* TLS1_3_VERSION, ... */
-        char *ciphers; /* OpenSSL's list for TLS 1.2 and below; NULL: its default */
-        char *groups; /* OpenSSL's list; NULL: its default */
-        char *skipped; /* names and numbers that Go knows and this OpenSSL lacks, for a warning; NULL: none */
+struct tlsopt { /* The settings, in the form that struct http_server_tls expects. */
+        int min_version; /* An OpenSSL constant such as TLS1_3_VERSION. */
+        char *ciphers; /* OpenSSL cipher list for TLS 1.2 and below; NULL for the default. */
+        char *groups; /* OpenSSL group list; NULL for the default. */
+        /* The requested suites and curves that Go supports but this OpenSSL lacks, for a warning; NULL if
+         * there are none. */
+        char *skipped;
 };
 
-/* @min_version: "" (TLS 1.3), "VersionTLS10" to "VersionTLS13". @ciphers: IANA names with commas, "" for the default; a
- * choice is an error when the minimum is TLS 1.3, whose suites cannot be chosen in Go. @curves: numbers of the IANA
- * registry "TLS Supported Groups" with commas, "" for the default. 0, -ENOMEM, or -EINVAL with words. */
+/* Parses the three TLS flags. Returns 0, -ENOMEM, or -EINVAL with a message.
+ * - @min_version: "VersionTLS10" to "VersionTLS13", or "" for TLS 1.3.
+ * - @ciphers: comma-separated IANA names, or "" for the default. Must be "" if the minimum is TLS 1.3, whose
+ *   suites are not configurable in Go.
+ * - @curves: comma-separated numbers from the IANA registry "TLS Supported Groups", or "" for the default. */
 int tlsopt_parse(struct tlsopt *ret, const char *min_version, const char *ciphers, const char *curves,
         struct err *e) MUST_CHECK;
-void tlsopt_fini(struct tlsopt *o); /* idempotent */
+void tlsopt_fini(struct tlsopt *o); /* Idempotent. */
