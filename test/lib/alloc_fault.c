@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements allocation failure injection with the linker's __wrap_ functions and thread-local state. */
 #include "test/lib/alloc_fault.h"
 
 #include <errno.h>

@@ -1,15 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* fault - makes the n-th allocation fail. The linker's --wrap sends malloc, calloc, realloc, strdup and strndup of
- * our objects through here; shared libraries are reached by their own hooks (cJSON_InitHooks, uv_replace_allocator)
- * with fault_malloc() and friends. Per thread.
+/* alloc_fault - makes the n-th memory allocation of the current thread fail.
  *
- *     for (unsigned n = 0; ; n++) { fault_arm(n); r = x_new(&x); if (!fault_disarm()) break; assert(r == -ENOMEM); } */
+ * The linker's --wrap option redirects malloc, calloc, realloc, strdup and strndup in the project's object
+ * files to this module. For a shared library, pass alloc_fault_malloc() and the related functions to the
+ * library's own hooks (cJSON_InitHooks, uv_replace_allocator).
+ *
+ *     for (unsigned n = 0;; n++) {
+ *             alloc_fault_arm(n);
+ *             r = x_new(&x);
+ *             if (!alloc_fault_disarm())
+ *                     break;
+ *             assert(r == -ENOMEM);
+ *     } */
 #include "common/base/base.h"
 
-void fault_arm(unsigned n); /* n 0: the very next one */
-bool fault_disarm(void); /* true when an allocation was made to fail since fault_arm() */
-/* Around code of the test itself that runs while armed: its allocations work and are not counted. */
+void fault_arm(unsigned n); /* Lets @n allocations succeed and makes the next one fail. */
+/* Stops the injection. Returns true if an allocation was made to fail since alloc_fault_arm(). */
+bool fault_disarm(void);
+/* Call these two functions around test code that runs while a fault is armed. Allocations in between succeed
+ * and are not counted. Pass the result of the first function to the second. */
 bool fault_pause(void);
 void fault_resume(bool paused);
 void *fault_malloc(size_t size);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The symbols of libc that libuv, libcurl and OpenSSL read time with, and wait with, are defined here: a program's own
- * come before a library's. The kernel is asked directly, since the real functions cannot be had in a static program. */
+/* Implements virtual time by overriding the libc functions that libuv, libcurl and OpenSSL use to read the
+ * time and to wait. A program's own symbols take precedence over those of a library. The overrides make
+ * system calls directly, because a statically linked program cannot reach the original functions. */
 #include "test/lib/clock.h"
 
 #include <dirent.h>
@@ -16,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#ifdef __USE_TIME_BITS64 /* a board of 32 bits */
+#ifdef __USE_TIME_BITS64 /* A 32-bit platform with 64-bit time_t. */
 #define CALL_CLOCK SYS_clock_gettime64
 #define CALL_PPOLL SYS_ppoll_time64
 #else
@@ -25,15 +26,15 @@
 #endif
 
 enum {
-        QUIET_MS = 2, /* this long nothing may come in before time jumps */
+        QUIET_MS = 2, /* Time jumps only after this many real ms without I/O. */
         NS = 1000000000,
         N_CLOCKS = CLOCK_TAI + 1,
 };
 
-static bool is_virtual; /* all of these: set once, before there are threads */
-static int64_t begun_ns; /* CLOCK_MONOTONIC at clock_virtual() */
-static int64_t base_ns[N_CLOCKS]; /* what each clock said then */
-static _Atomic int64_t ahead_ns; /* jumped so far */
+static bool is_virtual; /* This variable and the next two are set once, before any thread starts. */
+static int64_t begun_ns; /* CLOCK_MONOTONIC when virtual time was enabled. */
+static int64_t base_ns[N_CLOCKS]; /* Value of each clock when virtual time was enabled. */
+static _Atomic int64_t ahead_ns; /* Sum of all jumps so far. */
 static _Atomic int64_t slept_ns;
 
 static int64_t machine_ns(clockid_t id)
@@ -44,7 +45,8 @@ static int64_t machine_ns(clockid_t id)
         return (int64_t)t.tv_sec * NS + t.tv_nsec;
 }
 
-/* Those of N_CLOCKS that show the day or what has passed; the others count what a process or a thread has used. */
+/* True if clock @id follows virtual time. Wall-clock and elapsed-time clocks do; the CPU-time clocks of the
+ * process and its threads do not. */
 static bool jumps(clockid_t id)
 {
         return is_virtual && id >= 0 && id < N_CLOCKS && id != CLOCK_PROCESS_CPUTIME_ID &&
@@ -64,7 +66,8 @@ bool clock_is_virtual(void)
         return is_virtual;
 }
 
-/* Asks the machine once: of two readings, one long after the other on a busy machine, a clock would go back. */
+/* Reads the real clock only once per call. On a busy machine two readings can be far apart, and combining
+ * them could make the virtual clock go backwards. */
 int clock_gettime(clockid_t id, struct timespec *t)
 {
         int64_t ns;
@@ -104,7 +107,7 @@ int gettimeofday(struct timeval *restrict t, void *restrict zone UNUSED)
         return 0;
 }
 
-/* Does another thread of ours run, or wait for a processor or a disk? */
+/* True if another thread of this process is running, is runnable or is waiting for a disk. */
 static bool others_work(void)
 {
         long me = syscall(SYS_gettid);
@@ -123,7 +126,8 @@ static bool others_work(void)
                 f = fopen(path, "re");
                 if (!f)
                         continue;
-                state = fgets(line, sizeof(line), f) ? strrchr(line, ')') : NULL; /* "12 (name) S ..." */
+                /* The line has the form "12 (name) S ...". */
+                state = fgets(line, sizeof(line), f) ? strrchr(line, ')') : NULL;
                 found = state && (state[2] == 'R' || state[2] == 'D');
                 (void)fclose(f);
         }
@@ -132,7 +136,7 @@ static bool others_work(void)
         return found;
 }
 
-/* One wait in the kernel for what @ctx says. */
+/* Performs one blocking system call, with the arguments in @ctx. */
 typedef int (*waiter)(void *ctx, int timeout_ms);
 
 static int wait_or_jump(waiter wait, void *ctx, int timeout_ms)
@@ -146,7 +150,8 @@ static int wait_or_jump(waiter wait, void *ctx, int timeout_ms)
                 n = wait(ctx, QUIET_MS);
                 if (n != 0 || others_work())
                         continue;
-                n = wait(ctx, 0); /* what they had done before they were looked at */
+                /* Pick up events that other threads produced just before their state was checked. */
+                n = wait(ctx, 0);
                 break;
         }
         if (n == 0)
@@ -201,7 +206,8 @@ int poll(struct pollfd *fds, nfds_t n, int timeout_ms)
 
 #ifdef __USE_TIME_BITS64
 
-/* What is defined above has other names there. Debian's libraries were compiled for these. */
+/* With 64-bit time_t on a 32-bit platform, the functions above get different symbol names. Debian's libraries
+ * were compiled against the 32-bit symbols, so override those too. */
 struct time32 {
         int32_t seconds, part;
 };

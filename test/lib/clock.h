@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* clock - time for tests of one loop, so that a wait costs nothing and a busy machine changes nothing.
+/* clock - virtual time for tests with a single event loop. Waiting takes no real time, and machine load does
+ * not affect the result.
  *
- * From clock_virtual() on, every clock of this process and of its libraries goes CLOCK_SLOWER times slower than the
- * machine's, and jumps: where a loop would sleep until a timer is due, and nothing comes in for a moment, and no other
- * thread has work, it is that time at once. So half an hour of waiting passes in milliseconds (libcheck ends a test
- * that takes 36 minutes), and a second of starving for a processor is a few hundredths.
+ * After clock_enable_virtual(), all clocks of the process and its libraries run CLOCK_SLOWDOWN times slower
+ * than real time, so a second of CPU starvation counts as a few hundredths. The clocks also jump. If a loop
+ * would sleep until a timer is due, no I/O arrives for a moment and no other thread is busy, time advances to
+ * the timer at once. Half an hour of waiting then passes in milliseconds. (libcheck aborts a test that takes
+ * 36 minutes.)
  *
- * Not for tests that wait for another loop, for a process or for the kernel's own timers. */
+ * Do not use virtual time in tests that wait for another loop, another process or a kernel timer. */
 #include "common/base/base.h"
 
 enum { CLOCK_SLOWER = 32 };
 
-void clock_virtual(void); /* forked children inherit it */
+void clock_virtual(void); /* Forked child processes inherit virtual time. */
 bool clock_is_virtual(void);
-/* As if the machine had been suspended for so long: CLOCK_BOOTTIME alone has gone on. */
+/* Simulates a system suspend of @ms milliseconds: only CLOCK_BOOTTIME advances. */
 void clock_slept(int64_t ms);

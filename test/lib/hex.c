@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Decodes and compares hex test vectors. */
 #include "test/lib/hex.h"
 
 #include <check.h>

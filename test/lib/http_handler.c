@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the HTTP server test fixture. */
 #include "test/lib/http_handler.h"
 
 #include <check.h>
@@ -9,7 +10,8 @@
 #include "common/http/tlsctx.h"
 #include "common/runtime/log.h"
 
-/* In callbacks: check's own assertions allocate, which would use up injected failures. */
+/* An assertion for use in callbacks. libcheck's assertions allocate memory and would consume injected
+ * allocation failures. */
 static void require(bool what)
 {
         if (!what)
@@ -32,7 +34,7 @@ static void forget(struct owner *o, struct serve_request *r)
                         return;
                 }
         }
-        require(false); /* gone without having been asked */
+        require(false); /* on_abort was called for a request that was not pending. */
 }
 
 void owner_on_request(void *ctx, struct serve_request *r)

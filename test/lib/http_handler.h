@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* owner - the owner of a server under test. It answers a request with what was asked, "METHOD /path?query [token] body";
- * "/big" with OWNER_BIG letters, "/taken" with the same by serve_reply_take(), "/later" when told, "/never" not at all. */
+/* http_handler - a test fixture that runs an HTTP server with a simple request handler.
+ *
+ * By default the response repeats the request as "METHOD /path?query [token] body". These paths are special:
+ * - "/big" returns HTTP_HANDLER_BIG_SIZE letters.
+ * - "/taken" returns the same letters through http_server_reply_take().
+ * - "/later" gets a reply when the test calls http_handler_reply_all().
+ * - "/never" is for requests that the test leaves without a reply. */
 #include "common/http/server.h"
 #include "test/lib/tcp_client.h"
 
@@ -18,25 +23,29 @@ struct owner {
         char *big;
 };
 
-/* On 127.0.0.1 unless @conf says otherwise; the callbacks are ours. */
+/* Starts the server, on 127.0.0.1 unless @conf has an address. The fixture replaces the callbacks in
+ * @conf. */
 void owner_start(struct owner *o, struct serve_conf conf);
-void owner_start_tls(struct owner *o, struct serve_conf conf, struct serve_tls tls); /* self-signed */
-/* Closes the server unless that was done, runs the loop to its end and asserts that nothing is left. */
+/* Starts the server with a self-signed certificate. */
+void owner_start_tls(struct owner *o, struct serve_conf conf, struct serve_tls tls);
+/* Closes the server if it is still open, runs the loop until it ends, and asserts that no request or handle
+ * remains. */
 void owner_stop(struct owner *o);
-void owner_answer(struct owner *o); /* everything that waits */
-/* Reads the answer to @before, a GET("/big"), after @turns of the loop in which nothing is read. */
+void owner_answer(struct owner *o); /* Replies to all pending requests. */
+/* Sends @request, such as GET("/big"), and runs @iterations loop iterations without reading. Then reads the
+ * large response and verifies it. */
 void owner_read_big(struct owner *o, struct client *c, const char *before, size_t turns);
 
 void owner_on_request(void *ctx, struct serve_request *r);
 void owner_on_closed(void *ctx);
-bool owner_one_waits(void *ctx); /* conditions for client_run_until() */
+bool owner_one_waits(void *ctx); /* This function and the next are predicates for tcp_client_run_until(). */
 bool owner_one_is_gone(void *ctx);
 
-/* A counter of the server; @label NULL: it has none. */
+/* Returns the value of one of the server's counters. @label is NULL for a counter without labels. */
 double owner_counted(struct owner *o, const char *family, const char *label, const char *value);
 double owner_dropped(struct owner *o, const char *reason);
 
-struct pair { /* PEM, self-signed */
+struct pair { /* A self-signed certificate and its key, as PEM. */
         char *cert, *key;
 };
 struct pair pair_new(void);

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the RSA key pool by wrapping OpenSSL's key generation function. */
 #include "test/lib/keys.h"
 
 #include <openssl/evp.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 
-enum { N_KEYS = 5, BITS = 2048 }; /* five: a set, the one after it, and one to spare */
+enum { N_KEYS = 5, BITS = 2048 }; /* Five keys cover one certificate set, its replacement and one spare. */
 
 static EVP_PKEY *keys[N_KEYS];
 static _Atomic unsigned next;
@@ -14,7 +15,7 @@ static _Atomic bool slow;
 EVP_PKEY *__real_EVP_PKEY_Q_keygen(OSSL_LIB_CTX *lib, const char *query, const char *type, ...);
 EVP_PKEY *__wrap_EVP_PKEY_Q_keygen(OSSL_LIB_CTX *lib, const char *query, const char *type, ...);
 
-/* What EVP_RSA_gen() is. */
+/* EVP_RSA_gen() is a macro that calls this function. */
 EVP_PKEY *__wrap_EVP_PKEY_Q_keygen(OSSL_LIB_CTX *lib, const char *query, const char *type, ...)
 {
         EVP_PKEY *key = keys[atomic_fetch_add(&next, 1) % N_KEYS];

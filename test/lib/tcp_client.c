@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the test client with a non-blocking socket that is read between iterations of the server's
+ * loop. */
 #include "test/lib/tcp_client.h"
 
 #include <check.h>
@@ -56,7 +58,8 @@ static void read_some(struct client *c)
         }
 }
 
-/* Turns without work wait for the server's sockets and timers, a moment at most: our own socket is not waited for. */
+/* Runs one loop iteration, then waits for the server's sockets and timers. The wait is kept short because it
+ * does not include the client's socket. */
 static void turn(uv_loop_t *loop)
 {
         struct pollfd p = { .fd = uv_backend_fd(loop), .events = POLLIN };
@@ -140,7 +143,7 @@ void client_say(struct client *c, const char *text)
         client_send(c, text, strlen(text));
 }
 
-/* Length of the response at the front of c->in, 0 when it is not complete. */
+/* Returns the length of the first response in c->in, or 0 if that response is incomplete. */
 static size_t response_len(const struct client *c, bool head)
 {
         const char *end = c->in.len > 0 ? memmem(c->in.p, c->in.len, "\r\n\r\n", 4) : NULL, *length;

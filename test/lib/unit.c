@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the libcheck test runner and small helpers for all unit tests. */
 #include "test/lib/unit.h"
 
 #include <stdlib.h>

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* unit - the main() of every test/unit/check_X.c: return unit_main(suite); or, where a loop waits for timers and for
- * nobody outside of it, return unit_main_virtual(suite); see clock.h. */
+/* unit - the test runner. The main() of every test/unit check_X.c ends with "return unit_main(suite);". A
+ * test whose loop waits only for timers, and never for anything outside the loop, uses unit_main_virtual()
+ * instead; see clock.h. */
 #include <check.h>
 #include <stdio.h>
 
@@ -10,7 +11,8 @@
 int unit_main(Suite *s);
 int unit_main_virtual(Suite *s);
 
-unsigned unit_logged(FILE *log, const char *words); /* its lines that hold @words */
-/* Processor time so far, for bounds on work. They are set for ASan; under TSan or qemu, where the same work takes six times as
- * long, a quarter is counted. */
+unsigned unit_logged(FILE *log, const char *words); /* Counts the lines of @log that contain @text. */
+/* Returns the CPU time used so far in seconds, for tests that limit the amount of work. The limits are
+ * calibrated for ASan. Under TSan or qemu the same work takes six times as long, so only a quarter of the
+ * time is counted. */
 double unit_cpu_s(void);
