@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the tests of loops stand on: test/lib/clock.c, and the turns of test/lib/kube/fake_http.c. */
+/* Tests the infrastructure that event loop tests rely on: virtual time (test/lib/clock.c) and the loop runner
+ * of test/lib/kube/fake_http.c. */
 #include "test/lib/clock.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-enum { LONG_MS = 2000000 }; /* libcheck counts the time of a test in 32 bits */
+enum { LONG_MS = 2000000 }; /* Kept below libcheck's limit: libcheck stores a test's duration in 32 bits. */
 
 static int64_t read_ms(clockid_t id)
 {
@@ -92,7 +93,7 @@ static void *reads(void *arg)
         return NULL;
 }
 
-/* More readers than processors: some are interrupted while they read. */
+/* Uses more reader threads than CPUs, so that some threads are preempted while reading the clock. */
 START_TEST(never_goes_back)
 {
         struct readers r = { .end = false };
@@ -110,7 +111,8 @@ START_TEST(never_goes_back)
 }
 END_TEST
 
-/* Time goes on while a condition is looked at: what its loop does then, before it would sleep, may make it true. */
+/* A predicate during which time passes. The timer becomes due meanwhile, so the loop makes the predicate true
+ * just before the loop would go to sleep. */
 static bool slow_look(void *ctx)
 {
         bool rang = *(bool *)ctx;

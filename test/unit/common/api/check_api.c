@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The objects below are as an API server prints them. Two properties are checked for all decoders at once: whatever type
- * stands in whatever field, decoding succeeds; whichever allocation fails, the answer is -ENOMEM and nothing leaks. */
+/* Tests the decoders of Kubernetes objects. The sample objects are in the form that an API server returns.
+ * Two properties are checked for every decoder: decoding succeeds with any JSON type in any field, and any
+ * failed allocation results in -ENOMEM without a leak. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -108,7 +109,8 @@ static cJSON *parsed(const char *text)
         return tree;
 }
 
-/* The tree is freed before the object is looked at: under ASan anything still borrowed from it shows. */
+/* Decodes @text and frees the JSON tree before returning, so that ASan detects any pointer from the object
+ * into the tree. */
 static struct object *decoded(object_decode_fn decode, const char *text)
 {
         cJSON *tree = parsed(text);
@@ -133,7 +135,7 @@ START_TEST(metadata)
         ck_assert(!o->deleting);
         ck_assert_uint_eq(o->labels.n, 2);
         ck_assert_str_eq(kv_get(&o->labels, "app"), "web");
-        ck_assert_uint_eq(o->annotations.n, 2); /* only those that concern us */
+        ck_assert_uint_eq(o->annotations.n, 2); /* Only MetalLB's annotations are kept. */
         ck_assert_str_eq(kv_get(&o->annotations, "metallb.io/address-pool"), "gold");
         ck_assert_str_eq(kv_get(&o->annotations, "metallb.universe.tf/allow-shared-ip"), "k");
 }
@@ -156,7 +158,7 @@ START_TEST(metadata_defaults)
         ck_assert_uint_eq(o->labels.n, 0);
         ck_assert(going->deleting);
         ck_assert_int_eq(going->created_s, 0);
-        ck_assert_int_eq(going->generation, 0); /* whatever cannot be one */
+        ck_assert_int_eq(going->generation, 0); /* An out-of-range generation is read as 0. */
         ck_assert_ptr_null(object_free(NULL));
 }
 END_TEST
@@ -293,7 +295,7 @@ END_TEST
 
 static const struct {
         const char *spec;
-        const char *ips; /* joined by blanks */
+        const char *ips; /* Expected addresses, separated by spaces. */
 } cluster_ips[] = {
         { "\"clusterIP\":\"10.0.0.1\"", "10.0.0.1" },
         { "\"clusterIP\":\"None\"", "None" },
@@ -436,7 +438,7 @@ static const struct {
         { "{\"ready\":false,\"serving\":null}", false }, { "{\"ready\":false,\"serving\":false}", false },
         { "{\"ready\":false,\"serving\":true}", true },
         { "{\"ready\":false,\"serving\":true,\"terminating\":true}", true },
-        { "{\"ready\":\"false\"}", true }, /* another type reads as absent */
+        { "{\"ready\":\"false\"}", true }, /* A value of the wrong type is treated as absent. */
 };
 
 START_TEST(endpoint_usability)
@@ -529,7 +531,7 @@ START_TEST(l2status)
 }
 END_TEST
 
-/* Under the kinds of MetalLB 0.14. */
+/* With the CRD of MetalLB 0.14, only the labels identify the Service. */
 START_TEST(l2status_named_by_labels)
 {
         CLEANUP(object_freep)
@@ -581,7 +583,7 @@ END_TEST
 
 static const struct {
         const char *json;
-        const char *error; /* NULL: fine */
+        const char *error; /* Expected message; NULL if the pool is valid. */
         size_t n_ranges;
 } pools[] = {
         { "{" META("") "}", "pool has no prefixes defined: spec.addresses is empty", 0 },
@@ -601,7 +603,7 @@ static const struct {
                 "CIDR \"10.0.0.0/24\" overlaps with already defined CIDR \"10.0.0.128/25\"", 2 },
         { ADDRESSES("\"10.0.0.0/16\",\"10.0.1.0/24\",\"10.0.9.0-10.0.9.3\""),
                 "CIDR \"10.0.1.0/24\" overlaps with already defined CIDR \"10.0.0.0/16\"", 3 },
-        /* The second does not touch the third, but the first covers both. */
+        /* The first and third entries overlap, although they are not adjacent in the list. */
         { ADDRESSES("\"10.0.0.0/16\",\"10.1.0.0/24\",\"10.0.9.0-10.0.9.3\""),
                 "CIDR \"10.0.9.0-10.0.9.3\" overlaps with already defined CIDR \"10.0.0.0/16\"", 3 },
         { ADDRESSES("\"10.0.0.0/24\",\"::ffff:10.0.0.9-10.0.0.10\""),
@@ -626,7 +628,8 @@ static const struct {
         { RESERVED(" , "), NULL, 1 },
         { RESERVED("10.0.0.1"), NULL, 1 },
         { RESERVED("192.0.2.1,fd00::1"), NULL, 1 },
-        { RESERVED("10.0.0.1\\n10.0.0.2 - 10.0.0.3,\\r\\n10.0.0.4\\n"), NULL, 1 }, /* a block of YAML */
+        /* Newline-separated, as from a YAML block scalar. */
+        { RESERVED("10.0.0.1\\n10.0.0.2 - 10.0.0.3,\\r\\n10.0.0.4\\n"), NULL, 1 },
         { RESERVED("10.0.0.1 10.0.0.2"),
                 "annotation reserved-addresses: invalid CIDR \"10.0.0.1 10.0.0.2\": want address/length or first-last",
                 1 },
@@ -714,13 +717,14 @@ START_TEST(l2adv)
 }
 END_TEST
 
-/* ---- all kinds ---- */
+/* ---- Properties of all decoders ---- */
 
 static const char *const strangers[] = { "null", "true", "false", "0", "-1", "1e300", "1e999", "\"\"",
         "\"x\"", "[]", "{}", "[null,5,\"x\",[],{}]",
         "{\"type\":5,\"ip\":5,\"key\":[],\"name\":{},\"values\":[5]}" };
 
-/* Decodes with each stranger in place of @item and of all below it. */
+/* Replaces each descendant of @parent with each of replacement_values, one at a time, and decodes @root every
+ * time. */
 static void swap_all(object_decode_fn decode, const cJSON *root, cJSON *parent)
 {
         for (int at = 0; at < cJSON_GetArraySize(parent); at++) {
@@ -731,7 +735,7 @@ static void swap_all(object_decode_fn decode, const cJSON *root, cJSON *parent)
                         struct object *o = NULL;
                         int r;
 
-                        /* The stranger's value under the item's name and in its place. */
+                        /* Overwrite the item's value in place, keeping its key and position. */
                         item->type = stranger->type;
                         item->valuedouble = stranger->valuedouble;
                         item->valueint = stranger->valueint;
@@ -769,10 +773,11 @@ START_TEST(arena_fits_exactly)
 }
 END_TEST
 
-/* As large as the API server stores: many elements must not cost quadratic time or memory beyond their own. */
+/* Lists as large as the API server can store. Decoding must not take quadratic time, and memory must stay
+ * proportional to the number of elements. */
 static const struct {
         object_decode_fn decode;
-        const char *head, *before, *after, *tail; /* a number stands between before and after */
+        const char *head, *before, *after, *tail; /* Each element consists of before, a number and after. */
 } huge[] = {
         { slice_decode, "{" META("") ",\"endpoints\":[", "{\"nodeName\":\"n", "\"}", "]}" },
         { pool_decode, "{" META("") ",\"spec\":{\"addresses\":[", "\"fd00::", "/128\"", "]}}" },
@@ -784,7 +789,8 @@ static const struct {
                 "]}}" },
 };
 
-/* Numbers of four digits, so that they are groups of an address too. */
+/* Builds an object with @n list elements. The numbers have four digits, so they are also valid IPv6 address
+ * groups. */
 static void build_huge(struct buf *text, int kind, unsigned n)
 {
         buf_adds(text, huge[kind].head);
@@ -838,12 +844,13 @@ START_TEST(survives_failing_allocations)
 }
 END_TEST
 
-/* Objects beyond the first block of their arena, so that the arena itself fails too. */
+/* These objects exceed the first block of their arena, so that the arena's own allocations fail too. */
 START_TEST(huge_survives_failing_allocations)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
-        build_huge(&text, _i, huge[_i].decode == l2adv_decode ? 60 : 600); /* its elements are large */
+        /* L2Advertisement elements are large, so fewer are needed. */
+        build_huge(&text, _i, huge[_i].decode == l2adv_decode ? 60 : 600);
         decode_with_faults(huge[_i].decode, buf_str(&text), 3);
 }
 END_TEST

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is wrong with an L2Advertisement is kept as words in it; the rest of the decoder is in check_api.c. */
+/* Tests the error and warning messages of invalid L2Advertisements. check_api.c tests the rest of the
+ * decoder. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,8 +9,8 @@
 
 static const struct {
         const char *spec;
-        const char *error; /* NULL: it can be used ... */
-        const char *warning; /* ... but not all of it */
+        const char *error; /* Expected error; NULL if the L2Advertisement is usable. */
+        const char *warning; /* Expected warning; NULL if there is none. */
         bool is_cut;
 } advertisements[] = {
         { "", NULL, NULL, false },
@@ -35,7 +36,7 @@ static const struct {
         { "\"preferredNodeSelectors\":[{\"weight\":1,\"preference\":{}},5]", NULL,
                 "preferredNodeSelectors[1]: a selector must be an object", true },
         { "\"preferredNodeSelectors\":[{\"weight\":1e300,\"preference\":{}}]", NULL, NULL, false },
-        /* Two mistakes: the first one is told. */
+        /* With two problems, only the first is reported. */
         { "\"ipAddressPools\":[\"a\",\"a\"],\"nodeSelectors\":5", NULL,
                 "duplicate definition of ipAddressPools \"a\"", true },
 };
@@ -54,7 +55,7 @@ static struct object *decoded(const char *spec)
         (void)snprintf(text, sizeof(text), "{\"metadata\":{\"name\":\"x\"},\"spec\":{%s}}", spec);
         ck_assert_int_eq(json_parse(&tree, text, strlen(text)), 0);
         ck_assert_int_eq(l2adv_decode(&o, tree), 0);
-        cJSON_Delete(tree); /* nothing is borrowed from it */
+        cJSON_Delete(tree); /* The object must not point into the JSON tree. */
         return o;
 }
 
@@ -72,7 +73,7 @@ START_TEST(mistakes)
 }
 END_TEST
 
-/* A selector that cannot be read matches nothing, and takes none of the others with it. */
+/* An invalid selector matches nothing and does not affect the other selectors. */
 START_TEST(what_can_be_read)
 {
         CLEANUP(object_freep)

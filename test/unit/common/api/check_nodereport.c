@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the encoding and decoding of node reports, including the size limits. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,7 +38,7 @@ static struct ip_prefix prefix(const char *text)
         return p;
 }
 
-/* In another order than the text. */
+/* The input lists are unsorted, so this test also checks that the encoder sorts them. */
 START_TEST(what_is_there_is_written)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -156,7 +157,7 @@ static const struct {
         bool cut;
 } size_cases[] = {
         { 64, 3, 64, false }, { 65, 3, 3, false }, { 1000, 2, 2, false },
-        { 1000, 1000, 0, true }, /* as many as fit */
+        { 1000, 1000, 0, true }, /* As many members as fit are listed. */
 };
 
 START_TEST(a_large_ring_is_summed_up)

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests label selectors, selector lists and key-value lists. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,9 +26,9 @@ static cJSON *parsed(const char *text)
 
 static const struct {
         const char *json;
-        const char *text; /* canonical */
-        bool matches; /* LABELS */
-        bool matches_none; /* an object without labels */
+        const char *text; /* Expected canonical text. */
+        bool matches; /* The selector matches LABELS. */
+        bool matches_none; /* The selector matches an object without labels. */
 } good[] = {
         { "{}", "", true, true },
         { "{\"matchLabels\":null,\"matchExpressions\":null}", "", true, true },
@@ -56,7 +57,7 @@ static const struct {
         { "{\"matchExpressions\":[{\"key\":\"gone\",\"operator\":\"DoesNotExist\"}]}", "!gone", true, true },
         { "{\"matchLabels\":{\"app\":\"web\"},\"matchExpressions\":[{\"key\":\"zone\",\"operator\":\"DoesNotExist\"}]}",
                 "!zone,app=web", false, false },
-        /* The same meaning, written differently: the same text. */
+        /* Equivalent selectors have the same canonical text, however they are written. */
         { "{\"matchLabels\":{\"app\":\"web\"},\"matchExpressions\":[{\"key\":\"app\",\"operator\":\"In\",\"values\":["
           "\"web\"]}]}",
                 "app=web", true, false },
@@ -216,9 +217,9 @@ END_TEST
 
 static const struct {
         const char *json;
-        const char *words; /* NULL: fine */
+        const char *words; /* Expected error message; NULL if the list is valid. */
         size_t n;
-        bool matches; /* LABELS */
+        bool matches; /* The list matches LABELS. */
 } lists[] = {
         { "null", NULL, 0, true },
         { "[]", NULL, 0, true },
@@ -227,7 +228,7 @@ static const struct {
         { "[{\"matchLabels\":{\"app\":\"db\"}},{\"matchLabels\":{\"zone\":\"a\"}}]", NULL, 2, true },
         { "[{\"matchLabels\":{\"app\":\"db\"}},{\"matchLabels\":{\"zone\":\"b\"}}]", NULL, 2, false },
         { "[" EXPR(ZONE_AB "," APP) "," EXPR(APP "," ZONE_AB) "]", NULL, 2,
-                true }, /* another order: accepted */
+                true }, /* The same expressions in a different order are not duplicates. */
         { "[{\"matchLabels\":{\"app\":\"web\"}},"
           "{\"matchExpressions\":[{\"key\":\"app\",\"operator\":\"In\",\"values\":[\"web\"]}]}]",
                 NULL, 2, true },
@@ -235,7 +236,7 @@ static const struct {
         { "[{\"matchLabels\":{\"a\":\"1\"},\"matchExpressions\":["
           "{\"key\":\"b\",\"operator\":\"In\",\"values\":[\"2\"]}," APP "]},"
           "{\"matchLabels\":{\"a\":\"1\",\"b\":\"2\"},\"matchExpressions\":[" APP "]}]",
-                NULL, 2, false }, /* the same meaning, but written differently: accepted */
+                NULL, 2, false }, /* Equivalent selectors that are written differently are not duplicates. */
         { "{}", "nodeSelectors is not a list", 0, false },
         { "\"x\"", "nodeSelectors is not a list", 0, false },
         { "[{},5]", "nodeSelectors[1]: a selector must be an object", 0, false },
@@ -303,7 +304,7 @@ START_TEST(kv_lists)
         ck_assert_str_eq(l.v[0].key, "a");
         ck_assert_str_eq(l.v[1].key, "aa");
         ck_assert_str_eq(l.v[3].key, "c");
-        ck_assert_str_eq(kv_get(&l, "a"), "1"); /* of two the first */
+        ck_assert_str_eq(kv_get(&l, "a"), "1"); /* The first value of a duplicate key wins. */
         ck_assert_str_eq(kv_get(&l, "b"), "2");
         ck_assert_str_eq(kv_get(&l, "c"), "");
         ck_assert_ptr_null(kv_get(&l, "n"));
@@ -346,7 +347,7 @@ START_TEST(parse_survives_failing_allocations)
 }
 END_TEST
 
-/* A list as long as an object can hold must not take quadratic time. */
+/* The longest list that an object can hold must not take quadratic time. */
 START_TEST(long_lists_are_fast)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests exponential backoff: doubling, jitter, reset and Retry-After. */
 #include "common/base/backoff.h"
 #include "test/lib/unit.h"
 
@@ -22,7 +23,7 @@ START_TEST(doubles_up_to_the_cap_with_jitter)
                 low = MIN(low, ms);
                 high = MAX(high, ms);
         }
-        ck_assert_uint_lt(low, steps[_i].full * 6 / 10); /* it really spreads */
+        ck_assert_uint_lt(low, steps[_i].full * 6 / 10); /* The jitter must cover most of its range. */
         ck_assert_uint_gt(high, steps[_i].full * 9 / 10);
 }
 END_TEST
@@ -48,9 +49,9 @@ static const struct {
         { 0, 0, 50, 100 },
         { 0, 1, 1000, 1100 },
         { 0, 30, 30000, 33000 },
-        { 9, 1, 5000, 10000 }, /* our own pause is longer */
+        { 9, 1, 5000, 10000 }, /* The backoff delay is longer than Retry-After. */
         { 0, 300, 300000, 330000 },
-        { 0, 301, 300000, 330000 }, /* nobody silences us for longer */
+        { 0, 301, 300000, 330000 }, /* Retry-After is capped at 300 s. */
         { 0, UINT32_MAX, 300000, 330000 },
 };
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The ground floor: ownership macros, errors, text buffer, arena, random numbers, log lines. */
+/* Tests the basic utilities: ownership macros, errors, the string buffer, the arena, random numbers and
+ * logging. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -18,7 +19,7 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-/* ---- base ---- */
+/* ---- Ownership macros ---- */
 
 static char *make_text(bool keep)
 {
@@ -31,7 +32,9 @@ START_TEST(take_moves_and_cleanup_frees)
 {
         char *kept = make_text(true), *given;
 
-        ck_assert_str_eq(kept, "x"); /* under ASan: not freed; the other one: not leaked */
+        /* ASan verifies that this string was not freed, and that the string of the next call does not
+         * leak. */
+        ck_assert_str_eq(kept, "x");
         ck_assert_ptr_null(make_text(false));
         given = TAKE(kept);
         ck_assert_ptr_null(kept);
@@ -41,7 +44,7 @@ START_TEST(take_moves_and_cleanup_frees)
 }
 END_TEST
 
-/* ---- err ---- */
+/* ---- Errors ---- */
 
 START_TEST(err_words)
 {
@@ -53,10 +56,10 @@ START_TEST(err_words)
         ck_assert_str_eq(e.text, "pools[3]: pool gold: 5");
         ck_assert_int_eq(err_set(&e, 0, "%s", ""), 0);
         ck_assert_int_eq(err_wrap(&e, -EIO, "read"), -EIO);
-        ck_assert_str_eq(e.text, "read"); /* nothing to put behind a colon */
+        ck_assert_str_eq(e.text, "read"); /* Wrapping an empty message adds no colon. */
         ck_assert_int_eq(err_set(NULL, -EIO, "%s", "x"), -EIO);
         ck_assert_int_eq(err_wrap(NULL, -EIO, "%s", "x"), -EIO);
-        /* The old words may be among the arguments. */
+        /* The current message may be passed as a format argument. */
         (void)err_set(&e, 0, "inner");
         (void)err_set(&e, 0, "outer (%s)", e.text);
         ck_assert_str_eq(e.text, "outer (inner)");
@@ -65,7 +68,7 @@ START_TEST(err_words)
 }
 END_TEST
 
-/* @pad bytes, then a character of several bytes at the place where the text is cut. */
+/* Each case has @pad filler bytes, followed by a character at the point where the message is truncated. */
 static const struct {
         const char *character;
         unsigned pad;
@@ -112,7 +115,7 @@ START_TEST(err_names)
 }
 END_TEST
 
-/* ---- buf ---- */
+/* ---- String buffer ---- */
 
 START_TEST(buf_builds)
 {
@@ -201,21 +204,22 @@ static const struct {
         { "\x01\x1f\x7f", "\"\\u0001\\u001f\\u007f\"" },
         { "\xc2\x80\xc2\x9f\xc2\xa0", "\"\\u0080\\u009f\xc2\xa0\"" },
         { "\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80", "\"\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80\"" },
-        { "\xed\x9f\xbf\xee\x80\x80", "\"\xed\x9f\xbf\xee\x80\x80\"" }, /* around the surrogates */
-        { "\xf4\x8f\xbf\xbf", "\"\xf4\x8f\xbf\xbf\"" }, /* U+10FFFF */
+        /* The code points just before and after the surrogates. */
+        { "\xed\x9f\xbf\xee\x80\x80", "\"\xed\x9f\xbf\xee\x80\x80\"" },
+        { "\xf4\x8f\xbf\xbf", "\"\xf4\x8f\xbf\xbf\"" }, /* U+10FFFF, the highest code point. */
         { "\x80", "\"" FFFD "\"" },
         { "a\xff"
           "b",
                 "\"a" FFFD "b\"" },
-        { "\xc0\x80", "\"" FFFD FFFD "\"" }, /* over-long forms, RFC 3629 section 3 */
+        { "\xc0\x80", "\"" FFFD FFFD "\"" }, /* Overlong encodings (RFC 3629 section 3). */
         { "\xe0\x9f\xbf", "\"" FFFD FFFD FFFD "\"" },
         { "\xf0\x8f\xbf\xbf", "\"" FFFD FFFD FFFD FFFD "\"" },
-        { "\xed\xa0\x80", "\"" FFFD FFFD FFFD "\"" }, /* a surrogate */
-        { "\xf4\x90\x80\x80", "\"" FFFD FFFD FFFD FFFD "\"" }, /* beyond U+10FFFF */
+        { "\xed\xa0\x80", "\"" FFFD FFFD FFFD "\"" }, /* A surrogate. */
+        { "\xf4\x90\x80\x80", "\"" FFFD FFFD FFFD FFFD "\"" }, /* Beyond U+10FFFF. */
         { "\xf8\x88\x80\x80\x80", "\"" FFFD FFFD FFFD FFFD FFFD "\"" },
-        { "\xc3", "\"" FFFD "\"" }, /* cut */
+        { "\xc3", "\"" FFFD "\"" }, /* A truncated sequence. */
         { "\xe2\x82", "\"" FFFD FFFD "\"" },
-        { "\xc3\"", "\"" FFFD "\\\"\"" }, /* a quote must not pass as a continuation */
+        { "\xc3\"", "\"" FFFD "\\\"\"" }, /* A quote must not be taken for a continuation byte. */
         { "\xe2\x82\n", "\"" FFFD FFFD "\\n\"" },
 };
 
@@ -233,7 +237,7 @@ START_TEST(buf_json_text)
         buf_add_json_n(&b, "ab\0c", 4);
         ck_assert_str_eq(buf_str(&b), "\"ab\\u0000c\"");
         buf_reset(&b);
-        buf_add_json_n(&b, "\xc3\xa4", 1); /* what lies behind the length does not count */
+        buf_add_json_n(&b, "\xc3\xa4", 1); /* Bytes beyond the given length are ignored. */
         ck_assert_str_eq(buf_str(&b), "\"" FFFD "\"");
 }
 END_TEST
@@ -258,7 +262,7 @@ START_TEST(buf_url_text)
 }
 END_TEST
 
-/* ---- arena ---- */
+/* ---- Arena ---- */
 
 START_TEST(arena_aligns_and_zeroes)
 {
@@ -321,11 +325,12 @@ START_TEST(arena_failure_is_sticky)
                 CLEANUP(arena_freep) struct arena *a = arena_new(16);
 
                 if (i == 0)
-                        ck_assert_ptr_null(arena_calloc(a, SIZE_MAX / 2, 4)); /* overflows */
+                        ck_assert_ptr_null(arena_calloc(a, SIZE_MAX / 2, 4)); /* The total size overflows. */
+                /* The size exceeds the arena's limit. */
                 else if (i == 1)
-                        ck_assert_ptr_null(arena_calloc(a, 1, SIZE_MAX / 2)); /* more than there is */
+                        ck_assert_ptr_null(arena_calloc(a, 1, SIZE_MAX / 2));
                 else
-                        ck_assert_ptr_null(arena_calloc(a, 1, 0)); /* no type has that size */
+                        ck_assert_ptr_null(arena_calloc(a, 1, 0)); /* An element size of 0 is invalid. */
                 ck_assert(!arena_ok(a));
                 ck_assert_ptr_null(arena_calloc(a, 1, 1));
                 ck_assert_str_eq(arena_dup(a, "x"), "");
@@ -378,15 +383,15 @@ START_TEST(arena_used_is_what_one_block_needs)
 }
 END_TEST
 
-/* ---- rng ---- */
+/* ---- Random numbers ---- */
 
 START_TEST(rng_bounds)
 {
         struct rng r = { 1 }, same = { 1 };
         unsigned seen[7] = { 0 };
 
-        ck_assert_uint_eq(
-                rng_next(&(struct rng){ 0 }), 0xe220a8397b1dcdaf); /* splitmix64's first for seed 0 */
+        /* The first output of splitmix64 for seed 0. */
+        ck_assert_uint_eq(rng_next(&(struct rng){ 0 }), 0xe220a8397b1dcdaf);
         for (int i = 0; i < 7000; i++) {
                 uint64_t v = rng_below(&r, 7);
 
@@ -403,12 +408,13 @@ START_TEST(rng_bounds)
 
                 ck_assert(v >= 900 && v <= 1100);
                 ck_assert_uint_eq(rng_jitter(&r, 1000, 0), 1000);
-                ck_assert_uint_le(rng_jitter(&r, 1000, 250), 2000); /* as 100 percent: never below zero */
+                /* Jitter is capped at 100 percent, so the result cannot wrap below zero. */
+                ck_assert_uint_le(rng_jitter(&r, 1000, 250), 2000);
         }
 }
 END_TEST
 
-/* ---- log ---- */
+/* ---- Logging ---- */
 
 static int log_pipe[2];
 
@@ -426,7 +432,7 @@ static void log_close(void)
         (void)close(log_pipe[1]);
 }
 
-/* What was written since the last call, up to 64 KiB; "" for nothing. */
+/* Returns the log output since the previous call, up to 64 KiB, or "" if there is none. */
 static const char *logged(void)
 {
         static char text[65536];
@@ -436,7 +442,7 @@ static const char *logged(void)
         return text;
 }
 
-/* One line that is one JSON object. */
+/* Asserts that the log output is exactly one line of JSON, and returns the parsed line. */
 static cJSON *logged_line(void)
 {
         const char *text = logged();
@@ -481,7 +487,7 @@ END_TEST
 static const struct {
         const char *level;
         int r;
-        const char *shown; /* of debug, info, warn, error */
+        const char *shown; /* Initials of the levels that are printed: debug, info, warn, error. */
 } levels[] = {
         { "all", 0, "diwe" },
         { "debug", 0, "diwe" },
@@ -513,18 +519,19 @@ START_TEST(log_levels)
         if (logged()[0])
                 shown[n++] = 'e';
         ck_assert_str_eq(shown, levels[_i].shown);
-        ck_assert_uint_eq(calls, strlen(levels[_i].shown)); /* hidden lines cost nothing */
+        /* The fields of a disabled level are not evaluated. */
+        ck_assert_uint_eq(calls, strlen(levels[_i].shown));
 }
 END_TEST
 
-/* Whatever the fields hold, there is one valid line with all that is ours. */
+/* Whatever the fields contain, the output is one valid line with all standard fields. */
 START_TEST(log_cuts_what_is_too_long)
 {
         char plain[5000], control[5000], umlauts[5001], bad[5000];
         const char *const texts[] = { plain, control, umlauts, bad };
 
         memset(plain, 'x', sizeof(plain));
-        memset(control, '\x01', sizeof(control)); /* six bytes each when escaped */
+        memset(control, '\x01', sizeof(control)); /* Each of these bytes takes six bytes when escaped. */
         memset(bad, '\xff', sizeof(bad));
         for (size_t i = 0; i < sizeof(umlauts); i++)
                 umlauts[i] = i % 2 ? '\xa4' : '\xc3';
@@ -545,7 +552,7 @@ START_TEST(log_cuts_what_is_too_long)
         {
                 CLEANUP(json_deletep) cJSON *tree = NULL;
 
-                /* The very first field cannot be cut, and goes. */
+                /* The first field of the line is JSON and cannot be truncated, so the field is dropped. */
                 log_info("m", F_JSON("a", plain), F_INT("b", 5));
                 tree = logged_line();
                 ck_assert_ptr_null(json_at(tree, "a"));
@@ -626,7 +633,7 @@ START_TEST(log_lines_of_threads_do_not_mix)
                 ck_assert_uint_eq(strspn(a, "x") + strspn(a, "y"), strlen(a));
                 rest += len + 1;
         }
-        ck_assert_uint_ge(n, 10); /* the pipe holds 64 KiB; what did not fit was dropped, whole */
+        ck_assert_uint_ge(n, 10); /* The pipe holds 64 KiB. Lines that did not fit were dropped entirely. */
 }
 END_TEST
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the command-line parser: syntax, precedence, error messages and usage text. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -26,7 +27,7 @@ static const struct flag_def defs[] = {
         FLAG_INERT("enable-pprof", true),
 };
 
-static const char *env_text; /* "NAME=value" of the running test, or NULL */
+static const char *env_text; /* The fake environment: one "NAME=value" entry, or NULL. */
 
 static char *fake_env(const char *name)
 {

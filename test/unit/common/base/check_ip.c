@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The accepted and refused texts are those that Go's net package was seen to accept and refuse, except where ip.h says
- * otherwise (ends of different families). */
+/* Tests IP addresses, prefixes and ranges. The expected results were observed from Go's net package, except
+ * where ip.h documents a difference (a range whose ends have different families). */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,7 +9,7 @@
 
 static const struct {
         const char *text;
-        const char *want; /* NULL: malformed */
+        const char *want; /* Canonical form; NULL if the text is malformed. */
 } literals[] = {
         { "0.0.0.0", "0.0.0.0" },
         { "1.2.3.4", "1.2.3.4" },
@@ -42,10 +42,12 @@ static const struct {
         { "::1", "::1" },
         { "1::", "1::" },
         { "FC00::ABCD", "fc00::abcd" },
-        { "2001:db8:0:0:1:0:0:1", "2001:db8::1:0:0:1" }, /* RFC 5952 section 4.2.3: the first on a tie */
-        { "2001:db8:0:1:1:1:1:1", "2001:db8:0:1:1:1:1:1" }, /* section 4.2.2: one group is not shortened */
-        { "2001:0db8::0001", "2001:db8::1" }, /* section 4.1 */
-        { "2001:0:0:1:0:0:0:1", "2001:0:0:1::1" }, /* section 4.2.3: the longest */
+        /* RFC 5952 section 4.2.3: of two equal runs, the first is shortened. */
+        { "2001:db8:0:0:1:0:0:1", "2001:db8::1:0:0:1" },
+        /* RFC 5952 section 4.2.2: a single zero group is not shortened. */
+        { "2001:db8:0:1:1:1:1:1", "2001:db8:0:1:1:1:1:1" },
+        { "2001:0db8::0001", "2001:db8::1" }, /* RFC 5952 section 4.1: no leading zeros. */
+        { "2001:0:0:1:0:0:0:1", "2001:0:0:1::1" }, /* RFC 5952 section 4.2.3: the longest run is shortened. */
         { "0:0:1::", "0:0:1::" },
         { "0:1:2:3:4:5:6:7", "0:1:2:3:4:5:6:7" },
         { "1:2:3:4:5:6:7:0", "1:2:3:4:5:6:7:0" },
@@ -74,7 +76,7 @@ static const struct {
         { "1:2:3:4:5:6:7:8:", NULL },
         { ":1:2:3:4:5:6:7:8", NULL },
         { "1:2:3:4:5:6:7:8::", NULL },
-        { "1:2:3:4::5:6:7:8", NULL }, /* :: must stand for something */
+        { "1:2:3:4::5:6:7:8", NULL }, /* "::" must replace at least one group. */
         { "::1:2:3:4:5:6:7:8", NULL },
         { "12345::", NULL },
         { "00001::", NULL },
@@ -146,7 +148,9 @@ START_TEST(longest_texts_fit)
 
         memset(ip.b, 0xff, sizeof(ip.b));
         ck_assert_uint_eq(strlen(ip_format(&ip, text)), 39);
-        memset(ip.b, 0, 10); /* only made by counting through a range: it would parse as IPv4 */
+        /* An IPv4-mapped address with family IPv6 arises only by iterating over a range. Parsing would give
+         * IPv4. */
+        memset(ip.b, 0, 10);
         ck_assert_str_eq(ip_format(&ip, text), "::ffff:255.255.255.255");
 }
 END_TEST
@@ -155,7 +159,7 @@ END_TEST
 
 static const struct {
         const char *text;
-        const char *first, *last; /* NULL: malformed */
+        const char *first, *last; /* NULL if the text is malformed. */
         uint64_t count, buggy;
 } ranges[] = {
         { "1.2.3.4/32", "1.2.3.4", "1.2.3.4", 1, 0 },
@@ -387,7 +391,7 @@ START_TEST(range_overlaps)
 }
 END_TEST
 
-/* Ascending. */
+/* Addresses in ascending order. */
 static const char *const ordered[] = { "0.0.0.0", "0.0.0.255", "0.0.1.0", "10.255.255.255", "11.0.0.0",
         "255.255.255.255", "::", "::1", "0:0:0:1::", "2001:db8::ffff", "2001:db8::1:0",
         "2001:db8:0:1::", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff" };

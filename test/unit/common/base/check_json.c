@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests JSON parsing, the typed accessors and RFC 3339 timestamps. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,20 +22,21 @@ static const struct {
         { "{\"a\":[1,2,{\"b\":null}]}", 0 }, { "{\"a\":\"\\u00e4\\ud83d\\ude00\"}", 0 },
         { "", ERR_MALFORMED }, { " ", ERR_MALFORMED }, { "{", ERR_MALFORMED }, { "}", ERR_MALFORMED },
         { "{]", ERR_MALFORMED }, { "[1,]", ERR_MALFORMED },
-        { "{\"1\":1,", ERR_MALFORMED }, /* CVE-2023-53154 */
+        { "{\"1\":1,", ERR_MALFORMED }, /* The input of CVE-2023-53154. */
         { "{\"1\":1,}", ERR_MALFORMED }, { "{\"a\"}", ERR_MALFORMED }, { "{\"a\":}", ERR_MALFORMED },
         { "{a:1}", ERR_MALFORMED }, { "{'a':1}", ERR_MALFORMED }, { "[1 2]", ERR_MALFORMED },
         { "\"x", ERR_MALFORMED }, { "\"x\\\"", ERR_MALFORMED }, { "\"\\", ERR_MALFORMED },
         { "\"\\u12\"", ERR_MALFORMED }, { "\"\\ud800\"", ERR_MALFORMED }, { "{} {}", ERR_MALFORMED },
         { "{},", ERR_MALFORMED }, { "{}x", ERR_MALFORMED }, { "1 2", ERR_MALFORMED },
-        { "nul", ERR_MALFORMED }, { "-", ERR_MALFORMED }, { STR16("[[[[") STR16("]]]]"), 0 }, /* 64 */
-        { STR16("[[[[") "[]" STR16("]]]]"), ERR_TOO_BIG }, /* 65 */
+        /* Depth 64 is the limit. */
+        { "nul", ERR_MALFORMED }, { "-", ERR_MALFORMED }, { STR16("[[[[") STR16("]]]]"), 0 },
+        { STR16("[[[[") "[]" STR16("]]]]"), ERR_TOO_BIG }, /* Depth 65. */
         { STR16("{\"a\":") STR16("[[[") "1" STR16("]]]") STR16("}"), 0 },
         { STR16("{\"a\":") STR16("[[[") "{}" STR16("]]]") STR16("}"), ERR_TOO_BIG },
-        { STR16("[[[[["), ERR_TOO_BIG }, /* before anything else is found wrong */
-        { "\"" STR16("[[[[[") "\"", 0 }, /* brackets in a text nest nothing */
+        { STR16("[[[[["), ERR_TOO_BIG }, /* The depth error is reported before the syntax error. */
+        { "\"" STR16("[[[[[") "\"", 0 }, /* Brackets inside a string do not count as nesting. */
         { STR16("[],[],[],") "[]", ERR_MALFORMED },
-        { "[" STR16("[],[],[],[],[],") "[]]", 0 }, /* many, but not deep */
+        { "[" STR16("[],[],[],[],[],") "[]]", 0 }, /* Many arrays, but shallow nesting. */
 };
 
 START_TEST(document)
@@ -45,8 +47,8 @@ START_TEST(document)
         int r;
 
         ck_assert_ptr_nonnull(exact);
-        memcpy(exact, documents[_i].text,
-                len); /* no terminator: reading one byte more is caught under ASan */
+        /* The copy has no terminating NUL, so ASan catches a read past the end. */
+        memcpy(exact, documents[_i].text, len);
         r = json_parse(&tree, exact, len);
         free(exact);
         ck_assert_msg(r == documents[_i].want, "%s: got %d", documents[_i].text, r);
@@ -71,7 +73,7 @@ END_TEST
 
 static const struct {
         const char *text;
-        int n; /* documents, or an error */
+        int n; /* Expected number of documents, or an error code. */
 } sequences[] = {
         { "1", 1 },
         { " {\"a\":1} ", 1 },
@@ -92,7 +94,7 @@ START_TEST(documents_may_follow_each_other)
 }
 END_TEST
 
-/* What follows the escape must neither vanish nor turn one name into another. */
+/* A \u0000 escape must not truncate a string or make one key equal to another. */
 static const struct {
         const char *json, *want;
 } nul_escapes[] = {
@@ -101,7 +103,7 @@ static const struct {
                 "b" },
         { "{\"k\":\"\\u0000\"}", "\xef\xbf\xbd" },
         { "{\"k\":\"\\u0000\\u0000\"}", "\xef\xbf\xbd\xef\xbf\xbd" },
-        { "{\"k\":\"\\\\u0000\"}", "\\u0000" }, /* an escaped backslash, then plain letters */
+        { "{\"k\":\"\\\\u0000\"}", "\\u0000" }, /* An escaped backslash, followed by ordinary characters. */
         { "{\"k\":\"\\\\\\u0000\"}", "\\\xef\xbf\xbd" },
         { "{\"k\":\"\\\\u0000\\u0000\"}", "\\u0000\xef\xbf\xbd" },
         { "{\"k\":\"\\u00000\"}",
@@ -141,7 +143,7 @@ START_TEST(parse_survives_failing_allocations)
         ck_assert_int_eq(r, 0);
         ck_assert_uint_gt(n, 8);
         cJSON_Delete(tree);
-        /* Plain nonsense must not be taken for exhaustion. */
+        /* A syntax error must not be reported as -ENOMEM. */
         ck_assert_int_eq(json_parse(&tree, "{\"a\":[}", 7), ERR_MALFORMED);
 }
 END_TEST
@@ -156,7 +158,7 @@ enum kind { STR, BOOL, INT, OBJ, ARR };
 
 static const struct {
         const char *key;
-        int want[5]; /* by enum kind */
+        int want[5]; /* Expected result of each accessor, indexed by enum kind. */
 } accesses[] = {
         { "missing", { -ENOENT, -ENOENT, -ENOENT, -ENOENT, -ENOENT } },
         { "nil", { -ENOENT, -ENOENT, -ENOENT, -ENOENT, -ENOENT } },
@@ -198,7 +200,7 @@ START_TEST(access_by_type)
         ck_assert_int_eq(json_int(tree, key, &i), want[INT]);
         ck_assert_int_eq(json_obj(tree, key, &obj), want[OBJ]);
         ck_assert_int_eq(json_arr(tree, key, &arr), want[ARR]);
-        /* A default stays in place unless there is a value. */
+        /* A failed accessor leaves the preset default unchanged. */
         ck_assert_int_eq(strcmp(str, "default") == 0, want[STR] < 0);
         ck_assert(want[BOOL] == 0 || yes);
         ck_assert_int_eq(i == 99, want[INT] < 0);
@@ -226,14 +228,14 @@ START_TEST(values_are_right)
         ck_assert(json_int(tree, "zero", &i) == 0 && i == 0);
         ck_assert(json_int(tree, "max", &i) == 0 && i == 9007199254740991);
         ck_assert(json_int(tree, "dup", &i) == 0 && i == 1);
-        /* Not an object: nothing is found, nothing breaks. */
+        /* Looking up a member of an array or string is safe and finds nothing. */
         ck_assert_int_eq(json_str(json_at(tree, "arr"), "x", &str), -ENOENT);
         ck_assert_int_eq(json_str(json_at(tree, "str"), "x", &str), -ENOENT);
 }
 END_TEST
 
 static const struct {
-        const char *path, *want; /* NULL: the fallback */
+        const char *path, *want; /* want is NULL if the fallback is expected. */
 } paths[] = {
         { "a", "top" },
         { "spec.b", "below" },
@@ -270,7 +272,7 @@ END_TEST
 
 static const struct {
         const char *text;
-        int64_t want; /* INT64_MIN: malformed */
+        int64_t want; /* INT64_MIN if the text is malformed. */
 } times[] = {
         { "1970-01-01T00:00:00Z", 0 },
         { "1970-01-01T00:00:01Z", 1 },

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What differs between machines: the width of time and of offsets, and whether libraries see structs as we do. */
+/* Tests platform-dependent properties: the width of time_t and off_t, and whether libraries use the same
+ * struct layouts as this program. */
 #include <check.h>
 #include <string.h>
 #include <sys/types.h>
@@ -11,7 +12,7 @@
 #include "controller/webhook/cert.h"
 #include "test/lib/unit.h"
 
-#define YEAR_2100 4102444800 /* 1 January, a Friday */
+#define YEAR_2100 4102444800 /* Friday, January 1, 2100. */
 
 START_TEST(wide_enough)
 {
@@ -20,7 +21,8 @@ START_TEST(wide_enough)
 }
 END_TEST
 
-/* uv_fs_t holds an off_t: with another width than libuv was compiled with, it would write beyond ours. */
+/* uv_fs_t contains an off_t. If libuv was compiled with a different off_t width, libuv would write past the
+ * end of this program's structs. */
 START_TEST(libuv_agrees)
 {
 #define SAME(KIND, type) ck_assert_uint_eq(uv_req_size(UV_##KIND), sizeof(uv_##type##_t));

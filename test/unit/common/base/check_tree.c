@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Every operation against a sorted array that shares no code with the tree, and the AVL shape after each. */
+/* Tests the AVL tree. Every operation is compared with a sorted array that shares no code with the tree, and
+ * the AVL invariants are verified after each operation. */
 #include "common/base/tree.h"
 
 #include <stdlib.h>
@@ -8,7 +9,7 @@
 #include "common/base/rng.h"
 #include "test/lib/unit.h"
 
-/* An assertion of check's writes to a file: too slow for millions of them. */
+/* A fast assertion. libcheck's assertions write to a file, which is too slow for millions of checks. */
 #define MUST(x) \
         do { \
                 if (!(x)) \
@@ -35,7 +36,8 @@ static int key_cmp(const void *key, struct tree_node *b)
         return (x > y) - (x < y);
 }
 
-/* Height of the subtree; fails the test when siblings differ by more than one or a parent pointer is wrong. */
+/* Returns the height of the subtree. Fails the test if sibling heights differ by more than one, or if a
+ * parent pointer or balance factor is wrong. */
 static int height(const struct tree_node *n, const struct tree_node *parent)
 {
         int l, r;
@@ -138,7 +140,7 @@ START_TEST(ordered_growth_stays_low)
                 all[i].key = _i ? N - i : i;
                 ck_assert_ptr_null(tree_insert(&t, &all[i].node, elem_cmp));
         }
-        ck_assert_int_le(height(t.root, NULL), 17); /* 1.44 log2 n */
+        ck_assert_int_le(height(t.root, NULL), 17); /* The height of an AVL tree is at most 1.44 log2(n). */
         TREE_FOREACH (n, &t)
                 ck_assert_int_eq(container_of(n, struct elem, node)->key, want++ + (_i ? 1 : 0));
         free(all);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The meaning of plain scalars is that of sigs.k8s.io/yaml (kubectl, MetalLB): rows were compared with it. */
+/* Tests the YAML parser. The expected values of plain scalars were compared with sigs.k8s.io/yaml, which
+ * kubectl and MetalLB use. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,8 +13,8 @@
 
 static const struct {
         const char *yaml;
-        const char *json; /* compact; NULL: see words */
-        const char *words; /* part of the error */
+        const char *json; /* Expected result as compact JSON; NULL if an error is expected. */
+        const char *words; /* Substring of the expected error message. */
 } documents[] = {
         { "", "null", NULL },
         { "---\n", "null", NULL },
@@ -98,10 +99,10 @@ START_TEST(document)
 }
 END_TEST
 
-/* As plain text; as "text"; the quoted one is always a string. */
+/* Each scalar is parsed both plain and quoted. The quoted form must always give a string. */
 static const struct {
         const char *text;
-        const char *json; /* NULL: a string */
+        const char *json; /* Expected JSON of the plain form; NULL for a string. */
 } scalars[] = {
         { "x", NULL },
         { "~", "null" },
@@ -132,7 +133,7 @@ static const struct {
         { "-0b101", "-5" },
         { "0o17", "15" },
         { "017", "15" },
-        { "08", "8" }, /* no octal digit, but a float */
+        { "08", "8" }, /* Not valid octal, but a valid float. */
         { "00", "0" },
         { "0x", NULL },
         { "0xg", NULL },
@@ -159,7 +160,7 @@ static const struct {
         { "-0.0", "-0" },
         { "192.0.2.0/24", NULL },
         { "fc00::1", NULL },
-        { "0x1.8p1", NULL }, /* C's strtod() would take it */
+        { "0x1.8p1", NULL }, /* A hex float, which C's strtod() would accept. */
         { "1e999", NULL },
         { "infinity", NULL },
         { "nan", NULL },
@@ -195,12 +196,12 @@ START_TEST(several_documents)
         docs = NULL;
         ck_assert_int_eq(yaml_parse_all(&docs, NULL, 0, NULL), 0);
         ck_assert_int_eq(cJSON_GetArraySize(docs), 0);
-        /* Anchors end with their document. */
+        /* An anchor is valid only within its own document. */
         ck_assert_int_eq(yaml_parse_all(&docs, "a: &x 1\n---\nb: *x", 18, NULL), ERR_MALFORMED);
 }
 END_TEST
 
-/* Nesting: @n lists in each other. */
+/* Parses @n nested lists between @prefix and @suffix. */
 static int parse_nested(unsigned n, const char *around_open, const char *around_close)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -227,7 +228,7 @@ START_TEST(depth_is_bounded)
         ck_assert_int_eq(parse_nested(63, "a: ", ""), 0);
         ck_assert_int_eq(parse_nested(64, "a: ", ""), ERR_TOO_BIG);
         ck_assert_int_eq(parse_nested(300000, "", ""), ERR_TOO_BIG);
-        /* Aliases count where they are expanded. */
+        /* The depth of an alias is counted at the point where the alias is expanded. */
         ck_assert_int_eq(parse_nested(31, "[&x ", ", [[*x]]]"), 0);
         ck_assert_int_eq(parse_nested(60, "[&x ", ", [[[*x]]]]"), 0);
         ck_assert_int_eq(parse_nested(61, "[&x ", ", [[[*x]]]]"), ERR_TOO_BIG);
@@ -246,7 +247,7 @@ START_TEST(expansion_is_bounded)
                         i - 1, i - 1, i - 1, i - 1, i - 1, i - 1, i - 1);
         ck_assert_int_eq(yaml_parse(&tree, b.p, b.len, &e), ERR_TOO_BIG);
         ck_assert_ptr_nonnull(strstr(e.text, "with all aliases expanded"));
-        /* Few nodes, but long texts. */
+        /* A few nodes with long strings must also hit the size limit. */
         buf_reset(&b);
         buf_adds(&b, "- &x ");
         for (int i = 0; i < 100000; i++)
@@ -291,7 +292,7 @@ START_TEST(anchors_are_bounded)
 }
 END_TEST
 
-/* Duplicate keys are looked for without comparing each with each. */
+/* The check for duplicate keys must not take quadratic time. */
 START_TEST(many_keys_are_fast)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;

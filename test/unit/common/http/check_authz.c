@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The API server is a table of answers, the clock a number. */
+/* Tests token authorization against a fake API server with scripted responses and a manually advanced
+ * clock. */
 #include "common/http/authz.h"
 
 #include <errno.h>
@@ -70,7 +71,8 @@ static void on_verdict(void *ctx, enum authz_verdict v)
                 api->a = authz_free(api->a);
 }
 
-/* The oldest open call gets @body, or with @code < 0 or another @status no good answer. */
+/* Completes the oldest pending API call with @body. A negative @code or an error @status makes the call
+ * fail. */
 static void answer(struct api *api, int code, int status, const char *body)
 {
         struct call *c = &api->calls[api->n_answered++ % 64];
@@ -135,7 +137,7 @@ static const struct {
         const char *name;
         int token_code, token_status;
         const char *token_body;
-        const char *access_body; /* NULL: never asked */
+        const char *access_body; /* NULL if no SubjectAccessReview is expected. */
         int access_status;
         enum authz_verdict want;
 } reviews[] = {
@@ -176,7 +178,7 @@ START_TEST(judges)
         ck_assert_uint_eq(api.n_calls, api.n_answered);
         ck_assert_uint_eq(api.n_verdicts, 1);
         ck_assert_msg(api.verdicts[0] == reviews[_i].want, "%s: %d", reviews[_i].name, api.verdicts[0]);
-        /* Failures are asked again, verdicts are not. */
+        /* A failed check is retried, but any other result comes from the cache. */
         ck_assert_int_eq(ask(&api, "t"), reviews[_i].want == AUTHZ_FAILED ? AUTHZ_PENDING : reviews[_i].want);
         if (api.n_calls > api.n_answered)
                 answer(&api, -ECANCELED, 0, "");
@@ -194,19 +196,19 @@ START_TEST(forgets_in_time)
         answer(&api, 0, 201, MAY);
         api.now_ms += 59999;
         ck_assert_int_eq(ask(&api, "t"), AUTHZ_ALLOWED);
-        api.now_ms += 1; /* the token is looked at again after 1 min, the right is still known */
+        api.now_ms += 1; /* After 1 min the token is reviewed again, while the permission is still cached. */
         ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
         answer(&api, 0, 201, KNOWN);
         ck_assert_int_eq(api.verdicts[1], AUTHZ_ALLOWED);
         ck_assert_uint_eq(api.n_calls, 3);
-        api.now_ms += 240000; /* 5 min: both are asked */
+        api.now_ms += 240000; /* After 5 min both reviews are repeated. */
         ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
         answer(&api, 0, 201, KNOWN);
         answer(&api, 0, 201, MAY_NOT);
         ck_assert_int_eq(api.verdicts[2], AUTHZ_DENIED);
         api.now_ms += 29999;
         ck_assert_int_eq(ask(&api, "t"), AUTHZ_DENIED);
-        api.now_ms += 1; /* 30 s: the token is still known */
+        api.now_ms += 1; /* After 30 s the denial has expired, while the token is still cached. */
         ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
         ck_assert_str_eq(api.calls[5].path, ACCESS_PATH);
         answer(&api, 0, 201, MAY);
@@ -265,7 +267,7 @@ START_TEST(cache_is_bounded)
                 api.n_verdicts = 0;
                 api.now_ms++;
         }
-        for (int i = 199; i >= 199 - 63; i--) { /* the youngest are known */
+        for (int i = 199; i >= 199 - 63; i--) { /* The 64 most recent tokens are cached. */
                 (void)snprintf(token, sizeof(token), "%d", i);
                 ck_assert_int_eq(ask(&api, token), AUTHZ_NOBODY);
         }
@@ -287,7 +289,7 @@ START_TEST(questions_are_bounded)
         }
         ck_assert_int_eq(ask(&api, "more"), AUTHZ_BUSY);
         ck_assert_uint_eq(api.n_calls, 16);
-        answer(&api, 0, 201, KNOWN); /* its second question goes out all the same */
+        answer(&api, 0, 201, KNOWN); /* The second review of a pending check is sent despite the limit. */
         ck_assert_uint_eq(api.n_calls, 17);
         for (int i = 1; i < 16; i++)
                 answer(&api, 0, 201, UNKNOWN);
@@ -317,7 +319,8 @@ START_TEST(cannot_send)
 }
 END_TEST
 
-/* _i: 0 the asker leaves before the first answer, 1 before the second, 2 and 3: everything goes. */
+/* The check is cancelled before the first response (_i 0) or the second (_i 1). For _i 2 and 3, the struct
+ * authz is freed at the same two points instead. */
 START_TEST(nobody_waits)
 {
         struct authz_ask *q;
@@ -334,7 +337,7 @@ START_TEST(nobody_waits)
         answer(&api, 0, 201, _i % 2 ? MAY : KNOWN);
         ck_assert_uint_eq(api.n_calls, api.n_answered);
         ck_assert_uint_eq(api.n_verdicts, 0);
-        if (_i < 2) { /* what was learned is kept */
+        if (_i < 2) { /* The responses to a cancelled check are still cached. */
                 ck_assert_int_eq(ask(&api, "t"), _i ? AUTHZ_ALLOWED : AUTHZ_PENDING);
                 if (_i == 0) {
                         ck_assert_str_eq(api.calls[1].path, ACCESS_PATH);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the HTTP parser: request heads, chunked bodies and response heads. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -85,7 +86,7 @@ static const struct {
         const char *bytes;
         int want;
 } bad_cases[] = {
-        { "GET /\r\n\r\n", ERR_MALFORMED }, /* HTTP/0.9 */
+        { "GET /\r\n\r\n", ERR_MALFORMED }, /* An HTTP/0.9 request. */
         { "GET  / HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
         { "GET / x HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
         { "GET /  HTTP/1.1\r\n" H "\r\n", ERR_MALFORMED },
@@ -103,7 +104,7 @@ static const struct {
         { "GET / HTTP/1.10\r\n" H "\r\n", ERR_MALFORMED },
         { "GET / HTTP/1.2\r\n" H "\r\n", ERR_REJECTED },
         { "PRI * HTTP/2.0\r\n\r\n", ERR_REJECTED },
-        { "GET / HTTP/1.1\r\n\r\n", ERR_MALFORMED }, /* no Host */
+        { "GET / HTTP/1.1\r\n\r\n", ERR_MALFORMED }, /* The Host field is missing. */
         { "GET / HTTP/1.1\r\n" H H "\r\n", ERR_MALFORMED },
         { "GET / HTTP/1.1\n" H "\r\n", ERR_MALFORMED },
         { "GET / HTTP/1.1\r\nHost: x\nX: y\r\n\r\n", ERR_MALFORMED },
@@ -173,7 +174,8 @@ END_TEST
 
 static const struct {
         const char *name, *bytes;
-        int want; /* the error, or 0; then all is taken but @rest */
+        /* Expected error, or 0. On success, all input except the last @leftover bytes is consumed. */
+        int want;
         const char *body;
         bool done;
         size_t rest;
@@ -206,7 +208,7 @@ static const struct {
 
 START_TEST(reads_chunks)
 {
-        for (size_t step = 1; step < 40; step++) { /* however the bytes come */
+        for (size_t step = 1; step < 40; step++) { /* The result must not depend on how the input is split. */
                 CLEANUP(buf_fini) struct buf body = { .max = 32 };
                 struct http_chunks c = { 0 };
                 size_t len = strlen(chunk_cases[_i].bytes), at = 0;

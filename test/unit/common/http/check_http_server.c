@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A server and its clients in one thread on real loopback sockets: requests, answers, bounds, addresses. */
+/* Tests the HTTP server's requests, responses, limits and listen addresses. The server and its clients run in
+ * one thread on real loopback sockets. */
 #include "common/http/server.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@
 #include "test/lib/tcp_client.h"
 #include "test/lib/unit.h"
 
-/* ---- what is asked and answered ---- */
+/* ---- Requests and responses ---- */
 
 static const struct {
         const char *name, *text;
@@ -91,7 +92,7 @@ START_TEST(pipelines)
 
         owner_start(&o, (struct serve_conf){ 0 });
         client_open(&c, &o.loop, serve_port(o.s));
-        for (int i = 0; i < 500; i++) /* more than one input buffer */
+        for (int i = 0; i < 500; i++) /* The requests together exceed one input buffer. */
                 buf_addf(&text, "POST /%d HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n%03d", i, i);
         client_send(&c, text.p, text.len);
         for (int i = 0; i < 500; i++) {
@@ -123,7 +124,7 @@ START_TEST(waits_for_100_continue)
 END_TEST
 
 static const struct {
-        size_t len; /* of the whole head */
+        size_t len; /* Size of the whole request head in bytes. */
         int status;
 } head_sizes[] = { { 8192, 200 }, { 8193, 431 }, { 20000, 431 } };
 
@@ -163,7 +164,7 @@ START_TEST(answers_a_megabyte)
 }
 END_TEST
 
-/* ---- answers that come later ---- */
+/* ---- Deferred replies ---- */
 
 START_TEST(answers_later)
 {
@@ -176,9 +177,10 @@ START_TEST(answers_later)
         client_run_until(&o.loop, owner_one_waits, &o);
         for (int i = 0; i < 20; i++)
                 client_pump(&c);
-        ck_assert_uint_eq(o.n_requests, 1); /* answers keep their order: the next request waits */
+        /* Responses must stay in order, so the pipelined request waits. */
+        ck_assert_uint_eq(o.n_requests, 1);
         owner_answer(&o);
-        ck_assert_uint_eq(o.n_requests, 1); /* nothing is called back from inside the answer */
+        ck_assert_uint_eq(o.n_requests, 1); /* Replying does not call the handler recursively. */
         client_expect(&c, "", 200, "at last");
         client_expect(&c, "", 200, "GET /next? [-] ");
         client_close(&c);
@@ -196,7 +198,7 @@ START_TEST(tells_that_the_client_left)
         client_open(&c, &o.loop, serve_port(o.s));
         client_say(&c, GET("/never"));
         client_run_until(&o.loop, owner_one_waits, &o);
-        if (_i == 1) { /* a reset instead of an end */
+        if (_i == 1) { /* Close with a TCP reset instead of a FIN. */
                 struct linger now = { .l_onoff = 1 };
 
                 (void)setsockopt(c.fd, SOL_SOCKET, SO_LINGER, &now, sizeof(now));
@@ -236,7 +238,7 @@ START_TEST(gives_up_on_its_owner)
 }
 END_TEST
 
-/* ---- bounds ---- */
+/* ---- Limits ---- */
 
 START_TEST(a_thousand_idle_clients)
 {
@@ -255,7 +257,7 @@ START_TEST(a_thousand_idle_clients)
         client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
         ck_assert(owner_dropped(&o, "evicted") >= 1001 - 50);
         ck_assert(owner_dropped(&o, "refused") == 0);
-        /* The oldest went, the youngest are still there. */
+        /* The oldest connections were evicted, and the newest are still open. */
         client_wait_closed(&idle[0]);
         client_expect(&idle[998], GET("/a"), 200, "GET /a? [-] ");
         client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
@@ -319,7 +321,8 @@ START_TEST(busy_connections_stay)
 }
 END_TEST
 
-/* Clients that trickle a head, that send nothing, and that never read: all end, while another is served. */
+/* One client sends its head slowly, one sends nothing and one never reads. All three time out while a fourth
+ * client is served. */
 START_TEST(slow_clients_end)
 {
         struct client slow[3], c;
@@ -346,7 +349,7 @@ START_TEST(slow_clients_end)
 }
 END_TEST
 
-/* Never-reading clients fill the table; a newcomer takes the place of the oldest. */
+/* Clients that never read fill all connection slots. A new connection evicts the oldest of those clients. */
 START_TEST(readers_that_do_not_read_are_evicted)
 {
         struct client slow[3], c;
@@ -392,14 +395,15 @@ START_TEST(survives_without_file_descriptors)
                 client_open(&c[i], &o.loop, serve_port(o.s));
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &old), 0);
         tight = old;
-        tight.rlim_cur = (rlim_t)c[7].fd + 3; /* two more connections */
+        tight.rlim_cur = (rlim_t)c[7].fd + 3; /* Leaves descriptors for two more connections. */
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &tight), 0);
         client_expect(&c[0], GET("/a"), 200, NULL);
         client_expect(&c[1], GET("/a"), 200, NULL);
         (void)uv_prepare_start(&turns, count_turn);
         for (uint64_t end = uv_hrtime() + 300000000; uv_hrtime() < end;)
                 client_pump(&c[0]);
-        ck_assert_uint_lt(n_turns, 10000); /* one a millisecond is the pump's own pace */
+        /* The loop must not spin. The test client alone causes one iteration per millisecond. */
+        ck_assert_uint_lt(n_turns, 10000);
         n_turns = 0;
         (void)uv_run(&o.loop, UV_RUN_ONCE);
         ck_assert_uint_le(n_turns, 1);
@@ -413,7 +417,7 @@ START_TEST(survives_without_file_descriptors)
 }
 END_TEST
 
-/* ---- addresses ---- */
+/* ---- Listen addresses ---- */
 
 static const struct {
         const char *address;
@@ -463,7 +467,8 @@ START_TEST(port_in_use)
 }
 END_TEST
 
-/* Many hold bodies that are not complete: whoever goes beyond the limit is turned away, small ones are served. */
+/* Several clients have sent incomplete bodies. The request that exceeds the total limit gets a 503, while
+ * small requests are still served. */
 START_TEST(bounds_all_bodies)
 {
         static char part[200 * 1024];
@@ -480,11 +485,12 @@ START_TEST(bounds_all_bodies)
         client_send(&c[1], part, sizeof(part));
         client_expect(&c[1], "", 503, NULL);
         client_wait_closed(&c[1]);
-        client_send(&c[2], part, 4 * 1024); /* a small one, while the big one is still there */
+        /* A small partial body is accepted while the large body is still buffered. */
+        client_send(&c[2], part, 4 * 1024);
         client_close(&c[1]);
         client_open(&c[1], &o.loop, serve_port(o.s));
         client_expect(&c[1], "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200, NULL);
-        client_send(&c[0], part, 300000 - sizeof(part)); /* its own place is not beyond the limit */
+        client_send(&c[0], part, 300000 - sizeof(part)); /* The first body alone stays within the limit. */
         client_expect(&c[0], "", 200, NULL);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
                 client_close(&c[i]);

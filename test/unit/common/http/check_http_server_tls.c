@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A server and its clients in one thread on real loopback sockets: TLS, certificates, closing, and curl. */
+/* Tests the HTTP server's TLS, certificate reloading, shutdown and interoperability with curl. The server and
+ * the test clients run in one thread on real loopback sockets. */
 #include "common/http/server.h"
 
 #include <curl/curl.h>
@@ -118,7 +119,7 @@ START_TEST(plain_text_on_a_tls_port)
         client_wait_closed(&c);
         ck_assert_uint_eq(o.n_requests, 0);
         client_close(&c);
-        client_open(&c, &o.loop, serve_port(o.s)); /* and one that says nothing */
+        client_open(&c, &o.loop, serve_port(o.s)); /* A client that sends nothing is closed too. */
         client_wait_closed(&c);
         client_close(&c);
         ck_assert(owner_dropped(&o, "tls") == 1);
@@ -141,7 +142,7 @@ static void write_file(const char *dir, const char *name, const char *text)
         ck_assert_int_eq(rename(temporary, path), 0);
 }
 
-/* A handshake with a fresh connection shows the certificate @cert. */
+/* True if the server presents @cert to a new connection. */
 static bool shows(struct owner *o, const char *cert)
 {
         struct client c;
@@ -185,18 +186,19 @@ START_TEST(reloads_certificates)
         (void)snprintf(cert, sizeof(cert), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
         owner_start(&o, (struct serve_conf){ .tls = &tls });
-        ck_assert(!shows(&o, first.cert)); /* not there yet: refused */
+        ck_assert(!shows(&o, first.cert)); /* The files do not exist yet, so the connection is refused. */
         ck_assert(owner_dropped(&o, "refused") == 1);
         write_file(dir, "tls.key", first.key);
         write_file(dir, "tls.crt", first.cert);
-        o.n_gone = 0; /* what reads_changed() compares with */
+        o.n_gone = 0; /* Reused as the baseline that reload_was_attempted() compares with. */
         client_run_until(&o.loop, reads_changed, &o);
         ck_assert(shows(&o, first.cert));
         client_open(&old, &o.loop, serve_port(o.s));
         ck_assert(client_handshake(&old, NULL));
         client_expect(&old, GET("/a"), 200, NULL);
 
-        write_file(dir, "tls.crt", second.cert); /* half a change: refused, the old pair stays */
+        /* Only the certificate has changed, so loading fails and the old pair stays in use. */
+        write_file(dir, "tls.crt", second.cert);
         o.n_gone = 1;
         client_run_until(&o.loop, reads_changed, &o);
         ck_assert(owner_counted(&o, "certwatcher_read_certificate_errors_total", NULL, NULL) == 1);
@@ -205,7 +207,7 @@ START_TEST(reloads_certificates)
         o.n_gone = 2;
         client_run_until(&o.loop, reads_changed, &o);
         ck_assert(shows(&o, second.cert));
-        client_expect(&old, GET("/a"), 200, NULL); /* not dropped */
+        client_expect(&old, GET("/a"), 200, NULL); /* The reload did not drop this connection. */
         o.n_gone = 0;
 
         client_close(&old);
@@ -233,7 +235,8 @@ static bool says_why(void *ctx)
         return strstr(buf_str(&why), w->want) != NULL;
 }
 
-/* However often the files are looked at, and whatever was wrong with them before. */
+/* The error message must describe the current state of the files, after any number of checks and any earlier
+ * error. */
 START_TEST(says_why_there_is_no_certificate)
 {
         char dir[] = "/tmp/check-serve-XXXXXX", cert[64], key[64];
@@ -278,9 +281,9 @@ START_TEST(takes_other_certificates)
 }
 END_TEST
 
-/* ---- life ---- */
+/* ---- Startup and shutdown ---- */
 
-/* Clients in every state; the server is closed after _i turns of the loop. */
+/* Opens clients in every connection state, then closes the server after @step loop iterations. */
 static void close_at_step(unsigned step, bool tls)
 {
         static const char *const say[] = { "", "GET / HT", GET("/a"), GET("/big"), GET("/never"),
@@ -345,8 +348,8 @@ START_TEST(answer_after_close)
         client_say(&c, GET("/later"));
         client_run_until(&o.loop, owner_one_waits, &o);
         serve_close(o.s, owner_on_closed, &o);
-        serve_close(o.s, owner_on_closed, &o); /* idempotent */
-        owner_answer(&o); /* before anyone said that it is gone */
+        serve_close(o.s, owner_on_closed, &o); /* A second close does nothing. */
+        owner_answer(&o); /* Reply before on_abort has been called. */
         (void)uv_run(&o.loop, UV_RUN_DEFAULT);
         ck_assert_uint_eq(o.n_gone, 0);
         ck_assert_uint_eq(o.n_closed, 1);
@@ -389,7 +392,8 @@ START_TEST(starts_without_memory)
 }
 END_TEST
 
-/* An exchange in which the n-th allocation fails ends with the answer or the end of that connection, never worse. */
+/* If the n-th allocation fails during a request, the client either gets the response or loses its connection.
+ * Nothing else is affected. */
 START_TEST(exchanges_without_memory)
 {
         struct owner o;
@@ -415,7 +419,7 @@ START_TEST(exchanges_without_memory)
 }
 END_TEST
 
-/* ---- a real client as second opinion ---- */
+/* ---- Interoperability with libcurl ---- */
 
 struct curl_run {
         uint16_t port;
@@ -455,7 +459,8 @@ static void *curl_thread(void *ctx)
         curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(curl, CURLOPT_TIMEOUT, 20L);
         curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
-        curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2_0); /* asks h2c where plain */
+        /* Over plain HTTP, this option makes curl request an h2c upgrade. */
+        curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2_0);
         curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, keep);
         for (int i = 0; i < 3; i++) {
                 if (i == 1)

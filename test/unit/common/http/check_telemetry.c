@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the health and metrics endpoints over loopback sockets, with a fake API server for the authorization
+ * reviews. */
 #include "common/http/telemetry.h"
 
 #include <errno.h>
@@ -34,7 +36,7 @@ struct owner {
         struct tlsopt tls;
         bool alive, ready, no_reason;
         unsigned n_scrapes, n_closed, n_sent;
-        struct { /* open reviews */
+        struct { /* Reviews that are waiting for a response. */
                 void (*on_done)(void *ctx, const struct kube_response *res);
                 void *ctx;
         } open[8];
@@ -74,7 +76,7 @@ static int fake_send(void *ctx, struct kube_request **ret UNUSED, const struct k
         return 0;
 }
 
-/* The oldest open review gets an answer. */
+/* Completes the oldest pending review with @code and @body. */
 static void review(struct owner *o, int code, const char *body)
 {
         const struct kube_response res = {
@@ -147,12 +149,14 @@ static void stop(struct owner *o)
         ck_assert_uint_eq(o->n_closed, 0);
         (void)uv_run(&o->loop, UV_RUN_DEFAULT);
         ck_assert_uint_eq(o->n_closed, 1);
-        while (o->n_open > 0) /* the client completes what it sent when it closes, after us */
+        /* The real API client closes after telemetry and then cancels its outstanding requests. Do the same
+         * here. */
+        while (o->n_open > 0)
                 review(o, -ECANCELED, "");
         finish(o);
 }
 
-/* ---- health ---- */
+/* ---- Health probes ---- */
 
 static const struct {
         const char *text;
@@ -219,7 +223,7 @@ START_TEST(no_checks_and_no_reasons)
 }
 END_TEST
 
-/* ---- metrics ---- */
+/* ---- Metrics ---- */
 
 START_TEST(plain_metrics_for_everybody)
 {
@@ -284,7 +288,7 @@ START_TEST(checks_who_scrapes)
                 review(&o, 0, scrapes[_i].access);
         }
         client_expect(&c, "", scrapes[_i].status, NULL);
-        if (scrapes[_i].status == 200) { /* remembered */
+        if (scrapes[_i].status == 200) { /* The second scrape uses the cached authorization. */
                 client_expect(&c, SCRAPE("t"), 200, NULL);
                 ck_assert_uint_eq(o.n_sent, 2);
         }
@@ -308,7 +312,8 @@ START_TEST(scraper_leaves)
         for (int i = 0; i < 100; i++)
                 client_pump(&c);
         review(&o, 0, KNOWN);
-        ck_assert_uint_eq(o.n_open, 0); /* nobody asks further */
+        /* No SubjectAccessReview is sent for a scraper that has disconnected. */
+        ck_assert_uint_eq(o.n_open, 0);
         ck_assert_uint_eq(o.n_scrapes, 0);
         stop(&o);
 }
@@ -379,7 +384,7 @@ START_TEST(uses_a_certificate_directory)
 }
 END_TEST
 
-/* A key and a certificate of it that ended an hour ago. */
+/* Creates a key and a matching certificate that expired an hour ago. */
 static void make_expired(char **ret_cert, char **ret_key)
 {
         BIO *in, *out = BIO_new(BIO_s_mem());
@@ -418,7 +423,7 @@ static double gauge(struct owner *o, const char *name)
 struct probe {
         struct owner *o;
         int status;
-        const char *words; /* how the body begins; "ok": all of it */
+        const char *words; /* Expected prefix of the response body. "ok" must match the whole body. */
 };
 
 static bool probe_says(void *ctx)
@@ -513,7 +518,7 @@ START_TEST(process_metrics_are_sane)
 }
 END_TEST
 
-/* ---- life ---- */
+/* ---- Startup and shutdown ---- */
 
 START_TEST(closes_at_any_step)
 {
@@ -589,7 +594,9 @@ START_TEST(starts_without_memory)
                 failed = fault_disarm();
                 ck_assert(r == 0 || (failed && r == -ENOMEM));
                 if (r == 0) {
-                        stop(&o); /* metrics that could not be registered are left out */
+                        /* Startup can succeed despite a failed allocation, because metrics that cannot be
+                         * registered are omitted. */
+                        stop(&o);
                         if (!failed)
                                 break;
                 } else {

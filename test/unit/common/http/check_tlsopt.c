@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the translation of MetalLB's TLS flags into OpenSSL settings. */
 #include "common/http/tlsopt.h"
 
 #include <errno.h>
@@ -50,7 +51,7 @@ START_TEST(translates)
         ck_assert_pstr_eq(o.groups, good_cases[_i].want_groups);
         ck_assert_pstr_eq(o.skipped, good_cases[_i].want_skipped);
 
-        ctx = SSL_CTX_new(TLS_server_method()); /* OpenSSL agrees with every name */
+        ctx = SSL_CTX_new(TLS_server_method()); /* OpenSSL must accept every translated name. */
         ck_assert_int_eq(SSL_CTX_set_min_proto_version(ctx, o.min_version), 1);
         if (o.ciphers)
                 ck_assert_int_eq(SSL_CTX_set_cipher_list(ctx, o.ciphers), 1);

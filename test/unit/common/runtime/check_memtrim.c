@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests memory trimming: when a trim is due, what a trim releases, and the timer. */
 #include "common/runtime/memtrim.h"
 
 #include "common/runtime/procstat.h"
@@ -11,12 +12,13 @@ START_TEST(what_grew_is_given_back)
         static const struct {
                 uint64_t resident;
                 bool due;
-        } looks[] = { { 10 * M, false }, { 11 * M, false }, /* a busy start */
-                { 11 * M + M / 16, true }, /* the first time in any case */
-                { 7 * M, false }, /* what came back */
-                { 7 * M + M / 2, false }, { 7 * M + M / 2, false }, { 0, false }, /* too little */
-                { 8 * M, false }, { 8 * M, true }, { 8 * M, false },
-                { 8 * M, false }, /* all of it came back */
+        } looks[] = { { 10 * M, false }, { 11 * M, false }, /* Memory is still growing during startup. */
+                { 11 * M + M / 16, true }, /* The first quiet check always trims. */
+                { 7 * M, false }, /* The size after the trim becomes the baseline. */
+                /* Too little growth above the baseline. */
+                { 7 * M + M / 2, false }, { 7 * M + M / 2, false }, { 0, false }, { 8 * M, false },
+                { 8 * M, true }, { 8 * M, false },
+                { 8 * M, false }, /* All trimmed memory was needed again. */
                 { 100 * M, false }, { 90 * M, true }, { 20 * M, false }, { 5 * M, false } };
         struct trim t = { .given = false };
 
@@ -25,7 +27,7 @@ START_TEST(what_grew_is_given_back)
 }
 END_TEST
 
-/* Much more than the code that comes back at once. */
+/* Read-only data that is much larger than the code that is faulted back in right after a trim. */
 static const unsigned char many[8 * M] = { [0] = 7, [sizeof(many) - 1] = 9 };
 
 static unsigned read_many(void)
@@ -60,7 +62,7 @@ static void nothing(uv_timer_t *t UNUSED)
 {
 }
 
-/* Again and again, beside what a program does, and though nothing has grown. */
+/* The callback runs on every tick while the loop has other work, even if memory has not grown. */
 START_TEST(by_the_loop)
 {
         unsigned n = 0;
@@ -70,7 +72,7 @@ START_TEST(by_the_loop)
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         trim_start(&t, &loop, count, &n);
-        ck_assert_int_eq(uv_run(&loop, UV_RUN_NOWAIT), 0); /* it keeps nobody alive */
+        ck_assert_int_eq(uv_run(&loop, UV_RUN_NOWAIT), 0); /* The timer does not keep the loop alive. */
         ck_assert_int_eq(uv_timer_init(&loop, &work), 0);
         ck_assert_int_eq(uv_timer_start(&work, nothing, 5 * TRIM_EVERY_MS + TRIM_EVERY_MS / 2, 0), 0);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);

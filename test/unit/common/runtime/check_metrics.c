@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the metrics registry: output format, ordering, limits and concurrent updates. */
 #include <errno.h>
 #include <math.h>
 #include <pthread.h>
@@ -232,7 +233,7 @@ START_TEST(null_handles_do_nothing)
 }
 END_TEST
 
-/* More than one batch of the printer, made in an order that is not the printed one. */
+/* Creates more series than fit into one print batch, in an order that differs from the output order. */
 START_TEST(many_series_print_in_order)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests that SIGTERM, SIGINT and SIGQUIT reach the shutdown callback. */
 #include "common/runtime/signals.h"
 
 #include <signal.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests timer_soon() and timer_at(). */
 #include <unistd.h>
 
 #include "common/runtime/timer.h"
@@ -36,7 +37,7 @@ static void on_readable(uv_poll_t *p, int status, int events)
         (void)uv_poll_stop(p);
 }
 
-/* A timer that always starts itself again, and a socket that has something to say. */
+/* A timer that keeps restarting itself must not prevent the loop from polling a readable pipe. */
 START_TEST(sockets_have_their_turn)
 {
         struct world w = { .runs = 0 };
