@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One frame as it came from the wire. Parsing and building agree, and an answer is one: from us, to the asker alone. */
+/* Fuzzes the ARP parser with one received Ethernet frame. Parsing and building must round-trip. The reply to
+ * a request must be a valid ARP reply from the local MAC address, addressed only to the requester. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,8 +32,8 @@ static void check_heard(const uint8_t *frame, size_t len)
         require(arp_parse(&m, out, sizeof(out)) == 0 && m.op == ARP_REPLY);
         require(mac_equal(m.eth_dst, h.sender_mac) && mac_equal(m.eth_src, mine) && mac_equal(m.sha, mine));
         require(memcmp(m.spa, h.ask.b, 4) == 0 && memcmp(m.tpa, h.sender.b, 4) == 0);
-        if (m.spa[0] != 0 && m.spa[0] != 127 &&
-                !ip_is_multicast(&h.ask)) /* the asker hears it as our claim */
+        /* The requester must read the reply as an announcement of the address. */
+        if (m.spa[0] != 0 && m.spa[0] != 127 && !ip_is_multicast(&h.ask))
                 require(arp_hear(&back, out, sizeof(out), h.sender_mac) == HEARD_OK &&
                         ip_equal(&back.claim, &h.ask));
 }
@@ -44,7 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
         if (!exact)
                 return 0;
-        memcpy(exact, data, size); /* its own block: ASan sees byte size + 1 */
+        memcpy(exact, data, size); /* An exact-size heap copy lets ASan detect a read past the end. */
         if (arp_parse(&m, exact, size) == 0) {
                 arp_build(out, &m);
                 require(memcmp(out, exact, 42) == 0);

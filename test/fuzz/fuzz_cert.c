@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Certificates and keys that others put into the webhook's Secret or into the files of --cert-dir: PEM, or the DER of a
- * certificate. Oracles: a Secret gives back what it was given; a verdict agrees with itself; OpenSSL's queue of errors is left
- * empty; what can be served has a beginning and an end. */
+/* Fuzzes the handling of certificates and keys that third parties put into the webhook's Secret or into
+ * --cert-dir. The input is PEM text or a DER certificate. The target checks that:
+ * - the certificate survives a round trip through a Secret;
+ * - the validation result is self-consistent;
+ * - OpenSSL's error queue is left empty;
+ * - the validity period can be read from any certificate that the server accepts. */
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -25,7 +28,8 @@ static char *pem_of(const uint8_t *data, size_t size)
         struct buf b = BUF_INIT;
         unsigned char line[65];
 
-        if (size == 0 || data[0] != 0x30) { /* no ASN.1 sequence */
+        if (size == 0 || data[0] != 0x30) {
+                /* The input does not start an ASN.1 SEQUENCE, so treat it as PEM text. */
                 buf_add(&b, data, strnlen((const char *)data, size));
                 return buf_take(&b);
         }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The file of excluded interfaces: it is refused with words, or says the same of a name whenever it is asked. Patterns are
- * short, so one that takes the fuzzer's time limit is a find as well. */
+/* Fuzzes the parser of the excluded-interfaces file. The file must either be rejected with a message, or give
+ * the same match result for a name every time. The patterns are short, so a pattern that hits the fuzzer's
+ * time limit also counts as a bug. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One message, and one list of a push/pull. What is read is written, and reads as the same. */
+/* Fuzzes the memberlist message decoder. The input is decoded both as one message and as a push/pull node
+ * list. Anything that decodes must decode to the same value after being encoded again. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const uint8_t *at, *end; /* of the input: pointers must lie in it */
+static const uint8_t *at, *end; /* Bounds of the input. Decoded pointers must lie within these bounds. */
 
 static void require(bool what)
 {

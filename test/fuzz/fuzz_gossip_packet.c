@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A datagram as it came: with a key, a label, neither; and its plain inside as if it had been decrypted. What is taken apart
- * stays within the limits. */
+/* Fuzzes the decoding of a received memberlist datagram, with and without an encryption key and a label. The
+ * input is also encrypted first, so that the fuzzer reaches the code behind decryption. The extracted
+ * messages must stay within the size limits. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +22,7 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
 
         require(n > 0 && bytes[0] != GOSSIP_COMPOUND && bytes[0] != GOSSIP_COMPRESS);
         *(size_t *)ctx += n;
-        require(gossip_msg_get(&m, bytes, n) <= 0); /* fuzz_gossip_msg looks closer */
+        require(gossip_msg_get(&m, bytes, n) <= 0); /* fuzz_gossip_msg.c checks messages in more detail. */
 }
 
 static void take_apart(const uint8_t *bytes, size_t n)

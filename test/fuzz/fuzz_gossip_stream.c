@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A stream that arrives in pieces (the first byte says how long they are) ends as it does when it comes at once. */
+/* Fuzzes the decoding of a memberlist TCP stream. The result must be the same whether the stream arrives at
+ * once or in pieces. The first input byte sets the piece size. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +15,7 @@ static void require(bool what)
                 abort();
 }
 
-/* Reads up to @n bytes, @step at a time. */
+/* Passes up to @n bytes to the decoder, @step bytes at a time. */
 static int arrive(const struct packet_conf *c, bool dialer, const uint8_t *bytes, size_t n, size_t step,
         struct buf *ret)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A connection's bytes: one head, then a body in chunks. Both must read the same however the bytes are cut. */
+/* Fuzzes the HTTP parser with the bytes of a connection: one request head, followed by a chunked body. Both
+ * must parse the same way however the input is split. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* JSON as an API server, or somebody in its place, sends it: the first byte picks a decoder, the rest is the object.
- * Oracles: a decoder fails only for a missing name; decoding twice gives the same sizes; every list can be walked. */
+/* Fuzzes the Kubernetes object decoders with JSON from an API server or an impostor. The first input byte
+ * selects the decoder, and the rest is the object. A decoder may fail only if the name is missing, decoding
+ * twice must use the same amount of memory, and every decoded list must be safe to iterate. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -173,7 +174,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         exact = malloc(size);
         if (!exact)
                 return 0;
-        memcpy(exact, data, size); /* without a terminator: ASan watches */
+        memcpy(exact, data, size); /* The copy has no terminating NUL, so ASan detects a read past the end. */
         if (json_parse(&tree, exact + 1, size - 1) == 0) {
                 free(exact);
                 exact = NULL;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A kubeconfig from anywhere: it is refused with words, or everything in it is a text of its own. The same of the program
- * that it may name, and of that one's answer. */
+/* Fuzzes the kubeconfig parser with untrusted input. A kubeconfig must either be rejected with a message, or
+ * give a configuration that owns all its strings. The same applies to the settings of an exec credential
+ * plugin and to the plugin's output. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,7 +31,7 @@ static void try_program(struct kube_conf *conf, const char *bytes, size_t size)
         if (execcred_take(conf, &until, &x, bytes, size, &e) < 0 && e.text[0] == '\0')
                 abort();
         if (execcred_take(conf, &until, &x, buf_str(&b), b.len, &e) == 0)
-                abort(); /* a question is no answer */
+                abort(); /* The ExecCredential request must not be accepted as a response. */
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -47,7 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (yaml_parse(&file.tree, exact, size, &e) == 0) {
                 r = kubeconfig_pick(&conf, &file, 1, NULL, &e);
                 if (r < 0 && (conf.server || e.text[0] == '\0'))
-                        abort(); /* nothing is touched on failure, and there are words */
+                        abort(); /* A failure must leave the output unchanged and set a message. */
                 if (r == 0 && (!conf.server || strncmp(conf.server, "http", 4) != 0))
                         abort();
                 if (r == 0 && kube_conf_copy(&copy, &conf) < 0)

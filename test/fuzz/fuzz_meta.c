@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What another speaker says of its node. What was read and is written again is read the same way, if there is room. */
+/* Fuzzes the decoder of the memberlist node metadata that other speakers send. Decoded metadata must survive
+ * a round trip through the encoder, unless the encoder has to truncate it. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One frame as it came from the wire. So that the fuzzer gets past it, a second round puts a right checksum into the
- * frame. What parses is built and parsed again to the same; an answer is one: from the target, to the asker alone. */
+/* Fuzzes the NDP parser with one received Ethernet frame. Each input is tried a second time with a correct
+ * checksum, so that the fuzzer gets past checksum validation. Parsing and building must round-trip. The reply
+ * to a solicitation must be a valid Neighbor Advertisement from the target address. The reply goes only to
+ * the requester, or to a multicast address if the requester has no address yet. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -72,7 +74,7 @@ static void check(const uint8_t *frame, size_t size)
                 return;
         require(mac_is_host(h.sender_mac) && !mac_equal(h.sender_mac, mine));
         require(h.ask.family == IP_V6 || h.claim.family == IP_V6);
-        if (h.ask.family == IP_V6 && h.ask.b[0] != 0) /* :: and the like are never owned */
+        if (h.ask.family == IP_V6 && h.ask.b[0] != 0) /* Addresses such as :: are never announced. */
                 check_answer(&h);
 }
 

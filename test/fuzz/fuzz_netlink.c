@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Datagrams of rtnetlink messages: the first two bytes say where the input is cut into two of them. Whatever comes, the
- * table keeps its promises, a repetition changes nothing more, and a dump that mentions nothing empties it. */
+/* Fuzzes the link table with datagrams of rtnetlink messages. The first two input bytes select where the rest
+ * is split into two datagrams. The table's invariants must hold for any input, also after a datagram is
+ * repeated. An empty dump must empty the table. */
 #include <stdlib.h>
 #include <string.h>
 

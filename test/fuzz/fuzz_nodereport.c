@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What another speaker reports of its node. What was read and is written again is read the same way. */
+/* Fuzzes the decoder of the node reports that speakers publish. A decoded report must survive a round trip
+ * through the encoder. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

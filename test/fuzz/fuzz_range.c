@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Text of addresses, prefixes and ranges. Oracles: what is accepted reads back equal from its canonical form; a literal is
- * accepted exactly when inet_pton() takes it, with the same bytes. */
+/* Fuzzes the parsers of IP addresses, prefixes and ranges. Any accepted input must parse to the same value
+ * from its canonical form. An address literal must be accepted exactly if inet_pton() accepts it, and must
+ * give the same bytes. */
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,7 +57,9 @@ static void check_range(const char *text)
         require(r.first.family == r.last.family && ip_cmp(&r.first, &r.last) <= 0);
         require(ip_range_count(&r) >= 1 && ip_range_count_buggy(&r) <= ip_range_count(&r));
         require(ip_range_has(&r, &r.first) && ip_range_has(&r, &r.last) && ip_range_overlaps(&r, &r));
-        if (is_mapped(&r.first) || is_mapped(&r.last)) /* only inside ranges; alone it would read as IPv4 */
+        /* An IPv4-mapped address with family IPv6 occurs only as the bound of a prefix. Its text would parse
+         * as IPv4. */
+        if (is_mapped(&r.first) || is_mapped(&r.last))
                 return;
         (void)snprintf(canonical, sizeof(canonical), "%s - %s", ip_format(&r.first, first),
                 ip_format(&r.last, last));
@@ -74,7 +77,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 memcpy(text, data, size);
                 text[size] = '\0';
                 memcpy(exact, data, size);
-                if (ip_parse_n(&ip, exact, size) == 0) /* no terminator: ASan watches */
+                /* The copy has no terminating NUL, so ASan detects a read past the end. */
+                if (ip_parse_n(&ip, exact, size) == 0)
                         require(memchr(exact, '\0', size) == NULL);
                 check_literal(text);
                 check_range(text);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* AdmissionReviews and ConversionReviews of whoever can reach the webhook's port: the first byte picks the path, the rest is
- * the body. Oracles: what is answered parses, has the uid that was asked with and a verdict; twice the same gives the same.
- */
+/* Fuzzes the webhook with AdmissionReviews and ConversionReviews, which any client that reaches the webhook
+ * port can send. The first input byte selects the URL path, and the rest is the request body. Every response
+ * must be valid JSON with a uid and a result, and repeating an AdmissionReview must give the same
+ * response. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,7 +28,7 @@ static const char *const paths[] = { "/validate-metallb-io-v1beta1-ipaddresspool
         "/validate-metallb-io-v1beta1-community", "/validate-metallb-io-v1beta1-bfdprofile",
         "/validate-metallb-io-v1beta2-bgppeer", CONVERT_PATH };
 
-/* ---- a small world ---- */
+/* ---- A small cluster state ---- */
 
 static const struct {
         enum admit_kind kind;
@@ -78,7 +79,7 @@ static void world_fini(struct world *w)
                 object_free(w->all[i]);
 }
 
-/* ---- oracles ---- */
+/* ---- Response checks ---- */
 
 static char *judge(const struct admit_world *w, const char *path, const char *body, size_t len)
 {
@@ -156,7 +157,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         exact = malloc(size);
         if (!exact)
                 return 0;
-        memcpy(exact, data + 1, size - 1); /* own heap block: ASan sees the byte behind */
+        memcpy(exact, data + 1, size - 1); /* A separate heap copy lets ASan detect a read past the end. */
         if (strcmp(path, CONVERT_PATH) == 0)
                 check_conversion(exact, size - 1);
         else

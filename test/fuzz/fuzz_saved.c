@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A file of a speaker's set from anywhere: it is refused with words, or what it says can be written down and read again.
- * The checksum would keep a fuzzer out, so the input is what comes before it, and the target adds the right one. */
+/* Fuzzes the parser of the speaker's state file. A file must either be rejected with a message, or survive
+ * being written and parsed again. A fuzzer cannot guess the checksum, so the input is the file's content and
+ * the target appends the correct checksum. */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,7 +42,7 @@ static void write_back(struct saved_writer *w, const struct saved *s)
         saved_end(w);
 }
 
-/* What was read is in order, so the second writing is the same as the first. */
+/* Parsed state is already sorted, so writing, parsing and writing again must give identical text. */
 static void check(const struct saved *s)
 {
         struct saved_writer w = { .n = 0 }, twice = { .n = 0 };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What strangers may send to a gossip member: datagrams and push/pulls, with time passing in between. First byte of a piece:
- * what it is and how long (0x80: a push/pull; else a datagram of so many bytes). */
+/* Fuzzes a memberlist (SWIM) node with datagrams and push/pull messages from untrusted hosts, advancing time
+ * between messages. Each message starts with a control byte. If bit 0x80 is set, the rest of the input is a
+ * push/pull message. Otherwise the byte is the length of a datagram. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -65,7 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                         abort();
                 data += n + 1;
                 size -= n + 1;
-                for (int i = 0; i < 20; i++) { /* some seconds pass */
+                for (int i = 0; i < 20; i++) { /* Advance time by a few seconds. */
                         now_ms = MAX(now_ms, swim_deadline(s));
                         swim_tick(s, now_ms);
                 }

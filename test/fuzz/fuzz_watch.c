@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Lists and watches as bytes from a server. The first byte chooses the mode and how the rest is cut into chunks, the
- * second the limit of an object. However it is cut, the same objects, metadata and verdict must come out; and each
- * object goes where the informer sends it: to the JSON parser, or to peek_names(). */
+/* Fuzzes the splitter for list and watch responses from the API server. The first input byte selects the mode
+ * and how the data is split into chunks. The second byte sets the size limit of an object. The objects, the
+ * metadata and the result code must not depend on the chunking. As in the informer, each object is passed on
+ * to the JSON parser or to peek_names(). */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,13 +36,14 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
         struct peek p;
 
         if (len > s->max || (cut && len != s->max))
-                abort(); /* the limit is the limit */
+                /* No object may exceed the limit, and a truncated object has exactly the limit's size. */
+                abort();
         s->n++;
         s->hash = mix(mix(mix(s->hash, &len, sizeof(len)), &cut, sizeof(cut)), bytes, len);
         peek_names(&p, bytes, len);
         if (!cut && json_parse(&tree, bytes, len) == 0) {
                 if (!cJSON_IsObject(tree))
-                        abort(); /* begins with a brace, so it is an object or nothing */
+                        abort(); /* The text starts with a brace, so any valid JSON must be an object. */
                 cJSON_Delete(tree);
         }
         return 0;
@@ -61,7 +63,7 @@ static void run(struct seen *s, enum stream_mode mode, const uint8_t *data, size
 
                 if (n > size - at)
                         n = size - at;
-                exact = malloc(n); /* own heap block: ASan sees one byte too many */
+                exact = malloc(n); /* An exact-size heap copy lets ASan detect a read past the end. */
                 if (!exact)
                         abort();
                 memcpy(exact, data + at, n);

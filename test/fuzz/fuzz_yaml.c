@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* YAML text. Oracle: the tree, printed as JSON, reads back as the same tree. */
+/* Fuzzes the YAML parser. Printing the parsed tree as JSON and parsing that JSON must give the same tree. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,7 +33,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 abort();
         r = yaml_parse_all(&all, exact, size, NULL);
         if (one && r < 0)
-                abort(); /* one document is also any number of them */
+                /* Input that parses as a single document must also parse as a multi-document stream. */
+                abort();
         if (all)
                 check(all);
         cJSON_Delete(one);

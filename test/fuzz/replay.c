@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* replay - gives every file of the folders named as arguments to a fuzz target: how `make test` runs the corpora with
- * any compiler. Exit 1 if a folder is missing or empty: a corpus that vanished must not look green. */
+/* replay - runs a fuzz target on every file in the directories given as arguments. `make test` uses this
+ * driver to run the corpora with any compiler. Exits with 1 if a directory is missing or no input was found,
+ * so that a lost corpus fails the test. */
 #include <dirent.h>
 #include <stdint.h>
 #include <stdio.h>
