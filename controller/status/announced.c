@@ -67,7 +67,7 @@ struct record {
         bool is_misheard;
         uint64_t since_ms; /* When the Service became unannounced. */
         uint64_t judged_ms; /* list_started_ms of the last round that evaluated this entry. */
-        uint64_t move_ms; /* While in_handover is set: when to notify the owner. */
+        uint64_t move_ms; /* While in_handover is set: when to call on_service_changed(). */
         uint64_t object; /* Hash of the Service fields that a diagnosis depends on. */
         struct announced_why *why; /* The last diagnosis; NULL if there is none yet. */
         const char *ns, *name; /* ns points to a NUL-terminated copy stored after the key. */
@@ -83,13 +83,14 @@ struct announcer {
         uv_timer_t timer;
         struct tree all;
         struct records silent, moving; /* Both lists are ordered oldest first. */
-        /* When to notify the owner about all Services with several addresses; UINT64_MAX if not scheduled. */
+        /* When to call on_service_changed() for all Services with several addresses; UINT64_MAX if not
+         * scheduled. */
         uint64_t parts_ms;
         struct speakers *speakers; /* Tracks the speakers' health; NULL until first needed. */
-        bool is_asked; /* The owner has requested a result that depends on the speakers' health. */
+        bool is_asked; /* A caller has requested a result that depends on the speakers' health. */
         uint64_t links; /* Hash of the interfaces in the previous speaker summary. */
         bool is_sure; /* The first speaker summary has arrived. No condition is set before that. */
-        /* is_unavailable: the permission to list ServiceL2Status objects is missing, or their CRD is. */
+        /* is_unavailable: RBAC denies listing ServiceL2Status objects, or their CRD is not installed. */
         bool synced, is_missing, told_look;
         /* Permissions to list ServiceL2Status objects and EndpointSlices. */
         struct right right, slices_right;
@@ -418,7 +419,8 @@ static int gather_silent(const struct announcer *a, struct announced_list *l, st
         return 0;
 }
 
-/* Diagnoses one unannounced Service. Returns true if the diagnosis changed and the owner was notified. */
+/* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
+ * true. */
 static bool judge(struct announcer *a, struct announced *world, struct record *r)
 {
         const struct object *o = informer_get(a->conf.services, r->ns, r->name);
@@ -730,7 +732,7 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
         if (a->is_missing && !was_missing) {
                 log_warn("servicel2statuses cannot be listed: services get no condition " ANNOUNCED_CONDITION,
                         F_STR("error", words), F_STR("mend", kube_mend(code)));
-                /* No speaker summary will arrive, so the owner must stop waiting for one. */
+                /* No speaker summary will arrive, so callers must stop waiting for one. */
                 a->conf.on_links(a->conf.ctx);
                 TREE_FOREACH (n, &a->all)
                         tell(a, container_of(n, struct record, node));
@@ -803,7 +805,7 @@ static struct patch_announced announced_by_refs(
         return (struct patch_announced){ PATCH_SET, holds, a->said.reason, a->said.message };
 }
 
-/* Starts tracking the speakers' health. This is deferred until the owner first needs a result, because the
+/* Starts tracking the speakers' health. This is deferred until a caller first needs a result, because the
  * Nodes are known by then. */
 static void listen_to_speakers(struct announcer *a)
 {

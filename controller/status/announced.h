@@ -35,7 +35,7 @@ struct announcer_conf {
 };
 
 int announcer_new(struct announcer **ret, const struct announcer_conf *conf) MUST_CHECK;
-void announcer_stop(struct announcer *a); /* Stops starting new diagnoses and stops notifying the owner. */
+void announcer_stop(struct announcer *a); /* Stops new diagnoses and further change notifications. */
 /* Closes asynchronously, then calls @closed. */
 void announcer_close(struct announcer *a, void (*closed)(void *ctx), void *ctx);
 
