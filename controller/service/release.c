@@ -89,7 +89,8 @@ static void say_awaits(
                 ip_format(ip, text), who);
 }
 
-/* True if a chain of Services, each waiting for the next one's status update, leads from @o back to @r. */
+/* True if a chain of Services, each waiting for the next one's status update, leads from @other back to
+ * @item. */
 static bool is_round(const struct record *r, const struct record *o)
 {
         for (int i = 0; i < 32 && o && o != r; i++)

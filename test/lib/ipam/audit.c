@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the consistency checks for allocations, free ranges, pool counters, share groups and wait
+ * queues. */
 #include "test/lib/ipam/audit.h"
 
 #include "common/ipam/internal.h"
@@ -60,7 +62,8 @@ static void audit_spans(const struct ipam *m, const struct ipam_pool *p, size_t 
                 sum = u128_add_sat(sum, span_usable(p->def, fam_of(f), s->first, s->last));
                 last = s;
         }
-        if (p->def->capacity[f].hi == UINT64_MAX) /* ::/0 has one more than fits: it is not counted */
+        /* The size of ::/0 does not fit into 128 bits, so its count is not checked. */
+        if (p->def->capacity[f].hi == UINT64_MAX)
                 return;
         MUST_MSG(u128_cmp(sum, p->n_free[f]) == 0, "pool %s: free count is wrong", p->def->name);
 }

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* audit - every structure of an ipam against every other: a mistake fails the test. Slow, for small pools. */
+/* audit - cross-checks all internal data structures of an allocator and fails the test on any inconsistency.
+ * It is slow, so use it only with small pools. */
 #include <check.h>
 
 #include "common/ipam/ipam.h"
 
-/* An assertion of libcheck writes to a file each time: too slow for millions of them. */
+/* Cheap assertions. Every libcheck assertion writes to a file, which is too slow for millions of checks. */
 #define MUST(x) \
         do { \
                 if (!(x)) \
@@ -18,5 +19,5 @@
         } while (0)
 
 void ipam_audit(const struct ipam *m);
-size_t ipam_n_asked(
-        const struct ipam *m); /* kinds of waiting Services that were looked at since the last event */
+/* Returns the number of wait queues that were checked since the last event. */
+size_t ipam_n_asked(const struct ipam *m);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the commands of the allocator fixture, by building and decoding the JSON of pools, namespaces
+ * and Services. */
 #include "test/lib/ipam/fixture.h"
 
 #include <check.h>
@@ -65,7 +67,7 @@ void world_restart(struct world *w)
         ck_assert_int_ge(ipam_set_nodes(w->m, w->nodes, w->n_nodes), 0);
 }
 
-/* ---- words ---- */
+/* ---- argument parsing, pools, nodes and namespaces ---- */
 
 static const char *value_of(const char *word, const char *name)
 {
@@ -74,7 +76,7 @@ static const char *value_of(const char *word, const char *name)
         return strncmp(word, name, len) == 0 && word[len] == '=' ? word + len + 1 : NULL;
 }
 
-/* "a:b" as 'a':'b'. */
+/* Appends "a:b" as 'a':'b'. */
 static void add_pair(struct buf *b, const char *text)
 {
         const char *colon = strchr(text, ':');
@@ -83,7 +85,7 @@ static void add_pair(struct buf *b, const char *text)
         buf_addf(b, "'%.*s':'%s'", (int)(colon - text), text, colon + 1);
 }
 
-/* "a,b" as 'a','b'; "_" is a blank. */
+/* Appends "a,b" as 'a','b', and "_" as a space. */
 static void add_list(struct buf *b, const char *text)
 {
         buf_addc(b, '\'');
@@ -191,7 +193,8 @@ void world_rename_pool(struct world *w, const char *name, const char *now)
                 if (strcmp(w->pools[i].name, name) == 0) {
                         free(w->pools[i].name);
                         w->pools[i].name = strdup(now);
-                        w->pools[i].o->name = w->pools[i].name; /* the text that it was made of is not kept */
+                        /* Patch the decoded object, because its JSON source is not kept. */
+                        w->pools[i].o->name = w->pools[i].name;
                 }
         world_set_pools(w);
 }
@@ -428,7 +431,7 @@ bool world_line(struct world *w, const char *line)
         return true;
 }
 
-/* ---- what it looks like ---- */
+/* ---- transcript output ---- */
 
 void world_show_held(struct world *w, const char *key)
 {

@@ -1,15 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* world - a small stage for the allocator: pools, nodes, namespaces and Services, written as short lines, so that a test
- * is a script and the transcript that it must give. Services keep a stored status, as the API server would.
+/* fixture - a small simulated cluster for testing the allocator. Pools, nodes, namespaces and Services are
+ * described by one-line commands, so that a test consists of a script and its expected transcript. Each
+ * Service has a stored status, as on an API server.
  *
- *   pool NAME RANGE... [noauto] [buggy] [pin] [prio=N] [ns=A,B] [nssel=k:v] [svcsel=k:v] [age=N] [reserve=R,R] [broken]
- *   nopool NAME        nodes IP...        ns NAME k:v...
- *   svc KEY [4|6|46|64|0|none] [prefer|require] [ip=A,B] [lbip=A] [ext=A] [pool=P] [key=K] [local] [sel=k:v] [ports=80,53u] [label=k:v]
- *           [age=N] [type=T] [class=C] [note=k:v]   (describes it anew; its stored status stays)
- *   nosvc KEY          tick MS           orphans MS (first: ipam_conf.orphan_ms)
- * Words of a line are separated by blanks; in pool ranges "_" stands for a blank. KEY without "/" is in namespace "d".
- * Mistakes fail the test. */
+ *   pool NAME RANGE... [noauto] [buggy] [pin] [prio=N] [ns=A,B] [nssel=k:v] [svcsel=k:v] [age=N]
+ *           [reserve=R,R] [broken]                    create or replace a pool
+ *   svc KEY [4|6|46|64|0|none] [prefer|require] [ip=A,B] [lbip=A] [ext=A] [pool=P] [key=K] [local]
+ *           [sel=k:v] [ports=80,53u] [label=k:v] [age=N] [type=T] [class=C] [note=k:v]
+ *                                                     create or replace a Service; its status is kept
+ *   nopool NAME, nosvc KEY    delete a pool or a Service
+ *   nodes IP...               set the node addresses
+ *   ns NAME k:v...            set the labels of a namespace
+ *   tick MS                   advance the clock
+ *   orphans MS                set ipam_conf.orphan_grace_ms; must be the first command
+ *
+ * Arguments are separated by spaces; in pool ranges, "_" stands for a space. A KEY without "/" is in the
+ * namespace "d". A malformed command fails the test. */
 #include "common/base/buf.h"
 #include "common/ipam/ipam.h"
 #include "common/ipam/plan.h"
@@ -26,14 +33,14 @@ struct world_pool {
 
 struct world_svc {
         char *key;
-        char *meta, *spec; /* JSON of what the user wrote */
-        char *notes; /* JSON members of annotations, "" or with a comma at the end */
+        char *meta, *spec; /* JSON of the metadata and the spec, as the user wrote them. */
+        char *notes; /* JSON members of the annotations object: "", or ending with a comma. */
         int64_t created_s;
-        /* What is stored in its status. */
-        char *ingress; /* JSON list, NULL: none */
-        char *pool; /* annotation, NULL: none */
-        char *condition; /* JSON list, NULL: none */
-        struct object *o; /* decoded, NULL when it must be decoded again */
+        /* The fields that the controller writes. */
+        char *ingress; /* JSON list, or NULL. */
+        char *pool; /* Value of the pool annotation, or NULL. */
+        char *condition; /* JSON list, or NULL. */
+        struct object *o; /* The decoded object; NULL if it must be decoded again. */
 };
 
 struct world {
@@ -49,32 +56,39 @@ struct world {
         struct plan_conf conf;
         struct ipam_conf ipam_conf;
         uint64_t now_ms;
-        struct buf out; /* the transcript */
-        bool stale; /* writes are not stored: the cache is behind */
+        struct buf out; /* The transcript. */
+        bool stale; /* Discard writes, to simulate a stale cache. */
         bool show_logs;
         size_t n_writes, n_events;
 };
 
 void world_init(struct world *w, uint64_t reuse_delay_ms);
 void world_fini(struct world *w);
-/* Runs one line of the list above; false: not one of these commands. */
+/* Runs one of the commands listed above. Returns false for an unknown command. */
 bool world_line(struct world *w, const char *line);
-int world_set_pools(struct world *w); /* tells the allocator; done by every pool line */
-void world_describe_pool(struct world *w, const char *line); /* "pool ..." without telling the allocator */
-void world_rename_pool(struct world *w, const char *name, const char *now); /* in one step */
-struct world_svc *world_svc(struct world *w, const char *key); /* NULL: none */
+int world_set_pools(struct world *w); /* Passes the pools to the allocator. Every pool command does this. */
+/* Runs a "pool" command without passing the pools to the allocator. */
+void world_describe_pool(struct world *w, const char *line);
+/* Renames a pool in a single update of the allocator. */
+void world_rename_pool(struct world *w, const char *name, const char *now);
+struct world_svc *world_svc(struct world *w, const char *key); /* Returns NULL if there is no such Service. */
 const struct service *world_service(struct world_svc *s);
-const struct kv_list *world_ns_labels(const struct world *w, const char *ns); /* NULL: unknown */
-void world_restart(struct world *w); /* a new allocator that knows pools and nodes, nothing else */
-/* Writes "KEY IP@POOL,IP@POOL" or "KEY -" into out. */
+/* Returns NULL if the namespace is unknown. */
+const struct kv_list *world_ns_labels(const struct world *w, const char *ns);
+/* Replaces the allocator with a new one that knows only the pools and nodes. */
+void world_restart(struct world *w);
+/* Appends "KEY IP@POOL,IP@POOL" to the transcript, or "KEY -" if the Service has no address. */
 void world_show_held(struct world *w, const char *key);
-void world_show_pools(
-        struct world *w); /* "NAME assigned4/available4[-withheld4] the same for 6; " for each */
+/* Appends "NAME assigned/available[-reserved]" for each pool, with the counters for IPv4 and then IPv6,
+ * separated by "; ". */
+void world_show_pools(struct world *w);
 
-/* Plans one Service (or plan_gone() for one that is not there), stores what it writes as the API server would, and adds
- * to out: "KEY STATE [ADDRESSES] pool=P CONDITION EVENTS", only what differs; "quiet" when there is nothing. */
+/* Plans one Service (with plan_deleted() if it does not exist) and stores the write as the API server would.
+ * Appends "KEY STATE [ADDRESSES] pool=P CONDITION EVENTS" to the transcript, with only the parts that change,
+ * or "quiet" if there is no write and no event. */
 void world_plan(struct world *w, const char *key);
-/* plan_claim_all() over all Services, given in an order that depends on @seed. */
+/* Calls plan_claim_all() with all Services, shuffled by @seed. */
 void world_claim_all(struct world *w, uint64_t seed);
-/* Someone else writes the status: the JSON of ingress entries, ' for ". NULL: none. */
+/* Simulates another client writing the status. @ingress is the JSON of the ingress list with ' in place of ",
+ * or NULL for no list. */
 void world_status(struct world *w, const char *key, const char *ingress);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the planning part of the allocator fixture: runs a plan, stores its write like an API server,
+ * and appends it to the transcript. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +16,7 @@ static void store_ingress(struct world_svc *s, const struct plan *p)
                 const struct service_ingress *in = &p->ingress[i];
 
                 buf_adds(&b, i ? ",{" : "[{");
-                if (*in->ip) /* the API server puts in "VIP" */
+                if (*in->ip) /* The API server defaults ipMode to "VIP". */
                         buf_addf(&b, "'ip':'%s','ipMode':'%s'%s", in->ip, *in->ip_mode ? in->ip_mode : "VIP",
                                 *in->hostname ? "," : "");
                 if (*in->hostname)
@@ -31,7 +33,7 @@ static void store_ingress(struct world_svc *s, const struct plan *p)
                         *c = '\'';
 }
 
-/* As the patch does it: the old annotation goes with every write of the new one. */
+/* Removes the deprecated pool annotation, as the real patch does whenever it writes the current one. */
 static void drop_old_pool(struct world_svc *s)
 {
         char *at = strstr(s->notes, "'" PLAN_OLD_POOL_ANNOTATION "'"), *end = at ? strchr(at, ',') : NULL;

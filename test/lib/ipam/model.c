@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the reference model of the allocation rules. */
 #include "test/lib/ipam/model.h"
 
 #include <stdio.h>
@@ -35,7 +36,7 @@ static bool overlaps_itself(const struct model_pool *p)
         return false;
 }
 
-/* Older first; index is name order. */
+/* True if pool @a is older than pool @b. Ties are broken by index, which is also the name order. */
 static bool older(const struct model *m, int a, int b)
 {
         return m->pools[a].age != m->pools[b].age ? m->pools[a].age < m->pools[b].age : a < b;
@@ -188,13 +189,14 @@ bool model_has(const struct model_svc *s, int ip)
         return (s->n_now > 0 && s->now[0] == ip) || (s->n_now > 1 && s->now[1] == ip);
 }
 
-/* Another load balancer wrote it into the status of a Service of its class. */
+/* True if @t has a different class and its load balancer wrote @ip into its status. */
 static bool is_theirs(const struct model_svc *t, int ip)
 {
         return t->exists && t->is_lb && t->is_foreign && model_has(t, ip);
 }
 
-/* Somebody else's: only by name, and for other ports. */
+/* True if @ip is an external IP of @t that blocks @s. @s can get such an address only by requesting it
+ * explicitly, and only for different ports. */
 static bool is_external_of(const struct model_svc *t, const struct model_svc *s, int ip)
 {
         bool asks = (s->n_ips > 0 && s->ips[0] == ip) || (s->n_ips > 1 && s->ips[1] == ip);
@@ -231,7 +233,7 @@ bool model_can_have(const struct model *m, const struct model_svc *s, int ip, bo
         return true;
 }
 
-/* Holds one of this family, from the pool it asks for if it asks for one. */
+/* True if the Service has an address of the family, from the requested pool if it requests a pool. */
 static bool has_family(const struct model *m, const struct model_svc *s, bool v6)
 {
         for (int i = 0; i < s->n_now; i++) {
@@ -265,7 +267,8 @@ static bool any_free(const struct model *m, const struct model_svc *s, bool v6)
 {
         for (int i = 0; i < MODEL_POOLS; i++) {
                 const struct model_pool *p = &m->pools[i];
-                bool own = false; /* a pool that serves it already is asked for the other family, too */
+                /* A pool that already serves the Service is also tried for the other family. */
+                bool own = false;
 
                 if (!p->exists || p->bad || (s->pool != MODEL_NONE && s->pool != i))
                         continue;
@@ -312,7 +315,9 @@ bool model_could_exchange(struct model *m, struct model_svc *a, struct model_svc
         const struct model_svc was_a = *a, was_b = *b;
         bool could = false;
 
-        for (int i = 0; i < a->n_ips || i < b->n_ips; i++) /* ports are known of few then */
+        /* Skip reserved addresses, because the allocator knows the ports of only some Services when it looks
+         * for a swap. */
+        for (int i = 0; i < a->n_ips || i < b->n_ips; i++)
                 if ((i < a->n_ips && model_is_external(m, a->ips[i])) ||
                         (i < b->n_ips && model_is_external(m, b->ips[i])))
                         return false;
@@ -330,7 +335,8 @@ bool model_could_exchange(struct model *m, struct model_svc *a, struct model_svc
         return could;
 }
 
-/* Pinned ones by priority, then all others; index is name order. */
+/* Order of automatic selection: pinned pools by priority, then all others. Ties are broken by index, which is
+ * also the name order. */
 static bool before(const struct model *m, int a, int b)
 {
         const struct model_pool *p = &m->pools[a], *q = &m->pools[b];

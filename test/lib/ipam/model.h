@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* model - the rules of allocation once more, naive on purpose: small numbers for addresses, loops over everything, no
- * code of the product. It does not predict; it says whether what the product did is allowed.
+/* model - an independent, deliberately naive implementation of the allocation rules. It uses small integers
+ * for addresses, linear searches, and no product code. The model does not predict the allocator's result; it
+ * checks whether that result is allowed.
  *
- * An address is a number: IPv4 10.0.A.B is A * 256 + B, IPv6 fd00::X is MODEL_V6 + X. */
+ * Addresses are encoded as numbers: IPv4 10.0.A.B is A * 256 + B, and IPv6 fd00::X is MODEL_V6 + X. */
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -15,41 +16,43 @@ struct model_range {
 };
 
 struct model_pool {
-        bool exists, broken; /* broken: one more entry that does not parse */
+        bool exists, broken; /* @broken: the pool has an additional range that cannot be parsed. */
         int age;
         struct model_range r[3];
         int n;
         bool noauto, buggy, pinned;
-        int prio, ns, ns_label, svc_label; /* MODEL_NONE: no such rule */
+        int prio, ns, ns_label, svc_label; /* MODEL_NONE if the rule is not set. */
         struct model_range reserved;
         bool has_reserved;
-        bool bad; /* worked out by model_settle_pools() */
+        bool bad; /* Computed by model_validate_pools(). */
 };
 
 enum model_policy { MODEL_SINGLE, MODEL_PREFER, MODEL_REQUIRE };
 enum model_families { MODEL_4, MODEL_6, MODEL_46, MODEL_64, MODEL_UNKNOWN, MODEL_EMPTY };
 
 struct model_svc {
-        bool exists, is_lb, is_foreign; /* foreign: of another class */
+        bool exists, is_lb, is_foreign; /* @is_other_class: the Service has a different loadBalancerClass. */
         int age, ns, label;
         enum model_families families;
         enum model_policy policy;
-        int ips[2], n_ips; /* asked for */
-        bool bad_ips; /* asks for something that is no address */
-        int pool; /* asked for; MODEL_POOLS: one that never exists */
-        int key; /* 0: none */
+        int ips[2], n_ips; /* Requested addresses. */
+        bool bad_ips; /* The Service requests something that is not an IP address. */
+        int pool; /* Requested pool; MODEL_POOLS stands for a pool that never exists. */
+        int key; /* Sharing key; 0: none. */
         bool local;
         int selector;
-        unsigned ports; /* bits */
-        int external; /* in spec.externalIPs, MODEL_NONE */
-        /* What status says, read after each operation. */
+        unsigned ports; /* Bit set of ports. */
+        int external; /* Address in spec.externalIPs, or MODEL_NONE. */
+        /* The status, read after each operation. */
         int now[2], n_now;
-        int from; /* annotation, MODEL_NONE */
-        /* The same before it. */
+        int from; /* The pool that the annotation names, or MODEL_NONE. */
+        /* The status before the operation. */
         int was[2], n_was, was_from;
-        bool was_satisfied, was_touched; /* touched: edited by this operation */
+        bool was_satisfied, was_touched; /* @was_edited: the current operation changed the Service. */
         int was_owner[2];
-        bool had_one; /* before this operation, or long ago: it may come before older ones that never had any */
+        /* The Service had an address at some earlier time, so it may be served before older Services that
+         * never had one. */
+        bool had_one;
 };
 
 struct model {
@@ -60,36 +63,43 @@ struct model {
 };
 
 void model_settle_pools(struct model *m);
-int model_owner(const struct model *m, int ip); /* the good pool that covers it, MODEL_NONE */
+int model_owner(const struct model *m, int ip); /* Returns the valid pool that contains @ip, or MODEL_NONE. */
 bool model_is_buggy(int ip);
 bool model_fits(const struct model *m, const struct model_pool *p, const struct model_svc *s);
 bool model_is_ours(const struct model_svc *s);
-/* Takes any address of its families, and shares none. */
+/* True if the Service accepts any address of its families and shares none. */
 bool model_is_plain(const struct model_svc *s);
-/* With this address, of no pool, its status would be another load balancer's. */
+/* True if, with @ip from outside all pools in its status, the Service would look as if another load balancer
+ * served it. */
 bool model_is_left(const struct model *m, const struct model_svc *s, int ip);
-bool model_is_external(const struct model *m, int ip); /* or in a status that another load balancer writes */
-bool model_wants(const struct model_svc *s, int ip); /* is it of a family of the Service? */
-bool model_faulty(const struct model_svc *s); /* its request means nothing */
+/* True if @ip is in spec.externalIPs of a Service, or in a status that another load balancer writes. */
+bool model_is_external(const struct model *m, int ip);
+bool model_wants(const struct model_svc *s, int ip); /* True if @ip is of one of the Service's families. */
+bool model_faulty(const struct model_svc *s);
 bool model_keeps_nothing(const struct model_svc *s);
-/* May these two stand on one address? */
+/* True if the two Services may share an address. */
 bool model_may_share(const struct model_svc *a, const struct model_svc *b);
-/* May @s go on holding @ip, as far as pools are concerned? @sure: it must; else it might. */
+/* With @strict, true if the pools require that @s keeps @ip. Without @strict, true if they allow it. */
 bool model_may_keep(const struct model *m, const struct model_svc *s, int ip, bool sure);
-/* Could @s get @ip now: free, or shared with all who have it? @on_request: autoAssign does not matter. */
+/* True if @s could get @ip now, because the address is free or can be shared with all its owners. With
+ * @on_request, autoAssign is ignored. */
 bool model_can_have(const struct model *m, const struct model_svc *s, int ip, bool on_request);
-/* Has all that it asks for. */
+/* True if the Service has everything that it requests. */
 bool model_satisfied(const struct model *m, const struct model_svc *s);
-/* Nothing could be given to it that it asks for and has not: else a text says what. */
+/* Returns NULL if nothing that the Service still lacks is available. Otherwise returns a description of what
+ * it could have been given. */
 const char *model_missed(const struct model *m, const struct model_svc *s);
-/* Do these two ask for addresses that they could have if both gave up theirs? */
+/* True if both Services request addresses that they could get if both released their current ones. */
 bool model_could_exchange(struct model *m, struct model_svc *a, struct model_svc *b);
-/* The address that a Service without keys and requests gets for one family, the naive way; MODEL_NONE. */
+/* Returns the address of one family that a Service without a sharing key or specific request should get, or
+ * MODEL_NONE. */
 int model_first_fit(const struct model *m, const struct model_svc *s, bool v6);
 
-/* An address of the model as text, and back; MODEL_NONE: none of them. */
+/* Convert between a model address and its text. Parsing returns MODEL_NONE for an address outside the
+ * model. */
 const char *ip_text(int ip, char out[static 32]);
 int ip_number(const char *text);
-const char *key_text(int i, char out[static 16]); /* "namespace/name" of a Service */
-bool model_had(const struct model_svc *s, int ip); /* before this operation */
+const char *key_text(int i, char out[static 16]); /* Returns the "namespace/name" of Service @i. */
+/* True if the Service had @ip before the current operation. */
+bool model_had(const struct model_svc *s, int ip);
 bool model_has(const struct model_svc *s, int ip);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the interpreter for allocator test scripts. */
 #include "test/lib/ipam/script.h"
 
 #include <errno.h>
@@ -45,7 +46,7 @@ static int claim(struct world *w, const char *key, const struct ip *ips, size_t 
         return ipam_claim(w->m, &q, ips, n, w->now_ms, why);
 }
 
-/* As a plan does: first what it holds is confirmed, then it asks. */
+/* Claims the Service's current addresses and then allocates, like plan_service(). */
 static int allocate(struct world *w, const char *key, struct ipam_why *lost, struct ipam_why *why)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
@@ -154,7 +155,8 @@ static struct {
         uint64_t stamp;
 } seen[WORLD_POOLS];
 
-/* Who writes a pool's status looks at its stamp alone: no count may change without it. */
+/* Checks that no pool counter changes without a new version, because the pool status writer compares only the
+ * version. */
 static void check_stamps(const struct ipam *m)
 {
         struct ipam_pool_info now;
@@ -203,7 +205,7 @@ static void do_line(struct world *w, const char *line)
                 ipam_forget(w->m);
         else if (strcmp(verb, "restart") == 0) {
                 world_restart(w);
-                memset(seen, 0, sizeof(seen)); /* another allocator */
+                memset(seen, 0, sizeof(seen)); /* The new allocator has its own version numbers. */
         } else if (strcmp(verb, "hold-not") == 0)
                 ck_assert_int_eq(allocate(w, key, NULL, NULL), ERR_FULL);
         else if (strcmp(verb, "quit") == 0)

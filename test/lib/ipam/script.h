@@ -1,13 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* script - the allocator driven by short lines, and the transcript that it must give; after every line all structures are
- * audited against each other.
- * Beyond test/lib/ipam/fixture.h:
- *   claim KEY IP...   alloc KEY   free KEY   show KEY   hold KEY, hold-not KEY (alloc, show nothing)   quit KEY (waits no more)
- *   set (the same pools again)   rename POOL NAME
- *   woken             lists who is reported      drain   plans them as a shell does, oldest first      step   plans one
- *   pools             counters                   stats   forget   restart   delay MS (first)
- *   shown KEY [IP...] still in its status        stuck KEY   that cannot be changed */
+/* script - runs a script of one-line commands against the allocator and compares the transcript with the
+ * expected text. All data structures are audited after every command.
+ *
+ * Commands in addition to those of test/lib/ipam/fixture.h:
+ *   claim KEY IP...     claim addresses
+ *   alloc KEY           allocate, and print the result
+ *   hold KEY            allocate without output; must succeed
+ *   hold-not KEY        allocate without output; must fail with ERR_FULL
+ *   free KEY            release the Service
+ *   show KEY            print the Service's addresses
+ *   quit KEY            remove the Service from its wait queue
+ *   set                 set the same pools again
+ *   rename POOL NAME    rename a pool
+ *   woken               print the runnable Services
+ *   drain, step         allocate for all runnable Services (oldest first), or for the next one
+ *   pools, stats        print the pool counters, or the allocator's statistics
+ *   forget, restart     call ipam_reset(), or create a new allocator
+ *   delay MS            set the reuse delay; must be the first command
+ *   shown KEY [IP...]   set the addresses that are pending release in the Service's status
+ *   stuck KEY           note that this status cannot be updated */
 #include "common/base/base.h"
 
 struct script {

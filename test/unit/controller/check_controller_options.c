@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests parsing and validation of the controller's flags, environment variables and durations. */
 #include <errno.h>
 #include <string.h>
 
@@ -26,7 +27,7 @@ static char *pod_env(const char *name)
         return strcmp(name, "METALLB_POD_NAME") == 0 ? pod : NULL;
 }
 
-/* @line is split at blanks. The strings live as long as @store. */
+/* Splits @line at spaces and parses it. The strings in @o point into @store. */
 static int parse(struct options *o, struct flags_found *found, char *store, const char *line,
         char *(*env)(const char *), struct err *e)
 {
@@ -112,11 +113,11 @@ END_TEST
 
 static const struct {
         const char *line;
-        int want; /* of options_parse() */
+        int want; /* Expected result of controller_options_parse(). */
         int want_check;
         const char *inert;
 } line_cases[] = {
-        /* command lines of the charts and manifests of MetalLB 0.14 to 0.16 */
+        /* Command lines from the charts and manifests of MetalLB 0.14 to 0.16. */
         { "c --port=7472 --log-level=info --tls-min-version=VersionTLS12", 0, 0, "" },
         { "c --port=7472 --log-level=info --cert-service-name=metallb-webhook-service --tls-min-version=VersionTLS12",
                 0, 0, "" },
@@ -133,16 +134,16 @@ static const struct {
         { "c --webhook-mode=onlywebhook", 0, 0, "" },
         { "c --reuse-delay=30s", 0, 0, "" },
         { "c --metrics-plain-http", 0, 0, "" },
-        /* content that is refused later */
+        /* Values that parse, but fail validation. */
         { "c --webhook-mode=sometimes", 0, -EINVAL, "" },
         { "c --webhook-mode=", 0, -EINVAL, "" },
         { "c --reuse-delay=soon", 0, -EINVAL, "" },
-        /* usage */
+        /* Usage errors. */
         { "c --no-such-flag", -EINVAL, 0, "" },
         { "c --port=x", -EINVAL, 0, "" },
         { "c --port=65536", -EINVAL, 0, "" },
         { "c --port", -EINVAL, 0, "" },
-        { "c --bgp-debounce-timeout=1", -EINVAL, 0, "" }, /* the speaker's */
+        { "c --bgp-debounce-timeout=1", -EINVAL, 0, "" }, /* This flag belongs to the speaker. */
         { "c --webhook-http2=maybe", -EINVAL, 0, "" },
 };
 
@@ -176,7 +177,8 @@ static const struct {
         { "c --metrics-plain-http --port=9120", 9120, true },
         { "c --port=0 --metrics-plain-http", 0, true },
         { "c --metrics-plain-http=false", 9120, false },
-        { "c --port=7472", 7472, true }, /* as the manifests of 0.14 have it, with probes by HTTP */
+        /* The manifests of MetalLB 0.14 use this port, with probes over plain HTTP. */
+        { "c --port=7472", 7472, true },
         { "c --port=7472 --metrics-plain-http=false", 7472, false },
         { "c --metrics-plain-http=false --port 7472", 7472, false },
         { "c --port=7473", 7473, false },

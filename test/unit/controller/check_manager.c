@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The whole controller shell against a server with bad days: what is written, how often, and what never is. */
+/* Tests the complete manager against a fake API server with injected failures: which writes happen, how
+ * often, and which must never happen. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -61,7 +62,7 @@ static void no_address_twice(const struct scene *s)
         }
 }
 
-/* ---- the plain day ---- */
+/* ---- normal operation ---- */
 
 static void says(const struct scene *s, const char *line)
 {
@@ -91,7 +92,7 @@ START_TEST(one_write_for_each)
         ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), 200);
         ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 0);
         ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.0");
-        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.2"); /* 10.0.0.1 is a node's */
+        ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.2"); /* 10.0.0.1 belongs to a node. */
         ck_assert_str_eq(condition_of(fakecluster_get(s.api, "services", "d", "s0"), "metallb.io/IPAllocated",
                                  "status"),
                 "True");
@@ -152,7 +153,7 @@ START_TEST(claims_before_it_allocates)
 
         scene_init(&s);
         scene_put_pool(&s, "p", "10.0.0.10-10.0.0.12");
-        scene_put_service(&s, "s0", "LoadBalancer", "{}"); /* older, waits */
+        scene_put_service(&s, "s0", "LoadBalancer", "{}"); /* The oldest Service; it has no address yet. */
         scene_put_service(
                 &s, "s1", "LoadBalancer", "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.10\"}]}}");
         scene_put_service(&s, "s2", "LoadBalancer", "{}");
@@ -169,7 +170,7 @@ START_TEST(claims_before_it_allocates)
         ck_assert_str_eq(condition_of(fakecluster_get(s.api, "services", "d", "s2"), "metallb.io/IPAllocated",
                                  "status"),
                 "False");
-        /* Freed means offered. */
+        /* A released address goes to the waiting Service. */
         fakecluster_delete(s.api, "services", "d", "s1");
         s.want_name = "s2";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
@@ -231,7 +232,8 @@ static bool has_moved(void *ctx)
         return strcmp(here, "10.0.0.11") == 0 && strcmp(there, "10.0.0.10") == 0;
 }
 
-/* s0 moves away and s1 is to follow: s1 must not be written before s0 is, however long that takes. */
+/* s0 moves to another address, and s1 requests the old one. s1 must not be written before s0, however long
+ * that takes. */
 START_TEST(a_freed_address_is_shown_elsewhere_only_once_it_is_gone)
 {
         struct scene s;
@@ -284,7 +286,8 @@ static bool has_joined(void *ctx)
         return strcmp(joined, "10.0.0.10") == 0;
 }
 
-/* s2 shared the address of s0 until its key was changed, and nobody saw that; s1, which is older, has the key to join. */
+/* s2 shared the address of s0 until its sharing key was changed while no controller was running. s1, which is
+ * older, has the key to share the address. */
 START_TEST(what_a_status_lost_while_nobody_looked_is_shown_elsewhere_only_once_it_is_gone)
 {
         struct scene s;
@@ -369,7 +372,7 @@ static bool has_passed_it_on(void *ctx)
         return here[0] == '\0' && strcmp(there, "10.0.0.10") == 0;
 }
 
-/* While the address is written into the status of s0, its pool is taken away, and comes back for s1 alone. */
+/* While the address is being written to the status of s0, its pool is deleted and recreated for s1 only. */
 START_TEST(what_is_taken_during_its_write_is_shown_elsewhere_only_once_it_is_gone)
 {
         struct scene s;
@@ -395,7 +398,7 @@ START_TEST(what_is_taken_during_its_write_is_shown_elsewhere_only_once_it_is_gon
 }
 END_TEST
 
-/* ---- what lets a waiting Service have its address ---- */
+/* ---- changes that unblock a pending Service ---- */
 
 #define NODE(ip) \
         "{\"metadata\":{\"name\":\"n1\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":\"" ip \
@@ -458,7 +461,7 @@ START_TEST(a_freed_address_rests)
 }
 END_TEST
 
-/* ---- bad days; the nodes' are in check_reconcile_nodes.c ---- */
+/* ---- API failures; those for Nodes are in check_manager_nodes.c ---- */
 
 static const struct {
         const char *name;
@@ -516,7 +519,7 @@ START_TEST(bad_days_end_well)
         assign(&s, 40);
         scene_settle(&s);
         no_address_twice(&s);
-        /* Quiet afterwards: nothing is written that is already so. */
+        /* Once everything is up to date, there must be no further writes. */
         ck_assert(fake_run_until(&s.loop, do_pools_count_40, &s));
         fake_run_for(&s.loop, 1300);
         writes = fakecluster_requests(s.api, "PATCH", NULL) + fakecluster_requests(s.api, "PUT", NULL);
@@ -552,7 +555,7 @@ START_TEST(watches_cut_in_the_middle)
 }
 END_TEST
 
-/* Somebody wipes the status as often as it is written. */
+/* Simulates a client that clears the status after every write. */
 static void wipe(void *ctx, const char *resource, cJSON *object)
 {
         struct scene *s = ctx;
@@ -584,7 +587,7 @@ START_TEST(no_war_with_another_writer)
         fake_run_for(&s.loop, 2500);
         ck_assert_msg(s.reverts <= 6, "%u writes", s.reverts);
         ck_assert_uint_ge(fakecluster_count(s.api, "events"), 1);
-        fakecluster_set_mangle(s.api, NULL, NULL); /* it gives up */
+        fakecluster_set_mangle(s.api, NULL, NULL); /* The other client stops. */
         s.want_name = "s0";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
         scene_fini(&s);
@@ -596,7 +599,8 @@ static bool has_two_events(void *ctx)
         return fakecluster_count(((struct scene *)ctx)->api, "events") == 2;
 }
 
-/* The write that was to show another address met a conflict: that the old one was not allowed is said all the same. */
+/* The write that replaces the address hits a conflict. The event about the disallowed old address must still
+ * be recorded. */
 START_TEST(what_was_lost_is_said_after_a_conflict)
 {
         struct scene s;
@@ -617,7 +621,7 @@ START_TEST(what_was_lost_is_said_after_a_conflict)
 }
 END_TEST
 
-/* Somebody else is always a little faster. */
+/* Simulates a client that updates the Service just before each of the controller's writes. */
 static int rival(void *ctx, const struct fakecluster_request *q)
 {
         struct scene *s = ctx;
@@ -696,13 +700,13 @@ START_TEST(a_bad_pool_hurts_only_itself)
         fake_run_for(&s.loop, 1500);
         ck_assert_uint_le(fakecluster_requests(s.api, "PATCH", "ipaddresspools/status"), 4);
 
-        /* The gauge says so for as long as any pool is bad: put right, put wrong again, deleted. */
+        /* The gauge is 1 while any pool is invalid. Fix the pool, break it again, and finally delete it. */
         scene_put_pool(&s, "bad", "10.0.1.1-10.0.1.9");
         ck_assert(fake_run_until(&s.loop, is_fresh, &s));
         scene_put_pool(&s, "bad", "10.0.0.9-10.0.0.1");
         ck_assert(fake_run_until(&s.loop, is_stale, &s));
         scene_restart(&s);
-        ck_assert(is_fresh(&s)); /* who does not lead does not say so either */
+        ck_assert(is_fresh(&s)); /* A controller that is not leading does not report a stale configuration. */
         ck_assert(fake_run_until(&s.loop, is_stale, &s));
         fakecluster_delete(s.api, "ipaddresspools", "lb", "bad");
         ck_assert(fake_run_until(&s.loop, is_fresh, &s));
@@ -710,7 +714,8 @@ START_TEST(a_bad_pool_hurts_only_itself)
 }
 END_TEST
 
-/* One that the server will not have, whatever is written: the others get theirs, and it is not tried without end. */
+/* The API server rejects every write to one Service. The other Services still get addresses, and the retries
+ * are limited. */
 START_TEST(a_bad_service_hurts_only_itself)
 {
         struct scene s;
@@ -740,7 +745,7 @@ START_TEST(a_bad_service_hurts_only_itself)
 }
 END_TEST
 
-/* MetalLB's own definition: what it does not know is dropped. */
+/* Simulates MetalLB's own CRD, for which the API server prunes the unknown status fields. */
 static void prune(void *ctx, const char *resource, cJSON *object)
 {
         cJSON *status = cJSON_GetObjectItem(object, "status");

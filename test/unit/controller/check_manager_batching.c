@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* News that come together: what is decided of them, and who waits for that. */
+/* Tests watch events that arrive together: the order in which they take effect, and the latency that batching
+ * adds. */
 #include <stdio.h>
 #include <string.h>
 
 #include "test/lib/kube/controller_fixture.h"
 #include "test/lib/unit.h"
 
-struct writes { /* of statuses of Services, as the server sees them */
+struct writes { /* Writes to Service statuses, as seen by the API server. */
         uv_loop_t *loop;
         unsigned n, n_bunches;
-        uint64_t last_ms, longest_ms; /* between two */
+        /* Time of the last write, and the longest interval between two writes. */
+        uint64_t last_ms, longest_ms;
 };
 
 static int count(void *ctx, const struct fakecluster_request *q)
@@ -37,7 +39,7 @@ static void open_counted(struct scene *s, struct writes *w)
         fake_run_for(&s->loop, 500);
 }
 
-/* Its name, until the next call. */
+/* Creates the Service number @i and returns its name, which is valid until the next call. */
 static const char *put_numbered(struct scene *s, unsigned i)
 {
         static char name[16];
@@ -47,7 +49,8 @@ static const char *put_numbered(struct scene *s, unsigned i)
         return name;
 }
 
-/* The Service is read first, and in the same moment a pool that comes before the other (0), or a node with the first address. */
+/* The Service is read first. The same read also has a pool that takes precedence (case 0), or a node that has
+ * the pool's first address (case 1). */
 START_TEST(pools_and_nodes_count_before_services)
 {
         struct writes w;
@@ -81,7 +84,8 @@ START_TEST(a_flood_is_served_in_bunches)
         ck_assert_uint_eq(w.n, 300);
         ck_assert_uint_le(w.n_bunches, 150);
         fake_run_for(&s.loop, 10000);
-        for (unsigned i = 300; i < 320; i++) { /* as a script does, which waits for each */
+        for (unsigned i = 300; i < 320; i++) {
+                /* Create Services one at a time, like a script that waits for each. */
                 const char *name = put_numbered(&s, i);
 
                 fake_run_for(&s.loop, 20);
@@ -100,7 +104,8 @@ START_TEST(a_backlog_does_not_pause)
         open_counted(&s, &w);
         for (unsigned i = 0; i < 800; i++)
                 put_numbered(&s, i);
-        for (unsigned i = 0; i < 50 && w.n < 800; i++) /* how long the work takes is the machine's matter */
+        /* The total time depends on the machine, so it is not checked. */
+        for (unsigned i = 0; i < 50 && w.n < 800; i++)
                 fake_run_for(&s.loop, 100);
         ck_assert_uint_eq(w.n, 800);
         ck_assert_uint_lt(w.longest_ms, 30);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A controller that is refused a list, that of nodes above all: for a moment, or for good. */
+/* Tests a controller whose list or watch requests are denied, temporarily or permanently, especially those
+ * for Nodes. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,8 +16,9 @@ static bool has_ip(void *ctx)
         return ip_of(s, s->want_name)[0] != '\0';
 }
 
-/* Nobody gets 10.0.0.1, which is a node's, for a refusal that passes; without the right all but that works, also (2) if the server
- * was away at first. */
+/* 10.0.0.1 belongs to a node, and a temporary denial (case 0) must not cause it to be allocated. If the
+ * permission is missing permanently, everything except that protection works (case 1), even if the API server
+ * failed at first (case 2). */
 START_TEST(nodes_that_may_not_be_listed)
 {
         struct scene s;
@@ -40,7 +42,7 @@ START_TEST(nodes_that_may_not_be_listed)
         ck_assert_str_eq(ip_of(&s, "a"), _i == 0 ? "10.0.0.2" : "10.0.0.1");
         if (_i == 0) {
                 scene_settle(&s);
-                s.faults_left = 10000; /* once listed they are known, whatever becomes of the watch */
+                s.faults_left = 10000; /* Once listed, node addresses stay known even if the watch fails. */
                 fakecluster_cut_watches(s.api, false);
                 fake_run_for(&s.loop, 120000);
                 scene_put_service(&s, "b", "LoadBalancer", "{}");
@@ -51,7 +53,8 @@ START_TEST(nodes_that_may_not_be_listed)
 }
 END_TEST
 
-/* Roles that came late: nothing was granted for so long that it was taken for good. Then all is (0), or all but nodes (1). */
+/* The RBAC roles are created so late that the denials were already considered permanent. Then everything is
+ * granted (case 0), or everything except Nodes (case 1). */
 START_TEST(nothing_is_granted_at_first)
 {
         struct scene s;
@@ -75,7 +78,7 @@ END_TEST
 
 static const struct {
         const char *resource;
-        bool is_later; /* it worked, and the server was away since */
+        bool is_later; /* The denial follows a period of success and then an outage of the API server. */
         int times;
         unsigned lines;
 } rights[] = {
@@ -125,7 +128,8 @@ START_TEST(only_a_missing_right_is_said)
 }
 END_TEST
 
-/* A watch that is refused for a moment (0), and for good, also by a server that was away at first (2). */
+/* The watch is denied temporarily (case 0), permanently (case 1), or permanently after an outage of the API
+ * server (case 2). */
 START_TEST(nodes_that_may_not_be_watched)
 {
         FILE *log = tmpfile();

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Services that ask for each other's addresses, before the whole controller shell: all get what they ask for, and at no
- * moment two statuses show one address. */
+/* Tests the complete manager with Services that request each other's addresses. All of them must get the
+ * requested address, and no address may ever appear in two statuses. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,7 +13,7 @@ enum { N_MAX = 6 };
 struct ring {
         struct scene s;
         int n;
-        const int *to; /* s0, s1, ... ask for the address that this one had */
+        const int *to; /* Service i requests the address that Service to[i] had initially. */
         bool has_pairs;
 };
 
@@ -75,7 +75,7 @@ static const struct {
         int n, to[N_MAX];
         bool has_pairs;
         int fault;
-        const char *contains; /* of the writes that fail */
+        const char *contains; /* Substring of the URL of the writes that fail. */
 } cases[] = {
         { 2, { 1, 0 }, false, 0, "" },
         { 2, { 1, 0 }, false, 500, "/s0/" },
@@ -88,7 +88,8 @@ static const struct {
         { 6, { 3, 0, 5, 4, 1, 2 }, true, 500, "/s1/" },
 };
 
-/* All wishes at once, then one after another, as from several hands. */
+/* Each case runs twice: with all requests changed at once, and changed one after another, as if by different
+ * users. */
 START_TEST(exchange)
 {
         const bool slowly = _i >= (int)ARRAY_LEN(cases);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What MetalLB's controller leaves behind, as an API server gives it, is kept: no Service gets another address, and none is given
- * out twice. In the texts ' stands for ", and @ for the prefix of annotations of the time. */
+/* Tests starting on the objects that MetalLB's controller leaves behind, as the API server returns them. No
+ * Service may change its address, and no address may be allocated twice. In the JSON strings, ' stands for "
+ * and @ for the annotation prefix of the MetalLB version. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +12,7 @@
 #include "test/lib/unit.h"
 
 static const struct {
-        const char *name, *prefix, *pool_status; /* 0.14 has no fields there */
+        const char *name, *prefix, *pool_status; /* MetalLB 0.14 has no fields in the pool status. */
 } eras[] = {
         { "0.14.5", "metallb.universe.tf/", "{}" },
         { "0.16.1", "metallb.io/",
@@ -28,7 +29,7 @@ static const char *const pools[] = {
         POOL("second", "'addresses':['10.0.1.1-10.0.1.9'],'autoAssign':false"),
 };
 
-/* They write the annotation of the pool and the address; ipMode is the API server's. */
+/* MetalLB writes the pool annotation and the address; the API server adds ipMode. */
 #define SERVICE(pool, notes, spec) \
         "'annotations':{'@ip-allocated-from-pool':'" pool "'" notes "}},'spec':{'type':'LoadBalancer'," spec \
         "'internalTrafficPolicy':'Cluster','allocateLoadBalancerNodePorts':true"
@@ -72,7 +73,7 @@ static void put(struct scene *s, const char *resource, const char *prefix, const
         fakecluster_put(s->api, resource, buf_str(&b));
 }
 
-/* With ' for ", to be freed. */
+/* Returns the Service's ingress list as JSON with ' in place of ". The caller frees it. */
 static char *ingress_of(const struct scene *s, const char *name)
 {
         char *text = cJSON_PrintUnformatted(
@@ -105,7 +106,7 @@ START_TEST(everybody_keeps_its_address)
                 buf_addf(&text, "%s%s}", pools[i], eras[_i].pool_status);
                 put(&s, "ipaddresspools", "", buf_str(&text));
         }
-        scene_put_service(&s, "waits", "LoadBalancer", "{\"loadBalancer\":{}}"); /* the oldest */
+        scene_put_service(&s, "waits", "LoadBalancer", "{\"loadBalancer\":{}}"); /* The oldest Service. */
         for (size_t i = 0; i < ARRAY_LEN(services); i++) {
                 buf_reset(&text);
                 buf_addf(&text,

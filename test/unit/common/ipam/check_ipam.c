@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What Services ask for, share, wait for and are told. */
+/* Tests address selection, explicit requests, dual stack, sharing, claims, wait queues, rejection messages
+ * and swaps in the allocator. */
 #include "test/lib/ipam/script.h"
 #include "test/lib/unit.h"
 

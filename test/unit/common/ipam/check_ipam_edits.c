@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Pools that change while addresses are held, and addresses that are withheld. */
+/* Tests pool changes while addresses are allocated, orphaned addresses, and reserved addresses. */
 #include "test/lib/ipam/script.h"
 #include "test/lib/unit.h"
 

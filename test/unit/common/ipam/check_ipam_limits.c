@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipam when memory fails, and when there is much of everything. Times are wide: they only catch another order of growth. */
+/* Tests the allocator under memory allocation failures and at large scale. The time limits are generous; they
+ * only catch a worse complexity class. */
 #include <errno.h>
 #include <malloc.h>
 #include <stdio.h>
@@ -12,7 +13,7 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-/* ---- the n-th allocation fails ---- */
+/* ---- failing the n-th memory allocation ---- */
 
 static const char *const failing[] = {
         "pool a 10.0.0.0/29 fd00::/125 buggy reserve=10.0.0.1",
@@ -43,7 +44,8 @@ static const char *const failing[] = {
         "alloc d/e",
         "svc d/f 46 require ip=10.8.0.2,fd08::2",
         "alloc d/f",
-        "svc d/e 46 require ip=10.8.0.2,fd08::4", /* each other's, and a free one */
+        /* Starts a swap in which each Service also requests a free address. */
+        "svc d/e 46 require ip=10.8.0.2,fd08::4",
         "alloc d/e",
         "svc d/f 46 require ip=10.8.0.1,fd08::6",
         "alloc d/f",
@@ -60,13 +62,14 @@ static void snapshot(struct world *w, struct buf *b)
                 world_show_held(w, w->svcs[i].key);
         }
         ipam_get_stats(w->m, &s);
-        /* The Service may be known already when its first allocation fails: that is all that may differ. */
+        /* The number of Services is left out: a Service may already be registered when its first allocation
+         * fails. Nothing else may differ. */
         buf_addf(&w->out, " %zu %zu %zu", s.n_waiting, s.n_held, s.n_cooling);
         buf_reset(b);
         buf_adds(b, buf_str(&w->out));
 }
 
-/* One call into the ipam, with the n-th allocation failing. */
+/* Runs one command while the n-th memory allocation fails. */
 static int try_once(struct world *w, const char *line, unsigned n, bool *failed)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
@@ -145,7 +148,7 @@ START_TEST(memory_fails)
                                 "%s: changed by a failure\n%s\n%s", failing[i], buf_str(&before),
                                 buf_str(&after));
                 }
-                (void)try_once(calm, failing[i], UINT32_MAX, &failed); /* compared below */
+                (void)try_once(calm, failing[i], UINT32_MAX, &failed); /* The result is compared below. */
                 snapshot(w, &after);
                 snapshot(calm, &before);
                 ck_assert_msg(strcmp(buf_str(&before), buf_str(&after)) == 0, "%s: other outcome\n%s\n%s",
@@ -161,7 +164,7 @@ START_TEST(memory_fails)
 }
 END_TEST
 
-/* ---- much of everything ---- */
+/* ---- scale ---- */
 
 static void fill_request(struct request *q, char key[static 32], size_t i)
 {
@@ -205,7 +208,8 @@ START_TEST(fills_a_16)
         for (size_t i = 0; i < N; i++)
                 fill_request(&q, keys[i], i);
         start = unit_cpu_s();
-        for (size_t i = 0; i < N; i++) { /* asserts cost more than what they watch here */
+        for (size_t i = 0; i < N; i++) {
+                /* No assertions in the loop, because they would cost more than the code being measured. */
                 q.key = keys[i];
                 q.name = keys[i] + 3;
                 r |= ipam_allocate(w->m, &q, 0, NULL);
@@ -239,14 +243,15 @@ START_TEST(a_claim_is_small)
         before = (mallinfo2().uordblks - before) / N;
         if (getenv("SHOW_TIMES"))
                 printf("%zu bytes a Service\n", before);
-        ck_assert_uint_le(before, 400); /* 0 under a sanitizer */
+        ck_assert_uint_le(before, 400); /* The measured size is 0 under a sanitizer. */
         world_fini(w);
         free(w);
 }
 END_TEST
 #endif
 
-/* 10,000 wait for a full pool; every freed address finds the next one without a walk over all. */
+/* 10,000 Services wait for a full pool. Each released address must reach the next Service without a scan of
+ * all waiters. */
 START_TEST(ten_thousand_wait)
 {
         enum { N = 10000, HELD = 256 };
@@ -277,7 +282,7 @@ START_TEST(ten_thousand_wait)
 }
 END_TEST
 
-/* Everybody has one key: half of them also one port. */
+/* All Services have the same sharing key, and half of them also have the same port. */
 START_TEST(thousands_share)
 {
         enum { N = 3000 };
@@ -321,8 +326,8 @@ static int share_one(struct ipam *m, size_t i)
         return ipam_allocate(m, &q, 0, NULL);
 }
 
-/* One key and one port for 10,000: whoever waits may share, but with none of those who have an address. The lowest one is
- * what all of them were told of. */
+/* 10,000 Services have the same sharing key and port, so no waiter can share with any owner. The rejection
+ * messages of all waiters name the lowest address. */
 START_TEST(ten_thousand_wait_to_share)
 {
         enum { N = 10000, HELD = 256, FREED = 100 };
@@ -347,7 +352,7 @@ START_TEST(ten_thousand_wait_to_share)
                 MUST(ipam_get(w->m, key, &held) && held.n == 1);
         }
         took = (unit_cpu_s() - took) / FREED;
-        ck_assert_uint_lt(n_woken, 20 * FREED); /* a few are told who has it now */
+        ck_assert_uint_lt(n_woken, 20 * FREED); /* A few Services are planned only to name the new owner. */
         ck_assert_msg(took < 0.01, "took %.2f ms", took * 1e3);
         if (getenv("SHOW_TIMES"))
                 printf("one of 10,000 with one key freed in %.3f ms\n", took * 1e3);
@@ -356,7 +361,9 @@ START_TEST(ten_thousand_wait_to_share)
 }
 END_TEST
 
-enum { OWN = 5120 }; /* addresses; as many ask for one of these, and as many have a key and would take any */
+/* Size of the pool and of each group of Services: owners, Services that request a specific address, and
+ * Services with a unique sharing key that accept any address. */
+enum { OWN = 5120 };
 
 static int own_one(struct ipam *m, size_t i)
 {
@@ -373,7 +380,8 @@ static int own_one(struct ipam *m, size_t i)
         return ipam_allocate(m, &q, 0, NULL);
 }
 
-/* Every other address has nobody who asks for it by then: the oldest of the rest gets it. */
+/* For every second released address, the Service that requested it has been deleted, so the oldest Service
+ * that accepts any address gets it. */
 START_TEST(ten_thousand_wait_each_for_its_own)
 {
         enum { FREED = 200 };
@@ -455,7 +463,8 @@ START_TEST(more_pools_than_bits)
         world_plan(w, "n3/x");
         world_plan(w, "n67/x");
         world_plan(w, "n67/w");
-        ck_assert(ipam_release(w->m, "n3/x", 0)); /* shares a bit with p67 */
+        /* Pools p03 and p67 have the same bit position, in different words of the bitmap. */
+        ck_assert(ipam_release(w->m, "n3/x", 0));
         ck_assert_ptr_null(ipam_woken(w->m));
         ck_assert(ipam_release(w->m, "n67/x", 0));
         ck_assert_str_eq(ipam_woken(w->m), "n67/w");
@@ -464,7 +473,7 @@ START_TEST(more_pools_than_bits)
 }
 END_TEST
 
-/* Words are bounded, cut between items, and say how much is missing. */
+/* The message has a length limit, is truncated between items, and states how many items were omitted. */
 START_TEST(long_explanations)
 {
         struct ipam_why why = { .n_more = 5 };

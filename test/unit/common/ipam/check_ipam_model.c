@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Random operations on pools, Services, nodes and leaders; after each, a naive model (test/lib/ipam/model.h) says whether what
- * the product did is allowed:
- *   once        no address twice, unless the Services may share it
- *   valid       every address comes from a pool that may give it
- *   kept        no valid holder lost an address that it did not ask to give up
- *   explained   nobody was written but who was edited, touched by a change of pools, or not satisfied
- *   offered     nobody goes without what is to be had, and of equals the oldest is served first
- *   counted     counters of pools are exact
- *   first       a plain new Service gets exactly the first address
+/* Applies random operations to pools, Services, nodes and leadership. After each operation, a naive model
+ * (test/lib/ipam/model.h) checks these properties:
+ * - No two Services have the same address, unless they may share it.
+ * - Every address comes from a pool that may allocate it.
+ * - No Service loses a valid address unless it requested a change.
+ * - A Service is written only if it was edited, was affected by a pool change, or was not satisfied.
+ * - No Service lacks an address that is available to it, and of equal Services the oldest is served first.
+ * - The pool counters are exact.
+ * - A new Service without special requests gets exactly the first free address.
  *
- * MODEL_SEED and MODEL_OPS replay and lengthen it; a failure prints both and the last operations. `make test-all PART=model`
- * runs 10^6 of them, from another seed each time. */
+ * Set MODEL_SEED to replay a run and MODEL_OPS to lengthen it. A failure prints both values and the last
+ * operations. `make test-all PART=model` runs 10^6 operations with a new seed each time. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,21 +26,23 @@
 
 struct run {
         struct world w;
-        struct ipam *standby; /* another instance, which was the leader before */
+        struct ipam *standby; /* The allocator of another replica, which was the leader before. */
         struct model m;
         struct rng rng;
         uint64_t seed;
         unsigned op, n_ops;
         char log[LOG_LINES][240];
         unsigned n_log;
-        bool lossy; /* some writes never arrive */
+        bool lossy; /* Some writes are lost. */
         bool pools_changed;
-        bool is_start; /* this operation was a restart or a takeover: order of plans is random */
-        bool may_collide[MODEL_SVCS]; /* a lost write left two of one address behind */
-        int slipped[MODEL_SVCS]; /* an address that somebody else wrote into its status */
+        /* The operation was a restart or a leader change, so Services are planned in random order. */
+        bool is_start;
+        bool may_collide[MODEL_SVCS]; /* A lost write left the same address in two statuses. */
+        int slipped[MODEL_SVCS]; /* An address that another client wrote into the Service's status. */
         unsigned written[MODEL_SVCS];
-        int expect_svc, expect_ip; /* what a new plain Service must get */
-        size_t n_assigned, n_moved; /* that it was no idle run */
+        /* A new Service without special requests, and the address that it must get. */
+        int expect_svc, expect_ip;
+        size_t n_assigned, n_moved; /* Counters that show that the run exercised the allocator. */
 };
 
 static void NORETURN PRINTF_LIKE(2, 3) breach(struct run *r, const char *fmt, ...)
@@ -79,7 +81,7 @@ static void PRINTF_LIKE(2, 3) line(struct run *r, const char *fmt, ...)
                 MUST_MSG(world_line(&r->w, text), "no such line: %s", text);
 }
 
-/* ---- texts ---- */
+/* ---- converting model objects to fixture commands ---- */
 
 static void add_range(struct buf *b, const struct model_range *r)
 {
@@ -160,7 +162,7 @@ static void tell_nodes(struct run *r)
         line(r, "nodes %s %s", ip_text(r->m.nodes[0], a), ip_text(r->m.nodes[1], b));
 }
 
-/* ---- what the world says ---- */
+/* ---- reading the fixture's state, and planning ---- */
 
 static void read_status(struct run *r)
 {
@@ -239,7 +241,8 @@ static void drain(struct run *r)
         }
 }
 
-/* What is in no pool may wait until then, and no longer. */
+/* Plans all runnable Services, lets the orphan grace period expire, and plans again. No orphaned address may
+ * remain afterwards. */
 static void settle(struct run *r)
 {
         drain(r);
@@ -368,7 +371,7 @@ static void op_edit(struct run *r)
         plan(r, i);
 }
 
-/* Two ask for what the other one has. */
+/* True if the status of Service @i has an address that the allocator no longer assigns to it. */
 static bool gave_up(struct run *r, int i)
 {
         const struct model_svc *s = &r->m.svcs[i];
@@ -382,6 +385,7 @@ static bool gave_up(struct run *r, int i)
         return false;
 }
 
+/* Makes two Services request each other's addresses. */
 static void op_cross(struct run *r)
 {
         int v[2] = { some_svc(r), some_svc(r) };
@@ -395,8 +399,9 @@ static void op_cross(struct run *r)
                 s->n_ips = t->n_now;
                 tell_svc(r, v[i]);
                 plan(r, v[i]);
-                r->may_collide[v[!i]] |=
-                        gave_up(r, v[!i]); /* in an exchange, by a wish that it now takes back */
+                /* The other Service lost an address in a swap, because of a request that it is about to
+                 * withdraw. */
+                r->may_collide[v[!i]] |= gave_up(r, v[!i]);
         }
 }
 
@@ -576,7 +581,7 @@ static void op_status(struct run *r)
         plan(r, i);
 }
 
-/* The cache shows an older status than ours: nothing may come of it. */
+/* Plans a Service from a cache that has an outdated status. This must have no effect. */
 static void op_stale(struct run *r)
 {
         int i = some_svc(r);
@@ -621,7 +626,7 @@ static void operate(struct run *r)
         read_status(r);
 }
 
-/* ---- what must be true now ---- */
+/* ---- invariants ---- */
 
 static void check_once(struct run *r, int i)
 {
@@ -664,14 +669,15 @@ static void check_valid(struct run *r, int i)
                 breach(r, "s%02d has an annotation without an address", i);
 }
 
-/* It had @ip while that waited for a pool, and what else it asked for may have come in that time. */
+/* True if the Service had @ip as an orphan and has lost it. Its other requested address may have become
+ * available during the grace period. */
 static bool waited_with(const struct run *r, const struct model_svc *s, int ip)
 {
         return r->w.ipam_conf.orphan_ms > 0 && model_had(s, ip) && !model_has(s, ip) &&
                 model_owner(&r->m, ip) == MODEL_NONE;
 }
 
-/* Did its own wish take @ip from it? */
+/* True if the Service lost @ip because of its own request. */
 static bool moved_by_wish(const struct run *r, const struct model_svc *s, int ip)
 {
         bool all_there = true;
@@ -713,7 +719,8 @@ static void check_kept(struct run *r, int i)
                 if (model_has(s, s->was[a]))
                         continue;
                 r->n_moved++;
-                sure = r->is_start && !s->was_touched && s->was_owner[a] == MODEL_NONE; /* of a bad pool */
+                /* The address belongs to an invalid pool. */
+                sure = r->is_start && !s->was_touched && s->was_owner[a] == MODEL_NONE;
                 if (model_wants(s, s->was[a]) && (sure || model_may_keep(&r->m, s, s->was[a], true)) &&
                         !moved_by_wish(r, s, s->was[a]) && !lost_by_edit(r, i, s->was[a]))
                         breach(r, "s%02d lost %s", i, ip_text(s->was[a], ip));
@@ -726,13 +733,13 @@ static void check_explained(struct run *r, int i)
         bool reason = s->was_touched || !s->was_satisfied || !model_satisfied(&r->m, s) || r->may_collide[i];
 
         for (int a = 0; a < s->n_was; a++)
+                /* The address may have moved to another invalid pool. */
                 reason |= model_owner(&r->m, s->was[a]) != s->was_owner[a] ||
                         !model_may_keep(&r->m, s, s->was[a], true) ||
-                        (s->was_owner[a] == MODEL_NONE &&
-                                (r->pools_changed || r->is_start)); /* other bad ones */
+                        (s->was_owner[a] == MODEL_NONE && (r->pools_changed || r->is_start));
         if (r->written[i] && !reason)
                 breach(r, "s%02d was written without a reason", i);
-        if (r->written[i] > 3) /* refused, then an exchange, which may take two */
+        if (r->written[i] > 3) /* At most one write for a rejection, and two for a swap. */
                 breach(r, "s%02d was written %u times", i, r->written[i]);
         if (s->is_foreign && s->is_lb && r->written[i])
                 breach(r, "s%02d of another class was written", i);

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Refusals as sentences, which stand in conditions and events. */
+/* Tests the rejection messages that appear in conditions and events. */
 #include "common/ipam/ipam.h"
 #include "test/lib/unit.h"
 
 #define ONE .ip = { IP_V4, { 10, 0, 0, 1 } }
 
 static const struct {
-        struct ipam_refusal r; /* by pool "a" and, for an address, by Service d/x */
+        struct ipam_refusal r; /* The test sets the pool to "a" and the conflicting Service to d/x. */
         const char *want;
 } cases[] = {
         { { .reason = IPAM_FULL }, "pool \"a\" has no free address" },

@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Scripts and the transcripts they must give. Beyond test/lib/ipam/fixture.h:
- *   plan KEY...   one after another, what they write is stored     drain   plan whoever the ipam reports
- *   restart [N]   a new allocator, claims, then plans all, in an order that depends on N; "quiet" ones are not shown
- *   status KEY JSON    somebody else writes the ingress list       wipe KEY   ... or empties status and annotation
- *   replace KEY        somebody puts the object there anew, without our annotation
- *   stale / fresh      writes are not (are again) seen in the cache
- *   logs               show log facts too                          class C    --lb-class     pools   counters */
+/* Tests the planner with scripts and their expected transcripts. Commands in addition to those of
+ * test/lib/ipam/fixture.h:
+ *   plan KEY...       plan the Services in order and store their writes
+ *   drain             plan all Services that the allocator reports as runnable
+ *   restart [N]       create a new allocator, claim, and plan all Services in an order that depends
+ *                     on N; Services without a write or an event are not printed
+ *   status KEY JSON   another client writes the ingress list
+ *   wipe KEY          another client clears the status and the pool annotation
+ *   replace KEY       another client replaces the object, which drops the pool annotation
+ *   stale, fresh      stop or resume storing writes in the cache
+ *   logs              also print log entries
+ *   class C           set --lb-class
+ *   pools             print the pool counters */
 #include "common/ipam/plan.h"
 
 #include <errno.h>
@@ -370,7 +376,7 @@ static const struct script scripts[] = {
           "x pending(invalid) False AllocationFailed: requested is an IPv4 address, but the Service is dual-stack."
           " W:AllocationFailed: Failed to allocate IP for \"d/x\": requested is an IPv4 address, but the Service is dual-stack.\n"
           "x pending(invalid) quiet\n" },
-        /* Status as others leave it. */
+        /* Statuses that other clients have modified. */
         { "ipMode VIP, which the API server adds, is no difference; other fields stay while the address does",
           "pool a 10.0.0.0/29\nsvc x\nstatus x [{'ip':'10.0.0.3','ipMode':'Proxy','hostname':'h.example','ports':[{'port':80,'protocol':'TCP'}]},{'hostname':'only.example'}]\n"
           "plan x x\nsvc x ip=10.0.0.4\nplan x x",
@@ -493,7 +499,7 @@ static const struct script scripts[] = {
           "w2 assigned [10.0.0.3] pool=a " ASSIGNED("10.0.0.3") EVENT("10.0.0.3") "\n"
           "w3 pending(full) False AllocationFailed: no available IPs: pool \"a\" has no free IPv4 address; pool \"a\" has no IPv6 range."
           " W:AllocationFailed: Failed to allocate IP for \"d/w3\": no available IPs: pool \"a\" has no free IPv4 address; pool \"a\" has no IPv6 range.\n" },
-        /* Families. */
+        /* IP families. */
         { "PreferDualStack and one family only: one address, said once, also after a restart",
           "pool a 10.0.0.0/30\nsvc x 46 prefer\nplan x x x\nrestart\npool b fd00::/126\ndrain\nrestart",
           "x assigned [10.0.0.0] pool=a True IPAllocated: Assigned IP [\"10.0.0.0\"] from pool \"a\", without the second family: pool \"a\" has no IPv6 range."
@@ -524,7 +530,7 @@ static const struct script scripts[] = {
         { "the family of the Service changed: another address, no complaint",
           "pool a 10.0.0.0/29 fd00::/125\nsvc x 6\nstatus x [{'ip':'10.0.0.1'}]\nplan x\npools",
           "x assigned [fd00::] pool=a True IPAllocated: Assigned IP [\"fd00::\"] from pool \"a\". N:IPAllocated: Assigned IP [\"fd00::\"].\na 0/8 1/7\n" },
-        /* Pools change. */
+        /* Pool changes. */
         { "deleted: from another pool if there is one, else cleared; renamed: the address stays",
           "pool a 10.0.0.0/31\nsvc x\nplan x\npool b 10.1.0.0/31\nnopool a\ndrain\nnopool b\ndrain",
           NEW("x", "10.0.0.0")
@@ -633,7 +639,7 @@ START_TEST(plans)
 }
 END_TEST
 
-/* ---- memory fails ---- */
+/* ---- memory allocation failures ---- */
 
 static const char *const failing[] = {
         "svc x 46 prefer key=k ports=80 note=metallb.universe.tf/foo:bar",
@@ -657,7 +663,7 @@ static int plan_once(struct world *w, const char *key, unsigned n, bool *failed,
         fault_arm(n);
         r = s ? plan_service(p, a, w->m, &w->conf, &in, 0) : plan_gone(p, a, w->m, key, 0);
         *failed = fault_disarm();
-        if (r == 0 && p->write) { /* everything was there to be written */
+        if (r == 0 && p->write) { /* A plan that succeeds must be complete. */
                 ck_assert_uint_eq(p->n_ingress > 0, p->state == PLAN_ASSIGNED || p->state == PLAN_DEGRADED);
                 ck_assert(p->state == PLAN_NOT_OURS || p->state == PLAN_LEFT || p->condition);
         }

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests parsing a Service into a request. */
 #include "common/ipam/request.h"
 
 #include <errno.h>
@@ -19,7 +20,7 @@
 #define INGRESS(x) "'loadBalancer':{'ingress':[" x "]}"
 #define TEN(x)     x x x x x x x x x x
 
-/* The request as one line; every row of the tables compares the whole of it. */
+/* Formats the request as one line, so that each test case compares all its fields. */
 static void show(struct buf *b, const struct request *q)
 {
         static const char *const faults[] = {
@@ -60,7 +61,7 @@ static void show(struct buf *b, const struct request *q)
 static const struct {
         const char *meta, *spec, *status, *want;
 } cases[] = {
-        /* Families. */
+        /* IP families. */
         { NULL, V4, NULL, "4 single" },
         { NULL, V6, NULL, "6 single" },
         { NULL, "'clusterIP':'10.96.0.1'", NULL, "4 single" },
@@ -116,7 +117,8 @@ static const struct {
                 "46 4first prefer BAD_FAMILY: requested is an IPv4 address, but the Service is dual-stack" },
         { IPS("10.0.0.9,fd00::9"), V4, NULL,
                 "4 single BAD_FAMILY: requested is one address of each family, but the Service is IPv4" },
-        /* Annotations: the current prefix wins when it is there at all. */
+        /* Annotations: the current prefix takes precedence whenever it is present, even with an empty
+         * value. */
         { NOTE("metallb.io/address-pool", "gold"), V4, NULL, "4 single pool=gold" },
         { NOTE("metallb.io/address-pool", " gold "), V4, NULL, "4 single pool= gold " },
         { NOTE("metallb.universe.tf/address-pool", "old"), V4, NULL, "4 single pool=old" },
@@ -127,7 +129,7 @@ static const struct {
         { NOTE("metallb.universe.tf/loadBalancerIPs", "10.0.0.9"), V4, NULL, "4 single ip=10.0.0.9" },
         { NOTE("example.com/address-pool", "x"), V4, NULL, "4 single" },
         { NOTE("metallb.io/ip-allocated-from-pool", "p"), V4, NULL, "4 single from=p" },
-        /* Sharing: key, backend and ports. */
+        /* Sharing key, backend key and ports. */
         { NOTE("metallb.io/allow-shared-ip", "k"), V4 ",'ports':[{'port':80}]", NULL, "4 single key=k 1:80" },
         { NOTE("metallb.io/allow-shared-ip", ""), V4, NULL, "4 single" },
         { NULL,
@@ -141,7 +143,7 @@ static const struct {
                 "4 single backend=a=1,b=2" },
         { NULL, V4 ",'externalTrafficPolicy':'Local'", NULL, "4 single" },
         { NULL, V4 ",'externalTrafficPolicy':'Cluster','selector':{'a':'1'}", NULL, "4 single" },
-        /* What status holds. */
+        /* Addresses in the status. */
         { NULL, V4, INGRESS("{'ip':'10.0.0.1'}"), "4 single now=10.0.0.1" },
         { NULL, DUAL, INGRESS("{'ip':'fd00::1'},{'ip':'10.0.0.1'}"),
                 "46 4first single now=fd00::1 now=10.0.0.1" },
@@ -171,7 +173,7 @@ START_TEST(reads)
 }
 END_TEST
 
-/* The list is read no further than it can matter. */
+/* Parsing stops at the third address. */
 START_TEST(ten_thousand_addresses)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the content hashes and the detection of write conflicts. */
 #include "controller/service/drift.h"
 
 #include "test/lib/kube/objects.h"
@@ -15,7 +16,7 @@ static uint64_t owner(const char *meta, const char *spec, const char *status, co
         return h;
 }
 
-/* What we write ourselves is nobody's new wish. */
+/* The controller's own writes must not look like an edit by the user. */
 START_TEST(a_wish_is_another_content_and_our_own_write_is_not)
 {
         const char *lb = "'type':'LoadBalancer','clusterIPs':['10.96.0.1'],'ports':[{'port':80}]";
@@ -41,7 +42,7 @@ START_TEST(a_plan_is_what_it_leaves_in_the_object)
         const struct plan a = { .ingress = in, .n_ingress = 1, .pool = "p", .condition = &yes };
         struct plan b = a;
 
-        b.write = b.ingress_differs = true; /* how it was before does not count */
+        b.write = b.ingress_differs = true; /* The previous state of the object must not affect the hash. */
         ck_assert(content_of_plan(&a, &keep) == content_of_plan(&b, &keep));
         ck_assert(content_of_plan(&a, &keep) != content_of_plan(&a, &set));
         b.ingress = &in[1];
@@ -84,7 +85,8 @@ START_TEST(only_what_others_change_back_is_a_fight)
         for (unsigned i = 0; i < 10; i++)
                 ck_assert_uint_eq(next(&f, "10.0.0.1", HAS("10.0.0.9")), i < 3 ? 0 : i - 2);
         ck_assert(content_fight_is_on(&f));
-        f = (struct content_fight){ 0 }; /* something else of it is changed back: an annotation of old, say */
+        /* Another part of the Service is reverted, such as a deprecated annotation. */
+        f = (struct content_fight){ 0 };
         for (unsigned i = 0; i < 10; i++)
                 ck_assert_uint_eq(next(&f, "10.0.0.1", HAS("10.0.0.1")), i < 4 ? 0 : i - 3);
 }

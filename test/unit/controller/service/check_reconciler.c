@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When a Service is looked at, written and spoken of, before the whole controller shell. */
+/* Tests, through the complete manager, when a Service is planned, when its status is written, and which
+ * events are recorded. */
 #include "controller/service/reconciler.h"
 
 #include <stdio.h>
@@ -14,8 +15,8 @@
         "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\",\"generation\":1},\"spec\":{\"addresses\":[\"10.0.5.0/32\"]," \
         "\"serviceAllocation\":{\"namespaceSelectors\":[{\"matchLabels\":{\"team\":\"y\"}}]}}}"
 
-/* Services and namespaces are watched apart: what is made together may come in any order. In the last case the namespace
- * never comes. */
+/* Services and namespaces have separate watches, so objects that are created together can arrive in any
+ * order. In the last case, the namespace never arrives. */
 START_TEST(a_service_may_come_before_its_namespace)
 {
         struct scene s;
@@ -41,7 +42,7 @@ START_TEST(a_service_may_come_before_its_namespace)
 }
 END_TEST
 
-/* An address whose write was refused: then the Service goes, or is no load balancer any more. */
+/* The write of an address is rejected. The Service is then deleted, or changed to another type. */
 START_TEST(what_never_came_true_is_not_said)
 {
         struct scene s;
@@ -85,7 +86,8 @@ static void count_refusals(void *ctx, const char *resource, cJSON *object)
                 s->reverts++;
 }
 
-/* One that passes is none of its owner's business; one that stays is said once in the hour that events are kept. */
+/* A temporary rejection causes no event. A persistent rejection causes one event per hour, which is how long
+ * the API server keeps events. */
 START_TEST(a_lasting_refusal_is_said_to_the_owner)
 {
         struct scene s;
@@ -113,7 +115,7 @@ START_TEST(a_lasting_refusal_is_said_to_the_owner)
 }
 END_TEST
 
-/* The Service is deleted just before our write, whose answer is slow. */
+/* Deletes the Service just before the controller's write, and delays the response to that write. */
 static int deletes_it(void *ctx, const struct fakecluster_request *q)
 {
         struct scene *s = ctx;
@@ -146,7 +148,7 @@ START_TEST(a_service_made_again_during_its_write_gets_its_address_at_once)
 }
 END_TEST
 
-/* Somebody empties the status as often as it is written. */
+/* Simulates a client that clears the status after every write. */
 static void wipe(void *ctx, const char *resource, cJSON *object)
 {
         struct scene *s = ctx;
@@ -170,7 +172,7 @@ START_TEST(a_fight_does_not_delay_what_the_owner_asks_for)
         fake_run_for(&s.loop, 80000);
         fakecluster_set_mangle(s.api, NULL, NULL);
         fake_run_for(&s.loop, 1000);
-        ck_assert_str_eq(ip_of(&s, "s0"), ""); /* the next write is due in half a minute or more */
+        ck_assert_str_eq(ip_of(&s, "s0"), ""); /* The next write is at least half a minute away. */
         fakecluster_put(s.api, "services",
                 "{\"metadata\":{\"name\":\"s0\",\"namespace\":\"d\",\"annotations\":{\"metallb.io/loadBalancerIPs\":"
                 "\"10.0.0.9\"}},\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":[\"10.96.0.1\"]},\"status\":{}}");
@@ -180,7 +182,7 @@ START_TEST(a_fight_does_not_delay_what_the_owner_asks_for)
 }
 END_TEST
 
-/* ServiceLB of k3s writes the node's address as often as we write ours. */
+/* Simulates ServiceLB of k3s, which writes the node's address after every write by the controller. */
 static void write_node(void *ctx, const char *resource, cJSON *object)
 {
         struct scene *s = ctx;
@@ -255,7 +257,7 @@ static const char *validity_of(const struct scene *s, const char *pool, const ch
         return condition_of(fakecluster_get(s->api, "ipaddresspools", "lb", pool), "metallb.io/Valid", field);
 }
 
-/* As helm upgrade renames it: the new one is made before the old one goes. */
+/* Renames a pool as `helm upgrade` does: the new pool is created before the old one is deleted. */
 START_TEST(a_pool_may_have_its_new_name_beside_the_old_one)
 {
         const char *old = _i == 0 ? "a" : "z";
@@ -302,8 +304,9 @@ static const char *words_of(const struct scene *s, const char *name)
                 fakecluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
 }
 
-/* s0 is to give its address up, and nobody may change its status: a policy, say. s1 waits for the address, by name or for any
- * one. The other way round it is gone. */
+/* s0 must give up its address, but all updates to its status are rejected, for example by an admission
+ * policy. s1 waits for that address, either explicitly or as the only address of the pool. In the end the
+ * updates succeed, or s0 is deleted (cases 2 and 3). */
 START_TEST(an_address_that_cannot_leave_is_shown_nowhere_else)
 {
         bool moves = _i % 2 == 0, goes = _i > 1;
@@ -339,7 +342,8 @@ START_TEST(an_address_that_cannot_leave_is_shown_nowhere_else)
 }
 END_TEST
 
-/* Refused, written, and looked at once more when that has come back. */
+/* The Service is planned three times: the first write is rejected, the second succeeds, and the watch event
+ * for it causes a third plan. */
 START_TEST(counted_by_the_names_of_metallbs_libraries)
 {
         static const char *const lines[] = {
@@ -381,7 +385,7 @@ static void undo_status_of_s0(void *ctx, const char *resource, cJSON *object)
                 cJSON_ReplaceItemInObject(object, "status", cJSON_Duplicate(json_at(old, "status"), true));
 }
 
-/* The pool has these addresses, and s0 has got 10.0.0.11. */
+/* Starts the manager with a pool of @range, and with 10.0.0.11 assigned to s0. */
 static void settled(struct scene *s, const char *range)
 {
         scene_init(s);
@@ -391,7 +395,7 @@ static void settled(struct scene *s, const char *range)
         fake_run_for(&s->loop, 1000);
 }
 
-/* The server says 200, and has stored nothing. */
+/* The API server responds with 200 but stores nothing. */
 START_TEST(a_write_that_a_policy_undoes_frees_nothing)
 {
         struct scene s;
@@ -414,7 +418,7 @@ START_TEST(a_write_that_a_policy_undoes_frees_nothing)
 }
 END_TEST
 
-/* The annotation that names another pool is stored, the address is not. */
+/* The annotation with the new pool is stored, but the new address is not. */
 START_TEST(nor_does_one_that_is_undone_in_part)
 {
         struct scene s;
@@ -450,14 +454,15 @@ START_TEST(a_status_that_is_changed_twice_is_put_back)
 }
 END_TEST
 
-/* What was refused for long is put right by somebody else. */
+/* After the controller's writes were rejected for a long time, another client corrects the status. */
 START_TEST(old_refusals_are_forgotten)
 {
         CLEANUP(freep) char *right = NULL;
         struct scene s;
 
         settled(&s, "10.0.0.8/29");
-        fake_run_for(&s.loop, 10000); /* with the word that nobody announces it */
+        /* Wait until the condition reports that no node announces the address. */
+        fake_run_for(&s.loop, 10000);
         right = cJSON_PrintUnformatted(fakecluster_get(s.api, "services", "d", "s0"));
         s.fault = 422;
         s.faults_left = 1000;
@@ -474,7 +479,7 @@ START_TEST(old_refusals_are_forgotten)
 }
 END_TEST
 
-/* s0 is written, the watch has not said so yet, and its pool is no longer for it. */
+/* s0 has been written, but the watch has not delivered that write yet, and its pool stops allowing s0. */
 START_TEST(what_was_just_written_has_to_leave_too)
 {
         struct scene s;
@@ -535,7 +540,7 @@ static void count_words(void *ctx, const char *resource, cJSON *object)
                 strcmp(resource, "events") == 0 && strstr(json_str_at(object, "message", ""), s->want_name);
 }
 
-/* So many that writes are slowed down. */
+/* The pool is renamed so often that the writes are throttled. */
 START_TEST(nobody_is_blamed_for_our_own_changes)
 {
         struct scene s;
@@ -553,7 +558,8 @@ START_TEST(nobody_is_blamed_for_our_own_changes)
 }
 END_TEST
 
-/* The pool comes while all is calm (0), or while our condition is being taken off the Service. */
+/* The pool is created while the controller is idle (case 0), or while it is removing its condition from the
+ * Service (case 1). */
 START_TEST(who_wrote_a_foreign_address_is_named)
 {
         struct scene s;
@@ -584,7 +590,8 @@ START_TEST(who_wrote_a_foreign_address_is_named)
 }
 END_TEST
 
-/* Both ask for the other's address, and the status of s1 cannot be changed: s0 keeps showing what it had, and is told. */
+/* Two Services request each other's addresses, but the status of s1 cannot be updated. s0 keeps its old
+ * address in its status and gets an event. */
 START_TEST(an_exchange_with_one_that_cannot_be_written)
 {
         struct scene s;
@@ -608,7 +615,8 @@ START_TEST(an_exchange_with_one_that_cannot_be_written)
         fake_run_for(&s.loop, 300000);
         ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.10");
         ck_assert_str_eq(ip_of(&s, "s1"), "10.0.0.11");
-        ck_assert_uint_eq(fakecluster_count(s.api, "events"), n_events + 2); /* and the owner of s1 */
+        /* One event for s0 and one for s1. */
+        ck_assert_uint_eq(fakecluster_count(s.api, "events"), n_events + 2);
         s.faults_left = 0;
         fake_run_for(&s.loop, 400000);
         ck_assert_str_eq(ip_of(&s, "s0"), "10.0.0.11");
@@ -626,7 +634,7 @@ static bool is_back(void *ctx)
         return strcmp(here, "10.0.0.10") == 0 && strcmp(there, "10.0.0.11") == 0;
 }
 
-/* The first write comes to nothing, so each waits for the other's status. */
+/* The first write fails with a conflict, so each Service waits for the other's status update. */
 START_TEST(statuses_that_somebody_swapped)
 {
         struct scene s;
@@ -658,7 +666,8 @@ END_TEST
         "\",\"namespace\":\"d\"},\"spec\":{\"type\":\"ClusterIP\",\"clusterIPs\":" \
         "[\"10.96.0.1\"],\"externalIPs\":[\"" ip "\"],\"ports\":[{\"port\":80}]}}"
 
-/* The first is there before the controller, the second lists what s0 has already, and is told. */
+/* e0 exists before the controller starts. e1 lists an address that s0 already has, and gets a warning
+ * event. */
 START_TEST(an_external_ip_is_given_to_nobody_else)
 {
         struct scene s;
@@ -755,7 +764,8 @@ END_TEST
         "\"loadBalancerClass\":\"example.com/other\",\"clusterIPs\":[\"10.96.0.1\"]}," \
         "\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"" ip "\"}]}}}"
 
-/* It is there before the controller, and, after a restart, before what waits. */
+/* The Service of the other class exists before the controller starts. After a restart, too, its address is
+ * reserved before the pending Service is planned. */
 START_TEST(what_another_class_shows_is_given_to_nobody)
 {
         struct scene s;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Addresses that pass from one Service to another while something comes between, before the whole controller shell. */
+/* Tests, through the complete manager, addresses that move from one Service to another while edits or API
+ * failures interfere. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,7 @@ static const char *words_of(const struct scene *s, const char *name)
                 fakecluster_get(s->api, "services", "d", name), "metallb.io/IPAllocated", "message");
 }
 
-/* As its owner applies it: the status stays. */
+/* Updates the Service as a user would, keeping its status. */
 static void put(
         struct scene *s, const char *name, const char *annotation, const char *value, const char *spec)
 {
@@ -49,7 +50,7 @@ static double plans(const struct scene *s)
         return strtod(at + strlen(name), NULL);
 }
 
-/* s0 asks for what s1 has; then s1 for what s0 has. */
+/* s0 requests the address of s1, and then s1 requests the address of s0. */
 static void begin_exchange(struct scene *s, unsigned n_refused)
 {
         scene_init(s);
@@ -163,13 +164,14 @@ START_TEST(its_own_external_ip_comes_first)
 END_TEST
 
 static const struct {
-        bool by_name; /* else it takes any one, and there is no other */
-        int fault; /* of writes to the status that shows the address */
+        /* s1 requests the address explicitly. Otherwise s1 accepts any address, and the pool has no other. */
+        bool by_name;
+        int fault; /* Failure injected into writes to the status that still has the address. */
         uint64_t silent_ms;
 } passing[] = { { true, 0, 0 }, { false, 0, 0 }, { true, 500, 9000 }, { false, 500, 9000 },
         { true, 422, 0 } };
 
-/* s0 gives its address up, s1 is made for it, in one go. */
+/* s0 gives up its address, and s1 is created to take it at the same time. */
 START_TEST(an_address_that_is_about_to_leave_a_status_is_no_refusal)
 {
         struct scene s;
@@ -217,7 +219,8 @@ static void count_assigned_11(void *ctx, const char *resource, cJSON *object)
                 s->want += strstr(json_str_at(object, "message", ""), "10.0.0.11") != NULL;
 }
 
-/* It asks for another address, which cannot be written, and then for its own again: it never had the other one. */
+/* The Service requests another address, the write is rejected, and the Service requests its old address
+ * again. No event may mention the address that it never had. */
 START_TEST(what_was_refused_is_not_said_with_the_next_write)
 {
         struct scene s;
@@ -242,7 +245,7 @@ START_TEST(what_was_refused_is_not_said_with_the_next_write)
 }
 END_TEST
 
-/* A controller that was killed had sent a status, which is stored only now. */
+/* Simulates a status update that a killed controller had sent, and that the API server stores only now. */
 static int late(void *ctx, const struct fakecluster_request *q)
 {
         static const char status[] = "{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.15\"}]}}";
@@ -255,11 +258,12 @@ static int late(void *ctx, const struct fakecluster_request *q)
         has_wish = json_at(fakecluster_get(s->api, "services", "d", "s0"), "metadata.annotations") != NULL;
         scene_put_service(s, "s0", "LoadBalancer", status);
         if (has_wish)
-                put_wish(s, "s0", "10.0.0.12"); /* keeps the status */
+                put_wish(s, "s0", "10.0.0.12"); /* This keeps the status. */
         return FAKECLUSTER_NONE;
 }
 
-/* Unless its owner asks for another one (1), which nobody had: it need not wait until that may be used again. */
+/* The late address is kept, unless the user requests another one (case 1). The requested address was never in
+ * use, so the reuse delay does not apply to it. */
 START_TEST(what_a_killed_controller_gave_out_stays)
 {
         struct scene s;
@@ -281,7 +285,9 @@ START_TEST(what_a_killed_controller_gave_out_stays)
 }
 END_TEST
 
-/* MetalLB's role. s1 is sent back as the watch brought it, with what no cache keeps; unless it is large (1). */
+/* With MetalLB's RBAC role, PATCH is denied and the controller uses PUT. s1 is sent back as the watch
+ * delivered it, including fields that the cache drops, and without a GET. A large object (case 1) is read
+ * again first. */
 START_TEST(what_has_just_come_is_put_without_reading_it)
 {
         CLEANUP(buf_fini) struct buf s1 = BUF_INIT;
