@@ -83,8 +83,9 @@ enum serve_cert serve_cert(const struct serve *s, struct buf *why);
 int serve_set_tls(struct serve *s, const struct serve_tls *tls, struct err *e) MUST_CHECK;
 
 const char *serve_method(const struct serve_request *r);
-const char *serve_path(const struct serve_request *r); /* Excludes the query. */
-const char *serve_query(const struct serve_request *r); /* "" if there is no query. */
+const char *serve_path(const struct serve_request *r); /* Returns the request path without the query. */
+/* Returns the query string, or "" if there is none. */
+const char *serve_query(const struct serve_request *r);
 /* Returns the token from "Authorization: Bearer", or NULL if absent. */
 const char *serve_bearer(const struct serve_request *r);
 const char *serve_body(const struct serve_request *r, size_t *ret_len);

@@ -151,7 +151,8 @@ struct family *metrics_family(struct metrics *m, enum metric_type type, const ch
         return got;
 }
 
-static size_t series_size(const struct family *f) /* Excludes the key. */
+/* Returns the size of a series in bytes, not counting its key. */
+static size_t series_size(const struct family *f)
 {
         return sizeof(struct series) + f->n_buckets * sizeof(uint64_t);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* unit - the test runner. The main() of every test/unit check_X.c ends with "return unit_main(suite);". A
- * test whose loop waits only for timers, and never for anything outside the loop, uses unit_main_virtual()
+/* unit - the test runner. The main() of every unit test program ends with "return unit_main(suite);". A test
+ * whose loop waits only for timers, and never for anything outside the loop, uses unit_main_virtual()
  * instead; see clock.h. */
 #include <check.h>
 #include <stdio.h>
