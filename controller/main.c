@@ -121,7 +121,8 @@ static int confstate_begin(struct controller *c)
 
         if (r == 0 && c->uid[0] != '\0')
                 confstate_set_owner(c->confstate, c->opt.pod_name, c->uid);
-        /* Announce the Lease to replicas that lack the permission to use Leases. */
+        /* Record in the ConfigurationState that the Lease decides leadership, for replicas that lack the
+         * permission to use Leases. */
         if (r == 0 && c->leader && leader_has_lease(c->leader))
                 confstate_annotate(c->confstate, LOCKS_ANNOTATION, LOCKS_BY_LEASE);
         return r;

@@ -24,7 +24,7 @@ struct options { /* Strings are borrowed from argv and the environment, and are 
         const char *metrics_cert_dir;
         const char *kubeconfig;
         /* Options that only metallb-c has. */
-        bool metrics_plain; /* --metrics-plain-http */
+        bool metrics_plain; /* Set by --metrics-plain-http. */
         const char *reuse_delay_text;
         int webhook_port;
         const char *cert_life_text;

@@ -681,7 +681,7 @@ int svc_exchange(struct ipam *m, const struct ring_member *v, size_t n, uint64_t
         return r;
 }
 
-/* ---- claims ---- */
+/* ---- claiming existing addresses ---- */
 
 /* Returns the invalid pool under which the Service may keep @ip, or NULL. The Service's annotation names only
  * the pool of its first address. */

@@ -69,7 +69,7 @@ int ipam_new(struct ipam **ret, const struct ipam_conf *conf) MUST_CHECK;
 struct ipam *ipam_free(struct ipam *m);
 DEFINE_CLEANUP(struct ipam, ipam_free);
 
-/* ---- pools and nodes ---- */
+/* ---- pools and node addresses ---- */
 
 /* Replaces the set of pools. @pools is the complete set, in any order; all needed data is copied. Returns 1
  * if anything changed, 0 if nothing changed, or -ENOMEM.

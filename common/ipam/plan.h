@@ -35,7 +35,7 @@ struct plan_in {
 
 struct plan_condition {
         const char *status; /* "True" or "False". */
-        const char *reason; /* CamelCase */
+        const char *reason; /* A CamelCase identifier. */
         const char *message; /* At most 1024 bytes, without newlines. */
 };
 
@@ -49,7 +49,8 @@ enum plan_level { PLAN_DEBUG, PLAN_INFO, PLAN_WARN, PLAN_ERROR };
 
 struct plan_log { /* The fields of one log entry. Unused fields are "". */
         enum plan_level level;
-        const char *event; /* "ipAllocated", "clearAssignment", "serviceDeleted", ... */
+        /* Value of the log key "event", such as "ipAllocated", "clearAssignment" or "serviceDeleted". */
+        const char *event;
         /* "allocateIPs" for allocationFailed, because users search their logs for it; otherwise NULL. */
         const char *op;
         /* For clearAssignment: "notLoadBalancer", "noConfig" and so on. For allocationFailed: the reason of

@@ -480,7 +480,7 @@ void pools_drop(struct ipam *m)
         m->n_pools = 0;
 }
 
-/* ---- nodes ---- */
+/* ---- node addresses ---- */
 
 /* Marks the valid pools that contain an address which is in only one of the old and new node address lists.
  * Returns the number of marked pools. */
