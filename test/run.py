@@ -23,7 +23,7 @@ Part = Callable[[], Iterator[Result]]
 
 
 def lab(*names: str) -> Part:
-    return lambda: stages.files_stage(*(f"test/lab/test_{name}.py" for name in names))
+    return lambda: stages.files_stage(*(f"test/e2e/test_{name}.py" for name in names))
 
 
 GATE: dict[str, Part] = {
@@ -42,16 +42,17 @@ LONG: dict[str, Part] = {
     "tsan": lambda: stages.unit_stage("tsan"),
     "model": stages.model_stage,
     "sim": lambda: stages.sim_stage(1000),
-    "interop": lambda: stages.files_stage("test/interop/test_ring.py"),
-    "controller": lab("line", "ctl_kill", "ctl_two", "ctl_writes", "rules_input", "rules_say", "flags", "webhook",
-                      "pool_edits", "rivals"),
-    "rights": lab("rights", "rights_lock", "rights_audit", "policies"),
-    "speaker": lab("links", "spk_churn", "spk_hostile", "spk_links", "spk_report", "spk_who", "spk_wire", "boot_glitch", "boot_saved"),
-    "failover": lab("ring_failover"),
-    "faults": lab("faults"),
-    "coming": lab("migrate", "takeover", "neighbours", "gitops"),
-    "released": lab("released"),
-    "manual": lab("box", "demo", "cli", "metrics", "docs", "docs_live"),
+    "interop": lambda: stages.files_stage("test/interop/test_memberlist.py"),
+    "controller": lab("service_lifecycle", "controller_kill", "controller_leader_election", "controller_writes", "invalid_config",
+                      "controller_status", "flags", "webhook", "pool_edits", "other_load_balancers"),
+    "rights": lab("rbac_upstream", "rbac_leader_lock", "rbac_audit", "network_policies"),
+    "speaker": lab("link_recovery", "speaker_churn", "speaker_bad_frames", "speaker_interfaces", "speaker_node_report",
+                   "speaker_election", "speaker_arp_ndp", "transient_changes", "speaker_warm_start"),
+    "failover": lab("failover"),
+    "faults": lab("api_faults"),
+    "coming": lab("migrate_speakers", "migrate_helm", "third_party", "gitops"),
+    "released": lab("previous_release"),
+    "manual": lab("lab_sandbox", "demo", "cli", "metrics", "docs", "docs_live"),
     "chart": lambda: stages.files_stage("test/chart/test_install.py", "test/chart/test_users.py"),
     "images": stages.images_test_stage,
     "cluster": stages.cluster_stage,

@@ -7,10 +7,10 @@ import json
 import time
 from collections.abc import Iterator
 
-from test.bench.crowd import RANGES, everywhere, make, one_announces, wait_announced, written
+from test.bench.many_services import RANGES, everywhere, make, one_announces, wait_announced, written
 from test.bench.row import Row
-from test.lab.box import ROOT
 from test.lab.lab import API_PORT, NAMESPACE, Lab
+from test.lab.sandbox import ROOT
 
 # As common/explain/gather.c asks for them.
 LISTS = ("/api/v1/services", "/apis/discovery.k8s.io/v1/endpointslices?resourceVersion=0",

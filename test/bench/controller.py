@@ -16,13 +16,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
-from test.bench import shipped
+from test.bench import image_binaries
 from test.bench.row import GIVEN_BACK_S, Row
 from test.bench.services import is_service_status, moments, quiet, raw_entries
 from test.lab.api import STRATEGIC
-from test.lab.box import ROOT
 from test.lab.lab import API_PORT, NAMESPACE, Lab
-from test.lab.metallbroles import grant_what_metallb_grants
+from test.lab.sandbox import ROOT
+from test.lab.upstream_rbac import grant_what_metallb_grants
 
 ONE = "/api/v1/namespaces/default/services"
 MANY = int(os.environ.get("BENCH_SERVICES", "10000"))
@@ -133,7 +133,7 @@ def bare_cpu_us(lab: Lab) -> float:
 
 @contextmanager
 def alone_with_a_pool(metallbs_roles: bool = False) -> Iterator[Lab]:
-    with shipped.programs() as build, Lab(1, build=build) as lab:
+    with image_binaries.programs() as build, Lab(1, build=build) as lab:
         for node in lab.nodes:
             node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
         lab.prepare_programs()
@@ -236,7 +236,7 @@ def kills() -> Iterator[Row]:
     if "LAB_BUILD" not in os.environ:  # then the test takes this one
         subprocess.run(["make", "-s", "VARIANT=asan", "all", "labtools"], cwd=ROOT, check=True)
     begun = time.monotonic()
-    r = subprocess.run([sys.executable, "-m", "pytest", "-q", "-s", "test/lab/test_ctl_kill.py"], cwd=ROOT,
+    r = subprocess.run([sys.executable, "-m", "pytest", "-q", "-s", "test/e2e/test_controller_kill.py"], cwd=ROOT,
                        env={**os.environ, "CTL_KILLS": rounds}, text=True, stdout=subprocess.PIPE,
                        stderr=subprocess.STDOUT)
     if r.returncode != 0:

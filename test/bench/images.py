@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
-from test.bench import shipped
+from test.bench import image_binaries
 from test.bench.arp import make_services
 from test.bench.row import GIVEN_BACK_S, Row
 from test.bench.services import announced
@@ -17,9 +17,9 @@ GOALS = {"controller": 10, "speaker": 8}  # MiB in memory
 
 
 def bench() -> Iterator[Row]:
-    for name, image in shipped.images().items():
+    for name, image in image_binaries.images().items():
         yield Row(f"image of the {name}", sum(f.size for f in image.files.values()) / 2**20, 12, " MiB")
-    with shipped.programs() as build, Lab(build=build) as lab:
+    with image_binaries.programs() as build, Lab(build=build) as lab:
         lab.start_programs()
         lab.advertisement("ad")
         lab.pool("pool", "10.99.0.0/16")

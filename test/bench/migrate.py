@@ -9,11 +9,11 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from test.bench.row import Row
-from test.interop.ring import Member
+from test.interop.memberlist import Member
+from test.lab.client_traffic import Stream
 from test.lab.failover import Observer
 from test.lab.lab import Lab, Node
-from test.lab.metallb import NAMES, Ring, expected, serve, settled, start_ours
-from test.lab.user import Stream
+from test.lab.upstream_speakers import NAMES, Ring, expected, serve, settled, start_ours
 
 ROUNDS = int(os.environ.get("MIGRATE_ROUNDS", "3"))
 

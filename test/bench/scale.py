@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from test.bench import cli, scrape
 from test.bench.arp import probe
-from test.bench.crowd import RANGES, announced, everywhere, make, one_announces, rest, wait_announced
+from test.bench.many_services import RANGES, announced, everywhere, make, one_announces, rest, wait_announced
 from test.bench.row import GIVEN_BACK_S, Row
 from test.lab.lab import Lab
 from test.lab.process import Not

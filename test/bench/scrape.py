@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from test.bench.arp import ask_in_turn, ratio
-from test.bench.crowd import RANGES, make, one_announces, wait_announced
+from test.bench.many_services import RANGES, make, one_announces, wait_announced
 from test.bench.row import Row
 from test.lab.client import ArpSocket
 from test.lab.lab import Lab

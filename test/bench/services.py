@@ -13,7 +13,7 @@ from pathlib import Path
 from test.bench.arp import make_services
 from test.bench.row import Row
 from test.lab.lab import API_PORT, Lab
-from test.lab.metallbroles import grant_what_metallb_grants
+from test.lab.upstream_rbac import grant_what_metallb_grants
 
 N = 1000
 

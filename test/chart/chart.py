@@ -12,8 +12,8 @@ from typing import Any
 
 import yaml
 
-from test.lab.box import ROOT
 from test.lab.lab import tool
+from test.lab.sandbox import ROOT
 
 CHART = ROOT / "charts/metallb"
 HERE = ROOT / "test/chart"

@@ -15,10 +15,10 @@ from typing import Any
 
 import pytest
 
-from test.chart import bill
-from test.chart.bill import IMAGES, LINKED
+from test.chart import sbom
 from test.chart.image import Image
-from test.lab.box import ROOT
+from test.chart.sbom import IMAGES, LINKED
+from test.lab.sandbox import ROOT
 
 MAX_BYTES = 12 << 20
 NET_RAW = 1 << 13
@@ -39,7 +39,7 @@ def image(request: pytest.FixtureRequest) -> Image:
 
 
 def test_it_holds_the_program_ca_certificates_and_what_they_are(image: Any) -> None:
-    assert {f for f in image.files if not f.startswith("licenses/")} == {image.name, "etc/ssl/certs/ca-certificates.crt", bill.BILL}
+    assert {f for f in image.files if not f.startswith("licenses/")} == {image.name, "etc/ssl/certs/ca-certificates.crt", sbom.BILL}
     assert sum(f.size for f in image.files.values()) < MAX_BYTES
     assert image.files[image.name].mode & 0o555 == 0o555
     assert image.files["etc/ssl/certs/ca-certificates.crt"].mode & 0o444 == 0o444
@@ -57,20 +57,20 @@ def test_its_configuration(image: Any) -> None:
 
 
 def test_the_list_of_what_is_linked(image: Any, tmp_path: Path) -> None:
-    bill.check(image, image.name, tmp_path)
-    assert (IMAGES / f"{image.name}.spdx.json").read_bytes() == image.bytes[bill.BILL]
+    sbom.check(image, image.name, tmp_path)
+    assert (IMAGES / f"{image.name}.spdx.json").read_bytes() == image.bytes[sbom.BILL]
 
 
 def test_a_list_that_lies_is_refused(image: Any, tmp_path: Path) -> None:
-    said = json.loads(image.bytes[bill.BILL])
+    said = json.loads(image.bytes[sbom.BILL])
     said["packages"][2]["licenseDeclared"] = "no such licence"
-    assert bill.valid(json.dumps(said).encode(), tmp_path)
+    assert sbom.valid(json.dumps(said).encode(), tmp_path)
 
 
 def test_compiled_twice_it_is_the_same(tmp_path: Path) -> None:
-    bill.build_anew(tmp_path, tar_of("controller"))
+    sbom.build_anew(tmp_path, tar_of("controller"))
     for name in LINKED:
-        bill.check_same(tar_of(name), tmp_path / f"{name}.tar")
+        sbom.check_same(tar_of(name), tmp_path / f"{name}.tar")
 
 
 def test_only_the_speaker_carries_a_capability(image: Any) -> None:
@@ -137,7 +137,7 @@ def test_by_docker(tmp_path: Path) -> None:
     """Where its daemon answers. One that writes down what it is told stands for it."""
     image, layer = tmp_path / "saved.tar", io.BytesIO()
     with tarfile.open(fileobj=layer, mode="w") as tar:
-        add(tar, bill.BILL, b"what is linked")
+        add(tar, sbom.BILL, b"what is linked")
     with tarfile.open(image, "w") as tar:
         add(tar, "a/layer.tar", layer.getvalue())
         add(tar, "manifest.json", b'[{"Layers":["a/layer.tar"]}]')

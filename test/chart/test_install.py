@@ -16,11 +16,11 @@ from typing import Any
 import pytest
 import yaml
 
-from test.chart import theirs
+from test.chart import upstream
 from test.chart.chart import CHART, HERE, ROOT, Objects, objects, render, umbrella
 from test.lab.api import METALLB
+from test.lab.doc_commands import commands
 from test.lab.lab import Lab, tool
-from test.lab.manual import commands
 
 V2 = "/apis/metallb.io/v1beta2"
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -192,13 +192,13 @@ def test_from_metallbs_kinds_and_back(lab: Lab, tmp_path: Path) -> None:
     """Server-side apply in both directions, with a caBundle that MetalLB itself wrote in between."""
     ours = Objects(render().of("CustomResourceDefinition"))
     namespace(lab, "metallb-system")
-    put(lab, theirs.kinds(ours, lab.ca))
+    put(lab, upstream.kinds(ours, lab.ca))
     make_samples(lab, "metallb-system")
     rotated = tmp_path / "two.crt"
     rotated.write_bytes(lab.ca.read_bytes() * 2)
     lab.api.call("PATCH", f"{CRDS}/bgppeers.metallb.io?fieldManager=MetalLB", {"spec": {"conversion": {"webhook": {
-        "clientConfig": {"caBundle": theirs.bundle(rotated)}}}}}, "application/merge-patch+json")
-    for kinds in (ours, theirs.kinds(ours, lab.ca), ours):
+        "clientConfig": {"caBundle": upstream.bundle(rotated)}}}}}, "application/merge-patch+json")
+    for kinds in (ours, upstream.kinds(ours, lab.ca), ours):
         put(lab, kinds, "--force-conflicts")
         lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
         samples_are_there(lab, "metallb-system")
@@ -209,7 +209,7 @@ def test_from_metallbs_kinds_and_back(lab: Lab, tmp_path: Path) -> None:
 def test_a_release_of_metallb_is_replaced_and_given_back(lab: Lab, tmp_path: Path) -> None:
     """helm install (theirs), upgrade (ours), upgrade with --reuse-values, rollback: no field is immutable, no pool lost."""
     namespace(lab, "metallb-system")
-    old = theirs.chart(render(), lab.ca, tmp_path / "old")
+    old = upstream.chart(render(), lab.ca, tmp_path / "old")
     where = ["-n", "metallb-system"]
     helm(lab, tmp_path, "install", "metallb", str(old), *where)
     make_samples(lab, "metallb-system")
@@ -233,7 +233,7 @@ def test_a_release_of_metallb_is_replaced_and_given_back(lab: Lab, tmp_path: Pat
         old_port = args[0] == "rollback" or "-f" in args
         metrics = ("monitoring", 7472, "TCP") if old_port else ("metricshttps", 9120, "TCP")
         for component, path in (("controller", deployment), ("speaker", daemonset)):
-            assert ports(path) == sorted([metrics, *theirs.PORTS[component][1:]]), args
+            assert ports(path) == sorted([metrics, *upstream.PORTS[component][1:]]), args
     args_now = lab.api.get(deployment)["spec"]["template"]["spec"]["containers"][0]["args"]
     assert "--metrics-plain-http" in args_now and "--port=7472" in args_now
     helm(lab, tmp_path, "uninstall", "metallb", *where)

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """docs/metrics.md holds every metric of the sources and every alert of the chart, and nothing else; the dashboard's picture shows its
-panels. What a living program shows is compared in test/lab/test_metrics.py."""
+panels. What a living program shows is compared in test/e2e/test_metrics.py."""
 from __future__ import annotations
 
 import json
 import re
 
 from test.chart.chart import CHART, ROOT, render
-from test.lab.panels import heading, shown
+from test.lab.dashboard_svg import heading, shown
 
 DOC = ROOT / "docs/metrics.md"
 NAME = re.compile(r'"((?:metallb|process|certwatcher|controller_runtime|workqueue|rest_client)_[a-z0-9_]+)"')

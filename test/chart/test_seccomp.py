@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The seccomp profiles of the chart allow nothing that a container runtime would refuse the same Pod by default.
-test/lab/test_rights_audit.py runs the programs under them."""
+test/e2e/test_rbac_audit.py runs the programs under them."""
 from __future__ import annotations
 
 import json

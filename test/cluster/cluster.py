@@ -17,9 +17,9 @@ from typing import Any
 from test.chart.chart import pack
 from test.cluster.node import PAUSE, Machine
 from test.lab import network
-from test.lab.box import ROOT
 from test.lab.lab import API_PORT, NAMESPACE, Lab, Node, tool
 from test.lab.process import Not, Process
+from test.lab.sandbox import ROOT
 
 HOME_LAN = "192.168.1"  # a second subnet of the same LAN, that of most users at home
 PRIVILEGED = {f"pod-security.kubernetes.io/{m}": "privileged" for m in ("enforce", "audit", "warn")}

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from test.lab import linux, network, pki
-from test.lab.box import Box
 from test.lab.lab import tool, tools_dir
 from test.lab.process import Process, wait_until
+from test.lab.sandbox import Box
 
 PAUSE = "docker.io/lab/pod:1"
 CNI = "/usr/lib/cni"

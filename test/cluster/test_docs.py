@@ -10,9 +10,9 @@ import pytest
 from test.chart.chart import CHART, HERE
 from test.cluster.cluster import Cluster
 from test.cluster.test_install import KINDS
-from test.lab.box import ROOT
+from test.lab.doc_commands import commands, typed
 from test.lab.lab import NAMESPACE
-from test.lab.manual import commands, typed
+from test.lab.sandbox import ROOT
 
 NOT_HERE = {
     "helm dependency update": "is for a chart of the reader's own, as in test/chart/test_values.py",

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
-from test.chart import theirs
+from test.chart import upstream
 from test.chart.chart import Objects, render
 from test.cluster.cluster import CORE, Cluster
 from test.cluster.test_install import answers_in_both_families
@@ -40,12 +40,12 @@ def whole(cluster: Cluster, component: str, count: int) -> bool | Not:
     return len(pods) == len(state) == count and all(ready for _, ready in state) or Not(state)
 
 
-@pytest.mark.parametrize("era", theirs.ERAS)
+@pytest.mark.parametrize("era", upstream.ERAS)
 def test_our_images_under_their_manifests(cluster: Cluster, era: str) -> None:
     ours = render()
-    release = theirs.Theirs(era, {c: ours.container(k)["image"] for k, c in (("Deployment", "controller"), ("DaemonSet", "speaker"))})
+    release = upstream.Theirs(era, {c: ours.container(k)["image"] for k, c in (("Deployment", "controller"), ("DaemonSet", "speaker"))})
     cluster.make_namespace(NAMESPACE)
-    kinds = theirs.kinds(Objects(ours.of("CustomResourceDefinition")), cluster.ca, era)
+    kinds = upstream.kinds(Objects(ours.of("CustomResourceDefinition")), cluster.ca, era)
     cluster.kubectl("apply", "--server-side", "-f", "-", input=yaml.safe_dump_all(kinds))
     cluster.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
     cluster.apply(release.objects(ours))

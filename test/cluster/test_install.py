@@ -8,9 +8,9 @@ from typing import Any
 
 from test.chart.chart import CHART
 from test.cluster.cluster import CORE, Cluster
-from test.lab.box import ROOT
 from test.lab.lab import NAMESPACE
 from test.lab.process import Not
+from test.lab.sandbox import ROOT
 
 NET_RAW = 1 << 13
 KINDS = """

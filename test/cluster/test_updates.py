@@ -15,8 +15,8 @@ from test.cluster.traffic import Felt, traffic
 from test.lab.election import winner
 from test.lab.failover import EXCLUDE, answering, owner, wait_moved
 from test.lab.lab import NAMESPACE, Node
-from test.lab.metallb import Ring
 from test.lab.process import Not
+from test.lab.upstream_speakers import Ring
 
 SILENT_MS = 10000  # wide, for busy machines: the figures are make bench's
 DEAD_MS = 30000

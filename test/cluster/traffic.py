@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from test.cluster.cluster import Cluster
+from test.lab.client_traffic import Knocks, Stream
 from test.lab.failover import Observer
-from test.lab.user import Knocks, Stream
 
 
 class Datagrams(Stream):

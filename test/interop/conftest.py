@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from test.interop.ring import BUILD, Ring
-from test.lab.box import ROOT
+from test.interop.memberlist import BUILD, Ring
+from test.lab.sandbox import ROOT
 
 
 @pytest.fixture(scope="session")

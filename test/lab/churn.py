@@ -9,8 +9,8 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from test.lab.allocation_checker import POOLS
 from test.lab.api import ApiError
-from test.lab.judge import POOLS
 from test.lab.lab import Lab
 
 ONE = "/api/v1/namespaces/default/services"

@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from test.lab import frames, network
-from test.lab.box import Box
 from test.lab.process import Not, Wrong, wait_until
+from test.lab.sandbox import Box
 
 ETH_ARP = 0x0806
 SO_TIMESTAMPNS = 35  # socket(7); Python has no name for it

@@ -13,10 +13,10 @@ import sys
 import time
 
 from test.lab import network, root
-from test.lab.box import PREFIX, BoxError, end_run, init_of, runs_folder
+from test.lab.client_traffic import Knocks
 from test.lab.election import winner
 from test.lab.lab import NAMESPACE, Lab, Node
-from test.lab.user import Knocks
+from test.lab.sandbox import PREFIX, BoxError, end_run, init_of, runs_folder
 
 POOL = """\
 apiVersion: metallb.io/v1beta1

@@ -11,10 +11,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from test.lab.client_traffic import Felt, User
 from test.lab.election import winner
 from test.lab.lab import API_PORT, Lab, Node, Pod
 from test.lab.process import Not
-from test.lab.user import Felt, User
 
 FAILBACK_S = 2
 ARGS = [f"--failback-delay={FAILBACK_S}", "--metrics-plain-http", "--port=9120"]

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from test.lab import network
-from test.lab.box import Box
+from test.lab.sandbox import Box
 
 ARP, IPV6, VLAN = 0x0806, 0x86DD, 0x8100
 BROADCAST = "ff:ff:ff:ff:ff:ff"

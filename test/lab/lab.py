@@ -19,11 +19,11 @@ from typing import Any
 
 from test.lab import audit, network, pki
 from test.lab.api import METALLB, Api
-from test.lab.box import ROOT, Box
 from test.lab.client import Client
 from test.lab.faultproxy import FaultProxy
 from test.lab.process import Not, Process, wait_until
 from test.lab.programs import Program
+from test.lab.sandbox import ROOT, Box
 
 API_PORT = 6443
 NAMESPACE = "metallb-system"

@@ -11,11 +11,11 @@ from typing import Any
 from urllib.parse import quote
 
 from test.chart.chart import CHART
+from test.e2e.test_metrics import scraped
 from test.lab import root
+from test.lab.dashboard_svg import Labels, Series, draw
 from test.lab.lab import Lab
-from test.lab.panels import Labels, Series, draw
 from test.lab.prometheus import Prometheus
-from test.lab.test_metrics import scraped
 
 INTO = CHART.parents[1] / "docs/dashboard.svg"
 STEP_S = 2

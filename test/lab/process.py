@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from test.lab.box import Box
+from test.lab.sandbox import Box
 
 
 class Process:

@@ -15,8 +15,8 @@ from typing import Any
 
 from test.lab import network
 from test.lab.api import Api
-from test.lab.box import Box
 from test.lab.process import Process
+from test.lab.sandbox import Box
 
 SA_DIR = "/run/secrets/kubernetes.io/serviceaccount"
 CORE = "/api/v1/namespaces"

@@ -17,9 +17,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from test.lab.box import ROOT, Box
 from test.lab.lab import tool
 from test.lab.process import Late, Not, wait_until
+from test.lab.sandbox import ROOT, Box
 
 BUILD = Path(os.environ.get("LAB_BUILD") or ROOT / "build")
 OURS = str(BUILD / "interop/member")

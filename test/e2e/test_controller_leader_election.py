@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
+from test.lab.allocation_checker import Judge
 from test.lab.churn import ONE, SETTLED, Churn, settle
-from test.lab.judge import Judge
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.programs import Program
 

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from test.interop.ring import Member, Ring, until
+from test.interop.memberlist import Member, Ring, until
 
 K32, K16, OTHER = "6b" * 32, "0123456789abcdef" * 2, "6f" * 32
 METALLB_KEY = "41414543417751464267634943516f4c4441304f4477e3b0c44298fc1c149afb"  # of AAECAwQFBgcICQoLDA0ODw

@@ -12,8 +12,8 @@ from contextlib import contextmanager
 import pytest
 
 from test.lab.api import MERGE, METALLB
+from test.lab.doc_commands import commands, typed
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.manual import commands, typed
 from test.lab.network import CLIENT
 from test.lab.process import Not
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from test.bench.row import Row
-from test.interop.ring import Member, Ring, until
+from test.interop.memberlist import Member, Ring, until
 
 NODES = int(os.environ.get("RING_NODES", "100"))
 STEADY_S = float(os.environ.get("STEADY_S", "1800"))

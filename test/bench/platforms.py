@@ -7,15 +7,15 @@ from collections.abc import Iterator
 
 from test import stages
 from test.bench.row import Row
-from test.boards import boards
+from test.platforms import platforms
 
 
 def bench() -> Iterator[Row]:
-    for board in boards.foreign():
+    for board in platforms.foreign():
         begun = time.monotonic()
-        results = list(stages.board_units(board, boards.every()))
+        results = list(stages.board_units(board, platforms.every()))
         failed = [r for r in results if r.verdict != stages.PASS]
         for r in failed:
             print(f"FAILED: {r.name}\n{r.words}", flush=True)
         yield Row(f"unit tests that fail on {board.name}", len(failed), 0, "",
-                  f"of {len(results)}, {len(boards.NOT_UNDER_QEMU)} files or tests left out, {time.monotonic() - begun:.0f} s")
+                  f"of {len(results)}, {len(platforms.NOT_UNDER_QEMU)} files or tests left out, {time.monotonic() - begun:.0f} s")

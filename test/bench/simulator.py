@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from test.bench.row import Row
-from test.lab.box import ROOT
+from test.lab.sandbox import ROOT
 
 SCHEDULES = int(os.environ.get("SIM_ROUNDS", "100000"))
 DEATHS = int(os.environ.get("SIM_DEATHS", "100"))

@@ -11,7 +11,7 @@ from functools import cache
 from pathlib import Path
 
 from test.chart.image import Image
-from test.lab.box import ROOT
+from test.lab.sandbox import ROOT
 
 NAMES = ("controller", "speaker")
 

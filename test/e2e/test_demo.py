@@ -7,8 +7,8 @@ import subprocess
 import sys
 import time
 
-from test.lab.box import PREFIX, ROOT, runs_folder
 from test.lab.process import wait_until
+from test.lab.sandbox import PREFIX, ROOT, runs_folder
 
 
 def demo(*args: str) -> subprocess.CompletedProcess[str]:

@@ -12,10 +12,10 @@ from typing import Any
 
 import pytest
 
-from test.boards.boards import BOARDS, Board
-from test.chart import bill
-from test.chart.bill import IMAGES, LINKED
+from test.chart import sbom
 from test.chart.image import Image
+from test.chart.sbom import IMAGES, LINKED
+from test.platforms.platforms import BOARDS, Board
 
 each = pytest.mark.parametrize("name,board", [(n, b) for n in LINKED for b in BOARDS], ids=lambda v: getattr(v, "name", v))
 
@@ -41,8 +41,8 @@ def test_it_is_of_its_board_and_small(name: str, board: Board, tmp_path: Path) -
 @each
 def test_the_list_of_what_is_linked(name: str, board: Board, tmp_path: Path) -> None:
     image = image_of(name, board)
-    bill.check(image, name, tmp_path)
-    assert (IMAGES / f"{name}-{board.name}.spdx.json").read_bytes() == image.bytes[bill.BILL]
+    sbom.check(image, name, tmp_path)
+    assert (IMAGES / f"{name}-{board.name}.spdx.json").read_bytes() == image.bytes[sbom.BILL]
 
 
 @pytest.mark.parametrize("name", list(LINKED))
@@ -72,6 +72,6 @@ def test_one_name_for_all_boards(name: str, tmp_path: Path) -> None:
 
 
 def test_compiled_twice_it_is_the_same(tmp_path: Path) -> None:
-    bill.build_anew(tmp_path, IMAGES / "controller-armv7.tar", "--boards", BOARDS="armv7")
+    sbom.build_anew(tmp_path, IMAGES / "controller-armv7.tar", "--boards", BOARDS="armv7")
     for name in LINKED:
-        bill.check_same(IMAGES / f"{name}-armv7.tar", tmp_path / f"{name}-armv7.tar")
+        sbom.check_same(IMAGES / f"{name}-armv7.tar", tmp_path / f"{name}-armv7.tar")

@@ -9,7 +9,7 @@ import pytest
 
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.metallbroles import grant_what_metallb_grants
+from test.lab.upstream_rbac import grant_what_metallb_grants
 
 pytestmark = pytest.mark.gate
 

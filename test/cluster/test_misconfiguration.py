@@ -9,7 +9,7 @@ from typing import Any
 
 import yaml
 
-from test.chart import theirs
+from test.chart import upstream
 from test.chart.chart import CHART, Objects, render
 from test.cluster.cluster import CORE, Cluster
 from test.cluster.node import PAUSE
@@ -60,7 +60,7 @@ def ready(cluster: Cluster, component: str, want: bool, count: int) -> None:
 def test_kinds_of_an_older_release(cluster: Cluster) -> None:
     """Without conditions in a pool's status, without ConfigurationState: everything works but for what has no place."""
     cluster.make_namespace(NAMESPACE)
-    kinds = theirs.kinds(Objects(render().of("CustomResourceDefinition")), cluster.ca)
+    kinds = upstream.kinds(Objects(render().of("CustomResourceDefinition")), cluster.ca)
     cluster.kubectl("apply", "--server-side", "-f", "-", input=yaml.safe_dump_all(kinds))
     cluster.install("--set", "crds.enabled=false")
     answers_in_both_families(cluster)

@@ -12,12 +12,12 @@ from typing import Any
 
 import pytest
 
+from test.e2e.test_cli import ask
+from test.lab.allocation_checker import ips_of
 from test.lab.api import ApiError
 from test.lab.churn import ONE
-from test.lab.judge import ips_of
 from test.lab.lab import Lab
 from test.lab.process import Not
-from test.lab.test_cli import ask
 
 VARIANT = "asan"
 LAB = {"nodes": 2}

@@ -13,7 +13,7 @@ import time
 from dataclasses import dataclass
 
 from test.lab import network
-from test.lab.box import Box
+from test.lab.sandbox import Box
 
 
 def longest_gap(times: list[float], since: float = 0, until: float = float("inf")) -> float:

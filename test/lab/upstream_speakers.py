@@ -7,7 +7,7 @@ import base64
 import hashlib
 import itertools
 
-from test.interop.ring import Member
+from test.interop.memberlist import Member
 from test.lab.election import winner
 from test.lab.failover import answering
 from test.lab.lab import Lab, Node, tool

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from test.e2e.test_speaker_warm_start import Observer, Web, killed
 from test.lab.lab import Lab
-from test.lab.test_boot_saved import Observer, Web, killed
 
 HOLD = ["--api-hold-ms=20000"]  # as the default of one second, for a machine that may stand still for as long
 LAB = {"mgmt": True}

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
-from test.chart import theirs
+from test.chart import upstream
 from test.chart.chart import CHART, HERE, ROOT, render
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab, tool
@@ -34,10 +34,10 @@ def helm(lab: Lab, *args: str) -> str:
 
 
 def their_chart(lab: Lab, era: str, into: Path) -> Path:
-    """As test/chart/theirs.py makes 0.14.5's; 0.16.1 has all nine kinds, and no caBundle in git."""
+    """As test/chart/upstream.py makes 0.14.5's; 0.16.1 has all nine kinds, and no caBundle in git."""
     (into / "templates").mkdir(parents=True)
     (into / "Chart.yaml").write_text(f"apiVersion: v2\nname: metallb\nversion: {era}\nappVersion: v{era}\n")
-    found = copy.deepcopy(theirs.release(render(), lab.ca))
+    found = copy.deepcopy(upstream.release(render(), lab.ca))
     if era == "0.16.1":
         kept = {o["metadata"]["name"] for o in found if o["kind"] == "CustomResourceDefinition"}
         found += [o for o in copy.deepcopy(render().of("CustomResourceDefinition")) if o["metadata"]["name"] not in kept]

@@ -10,8 +10,8 @@ import subprocess
 from pathlib import Path
 from typing import NamedTuple
 
-from test.lab.box import ROOT
 from test.lab.lab import Lab, tools_dir
+from test.lab.sandbox import ROOT
 
 DOCS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 PART = re.compile(r"^#+ (?P<heading>[^\n]*)$|^```(?P<kind>\w*)\n(?P<body>.*?)^```$|`(?P<spoken>(?:kubectl|helm) [^`]+)`", re.M | re.S)

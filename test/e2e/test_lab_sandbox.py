@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from test.lab import box
-from test.lab.box import ROOT
+from test.lab import sandbox
 from test.lab.lab import Lab
 from test.lab.process import wait_until
+from test.lab.sandbox import ROOT
 
 CHILD = """
 import time
@@ -25,7 +25,7 @@ with Lab(nodes=1, manifests=None) as lab:
 """
 EMPTY_CHILD = """
 import contextlib, time
-from test.lab.box import Box
+from test.lab.sandbox import Box
 with contextlib.closing(Box()) as box:
     box.run(["ip", "netns", "add", "node1"])
     sleepers = [box.popen(["sleep", "600"], netns="node1") for _ in range(4)]
@@ -71,7 +71,7 @@ def test_nothing_is_left_of_a_run(program: str, number: signal.Signals) -> None:
     child.send_signal(number)
     child.wait(20)
     wait_until(lambda: not processes_of(run_id), "all processes of the run are gone", 20)
-    wait_until(lambda: not (box.runs_folder() / (box.PREFIX + run_id)).exists(), "its folder is gone", 20)
+    wait_until(lambda: not (sandbox.runs_folder() / (sandbox.PREFIX + run_id)).exists(), "its folder is gone", 20)
     assert subprocess.run(["ip", "-o", "link"], capture_output=True, text=True).stdout == links
     assert run_id not in Path("/proc/mounts").read_text()
 
@@ -79,8 +79,8 @@ def test_nothing_is_left_of_a_run(program: str, number: signal.Signals) -> None:
 def test_killed_together_with_its_guard() -> None:
     """kill -9 of the test run and of the lab's process 1: the kernel takes the rest, the next run sweeps the folder."""
     child, run_id = start_child(EMPTY_CHILD)
-    run_dir = box.runs_folder() / (box.PREFIX + run_id)
-    init = box.init_of(run_dir)
+    run_dir = sandbox.runs_folder() / (sandbox.PREFIX + run_id)
+    init = sandbox.init_of(run_dir)
     assert init
     os.kill(child.pid, signal.SIGSTOP)
     os.kill(init, signal.SIGKILL)
@@ -89,14 +89,14 @@ def test_killed_together_with_its_guard() -> None:
     wait_until(lambda: not processes_of(run_id), "all processes of the run are gone", 20)
     assert run_dir.exists()
     os.utime(run_dir, (time.time() - 60,) * 2)
-    wait_until(lambda: [box.sweep(), not run_dir.exists()][1], "the next run sweeps the folder", 20)
+    wait_until(lambda: [sandbox.sweep(), not run_dir.exists()][1], "the next run sweeps the folder", 20)
 
 
 def test_a_living_run_is_not_swept_and_two_runs_do_not_meet() -> None:
     child, run_id = start_child()
     try:
         with Lab(nodes=2, manifests=None) as lab:  # sweeps at its start, lays the same addresses
-            assert (box.runs_folder() / (box.PREFIX + run_id)).exists()
+            assert (sandbox.runs_folder() / (sandbox.PREFIX + run_id)).exists()
             assert len(processes_of(run_id)) >= 4
             assert lab.client.who_has("10.4.0.12") == [lab.nodes[1].mac]
             assert not lab.client.who_has("10.4.0.13")

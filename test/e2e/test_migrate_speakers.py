@@ -11,14 +11,14 @@ from collections.abc import Iterator
 
 import pytest
 
-from test.interop.ring import Member
+from test.interop.memberlist import Member
+from test.lab.allocation_checker import Judge
+from test.lab.client_traffic import Knocks
 from test.lab.failover import Observer, answering, cut_gossip, members
-from test.lab.judge import Judge
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.metallb import NAMES, Ring, expected, key_before, serve, settled, start_ours
 from test.lab.process import Not
 from test.lab.programs import Program
-from test.lab.user import Knocks
+from test.lab.upstream_speakers import NAMES, Ring, expected, key_before, serve, settled, start_ours
 
 LAB = {"nodes": 3}
 PROGRAMS = REVIVE = False

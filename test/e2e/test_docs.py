@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from test.lab.box import ROOT
+from test.lab.doc_commands import DOCS
 from test.lab.lab import Lab
-from test.lab.manual import DOCS
+from test.lab.sandbox import ROOT
 
 LAB = {"nodes": 1, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
 FENCE = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)

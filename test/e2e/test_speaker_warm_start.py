@@ -13,11 +13,11 @@ from typing import Any
 
 import pytest
 
+from test.e2e.test_speaker_arp_ndp import Web
 from test.lab.api import METALLB
 from test.lab.lab import Lab, Node
 from test.lab.process import Not
 from test.lab.programs import Program
-from test.lab.test_spk_wire import Web
 
 VARIANT = "asan"
 PROGRAMS = False

@@ -13,8 +13,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from test.lab.allocation_checker import Judge
 from test.lab.churn import SETTLED, Churn, settle
-from test.lab.judge import Judge
 from test.lab.lab import Lab
 
 VARIANT = "asan"

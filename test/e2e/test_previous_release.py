@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 
 from test.lab.api import METALLB
-from test.lab.box import ROOT
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import Not
 from test.lab.programs import Program
+from test.lab.sandbox import ROOT
 
 RELEASE = "3e554c8"
 LEASES = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases"

@@ -18,8 +18,8 @@ from typing import Any
 import pytest
 
 from test.lab.api import METALLB
-from test.lab.box import ROOT
 from test.lab.lab import NAMESPACE, Lab
+from test.lab.sandbox import ROOT
 
 FAILED_LOGS = ROOT / "build/lab-logs"  # where the logs of a lab with a failed test are kept
 SANITIZERS = re.compile(r"(Address|Leak|Thread|UndefinedBehavior)Sanitizer|runtime error:")  # LAB_BUILD=build/asan

@@ -3,10 +3,10 @@
 takes the place of the other, with a new Pod beside the old one as in a rolling update, there are never two leaders."""
 from __future__ import annotations
 
+from test.e2e.test_rbac_upstream import LEADER, STATES
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.metallbroles import grant_what_metallb_grants
 from test.lab.programs import Program
-from test.lab.test_rights import LEADER, STATES
+from test.lab.upstream_rbac import grant_what_metallb_grants
 
 LAB = {"nodes": 1}
 PROGRAMS = REVIVE = False

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
-from test.bench import shipped
+from test.bench import image_binaries
 from test.bench.arp import make_services
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
@@ -74,7 +74,7 @@ def make(lab: Lab, n: int, prefix: str, family: str = "IPv4") -> None:
 
 @contextmanager
 def one_announces(*ranges: str) -> Iterator[Lab]:
-    with shipped.programs() as build, Lab(build=build) as lab:
+    with image_binaries.programs() as build, Lab(build=build) as lab:
         for node in lab.nodes:
             node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
         lab.pool("pool", *ranges)

@@ -13,8 +13,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from test.boards.boards import ROOT
 from test.chart.image import Image
+from test.platforms.platforms import ROOT
 
 BILL = "sbom.spdx.json"
 IMAGES = Path(os.environ.get("IMAGES") or ROOT / "build/images")
