@@ -50,8 +50,8 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "services": services.bench,
     "webhook": webhook.bench,
     "controller": controller.bench,
-    "controller-roles": controller.with_metallbs_roles,
-    "allocator": controller.alone,
+    "controller-roles": controller.with_upstream_roles,
+    "allocator": controller.allocator,
     "kills": controller.kills,
     "scale": scale.bench,
     "load6": scale.solicitations,
@@ -75,12 +75,12 @@ def main() -> int:
         ap.error(f"no bench is called {', '.join(sorted(unknown))}")
     rows: list[Row] = []
     for name in names:
-        begun = time.monotonic()
+        started = time.monotonic()
         print(f"== {name}", flush=True)
         for row in BENCHES[name]():
             rows.append(row)
             print(f"   {row.line()}", flush=True)
-        print(f"   took {time.monotonic() - begun:.0f} s", flush=True)
+        print(f"   took {time.monotonic() - started:.0f} s", flush=True)
     width = max(len(r.what) for r in rows)
     print(f"\n{os.cpu_count()} processors, Linux {platform.release()}\n")
     print(f"| {'what':{width}} | measured | goal | |")

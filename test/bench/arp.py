@@ -28,33 +28,33 @@ def probe(lab: Lab, *args: str, timeout: float = 300) -> Any:
     return json.loads(out)
 
 
-def until_read(s: ArpSocket, ip: str, window: float) -> float | None:
+def latency_until_read(s: ArpSocket, ip: str, window: float) -> float | None:
     replies = s.replies(ip, window, first_only=True)
     return replies[0].seconds if replies else None
 
 
-def ask_in_turn(lab: Lab, addresses: list[str], count: int,
-                how: Callable[[ArpSocket, str, float], float | None] = until_read) -> list[list[float]]:
+def measure_round_robin(lab: Lab, addresses: list[str], count: int,
+                        measure: Callable[[ArpSocket, str, float], float | None] = latency_until_read) -> list[list[float]]:
     """Seconds to the answer, asking each address in turn; an unanswered question counts as its whole window."""
     took: list[list[float]] = [[] for _ in addresses]
-    with socket_for(lab.box, addresses[0]) as s:
+    with socket_for(lab.sandbox, addresses[0]) as s:
         for _ in range(count):
             for i, ip in enumerate(addresses):
-                took[i].append(how(s, ip, WINDOW_S) or WINDOW_S)
+                took[i].append(measure(s, ip, WINDOW_S) or WINDOW_S)
                 time.sleep(0.0003)
     return took
 
 
-def centile(values: list[float], percent: int) -> float:
+def percentile(values: list[float], percent: int) -> float:
     return statistics.quantiles(values, n=100, method="inclusive")[percent - 1]
 
 
 def ratio(a: list[float], b: list[float], percent: int) -> tuple[float, str]:
-    x, y = centile(a, percent), centile(b, percent)
+    x, y = percentile(a, percent), percentile(b, percent)
     return x / y, f"{x * 1e6:.0f} to {y * 1e6:.0f} us"
 
 
-def three_that_answer(lab: Lab, family: str) -> list[str]:
+def create_responders(lab: Lab, family: str) -> list[str]:
     """An address that a speaker announces, that of its node, and that of a bare loop there."""
     name, peer = family.lower(), PEERS[family]
     lab.service(name, lab.pods, ipFamilies=[family], ipFamilyPolicy="SingleStack")
@@ -65,13 +65,13 @@ def three_that_answer(lab: Lab, family: str) -> list[str]:
     return [vip, owner.ip if family == "IPv4" else owner.ip6, peer]
 
 
-def at_rest(lab: Lab, what: str, addresses: list[str]) -> Iterator[Row]:
-    ask_in_turn(lab, addresses, COUNT // 5)  # warm
-    ours, kernel, loop = ask_in_turn(lab, addresses, ROUNDS * COUNT)
+def idle_rows(lab: Lab, what: str, addresses: list[str]) -> Iterator[Row]:
+    measure_round_robin(lab, addresses, COUNT // 5)  # warm
+    speaker, kernel, loop = measure_round_robin(lab, addresses, ROUNDS * COUNT)
     for percent, goal in ((50, 1.1), (99, 1.3)):
-        value, detail = ratio(ours, loop, percent)
+        value, detail = ratio(speaker, loop, percent)
         yield Row(f"{what} answer against a bare libpcap loop, p{percent}", value, goal, "x", detail)
-        value, detail = ratio(ours, kernel, percent)
+        value, detail = ratio(speaker, kernel, percent)
         yield Row(f"{what} answer against the node's kernel, p{percent}", value, None, "x", detail)
     bare, peer_bare = (probe(lab, "ratio", "eth0", "3000", ip, addresses[1]) for ip in (addresses[0], addresses[2]))
     yield Row("as a busy-waiting C client sees it, p50", bare["a"]["p50_us"] / bare["b"]["p50_us"], None, "x",
@@ -85,23 +85,23 @@ def bench() -> Iterator[Row]:
         lab.advertisement("ad")
         lab.start_programs()
         lab.pod("web")
-        asked = {"ARP": three_that_answer(lab, "IPv4"), "NDP": three_that_answer(lab, "IPv6")}
-        for what, addresses in asked.items():
-            yield from at_rest(lab, what, addresses)
+        targets = {"ARP": create_responders(lab, "IPv4"), "NDP": create_responders(lab, "IPv6")}
+        for what, addresses in targets.items():
+            yield from idle_rows(lab, what, addresses)
 
         # Then every program waits for a processor: how long, the bare loop tells that is asked in the same moments.
-        busy: dict[str, list[list[float]]] = {what: [[], [], []] for what in asked}
+        busy: dict[str, list[list[float]]] = {what: [[], [], []] for what in targets}
         with ThreadPoolExecutor(1) as pool:
             making = pool.submit(make_services, lab, 1000)
             while not making.done():
-                for what, addresses in asked.items():
-                    for kept, new in zip(busy[what], ask_in_turn(lab, addresses, 50, ArpSocket.arrival)):
+                for what, addresses in targets.items():
+                    for kept, new in zip(busy[what], measure_round_robin(lab, addresses, 50, ArpSocket.reply_latency)):
                         kept += new
             making.result()
-        for what, (ours, kernel, loop) in busy.items():
-            yield Row(f"{what} answer while 1,000 Services are created, p99", centile(ours, 99) * 1000, 0.5, " ms",
-                      f"{centile(kernel, 99) * 1000:.1f} ms by the node's kernel")
-            value, detail = ratio(ours, loop, 99)
+        for what, (speaker, kernel, loop) in busy.items():
+            yield Row(f"{what} answer while 1,000 Services are created, p99", percentile(speaker, 99) * 1000, 0.5, " ms",
+                      f"{percentile(kernel, 99) * 1000:.1f} ms by the node's kernel")
+            value, detail = ratio(speaker, loop, 99)
             yield Row("the same against a bare libpcap loop, p99", value, 1.3, "x", detail)
 
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from test.bench.row import Row
 from test.cluster.cluster import CORE, Cluster
-from test.cluster.test_install import KINDS
+from test.cluster.test_install import POOL_YAML
 from test.cluster.traffic import traffic
 from test.lab.failover import owner
 from test.lab.lab import NAMESPACE
@@ -52,22 +52,22 @@ def bench() -> Iterator[Row]:
         for n in range(ROUNDS):
             cluster.uninstall()
             cluster.make_namespace(NAMESPACE)
-            begun = time.perf_counter()
+            started = time.perf_counter()
             cluster.install()
-            cluster.kubectl("apply", "-f", "-", input=KINDS)
+            cluster.kubectl("apply", "-f", "-", input=POOL_YAML)
             cluster.apply(cluster.service_object("web", ipFamilyPolicy="RequireDualStack", selector={"app": "web"}))
             ip = wait_answer(cluster)
-            took.append(time.perf_counter() - begun)
+            took.append(time.perf_counter() - started)
             if n < ROUNDS - 1:
                 cluster.delete_service("web")
         yield Row("helm install to first answered address", statistics.median(took), 10, " s", f"median of {ROUNDS}")
         yield Row("pod start to ready", max(starts(cluster)), 1, " s", "the longer of controller and speaker")
         owner(cluster, ip)
-        felt = []
+        impacts = []
         for _ in range(ROUNDS):
             with traffic(cluster, ip) as one:
                 cluster.kubectl("rollout", "restart", "daemonset/metallb-speaker", "-n", NAMESPACE)
                 cluster.kubectl("rollout", "status", "daemonset/metallb-speaker", "-n", NAMESPACE, "--timeout=120s", timeout=130)
-            felt.append(one)
-        yield Row("rolling update: datagrams lost", sum(f.lost for f in felt), 0, "", f"of {sum(f.sent for f in felt)}")
-        yield Row("rolling update: ARP silence, the longest", max(f.silent_ms for f in felt), 20, " ms")
+            impacts.append(one)
+        yield Row("rolling update: datagrams lost", sum(f.lost for f in impacts), 0, "", f"of {sum(f.sent for f in impacts)}")
+        yield Row("rolling update: ARP silence, the longest", max(f.silent_ms for f in impacts), 20, " ms")

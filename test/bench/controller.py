@@ -17,30 +17,30 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from test.bench import image_binaries
-from test.bench.row import GIVEN_BACK_S, Row
-from test.bench.services import is_service_status, moments, quiet, raw_entries
+from test.bench.row import MEMORY_TRIM_S, Row
+from test.bench.services import is_service_status, quiet, raw_entries, timestamps
 from test.lab.api import STRATEGIC
 from test.lab.lab import API_PORT, NAMESPACE, Lab
 from test.lab.sandbox import ROOT
-from test.lab.upstream_rbac import grant_what_metallb_grants
+from test.lab.upstream_rbac import install_upstream_roles
 
-ONE = "/api/v1/namespaces/default/services"
+SERVICES_PATH = "/api/v1/namespaces/default/services"
 MANY = int(os.environ.get("BENCH_SERVICES", "10000"))
 FEW = min(1000, MANY // 2)
 EDITS = 40
 IDLE_S = 60
 
 
-def make(lab: Lab, first: int, end: int) -> None:
+def create_services(lab: Lab, first: int, end: int) -> None:
     """Services alone, by four users at once."""
     def one(i: int) -> None:
-        lab.api.create(ONE, lab.service_object(f"s{i:05d}", allocateLoadBalancerNodePorts=False))
+        lab.api.create(SERVICES_PATH, lab.service_object(f"s{i:05d}", allocateLoadBalancerNodePorts=False))
 
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(one, range(first, end)))
 
 
-def say_nothing_of_announcers(lab: Lab) -> None:
+def disable_announced_condition(lab: Lab) -> None:
     """No speaker runs here, which the controller would say in every Service after five minutes: not what is measured."""
     path = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/roles/controller"
     rules = [r for r in lab.api.get(path)["rules"] if "servicel2statuses" not in r["resources"]]
@@ -62,7 +62,7 @@ def memory_mib(lab: Lab, key: str) -> float:
 
 def memory(lab: Lab, services: int, goal: float, when: str) -> Row:
     """When it has given back what only the busy time before needed."""
-    time.sleep(GIVEN_BACK_S)
+    time.sleep(MEMORY_TRIM_S)
     return Row(f"controller's memory with {services:,} Services, {when}", memory_mib(lab, "VmRSS"), goal, " MiB",
                f"peak {memory_mib(lab, 'VmHWM'):.1f}")
 
@@ -71,10 +71,10 @@ def restart(lab: Lab) -> tuple[int, str]:
     """How many writes beside the Lease came after it, and in words which, and how soon it was ready."""
     assert lab.controller
     lab.controller.stop()
-    mark, begun = lab.audit.mark(), time.monotonic()
+    mark, started = lab.audit.mark(), time.monotonic()
     lab.controller.start()
     lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller), 60, pause=0.02)
-    ready_s = time.monotonic() - begun
+    ready_s = time.monotonic() - started
     time.sleep(5)
     found = lab.audit.writes(mark, user="controller", resource=lambda r: r != "leases")
     which = sorted({f"{e.verb} {e.resource} {e.name}" for e in found})
@@ -86,7 +86,7 @@ def edits_ms(lab: Lab) -> list[float]:
     found = []
     for i in range(EDITS):
         name, mark = f"s{i:05d}", lab.audit.mark()
-        lab.api.patch(f"{ONE}/{name}", {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": f"10.99.250.{i}"}}})
+        lab.api.patch(f"{SERVICES_PATH}/{name}", {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": f"10.99.250.{i}"}}})
         lines: list[dict] = []
 
         def answered() -> bool:
@@ -95,9 +95,9 @@ def edits_ms(lab: Lab) -> list[float]:
             return any(is_service_status(x) for x in lines)
 
         lab.wait_for("the status is written", answered, 20, pause=0.02)
-        edited = next(moments(x)[1] for x in lines if x["verb"] == "patch" and not is_service_status(x)
+        edited = next(timestamps(x)[1] for x in lines if x["verb"] == "patch" and not is_service_status(x)
                       and x["objectRef"]["resource"] == "services")
-        found.append(1000 * (next(moments(x)[1] for x in lines if is_service_status(x)) - edited))
+        found.append(1000 * (next(timestamps(x)[1] for x in lines if is_service_status(x)) - edited))
     return found
 
 
@@ -112,11 +112,11 @@ def bare_ms(lab: Lab, n: int = EDITS) -> list[float]:
         file = lab.dir / f"bare-{i}.json"
         file.write_text(body)
         config.append("\n".join([
-            f'url = "https://127.0.0.1:{API_PORT}{ONE}/{name}/status"', 'request = "PATCH"', f'data = "@{file}"',
+            f'url = "https://127.0.0.1:{API_PORT}{SERVICES_PATH}/{name}/status"', 'request = "PATCH"', f'data = "@{file}"',
             f'cacert = "{lab.ca}"', 'output = "/dev/null"', "fail", "silent", 'write-out = "%{time_total}\\n"',
             f'header = "Authorization: Bearer {lab.tokens["admin"]}"', f'header = "Content-Type: {STRATEGIC}"']))
     (lab.dir / "bare.conf").write_text("\nnext\n".join(config))
-    out = lab.box.run(["curl", "--http2", "-K", str(lab.dir / "bare.conf")], netns=lab.cp.name, timeout=120).stdout
+    out = lab.sandbox.run(["curl", "--http2", "-K", str(lab.dir / "bare.conf")], netns=lab.cp.name, timeout=120).stdout
     return [1000 * float(x) for x in out.split()][1:]
 
 
@@ -132,15 +132,15 @@ def bare_cpu_us(lab: Lab) -> float:
 
 
 @contextmanager
-def alone_with_a_pool(metallbs_roles: bool = False) -> Iterator[Lab]:
+def controller_only_lab(upstream_roles: bool = False) -> Iterator[Lab]:
     with image_binaries.programs() as build, Lab(1, build=build) as lab:
         for node in lab.nodes:
             node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
         lab.prepare_programs()
-        if metallbs_roles:
-            grant_what_metallb_grants(lab)
+        if upstream_roles:
+            install_upstream_roles(lab)
         else:
-            say_nothing_of_announcers(lab)
+            disable_announced_condition(lab)
         assert lab.controller
         lab.controller.start()
         lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller), 30)
@@ -148,25 +148,25 @@ def alone_with_a_pool(metallbs_roles: bool = False) -> Iterator[Lab]:
         yield lab
 
 
-def with_metallbs_roles() -> Iterator[Row]:
+def with_upstream_roles() -> Iterator[Row]:
     """Where it may not patch a status, it sends each whole."""
-    with alone_with_a_pool(metallbs_roles=True) as lab:
+    with controller_only_lab(upstream_roles=True) as lab:
         assert lab.controller
         since, cpu = lab.audit.mark(), lab.controller.cpu_seconds()
-        make(lab, 0, MANY)
+        create_services(lab, 0, MANY)
         wait_assigned(lab, since, MANY)
         yield Row(f"CPU to take in and assign {MANY:,} Services, with MetalLB's roles", lab.controller.cpu_seconds() - cpu, 8, " s")
 
 
 def bench() -> Iterator[Row]:
-    with alone_with_a_pool() as lab:
+    with controller_only_lab() as lab:
         assert lab.controller
         since = lab.audit.mark()
-        make(lab, 0, FEW)
+        create_services(lab, 0, FEW)
         wait_assigned(lab, since, FEW)
         yield memory(lab, FEW, 9, "assigned")
-        writes, words = restart(lab)
-        yield Row(f"writes after a restart with {FEW:,} settled Services, beside the Lease", writes, 0, "", words)
+        writes, detail = restart(lab)
+        yield Row(f"writes after a restart with {FEW:,} settled Services, beside the Lease", writes, 0, "", detail)
         yield memory(lab, FEW, 9, "after that restart")
         mark, cpu = lab.audit.mark(), lab.controller.cpu_seconds()
         time.sleep(IDLE_S)
@@ -177,10 +177,10 @@ def bench() -> Iterator[Row]:
                   f"{lab.controller.cpu_seconds() - cpu:.2f} s of CPU")
 
         cpu = lab.controller.cpu_seconds()
-        begun = time.monotonic()
-        make(lab, FEW, MANY)
+        started = time.monotonic()
+        create_services(lab, FEW, MANY)
         wait_assigned(lab, since, MANY)
-        took, each = time.monotonic() - begun, (lab.controller.cpu_seconds() - cpu) / max(MANY - FEW, 1)
+        took, each = time.monotonic() - started, (lab.controller.cpu_seconds() - cpu) / max(MANY - FEW, 1)
         bare = bare_cpu_us(lab)
         lab.wait_for("all is written", lambda: quiet(lab), 300, pause=1)
         yield Row(f"CPU to take in and assign {MANY:,} Services as they are created", each * MANY, 5, " s",
@@ -190,19 +190,19 @@ def bench() -> Iterator[Row]:
         yield memory(lab, MANY, 20, "assigned")
 
         lab.wait_for("all is written", lambda: quiet(lab), 300, pause=1)
-        ours, bare = statistics.median(edits_ms(lab)), statistics.median(bare_ms(lab))
-        yield Row(f"one edit among {MANY:,} Services to its status, against a bare PATCH, p50", ours / bare, 2.0, "x",
-                  f"{ours:.1f} to {bare:.1f} ms")
+        edit, bare = statistics.median(edits_ms(lab)), statistics.median(bare_ms(lab))
+        yield Row(f"one edit among {MANY:,} Services to its status, against a bare PATCH, p50", edit / bare, 2.0, "x",
+                  f"{edit:.1f} to {bare:.1f} ms")
         lab.wait_for("all is written", lambda: quiet(lab), 300, pause=1)
-        writes, words = restart(lab)
-        yield Row(f"writes after a restart with {MANY:,} settled Services, beside the Lease", writes, 0, "", words)
+        writes, detail = restart(lab)
+        yield Row(f"writes after a restart with {MANY:,} settled Services, beside the Lease", writes, 0, "", detail)
         yield memory(lab, MANY, 20, "after that restart")
 
 
 # ---- without a cluster ----
 
 
-def unit(name: str, **env: str) -> str:
+def run_unit_test(name: str, **env: str) -> str:
     """What a unit test says."""
     build = Path(os.environ.get("LAB_BUILD") or "build")
     path = (ROOT / build if not build.is_absolute() else build) / "unit" / name
@@ -214,20 +214,20 @@ def unit(name: str, **env: str) -> str:
     return r.stdout
 
 
-def alone() -> Iterator[Row]:
+def allocator() -> Iterator[Row]:
     """The allocator without a cluster."""
-    said = unit("check_ipam_limits", SHOW_TIMES="1")
-    took, freed = re.search(r"a /16 in ([\d.]+) ms", said), re.search(r"with one key freed in ([\d.]+) ms", said)
-    own = re.search(r"each for its own freed in ([\d.]+) ms", said)
+    output = run_unit_test("check_ipam_limits", SHOW_TIMES="1")
+    took, freed = re.search(r"a /16 in ([\d.]+) ms", output), re.search(r"with one key freed in ([\d.]+) ms", output)
+    own = re.search(r"each for its own freed in ([\d.]+) ms", output)
     assert took and freed and own
     yield Row("filling a /16, the allocator alone", float(took[1]), 50, " ms")
     yield Row("releasing one of 10,000 Services with one sharing key, the allocator alone", float(freed[1]), 1, " ms")
     yield Row("the same where 10,000 wait, each for an address or under a key of its own", float(own[1]), 0.1, " ms")
-    operations, begun = os.environ.get("MODEL_OPS", "1000000"), time.monotonic()
-    failed = re.search(r"Failures: (\d+), Errors: (\d+)", unit("check_ipam_model", MODEL_OPS=operations))
+    operations, started = os.environ.get("MODEL_OPS", "1000000"), time.monotonic()
+    failed = re.search(r"Failures: (\d+), Errors: (\d+)", run_unit_test("check_ipam_model", MODEL_OPS=operations))
     assert failed
     yield Row(f"{int(operations):,} random operations against a naive model: failures", int(failed[1]) + int(failed[2]),
-              0, "", f"{time.monotonic() - begun:.0f} s")
+              0, "", f"{time.monotonic() - started:.0f} s")
 
 
 def kills() -> Iterator[Row]:
@@ -235,12 +235,12 @@ def kills() -> Iterator[Row]:
     rounds = os.environ.get("CTL_KILLS", "1000")
     if "LAB_BUILD" not in os.environ:  # then the test takes this one
         subprocess.run(["make", "-s", "VARIANT=asan", "all", "labtools"], cwd=ROOT, check=True)
-    begun = time.monotonic()
+    started = time.monotonic()
     r = subprocess.run([sys.executable, "-m", "pytest", "-q", "-s", "test/e2e/test_controller_kill.py"], cwd=ROOT,
                        env={**os.environ, "CTL_KILLS": rounds}, text=True, stdout=subprocess.PIPE,
                        stderr=subprocess.STDOUT)
     if r.returncode != 0:
         print(r.stdout[-6000:])
-    words = "; ".join(line for line in r.stdout.split("\n") if "operations, " in line or line.startswith("CTL_SEED="))
+    detail = "; ".join(line for line in r.stdout.split("\n") if "operations, " in line or line.startswith("CTL_SEED="))
     yield Row(f"addresses renumbered or given twice by kill -9, {int(rounds):,} times under churn",
-              0 if r.returncode == 0 else 1, 0, "", f"{words}; {time.monotonic() - begun:.0f} s")
+              0 if r.returncode == 0 else 1, 0, "", f"{detail}; {time.monotonic() - started:.0f} s")

@@ -13,9 +13,9 @@ from typing import Any
 from test.bench.row import Row
 from test.lab import failover
 from test.lab.client import ArpSocket
-from test.lab.failover import Account, members, owner
+from test.lab.failover import Observation, members, owner
 from test.lab.lab import Lab, Node
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 ROUNDS = int(os.environ.get("RING_ROUNDS", "20"))
 BLOCK4, BLOCK6 = "10.4.11.0", "fd00:10:4:0:fa00::"
@@ -25,30 +25,30 @@ def named(fault: Callable) -> str:
     return fault.__name__.replace("_", " ")
 
 
-def make(lab: Lab) -> tuple[Node, list[str]]:
+def set_up(lab: Lab) -> tuple[Node, list[str]]:
     lab.pool("pool", "10.4.11.0 - 10.4.11.255", "fd00:10:4:0:fa00::/120")
     lab.advertisement("ad", interfaces=["eth0"])
-    failover.begin(lab)
-    return failover.service(lab, "web", [lab.pod("web1", 1), lab.pod("web2", 2)], BLOCK4, BLOCK6)
+    failover.start_programs(lab)
+    return failover.create_service(lab, "web", [lab.pod("web1", 1), lab.pod("web2", 2)], BLOCK4, BLOCK6)
 
 
-def rows(what: str, accounts: list[Account], *, outage: tuple[float, float] | None = None, lost: int | None = None,
+def rows(what: str, observations: list[Observation], *, outage: tuple[float, float] | None = None, lost: int | None = None,
          silence: float | None = None, double: float | None = None) -> Iterator[Row]:
     """A goal a figure, None where there is none."""
-    n = len(accounts)
-    outages = sorted(a.felt("outage") for a in accounts)
+    n = len(observations)
+    outages = sorted(a.worst_impact("outage") for a in observations)
     yield Row(f"{what}: a client's outage, p50 of {n}", statistics.median(outages), outage[0] if outage else None, " ms")
     yield Row(f"{what}: a client's outage, the worst of {n}", outages[-1], outage[1] if outage else None, " ms")
-    lose = [sum(f.lost for f in a.user.values()) for a in accounts]
-    yield Row(f"{what}: datagrams lost of 200 a second", max(lose), lost, "", f"{sum(lose)} in all, "
-              f"{sum(f.refused for a in accounts for f in a.user.values())} connections")
-    silent = [a.worst("longest_silence_ms") for a in accounts]
+    losses = [sum(f.lost for f in a.clients.values()) for a in observations]
+    yield Row(f"{what}: datagrams lost of 200 a second", max(losses), lost, "", f"{sum(losses)} in all, "
+              f"{sum(f.refused for a in observations for f in a.clients.values())} connections")
+    silent = [a.worst("longest_silence_ms") for a in observations]
     yield Row(f"{what}: nobody answers, the longest of {n}", max(silent), silence, " ms", f"median {statistics.median(silent):.0f} ms")
-    double_ms = [a.worst("longest_double_ms") for a in accounts]
+    double_ms = [a.worst("longest_double_ms") for a in observations]
     yield Row(f"{what}: two answer, the longest of {n}", max(double_ms), double, " ms", f"median {statistics.median(double_ms):.0f} ms")
-    told = [f.reset_after for a in accounts for f in a.user.values() if f.reset_after is not None]
-    hung = sum(f.hung for a in accounts for f in a.user.values())
-    yield Row(f"{what}: old connections that hang", hung, 0, "", f"told after {max(told, default=0):.0f} ms at most")
+    resets = [f.reset_after for a in observations for f in a.clients.values() if f.reset_after is not None]
+    hung = sum(f.hung for a in observations for f in a.clients.values())
+    yield Row(f"{what}: old connections that hang", hung, 0, "", f"told after {max(resets, default=0):.0f} ms at most")
 
 
 GOALS: dict[Callable, tuple[dict[str, Any], dict[str, Any]]] = {  # when it fails, when it returns
@@ -63,18 +63,18 @@ GOALS: dict[Callable, tuple[dict[str, Any], dict[str, Any]]] = {  # when it fail
 
 
 def faults(*some: Callable) -> Iterator[Row]:
-    with Lab(apart=True) as lab:
-        first, ips = make(lab)
+    with Lab(gossip_on_mgmt=True) as lab:
+        primary, ips = set_up(lab)
         for fault in some:
             rounds = []
             for _ in range(ROUNDS):
-                rounds.append(failover.fail_and_return(lab, ips, first, fault))
+                rounds.append(failover.fail_and_return(lab, ips, primary, fault))
                 if fault in (failover.link_pulled, failover.stopped):  # who fails again and again is trusted later: forget it
-                    lab.speakers[first.name].restart()
+                    lab.speakers[primary.name].restart()
                     for ip in ips:
-                        failover.wait_owner(lab, ip, first)
-            for when, accounts, goals in zip(("", ", mended"), zip(*rounds), GOALS[fault]):
-                yield from rows(named(fault) + when, list(accounts), **goals)
+                        failover.wait_owner(lab, ip, primary)
+            for when, observations, goals in zip(("", ", mended"), zip(*rounds), GOALS[fault]):
+                yield from rows(named(fault) + when, list(observations), **goals)
 
 
 def bench() -> Iterator[Row]:
@@ -83,37 +83,37 @@ def bench() -> Iterator[Row]:
 
 def split() -> Iterator[Row]:
     """A LAN in two halves, each with an owner, and the heal."""
-    with Lab(apart=True) as lab:
-        first, ips = make(lab)
-        rounds = [failover.fail_and_return(lab, ips, first, failover.split) for _ in range(ROUNDS)]
+    with Lab(gossip_on_mgmt=True) as lab:
+        primary, ips = set_up(lab)
+        rounds = [failover.fail_and_return(lab, ips, primary, failover.split) for _ in range(ROUNDS)]
         healed = [back.worst("longest_double_ms") for _, back in rounds]
         yield Row(f"LAN split and healed: two answer after the heal, the longest of {ROUNDS}", max(healed), 500, " ms",
                   f"median {statistics.median(healed):.0f} ms")
 
 
-def cut(lab: Lab, first: Node, ips: list[str]) -> Account:
+def cut(lab: Lab, primary: Node, ips: list[str]) -> Observation:
     """The owner's gossip is cut until the others have given it up, and mended."""
-    others = [lab.speakers[n.name] for n in lab.nodes if n is not first]
+    others = [lab.speakers[n.name] for n in lab.nodes if n is not primary]
 
     def during(_: Any) -> None:
-        mend = failover.cut_gossip(first, "in", "out")
+        restore = failover.cut_gossip(primary, "in", "out")
         try:
             lab.wait_for("the ring has given the owner up",
-                         lambda: all(members(lab, s) == 2 for s in others) or Not([members(lab, s) for s in others]), 60)
+                         lambda: all(members(lab, s) == 2 for s in others) or NotYet([members(lab, s) for s in others]), 60)
             time.sleep(1)
         finally:
-            mend()
+            restore()
         lab.wait_for("the ring is whole again", lambda: all(members(lab, s) == 3 for s in lab.speakers.values()), 60)
-    return failover.watched(lab, ips, during)
+    return failover.observe(lab, ips, during)
 
 
 def gossip() -> Iterator[Row]:
-    with Lab(apart=True) as lab:
-        first, ips = make(lab)
-        accounts = [cut(lab, first, ips) for _ in range(ROUNDS)]
-        yield Row(f"gossip cut on the owner: two answer, in all of {ROUNDS}", sum(a.worst("double_ms") for a in accounts), 0, " ms")
-        yield Row("gossip cut on the owner: others that answered", len(set().union(*(a.macs for a in accounts)) - {first.mac}), 0)
-        yield Row("gossip cut on the owner: datagrams lost", sum(f.lost for a in accounts for f in a.user.values()), 0)
+    with Lab(gossip_on_mgmt=True) as lab:
+        primary, ips = set_up(lab)
+        observations = [cut(lab, primary, ips) for _ in range(ROUNDS)]
+        yield Row(f"gossip cut on the owner: two answer, in all of {ROUNDS}", sum(a.worst("double_ms") for a in observations), 0, " ms")
+        yield Row("gossip cut on the owner: others that answered", len(set().union(*(a.macs for a in observations)) - {primary.mac}), 0)
+        yield Row("gossip cut on the owner: datagrams lost", sum(f.lost for a in observations for f in a.clients.values()), 0)
 
 
 def first_answer(lab: Lab, name: str, ip: str) -> float:
@@ -125,7 +125,7 @@ def first_answer(lab: Lab, name: str, ip: str) -> float:
         lab.service(name, lab.pods, annotations={"metallb.io/loadBalancerIPs": ip})
 
     maker = threading.Thread(target=create)
-    with ArpSocket(lab.box) as s:
+    with ArpSocket(lab.sandbox) as s:
         maker.start()
         until = time.perf_counter() + 20
         while not s.replies(ip, 0.005, first_only=True):
@@ -139,7 +139,7 @@ def new_service() -> Iterator[Row]:
     with Lab() as lab:
         lab.pool("pool", "10.4.11.0 - 10.4.11.254")
         lab.advertisement("ad")
-        failover.begin(lab)
+        failover.start_programs(lab)
         lab.pod("web")
         first_answer(lab, "warm", "10.4.11.200")
         took = []

@@ -20,8 +20,8 @@ NAMES = ("controller", "speaker")
 def images() -> dict[str, Image]:
     if "IMAGES" not in os.environ:
         subprocess.run(["make", "-s", "images"], cwd=ROOT, check=True)
-    folder = Path(os.environ.get("IMAGES") or ROOT / "build/images")
-    return {name: Image(folder / f"{name}.tar") for name in NAMES}
+    directory = Path(os.environ.get("IMAGES") or ROOT / "build/images")
+    return {name: Image(directory / f"{name}.tar") for name in NAMES}
 
 
 @contextmanager

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from test.bench import image_binaries
 from test.bench.arp import make_services
-from test.bench.row import GIVEN_BACK_S, Row
+from test.bench.row import MEMORY_TRIM_S, Row
 from test.bench.services import announced
 from test.lab.lab import Lab
 
@@ -25,7 +25,7 @@ def bench() -> Iterator[Row]:
         lab.pool("pool", "10.99.0.0/16")
         make_services(lab, N)
         lab.wait_for("every Service is announced", lambda: announced(lab) >= N, 180, pause=1)
-        time.sleep(GIVEN_BACK_S)
+        time.sleep(MEMORY_TRIM_S)
         memory = {"controller": lab.controller.memory_kib() if lab.controller else 0,
                   "speaker": max(p.memory_kib() for p in lab.speakers.values())}
     for name, goal in GOALS.items():

@@ -14,7 +14,7 @@ import time
 from collections.abc import Iterator
 from itertools import product
 
-from test.bench.controller import unit
+from test.bench.controller import run_unit_test
 from test.bench.row import Row
 from test.lab import frames, network
 from test.lab.client import socket_for
@@ -27,26 +27,26 @@ SIOCGIFFLAGS, SIOCSIFFLAGS, IFF_UP = 0x8913, 0x8914, 1
 
 def set_up(lab: Lab, node: Node, up: bool) -> float:
     """eth0 of the node; when the system call began."""
-    with lab.box.inside(node.name), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
+    with lab.sandbox.in_netns(node.name), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
         name = b"eth0".ljust(16, b"\0")
         flags = struct.unpack("16sH", fcntl.ioctl(s, SIOCGIFFLAGS, struct.pack("16sH14x", name, 0))[:18])[1]
         request = struct.pack("16sH14x", name, flags | IFF_UP if up else flags & ~IFF_UP)
-        begun = time.perf_counter()
+        started = time.perf_counter()
         fcntl.ioctl(s, SIOCSIFFLAGS, request)
-        return begun
+        return started
 
 
-def first_word(lab: Lab, node: Node, ip: str) -> float:
+def time_to_first_announcement(lab: Lab, node: Node, ip: str) -> float:
     """Sets the link up and listens: seconds until the address is announced by the node."""
     wanted, mac = frames.ip(ip), frames.mac(node.mac)
-    begun = [0.0]
-    with socket_for(lab.box, ip) as s:
-        t = threading.Timer(0.05, lambda: begun.__setitem__(0, set_up(lab, node, True)))
+    started = [0.0]
+    with socket_for(lab.sandbox, ip) as s:
+        t = threading.Timer(0.05, lambda: started.__setitem__(0, set_up(lab, node, True)))
         t.start()
-        heard = next((at for at, f in s.frames(time.perf_counter() + 20) if s.announcer(f, wanted) == mac), None)
+        received_at = next((at for at, f in s.frames(time.perf_counter() + 20) if s.announcement_mac(f, wanted) == mac), None)
         t.join()
-    assert heard, "not announced"
-    return heard - begun[0]
+    assert received_at, "not announced"
+    return received_at - started[0]
 
 
 def link_down(lab: Lab, node: Node) -> None:
@@ -56,10 +56,10 @@ def link_down(lab: Lab, node: Node) -> None:
 def link_new(lab: Lab, node: Node) -> None:
     """Another card under the name, with everything set but up."""
     node.remove_link()
-    words = [f"ip link add {node.name} netns {network.SWITCH} mtu 1500 type veth peer name eth0 netns {node.name} address {node.mac}",
-             f"ip -n {network.SWITCH} link set {node.name} master br0 up", f"ip -n {node.name} addr add {node.ip}/20 dev eth0",
-             f"ip -n {node.name} addr add {node.ip6}/64 dev eth0 nodad"]
-    lab.box.run(["sh", "-ec", "\n".join(words)])
+    commands = [f"ip link add {node.name} netns {network.SWITCH} mtu 1500 type veth peer name eth0 netns {node.name} address {node.mac}",
+                f"ip -n {network.SWITCH} link set {node.name} master br0 up", f"ip -n {node.name} addr add {node.ip}/20 dev eth0",
+                f"ip -n {node.name} addr add {node.ip6}/64 dev eth0 nodad"]
+    lab.sandbox.run(["sh", "-ec", "\n".join(commands)])
 
 
 def bench() -> Iterator[Row]:
@@ -77,7 +77,7 @@ def bench() -> Iterator[Row]:
             for _ in range(ROUNDS):
                 prepare(lab, node)
                 time.sleep(0.3)  # whoever watches has seen it
-                took.append(first_word(lab, node, vip) * 1000)
+                took.append(time_to_first_announcement(lab, node, vip) * 1000)
                 lab.client.wait_owner(vip, tails=lab.tails)
             yield Row(f"{what} to first announcement, {family}, the longest of {ROUNDS}", max(took), 50, " ms",
                       f"median {statistics.median(took):.1f} ms")
@@ -85,8 +85,8 @@ def bench() -> Iterator[Row]:
 
 def many() -> Iterator[Row]:
     """Addresses taken at one moment, by the wire alone: until the last of them is announced for the first time."""
-    found = re.findall(r"(\d) cards: the last of (\d+) after (\d+) ms, (\d+) frames", unit("check_wire_many", SHOW_TIMES="1"))
+    found = re.findall(r"(\d) cards: the last of (\d+) after (\d+) ms, (\d+) frames", run_unit_test("check_wire_many", SHOW_TIMES="1"))
     assert len(found) == 2, found
-    for cards, n, took, sent in found:
-        yield Row(f"{int(n):,} addresses taken at once, {'one card' if cards == '1' else 'two cards'}: the last one announced",
+    for nics, n, took, sent in found:
+        yield Row(f"{int(n):,} addresses taken at once, {'one card' if nics == '1' else 'two cards'}: the last one announced",
                   int(took), 300, " ms", f"{sent} frames until then")

@@ -11,7 +11,7 @@ from test.bench import image_binaries
 from test.bench.arp import make_services
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 RANGES = ("10.4.8.0 - 10.4.15.254", "172.16.0.0/16")  # the first is of the client's LAN
 QUIET_S, QUIET_WRITES = 5, 25  # above what Leases leave, far below what thousands of Services do
@@ -23,7 +23,7 @@ def announced(lab: Lab) -> dict[str, int]:
             for n, s in lab.speakers.items()}
 
 
-def rest(lab: Lab) -> None:
+def wait_speakers_idle(lab: Lab) -> None:
     """Until the speakers use next to no time: everything is taken in and said. What goes on is the refresh of what is
     announced and the questions of the self-test: three hundredths of a processor with thousands of addresses."""
     before = {n: s.cpu_seconds() for n, s in lab.speakers.items()}
@@ -39,46 +39,46 @@ def rest(lab: Lab) -> None:
     lab.wait_for("the speakers are at rest", quiet, 600)
 
 
-def writes(lab: Lab) -> int:
+def revision(lab: Lab) -> int:
     """The API server's revision, which every write raises."""
     return int(lab.api.get("/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"])
 
 
-def written(lab: Lab) -> None:
+def wait_writes_done(lab: Lab) -> None:
     """Until statuses, conditions and events have followed. Who waits for the API server uses no time, so rest() cannot tell. Leases
     go on."""
     def quiet() -> bool:
-        before = writes(lab)
+        before = revision(lab)
         time.sleep(QUIET_S)
-        return writes(lab) - before <= QUIET_WRITES
+        return revision(lab) - before <= QUIET_WRITES
 
     lab.wait_for("next to nothing is written", quiet, 900)
 
 
 def wait_announced(lab: Lab, n: int) -> None:
-    lab.wait_for(f"{n} addresses are announced", lambda: sum((a := announced(lab)).values()) >= n or Not(a), 600, pause=2)
-    rest(lab)
+    lab.wait_for(f"{n} addresses are announced", lambda: sum((a := announced(lab)).values()) >= n or NotYet(a), 600, pause=2)
+    wait_speakers_idle(lab)
 
 
-def everywhere(lab: Lab, yes: bool) -> None:
+def announce_from_all_nodes(lab: Lab, enabled: bool) -> None:
     """Whether every node announces, or the first alone."""
-    only = [] if yes else [{"matchLabels": {"kubernetes.io/hostname": "node1"}}]
+    only = [] if enabled else [{"matchLabels": {"kubernetes.io/hostname": "node1"}}]
     lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad", {"spec": {"nodeSelectors": only}})
 
 
-def make(lab: Lab, n: int, prefix: str, family: str = "IPv4") -> None:
+def make_services_parallel(lab: Lab, n: int, prefix: str, family: str = "IPv4") -> None:
     """As make_services(), by four at once."""
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(lambda i: make_services(lab, n // 4, f"{prefix}{i}", family), range(4)))
 
 
 @contextmanager
-def one_announces(*ranges: str) -> Iterator[Lab]:
+def single_announcer_lab(*ranges: str) -> Iterator[Lab]:
     with image_binaries.programs() as build, Lab(build=build) as lab:
         for node in lab.nodes:
             node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
         lab.pool("pool", *ranges)
         lab.advertisement("ad")
-        everywhere(lab, False)
+        announce_from_all_nodes(lab, False)
         lab.start_programs()
         yield lab

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from test.bench.row import Row
-from test.interop.memberlist import Member, Ring, until
+from test.interop.memberlist import Member, MemberlistCluster, until
 
 NODES = int(os.environ.get("RING_NODES", "100"))
 STEADY_S = float(os.environ.get("STEADY_S", "1800"))
@@ -29,8 +29,8 @@ def memory(m: Member) -> int:
     return sum(int(line.split()[1]) * 1024 for line in rollup.split("\n") if line.startswith("Private_"))
 
 
-def started(ring: Ring, n: int) -> list[Member]:
-    ms = [ring.start("c", f"n{i}", key=KEY, usual_timing="true", meta="m" * 60) for i in range(n)]
+def start_members(cluster: MemberlistCluster, n: int) -> list[Member]:
+    ms = [cluster.start("c", f"n{i}", key=KEY, usual_timing="true", meta="m" * 60) for i in range(n)]
     for m in ms[1:]:
         m.join(*ms[:3])
     for m in ms:
@@ -39,13 +39,13 @@ def started(ring: Ring, n: int) -> list[Member]:
 
 
 def cost() -> Iterator[Row]:
-    ring = Ring()
+    cluster = MemberlistCluster()
     try:
-        alone = memory(started(ring, 1)[0])
-        ring.clear()
-        ms = started(ring, NODES)
+        alone = memory(start_members(cluster, 1)[0])
+        cluster.clear()
+        ms = start_members(cluster, NODES)
         for i, m in enumerate(ms):
-            m.order("watch", *(ms[(i + k) % NODES].name for k in range(1, WATCHED + 1)))
+            m.command("watch", *(ms[(i + k) % NODES].name for k in range(1, WATCHED + 1)))
         time.sleep(5)
         before, at = [cpu(m) for m in ms], time.monotonic()
         time.sleep(SECONDS)
@@ -56,21 +56,21 @@ def cost() -> Iterator[Row]:
         yield Row(f"memory for the ring, {NODES} nodes, each watching {WATCHED}: the most of all", max(more), 2, " MiB",
                   f"a member alone holds {alone / (1 << 20):.2f} MiB")
     finally:
-        ring.close()
+        cluster.close()
 
 
 def steady() -> Iterator[Row]:
     """Two of memberlist's and two of ours."""
-    ring = Ring()
+    cluster = MemberlistCluster()
     try:
-        ms = [ring.start(n.rstrip("12"), n, key=KEY, usual_timing="true") for n in ("c1", "c2", "go1", "go2")]
+        ms = [cluster.start(n.rstrip("12"), n, key=KEY, usual_timing="true") for n in ("c1", "c2", "go1", "go2")]
         for m in ms[1:]:
             m.join(ms[0])
         for m in ms:
-            m.sees("c1", "c2", "go1", "go2")
+            m.wait_members("c1", "c2", "go1", "go2")
         time.sleep(STEADY_S)
-        said = sum(m.metric("metallb_memberlist_suspicions_total") if m.kind == "c" else m.log.count("Suspect") for m in ms)
-        yield Row(f"suspicions in {STEADY_S / 60:g} minutes, two of memberlist's and two of ours", said, 0)
-        yield Row("their health scores, the worst", max(m.order("members")["health"] for m in ms), 0)
+        suspicions = sum(m.metric("metallb_memberlist_suspicions_total") if m.kind == "c" else m.log.count("Suspect") for m in ms)
+        yield Row(f"suspicions in {STEADY_S / 60:g} minutes, two of memberlist's and two of ours", suspicions, 0)
+        yield Row("their health scores, the worst", max(m.command("members")["health"] for m in ms), 0)
     finally:
-        ring.close()
+        cluster.close()

@@ -10,66 +10,66 @@ from typing import Any
 
 from test.bench.row import Row
 from test.interop.memberlist import Member
-from test.lab.client_traffic import Stream
+from test.lab.client_traffic import UdpStream
 from test.lab.failover import Observer
 from test.lab.lab import Lab, Node
-from test.lab.upstream_speakers import NAMES, Ring, expected, serve, settled, start_ours
+from test.lab.upstream_speakers import SERVICE_NAMES, UpstreamSpeakers, create_services, elected_node, start_c_speaker, wait_elected_owners
 
 ROUNDS = int(os.environ.get("MIGRATE_ROUNDS", "3"))
 
 
-class Moves:
+class Steps:
     """What was seen of them: of each a word, the observer's account, and datagrams sent and lost."""
 
     def __init__(self, lab: Lab, ips: list[str]) -> None:
         self.lab, self.ips = lab, ips
         self.seen: list[tuple[str, dict[str, Any], int, int]] = []
 
-    def move(self, what: str, node: Node, do: Callable[[], None]) -> None:
+    def run(self, what: str, node: Node, do: Callable[[], None]) -> None:
         """Users are of an address that is the node's own, and of one that is not."""
-        mine = next(ip for ip in self.ips if expected(self.lab, ip) is node)
-        other = next(ip for ip in self.ips if expected(self.lab, ip) is not node)
-        watch, streams = Observer(self.lab, *self.ips), [Stream(self.lab.box, ip) for ip in (mine, other)]
+        local = next(ip for ip in self.ips if elected_node(self.lab, ip) is node)
+        other = next(ip for ip in self.ips if elected_node(self.lab, ip) is not node)
+        observer, streams = Observer(self.lab, *self.ips), [UdpStream(self.lab.sandbox, ip) for ip in (local, other)]
         time.sleep(0.3)
         do()
-        settled(self.lab, self.ips)
+        wait_elected_owners(self.lab, self.ips)
         time.sleep(0.5)
         for s in streams:
-            s.end()
-        self.seen.append((what, watch.end(), sum(len(s.sent) for s in streams), sum(s.lost for s in streams)))
+            s.stop()
+        self.seen.append((what, observer.stop(), sum(len(s.sent) for s in streams), sum(s.lost for s in streams)))
 
     def worst(self, what: str, which: str) -> float:
-        return max(t[which] for w, account, _, _ in self.seen if w == what for t in account.values())
+        return max(t[which] for w, result, _, _ in self.seen if w == what for t in result.values())
 
 
 def bench() -> Iterator[Row]:
     with Lab() as lab:
         lab.web = [lab.pod(f"web{n}", n) for n in range(1, 4)]
-        ips = serve(lab)
-        ring, moves = Ring(lab, "memberlist", ips), Moves(lab, ips)
-        theirs: dict[str, Member] = {node.name: ring.speaker(node, lab.nodes[:n]) for n, node in enumerate(lab.nodes)}
-        settled(lab, ips)
+        ips = create_services(lab)
+        upstream, steps = UpstreamSpeakers(lab, "memberlist", ips), Steps(lab, ips)
+        go_speakers: dict[str, Member] = {node.name: upstream.speaker(node, lab.nodes[:n]) for n, node in enumerate(lab.nodes)}
+        wait_elected_owners(lab, ips)
         for ip in ips:
             lab.wait_for(f"{ip} leads to a pod", lambda ip=ip: lab.client.tcp(ip), 30)
 
-        def come(node: Node) -> None:
-            ring.end(theirs.pop(node.name))
-            start_ours(lab, node)
+        def migrate(node: Node) -> None:
+            upstream.stop(go_speakers.pop(node.name))
+            start_c_speaker(lab, node)
 
-        def go_back(node: Node) -> None:
+        def roll_back(node: Node) -> None:
             lab.speakers[node.name].stop()
-            theirs[node.name] = ring.speaker(node, [n for n in lab.nodes if n is not node])
+            go_speakers[node.name] = upstream.speaker(node, [n for n in lab.nodes if n is not node])
 
         for _ in range(ROUNDS):
             for node in lab.nodes:
-                moves.move("there", node, lambda node=node: come(node))
+                steps.run("there", node, lambda node=node: migrate(node))
             for node in lab.nodes:
-                moves.move("back", node, lambda node=node: go_back(node))
-        now = [lab.wait_address(name) for name in NAMES]
-        for m in theirs.values():
+                steps.run("back", node, lambda node=node: roll_back(node))
+        now = [lab.wait_address(name) for name in SERVICE_NAMES]
+        for m in go_speakers.values():
             m.kill()
     yield Row("migration and back: addresses changed", sum(a != b for a, b in zip(ips, now)), 0, "", f"of {len(ips)}, {ROUNDS} times")
-    yield Row("migration and back: datagrams lost", sum(m[3] for m in moves.seen), 0, "", f"of {sum(m[2] for m in moves.seen)}")
+    yield Row("migration and back: datagrams lost", sum(m[3] for m in steps.seen), 0, "", f"of {sum(m[2] for m in steps.seen)}")
     for what in ("there", "back"):
-        yield Row(f"migration, {what}: ARP silence, the longest", moves.worst(what, "longest_silence_ms"), 50, " ms")
-        yield Row(f"migration, {what}: two answer, the longest", moves.worst(what, "longest_double_ms"), None, " ms")
+        yield Row(f"migration, {what}: ARP silence, the longest", steps.worst(what, "longest_silence_ms"), 50, " ms")
+        yield Row(f"migration, {what}: two answer, the longest", steps.worst(what, "longest_double_ms"), None, " ms")

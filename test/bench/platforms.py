@@ -11,11 +11,11 @@ from test.platforms import platforms
 
 
 def bench() -> Iterator[Row]:
-    for board in platforms.foreign():
-        begun = time.monotonic()
-        results = list(stages.board_units(board, platforms.every()))
+    for platform in platforms.foreign():
+        started = time.monotonic()
+        results = list(stages.board_units(platform, platforms.unit_tests()))
         failed = [r for r in results if r.verdict != stages.PASS]
         for r in failed:
             print(f"FAILED: {r.name}\n{r.words}", flush=True)
-        yield Row(f"unit tests that fail on {board.name}", len(failed), 0, "",
-                  f"of {len(results)}, {len(platforms.NOT_UNDER_QEMU)} files or tests left out, {time.monotonic() - begun:.0f} s")
+        yield Row(f"unit tests that fail on {platform.name}", len(failed), 0, "",
+                  f"of {len(results)}, {len(platforms.NOT_UNDER_QEMU)} files or tests left out, {time.monotonic() - started:.0f} s")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-GIVEN_BACK_S = 40  # three looks of common/trim.h at a program at rest, and some more
+MEMORY_TRIM_S = 40  # three looks of common/trim.h at a program at rest, and some more
 
 
 @dataclass(frozen=True)

@@ -9,17 +9,25 @@ from collections.abc import Iterator
 
 from test.bench import cli, scrape
 from test.bench.arp import probe
-from test.bench.many_services import RANGES, announced, everywhere, make, one_announces, rest, wait_announced
-from test.bench.row import GIVEN_BACK_S, Row
+from test.bench.many_services import (
+    RANGES,
+    announce_from_all_nodes,
+    announced,
+    make_services_parallel,
+    single_announcer_lab,
+    wait_announced,
+    wait_speakers_idle,
+)
+from test.bench.row import MEMORY_TRIM_S, Row
 from test.lab.lab import Lab
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 LOAD_MS, RATE = 10000, 5000
 
 
 def memory(lab: Lab) -> float:
     """When they have given back what only the busy time before needed (common/trim.h)."""
-    time.sleep(GIVEN_BACK_S)
+    time.sleep(MEMORY_TRIM_S)
     return max(s.memory_kib() for s in lab.speakers.values()) / 1024
 
 
@@ -39,36 +47,36 @@ def load(lab: Lab, what: str) -> Iterator[Row]:
 
 
 def solicitations() -> Iterator[Row]:
-    with one_announces("fd00:10:4:0:cafe::/112") as lab:
-        make(lab, 1000, "a", "IPv6")
+    with single_announcer_lab("fd00:10:4:0:cafe::/112") as lab:
+        make_services_parallel(lab, 1000, "a", "IPv6")
         wait_announced(lab, 1000)
         yield from load(lab, "solicitations")
 
 
 def bench() -> Iterator[Row]:
-    with one_announces(*RANGES) as lab:
+    with single_announcer_lab(*RANGES) as lab:
         speaker = lab.speakers["node1"]
-        begun = speaker.cpu_seconds()
-        make(lab, 1000, "a")
+        started = speaker.cpu_seconds()
+        make_services_parallel(lab, 1000, "a")
         wait_announced(lab, 1000)
-        first = speaker.cpu_seconds() - begun
+        first = speaker.cpu_seconds() - started
         yield Row("memory of a speaker that announces 1,000 Services", memory(lab), None, " MiB")
         yield from load(lab, "requests")
-        everywhere(lab, True)
-        rest(lab)
+        announce_from_all_nodes(lab, True)
+        wait_speakers_idle(lab)
         yield Row("speaker's memory with 1,000 Services and slices, the largest of three", memory(lab), 9, " MiB")
 
-        everywhere(lab, False)
-        lab.wait_for("one node announces all", lambda: (a := announced(lab)) and a["node1"] == 1000 or Not(a), 120)
-        rest(lab)
-        begun = speaker.cpu_seconds()
-        make(lab, 9000, "b")
+        announce_from_all_nodes(lab, False)
+        lab.wait_for("one node announces all", lambda: (a := announced(lab)) and a["node1"] == 1000 or NotYet(a), 120)
+        wait_speakers_idle(lab)
+        started = speaker.cpu_seconds()
+        make_services_parallel(lab, 9000, "b")
         wait_announced(lab, 10000)
         yield Row("processor seconds to take in 10,000 Services and slices, all announced by one speaker",
-                  first + speaker.cpu_seconds() - begun, 12, " s", f"{first:.1f} s for the first 1,000")
+                  first + speaker.cpu_seconds() - started, 12, " s", f"{first:.1f} s for the first 1,000")
         yield Row("memory of a speaker that announces 10,000 Services", memory(lab), None, " MiB")
         yield from scrape.rows(lab, 10000)
-        everywhere(lab, True)
-        rest(lab)
+        announce_from_all_nodes(lab, True)
+        wait_speakers_idle(lab)
         yield Row("speaker's memory with 10,000 Services and slices, the largest of three", memory(lab), 24, " MiB")
         yield from cli.rows(lab)

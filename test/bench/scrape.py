@@ -12,8 +12,8 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from test.bench.arp import ask_in_turn, ratio
-from test.bench.many_services import RANGES, make, one_announces, wait_announced
+from test.bench.arp import measure_round_robin, ratio
+from test.bench.many_services import RANGES, make_services_parallel, single_announcer_lab, wait_announced
 from test.bench.row import Row
 from test.lab.client import ArpSocket
 from test.lab.lab import Lab
@@ -26,7 +26,7 @@ class Scraper:
     def __init__(self, lab: Lab, program: Program, token: str) -> None:
         tls = ssl.create_default_context()
         tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
-        with lab.box.inside(lab.cp.name):
+        with lab.sandbox.in_netns(lab.cp.name):
             raw = socket.create_connection((program.ips[0], 9120), 10)
         self._c = http.client.HTTPSConnection(program.ips[0], 9120, timeout=30)
         self._c.sock = tls.wrap_socket(raw)
@@ -34,16 +34,16 @@ class Scraper:
 
     def page(self) -> str:
         self._c.request("GET", "/metrics", headers={"Authorization": f"Bearer {self._token}"})
-        answer = self._c.getresponse()
-        body = answer.read()
-        assert answer.status == 200, body
+        response = self._c.getresponse()
+        body = response.read()
+        assert response.status == 200, body
         return body.decode()
 
     def scrape(self) -> tuple[float, int]:
         """(seconds to the last byte, bytes)"""
-        begun = time.perf_counter()
+        started = time.perf_counter()
         size = len(self.page())
-        return time.perf_counter() - begun, size
+        return time.perf_counter() - started, size
 
 
 def times(scraper: Scraper, n: int = SCRAPES) -> tuple[float, int]:
@@ -61,13 +61,13 @@ def rows(lab: Lab, services: int) -> Iterator[Row]:
     ip = lab.wait_address("a000000")
     assert lab.client.who_has(ip) == [lab.nodes[0].mac]
     scraper = Scraper(lab, speaker, token)
-    ask_in_turn(lab, [ip], 100)  # warm
-    idle = ask_in_turn(lab, [ip], 2000, ArpSocket.arrival)[0]
+    measure_round_robin(lab, [ip], 100)  # warm
+    idle = measure_round_robin(lab, [ip], 2000, ArpSocket.reply_latency)[0]
     busy: list[float] = []
     with ThreadPoolExecutor(1) as pool:
         scraping = pool.submit(times, scraper, 100)
         while not scraping.done():
-            busy += ask_in_turn(lab, [ip], 50, ArpSocket.arrival)[0]
+            busy += measure_round_robin(lab, [ip], 50, ArpSocket.reply_latency)[0]
         scraping.result()
     for percent in (50, 99):
         value, detail = ratio(busy, idle, percent)
@@ -75,7 +75,7 @@ def rows(lab: Lab, services: int) -> Iterator[Row]:
 
 
 def bench() -> Iterator[Row]:
-    with one_announces(*RANGES) as lab:
-        make(lab, SERVICES, "a")
+    with single_announcer_lab(*RANGES) as lab:
+        make_services_parallel(lab, SERVICES, "a")
         wait_announced(lab, SERVICES)
         yield from rows(lab, SERVICES)

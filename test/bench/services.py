@@ -13,16 +13,16 @@ from pathlib import Path
 from test.bench.arp import make_services
 from test.bench.row import Row
 from test.lab.lab import API_PORT, Lab
-from test.lab.upstream_rbac import grant_what_metallb_grants
+from test.lab.upstream_rbac import install_upstream_roles
 
 N = 1000
 
 
-def bare_patches(lab: Lab, names: list[str], folder: Path) -> float:
+def bare_patches(lab: Lab, names: list[str], directory: Path) -> float:
     """Seconds for one status PATCH per Service by curl over HTTP/2, 16 in flight: the same content as ours."""
     config: list[str] = []
     for i, name in enumerate(names):
-        body = folder / f"{name}.json"
+        body = directory / f"{name}.json"
         ip = f"10.99.{i // 250}.{i % 250 + 1}"
         body.write_text(json.dumps({
             "metadata": {"annotations": {"metallb.io/ip-allocated-from-pool": "pool"}},
@@ -34,15 +34,15 @@ def bare_patches(lab: Lab, names: list[str], folder: Path) -> float:
             'request = "PATCH"', f'data = "@{body}"', f'cacert = "{lab.ca}"', 'output = "/dev/null"', "fail", "silent",
             f'header = "Authorization: Bearer {lab.tokens["admin"]}"',
             'header = "Content-Type: application/strategic-merge-patch+json"']))
-    file = folder / "curl.conf"
+    file = directory / "curl.conf"
     file.write_text("\nnext\n".join(config))
     mark = lab.audit.mark()
-    lab.box.run(["curl", "--http2", "--parallel", "--parallel-max", "16", "-K", str(file)], netns=lab.cp.name,
-                timeout=300)
+    lab.sandbox.run(["curl", "--http2", "--parallel", "--parallel-max", "16", "-K", str(file)], netns=lab.cp.name,
+                    timeout=300)
     return span(lab, mark, "services/status", len(names))
 
 
-def moments(line: dict) -> tuple[float, float]:
+def timestamps(line: dict) -> tuple[float, float]:
     return (datetime.fromisoformat(line["requestReceivedTimestamp"]).timestamp(),
             datetime.fromisoformat(line["stageTimestamp"]).timestamp())
 
@@ -69,23 +69,23 @@ def span(lab: Lab, since: int, what: str, n: int, start: float | None = None) ->
         return len(lines) >= n
 
     lab.wait_for(f"{n} writes of {what}", enough, 180, pause=0.3)
-    times = [moments(x) for x in lines]
+    times = [timestamps(x) for x in lines]
     return max(t[1] for t in times) - (start if start is not None else min(t[0] for t in times))
 
 
 def pool_created(lab: Lab, since: int) -> float:
-    return next(moments(x)[1] for x in raw_entries(lab, since)
+    return next(timestamps(x)[1] for x in raw_entries(lab, since)
                 if x.get("objectRef", {}).get("resource") == "ipaddresspools" and x["verb"] == "create")
 
 
 @contextmanager
-def waiting(metallbs_roles: bool) -> Iterator[Lab]:
+def waiting(upstream_roles: bool) -> Iterator[Lab]:
     """N Services and the controller; there is no pool yet."""
     with Lab() as lab:
         lab.advertisement("ad")
         lab.prepare_programs()
-        if metallbs_roles:
-            grant_what_metallb_grants(lab)
+        if upstream_roles:
+            install_upstream_roles(lab)
         assert lab.controller
         lab.controller.start()  # the speakers' own writes would count against us, and not against curl
         lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
@@ -96,26 +96,26 @@ def waiting(metallbs_roles: bool) -> Iterator[Lab]:
 
 def against_bare(lab: Lab) -> tuple[float, str, int]:
     """The time from the pool to the last status against that of bare PATCHes, in words too; and where our writes begin."""
-    folder = lab.dir / "bare"
-    folder.mkdir()
+    directory = lab.dir / "bare"
+    directory.mkdir()
     mark = lab.audit.mark()
     lab.pool("pool", "10.99.0.0/16")
-    ours = span(lab, mark, "services/status", N, pool_created(lab, mark))
+    controller_s = span(lab, mark, "services/status", N, pool_created(lab, mark))
     lab.wait_for("all writes are done", lambda: quiet(lab), 60, pause=1)
     assert lab.controller
     lab.controller.stop()
-    bare = bare_patches(lab, [f"s{i:05d}" for i in range(N)], folder)
-    return ours / bare, f"{ours:.2f} to {bare:.2f} s", mark
+    bare = bare_patches(lab, [f"s{i:05d}" for i in range(N)], directory)
+    return controller_s / bare, f"{controller_s:.2f} to {bare:.2f} s", mark
 
 
 def bench() -> Iterator[Row]:
     what = "1,000 waiting Services to the last status, against bare PATCHes"
-    with waiting(metallbs_roles=True) as lab:
-        ratio, words, _ = against_bare(lab)
-        yield Row(f"{what}, with MetalLB's roles", ratio, 2, "x", words)
-    with waiting(metallbs_roles=False) as lab:
-        ratio, words, mark = against_bare(lab)
-        yield Row(what, ratio, 1.2, "x", words)
+    with waiting(upstream_roles=True) as lab:
+        ratio, detail, _ = against_bare(lab)
+        yield Row(f"{what}, with MetalLB's roles", ratio, 2, "x", detail)
+    with waiting(upstream_roles=False) as lab:
+        ratio, detail, mark = against_bare(lab)
+        yield Row(what, ratio, 1.2, "x", detail)
         counts = lab.audit.counts(mark, user="controller")
         writes = {key: sum(v for k, v in counts.items() if k[2] == key) for key in
                   ("services/status", "services", "events", "ipaddresspools/status")}

@@ -18,17 +18,18 @@ TENTH_MINUTE = 600.0
 
 def bench() -> Iterator[Row]:
     print(f"   SOAK_SEED={SEED}", flush=True)  # now, since it may end early
-    rough = min(TENTH_MINUTE, SECONDS / 3)
+    disruptive_s = min(TENTH_MINUTE, SECONDS / 3)
     with Cluster(GRACE_S) as cluster:
-        said = soak(cluster, SEED, rough, SECONDS - rough)
-    print(said, flush=True)
+        result = soak(cluster, SEED, disruptive_s, SECONDS - disruptive_s)
+    print(result, flush=True)
     what = f"soak of {SECONDS / 60:.0f} minutes, seed {SEED}"
-    done = sum(said.done.values())
-    yield Row(f"{what}: addresses changed", sum(said.begun[n] != said.ended[n] for n in said.begun), 0, "", f"{done} things done")
-    yield Row(f"{what}: memory of a program since minute {rough / 60:.0f}", said.growth(), MEASURED.memory, " %",
-              f"{max(now.resident for now in said.late.values())} KiB at most")
-    yield Row(f"{what}: descriptors more", max(now.descriptors - said.early[pod].descriptors for pod, now in said.late.items()),
+    done = sum(result.done.values())
+    yield Row(f"{what}: addresses changed", sum(result.ips_before[n] != result.ips_after[n] for n in result.ips_before), 0, "",
+              f"{done} things done")
+    yield Row(f"{what}: memory of a program since minute {disruptive_s / 60:.0f}", result.growth(), MEASURED.memory, " %",
+              f"{max(now.resident for now in result.late.values())} KiB at most")
+    yield Row(f"{what}: descriptors more", max(now.descriptors - result.early[pod].descriptors for pod, now in result.late.items()),
               MEASURED.descriptors)
-    yield Row(f"{what}: nobody answers, the longest", said.worst("longest_silence_ms"), MEASURED.silent_ms, " ms")
-    yield Row(f"{what}: two answer, the longest", said.worst("longest_double_ms"), MEASURED.double_ms, " ms")
-    yield Row(f"{what}: writes for each thing done", sum(said.written.values()) / max(said.calm, 1), MEASURED.writes)
+    yield Row(f"{what}: nobody answers, the longest", result.worst("longest_silence_ms"), MEASURED.silent_ms, " ms")
+    yield Row(f"{what}: two answer, the longest", result.worst("longest_double_ms"), MEASURED.double_ms, " ms")
+    yield Row(f"{what}: writes for each thing done", sum(result.written.values()) / max(result.calm_count, 1), MEASURED.writes)

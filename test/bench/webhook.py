@@ -33,11 +33,11 @@ def review(n: int) -> bytes:
             "namespace": NAMESPACE, "operation": "CREATE", "dryRun": True, "object": pool("new", address)}}).encode()
 
 
-def asked(c: http.client.HTTPSConnection, path: str, body: bytes) -> tuple[float, bytes]:
-    begun = time.perf_counter()
+def timed_post(c: http.client.HTTPSConnection, path: str, body: bytes) -> tuple[float, bytes]:
+    started = time.perf_counter()
     c.request("POST", path, body, {"Content-Type": "application/json"})
     text = c.getresponse().read()
-    return time.perf_counter() - begun, text
+    return time.perf_counter() - started, text
 
 
 def bench() -> Iterator[Row]:
@@ -54,20 +54,20 @@ def bench() -> Iterator[Row]:
         context = ssl.create_default_context()
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         c = http.client.HTTPSConnection("127.0.0.1", 9443, timeout=30, context=context)
-        with lab.box.inside(lab.cp.name):
+        with lab.sandbox.in_netns(lab.cp.name):
             raw = socket.create_connection(("127.0.0.1", 9443), 10)
         raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         c.sock = context.wrap_socket(raw, server_hostname="x")
         bodies = [review(n) for n in range(POOLS)]
-        took, verdicts = [], {b'"allowed":true': 0, b'"allowed":false': 0}
+        took, decisions = [], {b'"allowed":true': 0, b'"allowed":false': 0}
         for n in range(COUNT):
-            seconds, text = asked(c, PATH, bodies[n % POOLS])
+            seconds, text = timed_post(c, PATH, bodies[n % POOLS])
             took.append(seconds * 1000)
-            for k in verdicts:
-                verdicts[k] += k in text
-        bare = [asked(c, "/nothing", b"{}")[0] * 1000 for _ in range(COUNT // 4)]
+            for k in decisions:
+                decisions[k] += k in text
+        bare = [timed_post(c, "/nothing", b"{}")[0] * 1000 for _ in range(COUNT // 4)]
         p99 = statistics.quantiles(took, n=100)[98]
-        assert verdicts[b'"allowed":false'] == COUNT // 10, verdicts
+        assert decisions[b'"allowed":false'] == COUNT // 10, decisions
         yield Row("webhook answer with 1,000 stored pools, p99", p99, 10, " ms",
                   f"p50 {statistics.median(took):.2f}; bare round trip p50 {statistics.median(bare):.2f}, "
                   f"p99 {statistics.quantiles(bare, n=100)[98]:.2f}")

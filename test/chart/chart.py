@@ -16,8 +16,8 @@ from test.lab.lab import tool
 from test.lab.sandbox import ROOT
 
 CHART = ROOT / "charts/metallb"
-HERE = ROOT / "test/chart"
-ERAS = ("0.14.3", "0.14.5", "0.16.1")
+CHART_TESTS = ROOT / "test/chart"
+UPSTREAM_VERSIONS = ("0.14.3", "0.14.5", "0.16.1")
 KUBE_VERSION = "1.34.2"
 
 
@@ -57,15 +57,15 @@ def _template(values: Any, release: str, namespace: str, chart: Path, check: boo
     return helm(*args, check=check)
 
 
-class Reader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
+class Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
     """As helm and kubectl read: 1e5 is a number to them, and a text to Python's YAML."""
 
 
-Reader.add_implicit_resolver("tag:yaml.org,2002:float", re.compile(r"[-+]?[0-9]+(\.[0-9]*)?[eE][-+]?[0-9]+$"), list("-+0123456789"))
+Loader.add_implicit_resolver("tag:yaml.org,2002:float", re.compile(r"[-+]?[0-9]+(\.[0-9]*)?[eE][-+]?[0-9]+$"), list("-+0123456789"))
 
 
 def objects(text: str) -> Objects:
-    return Objects(o for o in yaml.load_all(text, Reader) if o)
+    return Objects(o for o in yaml.load_all(text, Loader) if o)
 
 
 def render(values: Any = None, *, release: str = "metallb", namespace: str = "metallb-system",
@@ -74,14 +74,14 @@ def render(values: Any = None, *, release: str = "metallb", namespace: str = "me
     return objects(_template(values, release, namespace, chart, True).stdout)
 
 
-def refusal(values: Any, chart: Path = CHART) -> str:
+def render_error(values: Any, chart: Path = CHART) -> str:
     """What helm says when it does not render; it must not."""
     r = _template(values, "metallb", "metallb-system", chart, False)
     assert r.returncode != 0, "it renders"
     return r.stderr
 
 
-def notes(values: Any = None) -> str:
+def render_notes(values: Any = None) -> str:
     """NOTES.txt, which `helm template` does not show: rendered as an object of a copy of the chart."""
     with tempfile.TemporaryDirectory() as d:
         copy = Path(d) / "metallb"
@@ -94,12 +94,12 @@ def notes(values: Any = None) -> str:
         return render(values, chart=copy).get("Notes")["text"]
 
 
-def reused(era: str, into: Path) -> Path:
+def chart_with_reused_values(version: str, directory: Path) -> Path:
     """What `helm upgrade --reuse-values` renders: our templates, with the values of a release of MetalLB instead of
     our defaults."""
-    copy = into / "metallb"
+    copy = directory / "metallb"
     shutil.copytree(CHART, copy)
-    shutil.copy(HERE / f"values/{era}.yaml", copy / "values.yaml")
+    shutil.copy(CHART_TESTS / f"values/{version}.yaml", copy / "values.yaml")
     return copy
 
 
@@ -111,9 +111,9 @@ def pack(build: Path = ROOT / "build", *args: str) -> Path:
     return Path(r.stdout.strip())
 
 
-def umbrella(into: Path) -> Path:
+def umbrella(directory: Path) -> Path:
     """The third user's chart, with ours beside it as the repository it depends on."""
-    shutil.copytree(CHART, into / "metallb")
-    shutil.copytree(HERE / "users/umbrella", into / "metallb-system")
-    helm("dependency", "build", str(into / "metallb-system"))
-    return into / "metallb-system"
+    shutil.copytree(CHART, directory / "metallb")
+    shutil.copytree(CHART_TESTS / "users/umbrella", directory / "metallb-system")
+    helm("dependency", "build", str(directory / "metallb-system"))
+    return directory / "metallb-system"

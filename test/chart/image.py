@@ -30,8 +30,8 @@ class Image:
         """The file capability as the kernel keeps it; empty without one."""
         return self.files[name].pax_headers.get(f"SCHILY.xattr.{CAPABILITY}", "").encode("utf-8", "surrogateescape")
 
-    def extract(self, name: str, folder: Path, *, capability: bool = False) -> Path:
-        file = folder / name
+    def extract(self, name: str, directory: Path, *, capability: bool = False) -> Path:
+        file = directory / name
         file.write_bytes(self.bytes[name])
         file.chmod(0o755)
         if capability and self.capability(name):

@@ -16,33 +16,33 @@ from typing import Any
 from test.chart.image import Image
 from test.platforms.platforms import ROOT
 
-BILL = "sbom.spdx.json"
+SBOM_FILE = "sbom.spdx.json"
 IMAGES = Path(os.environ.get("IMAGES") or ROOT / "build/images")
-BOTH = {"curl", "openssl", "glibc", "libuv1", "libyaml", "cjson", "nghttp2", "uthash"}
-LINKED = {"controller": BOTH, "speaker": BOTH | {"libpcap", "msgpack-c", "pcre2"}}
+COMMON_LIBRARIES = {"curl", "openssl", "glibc", "libuv1", "libyaml", "cjson", "nghttp2", "uthash"}
+LINKED = {"controller": COMMON_LIBRARIES, "speaker": COMMON_LIBRARIES | {"libpcap", "msgpack-c", "pcre2"}}
 
 
-def valid(bill: bytes, folder: Path) -> str:
+def validation_errors(sbom: bytes, directory: Path) -> str:
     """What the validator has against it."""
-    kept = folder / BILL
-    kept.write_bytes(bill)
-    r = subprocess.run([str(Path(sys.executable).with_name("pyspdxtools")), "-i", str(kept)], capture_output=True, text=True)
+    path = directory / SBOM_FILE
+    path.write_bytes(sbom)
+    r = subprocess.run([str(Path(sys.executable).with_name("pyspdxtools")), "-i", str(path)], capture_output=True, text=True)
     return r.stdout + r.stderr if r.returncode else ""
 
 
-def check(image: Image, name: str, folder: Path) -> None:
-    said = image.bytes[BILL]
-    assert not valid(said, folder), valid(said, folder)
-    bill: dict[str, Any] = json.loads(said)
+def check(image: Image, name: str, directory: Path) -> None:
+    raw = image.bytes[SBOM_FILE]
+    assert not validation_errors(raw, directory), validation_errors(raw, directory)
+    sbom: dict[str, Any] = json.loads(raw)
     program = image.bytes[name]
-    packages = {p["name"]: p for p in bill["packages"]}
-    linked = {r["relatedSpdxElement"].removeprefix("SPDXRef-") for r in bill["relationships"]
+    packages = {p["name"]: p for p in sbom["packages"]}
+    linked = {r["relatedSpdxElement"].removeprefix("SPDXRef-") for r in sbom["relationships"]
               if r["relationshipType"] == "STATIC_LINK"}
     assert {p for p in linked if not p.startswith("gcc-")} == LINKED[name]
     assert packages[name]["checksums"][0]["checksumValue"] == hashlib.sha256(program).hexdigest()
     assert packages[name]["licenseDeclared"] == "Apache-2.0"
-    for package, says in (("openssl", rb"OpenSSL (\d+\.\d+\.\d+) "), ("glibc", rb"GNU C Library \(Debian GLIBC ([^)-]+)-")):
-        (found,) = set(re.findall(says, program))
+    for package, pattern in (("openssl", rb"OpenSSL (\d+\.\d+\.\d+) "), ("glibc", rb"GNU C Library \(Debian GLIBC ([^)-]+)-")):
+        (found,) = set(re.findall(pattern, program))
         assert packages[package]["versionInfo"].startswith(found.decode() + "-"), "another one is linked than is listed"
     for package in linked | {"ca-certificates"}:
         assert packages[package]["externalRefs"][0]["referenceLocator"].startswith(f"pkg:deb/debian/{package}@")
@@ -51,12 +51,12 @@ def check(image: Image, name: str, folder: Path) -> None:
     assert {"licenses/common/Apache-2.0", "licenses/common/LGPL-2.1"} <= set(image.files)
 
 
-def build_anew(folder: Path, like: Path, *how: str, **env: str) -> None:
+def rebuild(directory: Path, reference: Path, *args: str, **env: str) -> None:
     """Compiles once more, whatever is cached, for the time and the version of an image that is there."""
-    config = Image(like).config
+    config = Image(reference).config
     labels = config["config"]["Labels"]
     epoch = int(datetime.fromisoformat(config["created"][:19] + "+00:00").timestamp())
-    subprocess.run([ROOT / "test/images", *how, str(folder)], check=True, capture_output=True, env={
+    subprocess.run([ROOT / "test/images", *args, str(directory)], check=True, capture_output=True, env={
         **os.environ, "FRESH": os.urandom(8).hex(), "SOURCE_DATE_EPOCH": str(epoch),
         "VERSION": labels["org.opencontainers.image.version"].removeprefix("v"), **env})
 

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from test.chart.chart import CHART, ERAS, render, reused
+from test.chart.chart import CHART, UPSTREAM_VERSIONS, chart_with_reused_values, render
 from test.lab.lab import tool
 
 RULE: dict[str, Any] = {"prometheus": {"prometheusRule": {"enabled": True}}}
@@ -24,28 +24,28 @@ DAY = 86400
 Series = dict[str, str]
 
 
-def announced(who: str, ip: str = "10.0.0.1", values: str = "1x60") -> Series:
-    return {f'metallb_speaker_announced{{{who},ip="{ip}",node="n",protocol="layer2",service="default/web"}}': values}
+def announced(target: str, ip: str = "10.0.0.1", values: str = "1x60") -> Series:
+    return {f'metallb_speaker_announced{{{target},ip="{ip}",node="n",protocol="layer2",service="default/web"}}': values}
 
 
-def known(who: str, reason: str, n: int) -> Series:
-    return {f'metallb_speaker_addresses{{{who},reason="{reason}"}}': f"{n}x60"}
+def known(target: str, reason: str, n: int) -> Series:
+    return {f'metallb_speaker_addresses{{{target},reason="{reason}"}}': f"{n}x60"}
 
 
-def members(who: str, n: int) -> Series:
-    return {f'metallb_memberlist_members{{{who},state="alive"}}': f"{n}x60"}
+def members(target: str, n: int) -> Series:
+    return {f'metallb_memberlist_members{{{target},state="alive"}}': f"{n}x60"}
 
 
 def writes(code: str, verb: str, values: str) -> Series:
     return {f'metallb_k8s_api_requests_total{{{CTL},code="{code}",verb="{verb}",resource="services"}}': values}
 
 
-def used(values: str, pool: str = "web", who: str = CTL) -> Series:
-    return {f'{USED}{{{who},pool="{pool}"}}': values}
+def used(values: str, pool: str = "web", target: str = CTL) -> Series:
+    return {f'{USED}{{{target},pool="{pool}"}}': values}
 
 
-def total(n: int, pool: str = "web", who: str = CTL) -> Series:
-    return {f'{TOTAL}{{{who},pool="{pool}"}}': f"{n}x2000"}
+def total(n: int, pool: str = "web", target: str = CTL) -> Series:
+    return {f'{TOTAL}{{{target},pool="{pool}"}}': f"{n}x2000"}
 
 
 def withheld(n: int, pool: str = "web") -> Series:
@@ -70,7 +70,7 @@ CASES: dict[str, tuple[Series, int, set[str]]] = {
     "loaded": ({f"metallb_k8s_client_config_loaded_bool{{{CTL}}}": "1x5"}, 2, set()),
     "full": ({**used("16x5"), **total(16)}, 2, FULL),
     "full, as two controllers say": (
-        {**used("16x5"), **total(16), **used("16x5", who=OTHER_CTL), **total(16, who=OTHER_CTL)}, 2, FULL),
+        {**used("16x5"), **total(16), **used("16x5", target=OTHER_CTL), **total(16, target=OTHER_CTL)}, 2, FULL),
     "full but for a reserved one": ({**used("3x5"), **total(3), **withheld(1)}, 2, FULL),
     "one left beside a reserved one": ({**used("2x5"), **total(3), **withheld(1)}, 2, set()),
     "80 percent of what may be given out": ({**used("60x5"), **total(75), **withheld(25)}, 0, {"MetalLBAddressPoolUsage75Percent"}),
@@ -135,11 +135,11 @@ def groups() -> list[dict[str, Any]]:
     return group()
 
 
-def promtool(into: Path, groups: list[dict[str, Any]], tests: list[dict[str, Any]]) -> subprocess.CompletedProcess[str]:
-    (into / "rules.yaml").write_text(yaml.safe_dump({"groups": groups}))
-    (into / "tests.yaml").write_text(json.dumps(
-        {"rule_files": [str(into / "rules.yaml")], "evaluation_interval": "1m", "tests": tests}))
-    return subprocess.run([tool("promtool"), "test", "rules", str(into / "tests.yaml")], capture_output=True, text=True,
+def promtool(directory: Path, groups: list[dict[str, Any]], tests: list[dict[str, Any]]) -> subprocess.CompletedProcess[str]:
+    (directory / "rules.yaml").write_text(yaml.safe_dump({"groups": groups}))
+    (directory / "tests.yaml").write_text(json.dumps(
+        {"rule_files": [str(directory / "rules.yaml")], "evaluation_interval": "1m", "tests": tests}))
+    return subprocess.run([tool("promtool"), "test", "rules", str(directory / "tests.yaml")], capture_output=True, text=True,
                           timeout=120)
 
 
@@ -155,7 +155,7 @@ def case(name: str, groups: list[dict[str, Any]]) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_fires_when_it_should(name: str, groups: list[dict[str, Any]], tmp_path: Path) -> None:
+def test_alert_fires_only_in_its_cases(name: str, groups: list[dict[str, Any]], tmp_path: Path) -> None:
     r = promtool(tmp_path, groups, [case(name, groups)])
     assert r.returncode == 0, r.stdout + r.stderr
 
@@ -166,8 +166,8 @@ BACKING_OFF = [2 ** n for n in range(9)]
 @pytest.mark.parametrize("pauses,fires", [
     ([*BACKING_OFF, *[360] * 20], True), ([*BACKING_OFF, 512, *[600] * 12], True), ([2] * 30, False), ([0], False)],
     ids=["Services", "pools", "the API server restarts", "one"])
-def test_failing_writes_are_tried_ever_more_rarely(pauses: list[int], fires: bool, groups: list[dict[str, Any]],
-                                                   tmp_path: Path) -> None:
+def test_write_alert_keeps_firing_during_backoff(pauses: list[int], fires: bool, groups: list[dict[str, Any]],
+                                                 tmp_path: Path) -> None:
     """Seconds between them. The alert begins within 20 minutes and stays for two hours, or it never comes."""
     failures = [120 + at for at in itertools.accumulate(pauses)]
     values = " ".join(str(sum(at <= 60 * minute for at in failures)) for minute in range(121))
@@ -184,15 +184,15 @@ def test_each_alert_has_a_case(groups: list[dict[str, Any]]) -> None:
     assert rules == set().union(*(firing for _, _, firing in CASES.values()))
 
 
-def test_labels_and_words_that_routes_and_people_read(groups: list[dict[str, Any]], tmp_path: Path) -> None:
+def test_pool_alert_labels_and_annotations(groups: list[dict[str, Any]], tmp_path: Path) -> None:
     """A pool's alert has the labels that it has in MetalLB."""
     series, _, _ = CASES["full"]
-    words = {"summary": "The pool web has no free address",
-             "description": "New Services that need an address from web stay pending until it is extended or one is freed."}
+    annotations = {"summary": "The pool web has no free address",
+                   "description": "New Services that need an address from web stay pending until it is extended or one is freed."}
     r = promtool(tmp_path, groups, [{
         "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
         "alert_rule_test": [{"eval_time": "2m", "alertname": "MetalLBAddressPoolExhausted", "exp_alerts": [
-            {"exp_labels": {"severity": "critical", "pool": "web"}, "exp_annotations": words}]}]}])
+            {"exp_labels": {"severity": "critical", "pool": "web"}, "exp_annotations": annotations}]}]}])
     assert r.returncode == 0, r.stdout + r.stderr
 
 
@@ -203,7 +203,7 @@ def panels() -> dict[str, str]:
 
 
 @pytest.mark.parametrize("reserved", [withheld(1), {}], ids=["withheld", "none"])
-def test_the_dashboard_shows_what_can_be_given_out(reserved: Series, tmp_path: Path) -> None:
+def test_dashboard_shows_assignable_addresses(reserved: Series, tmp_path: Path) -> None:
     usable = 3 if reserved else 4
     series = {**used("3x5"), **total(usable), **reserved}
     r = promtool(tmp_path, [], [{
@@ -217,7 +217,7 @@ def test_the_dashboard_shows_what_can_be_given_out(reserved: Series, tmp_path: P
 @pytest.mark.parametrize("series,nobody", [
     (known(A, "noIPAllocated", 2), 0), ({**known(A, "noIPAllocated", 2), **known(A, "noCandidate", 1)}, 1),
     ({**known(A, "announced", 1), **known(A, "noCandidate", 1), **announced(A)}, 1)])
-def test_the_dashboard_counts_what_nobody_announces(series: Series, nobody: int, tmp_path: Path) -> None:
+def test_dashboard_counts_unannounced_ips(series: Series, nobody: int, tmp_path: Path) -> None:
     r = promtool(tmp_path, [], [{
         "interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
         "promql_expr_test": [{"expr": panels()["Announced by nobody"], "eval_time": "2m",
@@ -225,7 +225,7 @@ def test_the_dashboard_counts_what_nobody_announces(series: Series, nobody: int,
     assert r.returncode == 0, r.stdout + r.stderr
 
 
-def test_values_of_rules(groups: list[dict[str, Any]], tmp_path: Path) -> None:
+def test_values_customize_the_rules(groups: list[dict[str, Any]], tmp_path: Path) -> None:
     rules: dict[str, Any] = {"enabled": True, "addressTwoMACs": {"enabled": False}, "takeoversFrequent": {"spans": 9},
                              "addressNotAnnounced": {"excludeReasons": "noEndpoints", "labels": {"team": "net"}},
                              "addressPoolExhaustionPredicted": {"excludePools": "lab-.*"}}
@@ -243,7 +243,7 @@ def test_values_of_rules(groups: list[dict[str, Any]], tmp_path: Path) -> None:
     assert r.returncode == 0, r.stdout + r.stderr
 
 
-@pytest.mark.parametrize("era", ERAS)
-def test_rules_with_the_values_of_an_old_release(era: str, groups: list[dict[str, Any]], tmp_path: Path) -> None:
-    old = {r["alert"] for g in group(RULE, reused(era, tmp_path)) for r in g["rules"]}
+@pytest.mark.parametrize("version", UPSTREAM_VERSIONS)
+def test_rules_with_the_values_of_an_old_release(version: str, groups: list[dict[str, Any]], tmp_path: Path) -> None:
+    old = {r["alert"] for g in group(RULE, chart_with_reused_values(version, tmp_path)) for r in g["rules"]}
     assert old == {r["alert"] for g in groups for r in g["rules"]}

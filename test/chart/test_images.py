@@ -38,14 +38,14 @@ def image(request: pytest.FixtureRequest) -> Image:
     return found
 
 
-def test_it_holds_the_program_ca_certificates_and_what_they_are(image: Any) -> None:
-    assert {f for f in image.files if not f.startswith("licenses/")} == {image.name, "etc/ssl/certs/ca-certificates.crt", sbom.BILL}
+def test_image_has_only_the_program_ca_certificates_sbom_and_licenses(image: Any) -> None:
+    assert {f for f in image.files if not f.startswith("licenses/")} == {image.name, "etc/ssl/certs/ca-certificates.crt", sbom.SBOM_FILE}
     assert sum(f.size for f in image.files.values()) < MAX_BYTES
     assert image.files[image.name].mode & 0o555 == 0o555
     assert image.files["etc/ssl/certs/ca-certificates.crt"].mode & 0o444 == 0o444
 
 
-def test_its_configuration(image: Any) -> None:
+def test_image_config(image: Any) -> None:
     config = image.config["config"]
     assert config["Entrypoint"] == [f"/{image.name}"] and not config.get("Cmd")
     assert config["User"] == "65534:65534", "a number, which the kubelet can check"
@@ -56,19 +56,19 @@ def test_its_configuration(image: Any) -> None:
     assert image.tags == [t for t in image.tags if t.endswith(f"metallb-c/{image.name}:{version}")]
 
 
-def test_the_list_of_what_is_linked(image: Any, tmp_path: Path) -> None:
+def test_sbom_matches_the_program(image: Any, tmp_path: Path) -> None:
     sbom.check(image, image.name, tmp_path)
-    assert (IMAGES / f"{image.name}.spdx.json").read_bytes() == image.bytes[sbom.BILL]
+    assert (IMAGES / f"{image.name}.spdx.json").read_bytes() == image.bytes[sbom.SBOM_FILE]
 
 
-def test_a_list_that_lies_is_refused(image: Any, tmp_path: Path) -> None:
-    said = json.loads(image.bytes[sbom.BILL])
-    said["packages"][2]["licenseDeclared"] = "no such licence"
-    assert sbom.valid(json.dumps(said).encode(), tmp_path)
+def test_invalid_sbom_is_rejected(image: Any, tmp_path: Path) -> None:
+    document = json.loads(image.bytes[sbom.SBOM_FILE])
+    document["packages"][2]["licenseDeclared"] = "no such licence"
+    assert sbom.validation_errors(json.dumps(document).encode(), tmp_path)
 
 
-def test_compiled_twice_it_is_the_same(tmp_path: Path) -> None:
-    sbom.build_anew(tmp_path, tar_of("controller"))
+def test_build_is_reproducible(tmp_path: Path) -> None:
+    sbom.rebuild(tmp_path, tar_of("controller"))
     for name in LINKED:
         sbom.check_same(tar_of(name), tmp_path / f"{name}.tar")
 
@@ -82,7 +82,7 @@ def test_only_the_speaker_carries_a_capability(image: Any) -> None:
     assert (magic & 1, permitted, high) == (1, NET_RAW, 0), "NET_RAW, permitted and effective, and nothing else"
 
 
-def test_it_runs_from_nothing_else(image: Any, tmp_path: Path) -> None:
+def test_program_runs_in_an_empty_root(image: Any, tmp_path: Path) -> None:
     program = image.extract(image.name, tmp_path)
     headers = subprocess.run(["readelf", "-lW", str(program)], capture_output=True, text=True, check=True).stdout
     assert "INTERP" not in headers, "it needs a dynamic linker"
@@ -96,8 +96,8 @@ def test_the_speaker_gets_its_capability_as_a_plain_user(tmp_path: Path) -> None
     tar = IMAGES / "speaker.tar"
     if not tar.exists() or Path("/proc/self/uid_map").read_text().split()[2] == "1":
         pytest.skip("no image, or no other user than root to be here")
-    for folder in (tmp_path, *list(tmp_path.parents)[:2]):  # pytest keeps others out
-        folder.chmod(0o755)
+    for directory in (tmp_path, *list(tmp_path.parents)[:2]):  # pytest keeps others out
+        directory.chmod(0o755)
     program = Image(tar).extract("speaker", tmp_path, capability=True)
     (tmp_path / "kubeconfig").write_text(json.dumps({
         "clusters": [{"name": "a", "cluster": {"server": "https://127.0.0.1:1"}}], "current-context": "a",
@@ -133,11 +133,11 @@ echo "$*" >>"$SAID"
 """
 
 
-def test_by_docker(tmp_path: Path) -> None:
+def test_build_with_docker(tmp_path: Path) -> None:
     """Where its daemon answers. One that writes down what it is told stands for it."""
     image, layer = tmp_path / "saved.tar", io.BytesIO()
     with tarfile.open(fileobj=layer, mode="w") as tar:
-        add(tar, sbom.BILL, b"what is linked")
+        add(tar, sbom.SBOM_FILE, b"what is linked")
     with tarfile.open(image, "w") as tar:
         add(tar, "a/layer.tar", layer.getvalue())
         add(tar, "manifest.json", b'[{"Layers":["a/layer.tar"]}]')
@@ -146,8 +146,8 @@ def test_by_docker(tmp_path: Path) -> None:
     subprocess.run([ROOT / "test/images", tmp_path / "out"], check=True, stdout=subprocess.DEVNULL, env={
         **os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "XDG_CACHE_HOME": str(tmp_path), "VERSION": "1.2.3",
         "SOURCE_DATE_EPOCH": "7", "FRESH": "", "PREFIX": "here/lb", "SAID": f"{tmp_path}/said", "SAVED": str(image)})
-    said = re.sub(r"--platform linux/\S+ ", "", (tmp_path / "said").read_text()).split("\n")
-    assert said == ["version", "image inspect debian:bookworm-slim", *(line for name in ("controller", "speaker") for line in (
+    calls = re.sub(r"--platform linux/\S+ ", "", (tmp_path / "said").read_text()).split("\n")
+    assert calls == ["version", "image inspect debian:bookworm-slim", *(line for name in ("controller", "speaker") for line in (
         "build -q --network host --build-arg VERSION=1.2.3 --build-arg SOURCE_DATE_EPOCH=7 --build-arg FRESH= "
         f"-t here/lb/{name}:v1.2.3 -f Dockerfile.{name} .",
         f"save -o {tmp_path}/out/{name}.tar here/lb/{name}:v1.2.3")), ""]

@@ -17,7 +17,7 @@ import pytest
 import yaml
 
 from test.chart import upstream
-from test.chart.chart import CHART, HERE, ROOT, Objects, objects, render, umbrella
+from test.chart.chart import CHART, CHART_TESTS, ROOT, Objects, objects, render, umbrella
 from test.lab.api import METALLB
 from test.lab.doc_commands import commands
 from test.lab.lab import Lab, tool
@@ -61,7 +61,7 @@ def namespace(lab: Lab, name: str) -> None:
     lab.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": PRIVILEGED}})
 
 
-def put(lab: Lab, items: list[dict[str, Any]], *args: str) -> str:
+def apply_strict(lab: Lab, items: list[dict[str, Any]], *args: str) -> str:
     """kubectl apply --server-side; what it says. Fails on a warning or an unknown field, too."""
     return lab.kubectl("apply", "--server-side", "--validate=strict", "--warnings-as-errors", *args, "-f", "-",
                        input=yaml.safe_dump_all(items))
@@ -71,26 +71,26 @@ def as_argo(lab: Lab, found: Objects, ns: str) -> None:
     """CRDs, then the rest, then what is of those kinds, each after a dry run on the server."""
     namespace(lab, ns)
     crds = found.of("CustomResourceDefinition")
-    put(lab, crds, "--dry-run=server")
-    put(lab, crds)
+    apply_strict(lab, crds, "--dry-run=server")
+    apply_strict(lab, crds)
     lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
     rest = [o for o in found if o["kind"] != "CustomResourceDefinition" and "metallb.io" not in o["apiVersion"]]
-    put(lab, rest, "-n", ns, "--dry-run=server")
-    put(lab, rest, "-n", ns)
+    apply_strict(lab, rest, "-n", ns, "--dry-run=server")
+    apply_strict(lab, rest, "-n", ns)
     lab.api.delete(f"{HOOKS}/metallb-webhook-configuration")
     own = [o for o in found if "metallb.io" in o["apiVersion"]]
     if own:
-        put(lab, own, "-n", ns)
+        apply_strict(lab, own, "-n", ns)
 
 
-def helm(lab: Lab, home: Path, *args: str, check: bool = True) -> str:
-    env = {"KUBECONFIG": str(lab.kubeconfig), "HOME": str(home),
-           **{f"HELM_{k}_HOME": str(home / k) for k in ("CACHE", "CONFIG", "DATA")}}
-    r = lab.box.run([tool("helm"), *args], netns=lab.cp.name, env=env, timeout=120, check=check)
+def helm(lab: Lab, home_dir: Path, *args: str, check: bool = True) -> str:
+    env = {"KUBECONFIG": str(lab.kubeconfig), "HOME": str(home_dir),
+           **{f"HELM_{k}_HOME": str(home_dir / k) for k in ("CACHE", "CONFIG", "DATA")}}
+    r = lab.sandbox.run([tool("helm"), *args], netns=lab.cp.name, env=env, timeout=120, check=check)
     return r.stdout + ("" if check else r.stderr)
 
 
-def pods_of(lab: Lab, ns: str) -> None:
+def create_pods(lab: Lab, ns: str) -> None:
     """The Pods that controllers would make: their templates are valid, and their labels can be looked for."""
     for kind in ("deployments", "daemonsets"):
         for o in lab.api.items(f"/apis/apps/v1/namespaces/{ns}/{kind}"):
@@ -105,7 +105,7 @@ def test_the_chart_as_argo_cd_applies_it(lab: Lab) -> None:
     as_argo(lab, found, "metallb-system")
     rest = [o for o in found if o["kind"] not in ("CustomResourceDefinition", "ValidatingWebhookConfiguration")]
     before = {o["metadata"]["name"]: o["metadata"]["resourceVersion"] for o in lab.api.items(CRDS)}
-    put(lab, [*found.of("CustomResourceDefinition"), *rest], "-n", "metallb-system")
+    apply_strict(lab, [*found.of("CustomResourceDefinition"), *rest], "-n", "metallb-system")
     assert {o["metadata"]["name"]: o["metadata"]["resourceVersion"] for o in lab.api.items(CRDS)} == before
     text = yaml.safe_dump_all(rest)
     assert lab.kubectl("diff", "--server-side", "-n", "metallb-system", "-f", "-", input=text) == "", "nothing drifts"
@@ -115,14 +115,14 @@ def test_the_manifests(lab: Lab) -> None:
     text = (ROOT / "manifests/metallb.yaml").read_text()
     lab.kubectl("apply", "-f", "-", input=text)
     lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
-    put(lab, objects(text), "--dry-run=server", "--force-conflicts")
+    apply_strict(lab, objects(text), "--dry-run=server", "--force-conflicts")
     assert "unchanged" in lab.kubectl("apply", "-f", "-", input=text)
-    pods_of(lab, "metallb-system")
+    create_pods(lab, "metallb-system")
     for selector in ("app=metallb,component=speaker", "component=speaker", "app.kubernetes.io/component=speaker"):
         assert "speaker-x1" in lab.kubectl("get", "pods", "-n", "metallb-system", "-l", selector)
 
 
-def test_a_kustomization_of_ones_own(lab: Lab, tmp_path: Path) -> None:
+def test_custom_kustomization(lab: Lab, tmp_path: Path) -> None:
     shutil.copytree(ROOT / "manifests", tmp_path / "base")
     own = tmp_path / "own"
     own.mkdir()
@@ -142,21 +142,21 @@ def test_a_kustomization_of_ones_own(lab: Lab, tmp_path: Path) -> None:
     assert "--ignore-exclude-lb" in found.container("DaemonSet")["args"]
 
 
-def test_explain_reads_well(lab: Lab) -> None:
-    put(lab, render().of("CustomResourceDefinition"))
+def test_kubectl_explain_has_descriptions(lab: Lab) -> None:
+    apply_strict(lab, render().of("CustomResourceDefinition"))
     lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
 
     def text() -> str:
         return lab.kubectl("explain", "ipaddresspool.spec", check=False)
 
     lab.wait_for("kubectl explain knows the kind", lambda: "addresses" in text(), 30)
-    said = text()
-    for words in ("-required-", "Which Services may use the pool", "autoAssign\t<boolean>", '("192.0.2.10-192.0.2.20")'):
-        assert words in said, said
+    output = text()
+    for expected in ("-required-", "Which Services may use the pool", "autoAssign\t<boolean>", '("192.0.2.10-192.0.2.20")'):
+        assert expected in output, output
     deep = lab.kubectl("explain", "l2advertisement", "--recursive")
     assert "nodeSelectors" in deep and "preferredNodeSelectors" in deep
     selector = "ipaddresspool.spec.serviceAllocation.namespaceSelectors.matchExpressions"
-    assert "<empty>" not in said + lab.kubectl("explain", selector)
+    assert "<empty>" not in output + lab.kubectl("explain", selector)
 
 
 SAMPLES: list[tuple[str, str, dict[str, Any]]] = [
@@ -173,7 +173,7 @@ SAMPLES: list[tuple[str, str, dict[str, Any]]] = [
                                "passwordSecret": {"name": "s"}}})]
 
 
-def make_samples(lab: Lab, ns: str) -> None:
+def create_samples(lab: Lab, ns: str) -> None:
     for plural, group, body in SAMPLES:
         lab.wait_for(f"{plural} are served", lambda: lab.api.exchange("GET", f"{group}/{plural}")[0] == 200)
         kind = lab.api.get(f"{CRDS}/{plural}.metallb.io")["spec"]["names"]["kind"]
@@ -181,38 +181,38 @@ def make_samples(lab: Lab, ns: str) -> None:
             "apiVersion": group.removeprefix("/apis/"), "kind": kind, "metadata": {"name": "kept"}, **body})
 
 
-def samples_are_there(lab: Lab, ns: str) -> None:
+def assert_samples_exist(lab: Lab, ns: str) -> None:
     for plural, group, body in SAMPLES:
         found = lab.api.get(f"{group}/namespaces/{ns}/{plural}/kept")
         for k, v in body["spec"].items():
             assert found["spec"][k] == v, plural
 
 
-def test_from_metallbs_kinds_and_back(lab: Lab, tmp_path: Path) -> None:
+def test_crds_upgrade_from_upstream_and_back(lab: Lab, tmp_path: Path) -> None:
     """Server-side apply in both directions, with a caBundle that MetalLB itself wrote in between."""
-    ours = Objects(render().of("CustomResourceDefinition"))
+    chart_crds = Objects(render().of("CustomResourceDefinition"))
     namespace(lab, "metallb-system")
-    put(lab, upstream.kinds(ours, lab.ca))
-    make_samples(lab, "metallb-system")
+    apply_strict(lab, upstream.crds(chart_crds, lab.ca))
+    create_samples(lab, "metallb-system")
     rotated = tmp_path / "two.crt"
     rotated.write_bytes(lab.ca.read_bytes() * 2)
     lab.api.call("PATCH", f"{CRDS}/bgppeers.metallb.io?fieldManager=MetalLB", {"spec": {"conversion": {"webhook": {
-        "clientConfig": {"caBundle": upstream.bundle(rotated)}}}}}, "application/merge-patch+json")
-    for kinds in (ours, upstream.kinds(ours, lab.ca), ours):
-        put(lab, kinds, "--force-conflicts")
+        "clientConfig": {"caBundle": upstream.ca_bundle(rotated)}}}}}, "application/merge-patch+json")
+    for crds in (chart_crds, upstream.crds(chart_crds, lab.ca), chart_crds):
+        apply_strict(lab, crds, "--force-conflicts")
         lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
-        samples_are_there(lab, "metallb-system")
+        assert_samples_exist(lab, "metallb-system")
     client = lab.api.get(f"{CRDS}/bgppeers.metallb.io")["spec"]["conversion"]["webhook"]["clientConfig"]
     assert client["service"]["path"] == "/convert"
 
 
-def test_a_release_of_metallb_is_replaced_and_given_back(lab: Lab, tmp_path: Path) -> None:
+def test_helm_upgrade_from_upstream_and_rollback(lab: Lab, tmp_path: Path) -> None:
     """helm install (theirs), upgrade (ours), upgrade with --reuse-values, rollback: no field is immutable, no pool lost."""
     namespace(lab, "metallb-system")
     old = upstream.chart(render(), lab.ca, tmp_path / "old")
     where = ["-n", "metallb-system"]
     helm(lab, tmp_path, "install", "metallb", str(old), *where)
-    make_samples(lab, "metallb-system")
+    create_samples(lab, "metallb-system")
     deployment = "/apis/apps/v1/namespaces/metallb-system/deployments/metallb-controller"
     daemonset = "/apis/apps/v1/namespaces/metallb-system/daemonsets/metallb-speaker"
     uid = lab.api.get(deployment)["metadata"]["uid"]
@@ -224,11 +224,11 @@ def test_a_release_of_metallb_is_replaced_and_given_back(lab: Lab, tmp_path: Pat
 
     upgrade = ["upgrade", "metallb", str(CHART)]
     for args in (upgrade, [*upgrade, "--reuse-values"], ["rollback", "metallb", "1"],
-                 [*upgrade, "-f", str(HERE / "values/0.14.5.yaml")]):
+                 [*upgrade, "-f", str(CHART_TESTS / "values/0.14.5.yaml")]):
         helm(lab, tmp_path, *args, *where)
         if lab.api.find(f"{HOOKS}/metallb-webhook-configuration"):
             lab.api.delete(f"{HOOKS}/metallb-webhook-configuration")
-        samples_are_there(lab, "metallb-system")
+        assert_samples_exist(lab, "metallb-system")
         assert lab.api.get(deployment)["metadata"]["uid"] == uid, "the Deployment was replaced, not changed"
         old_port = args[0] == "rollback" or "-f" in args
         metrics = ("monitoring", 7472, "TCP") if old_port else ("metricshttps", 9120, "TCP")
@@ -242,23 +242,23 @@ def test_a_release_of_metallb_is_replaced_and_given_back(lab: Lab, tmp_path: Pat
 
 # ---- what the documents say ----
 
-def run(lab: Lab, home: Path, command: str) -> str:
+def run(lab: Lab, home_dir: Path, command: str) -> str:
     """A command of helm or kubectl, given in the folder of the project."""
     files = {"charts/metallb": CHART, "manifests": ROOT / "manifests", "manifests/metallb.yaml": ROOT / "manifests/metallb.yaml",
-             "values.yaml": HERE / "values/0.14.5.yaml"}
-    program, *args = [str(files.get(word, word)) for word in shlex.split(command)]
-    return helm(lab, home, *args, check=False) if program == "helm" else lab.kubectl(*args)
+             "values.yaml": CHART_TESTS / "values/0.14.5.yaml"}
+    program, *args = [str(files.get(arg, arg)) for arg in shlex.split(command)]
+    return helm(lab, home_dir, *args, check=False) if program == "helm" else lab.kubectl(*args)
 
 
-SAID = [c for c in commands() if c.installs]
+INSTALL_COMMANDS = [c for c in commands() if c.is_install]
 
 
-@pytest.mark.parametrize("heading", dict.fromkeys(c.heading for c in SAID if c.kind == "sh"))
+@pytest.mark.parametrize("heading", dict.fromkeys(c.heading for c in INSTALL_COMMANDS if c.kind == "sh"))
 def test_the_commands_of_install_md(lab: Lab, tmp_path: Path, heading: str) -> None:
     """Each section begins with an empty cluster, or with a release if it is about one that is there."""
     if heading in ("Upgrade it", "Remove it"):
         helm(lab, tmp_path, "install", "metallb", str(CHART), "-n", "metallb-system", "--create-namespace")
-    for command in (c.text for c in SAID if c.kind == "sh" and c.heading == heading):
+    for command in (c.text for c in INSTALL_COMMANDS if c.kind == "sh" and c.heading == heading):
         assert "error" not in run(lab, tmp_path, command).lower(), command
     if heading == "Remove it":
         lab.wait_for("the kinds are gone", lambda: not lab.api.items(CRDS))
@@ -267,34 +267,35 @@ def test_the_commands_of_install_md(lab: Lab, tmp_path: Path, heading: str) -> N
 
 
 # Of the README, command and answer. What `kubectl get pods` shows: test/cluster.
-README = {c.text.split("#")[0].strip(): c.shown for c in SAID if c.kind == "console" and not c.text.startswith("kubectl get")}
+README = {c.text.split("#")[0].strip(): c.expected_output
+          for c in INSTALL_COMMANDS if c.kind == "console" and not c.text.startswith("kubectl get")}
 
 
-@pytest.mark.parametrize("command,shown", README.items(), ids=README)
-def test_the_readme_shows_what_is_said(lab: Lab, tmp_path: Path, command: str, shown: str) -> None:
+@pytest.mark.parametrize("command,documented", README.items(), ids=README)
+def test_readme_output_matches(lab: Lab, tmp_path: Path, command: str, documented: str) -> None:
     """"..." stands for anything; lines may be broken; the namespace stays from test to test."""
     if "upgrade" in command:
         helm(lab, tmp_path, "install", "metallb", str(CHART), "-n", "metallb-system", "--create-namespace")
-    said = run(lab, tmp_path, command)
+    output = run(lab, tmp_path, command)
 
-    def words(text: str) -> str:
+    def normalize(text: str) -> str:
         return " ".join(re.sub(r"\b(unchanged|configured)\b", "created", text).split())
 
-    want = re.escape(words(shown)).replace(re.escape("..."), ".*")
-    assert re.fullmatch(want, words(said)), said
+    want = re.escape(normalize(documented)).replace(re.escape("..."), ".*")
+    assert re.fullmatch(want, normalize(output)), output
 
 
-def test_the_kinds_stay_when_asked(lab: Lab, tmp_path: Path) -> None:
+def test_crds_keep_preserves_crds_on_uninstall(lab: Lab, tmp_path: Path) -> None:
     namespace(lab, "metallb-system")
-    said = helm(lab, tmp_path, "install", "metallb", str(CHART), "-n", "metallb-system", "--set", "crds.keep=true")
-    assert "kind: IPAddressPool" in said and "kubectl get pods -n metallb-system" in said, "the notes"
-    make_webhooks_silent(lab)
-    make_samples(lab, "metallb-system")
+    output = helm(lab, tmp_path, "install", "metallb", str(CHART), "-n", "metallb-system", "--set", "crds.keep=true")
+    assert "kind: IPAddressPool" in output and "kubectl get pods -n metallb-system" in output, "the notes"
+    remove_webhooks(lab)
+    create_samples(lab, "metallb-system")
     helm(lab, tmp_path, "uninstall", "metallb", "-n", "metallb-system")
-    samples_are_there(lab, "metallb-system")
+    assert_samples_exist(lab, "metallb-system")
 
 
-def make_webhooks_silent(lab: Lab) -> None:
+def remove_webhooks(lab: Lab) -> None:
     lab.api.delete(f"{HOOKS}/metallb-webhook-configuration")
 
 
@@ -302,8 +303,8 @@ def test_two_releases_in_one_cluster_are_refused(lab: Lab, tmp_path: Path) -> No
     namespace(lab, "metallb-system")
     namespace(lab, "metallb")
     helm(lab, tmp_path, "install", "metallb", str(CHART), "-n", "metallb-system")
-    said = helm(lab, tmp_path, "install", "second", str(CHART), "-n", "metallb", check=False)
-    assert "invalid ownership metadata" in said and "metallb-system" in said
+    output = helm(lab, tmp_path, "install", "second", str(CHART), "-n", "metallb", check=False)
+    assert "invalid ownership metadata" in output and "metallb-system" in output
 
 
 # ---- the three users ----
@@ -313,14 +314,14 @@ def lines(text: str) -> list[list[str]]:
     return [line.split() for line in text.strip().split("\n")]
 
 
-def test_the_first_user(lab: Lab) -> None:
+def test_gitops_user(lab: Lab) -> None:
     """Argo CD, release metallb in namespace metallb, no FRR."""
-    here = HERE / "users/gitops"
-    as_argo(lab, render(here / "values.yaml", namespace="metallb"), "metallb")
+    files = CHART_TESTS / "users/gitops"
+    as_argo(lab, render(files / "values.yaml", namespace="metallb"), "metallb")
     for name in ("IPAddressPool.yaml", "L2Advertisement.yaml"):
-        lab.kubectl("apply", "-n", "metallb", "-f", "-", input=(here / name).read_text())
-    lab.kubectl("apply", "-f", "-", input=(here / "services.yaml").read_text())
-    pods_of(lab, "metallb")
+        lab.kubectl("apply", "-n", "metallb", "-f", "-", input=(files / name).read_text())
+    lab.kubectl("apply", "-f", "-", input=(files / "services.yaml").read_text())
+    create_pods(lab, "metallb")
     header, row = lines(lab.kubectl("get", "ipaddresspools", "-n", "metallb"))
     assert header[:6] == ["NAME", "AUTO", "ASSIGN", "AVOID", "BUGGY", "IPS"] and row[0] == "primary" and row[1] == "true"
     assert "10.4.11.0 - 10.4.15.254" in lab.kubectl("get", "ipaddresspools", "-n", "metallb")
@@ -330,14 +331,14 @@ def test_the_first_user(lab: Lab) -> None:
     assert "web-service" in lab.kubectl("get", "svc") and "<pending>" in lab.kubectl("get", "svc", "database")
 
 
-def test_the_second_user(lab: Lab) -> None:
+def test_homelab_user(lab: Lab) -> None:
     """The chart and a directory of manifests; `-l component=speaker`."""
-    here = HERE / "users/homelab"
+    files = CHART_TESTS / "users/homelab"
     as_argo(lab, render(), "metallb-system")
     for name in ("ipaddresspool.yaml", "l2advertisement.yaml"):
-        lab.kubectl("apply", "-f", "-", input=(here / name).read_text())
-    lab.kubectl("apply", "-f", "-", input=(here / "services.yaml").read_text())
-    pods_of(lab, "metallb-system")
+        lab.kubectl("apply", "-f", "-", input=(files / name).read_text())
+    lab.kubectl("apply", "-f", "-", input=(files / "services.yaml").read_text())
+    create_pods(lab, "metallb-system")
     assert {r[0] for r in lines(lab.kubectl("get", "pods", "-n", "metallb-system"))[1:]} == {
         "metallb-controller-x1", "metallb-speaker-x1"}
     assert "metallb-speaker-x1" in lab.kubectl("get", "pods", "-n", "metallb-system", "-l", "component=speaker")
@@ -347,12 +348,12 @@ def test_the_second_user(lab: Lab) -> None:
     assert "default" in lab.kubectl("get", "l2advertisement", "-n", "metallb-system")
 
 
-def test_the_third_user(lab: Lab, tmp_path: Path) -> None:
+def test_umbrella_chart_user(lab: Lab, tmp_path: Path) -> None:
     """An umbrella chart with a pool in it: CRDs first, then the rest."""
     as_argo(lab, render(chart=umbrella(tmp_path)), "metallb-system")
     (pool,) = lab.api.items(f"{METALLB}/namespaces/metallb-system/ipaddresspools")
     assert pool["metadata"]["name"] == "default" and pool["spec"]["autoAssign"] is True
-    pods_of(lab, "metallb-system")
+    create_pods(lab, "metallb-system")
     for o in lab.api.items("/api/v1/namespaces/metallb-system/pods"):
         (only,) = o["spec"]["containers"]
         assert only["resources"]["limits"] == {"memory": "64Mi"} and only["livenessProbe"]["timeoutSeconds"] == 5

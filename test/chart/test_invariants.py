@@ -159,13 +159,13 @@ TABLE: list[tuple[str, Check, Any]] = [
 
 @both
 @pytest.mark.parametrize("what,found,expected", TABLE, ids=[t[0] for t in TABLE])
-def test_table(mode: str, what: str, found: Check, expected: Any) -> None:
+def test_workload_fields(mode: str, what: str, found: Check, expected: Any) -> None:
     assert found(mode) == (expected(mode) if callable(expected) else expected)
 
 
 @both
 @pytest.mark.parametrize("component", ["controller", "speaker"])
-def test_pods_answer_to_both_styles_of_labels(mode: str, component: str) -> None:
+def test_pods_have_both_label_styles(mode: str, component: str) -> None:
     o = MODES[mode].get("Deployment" if component == "controller" else "DaemonSet")
     labels = o["spec"]["template"]["metadata"]["labels"]
     assert {"app": "metallb", "component": component, "app.kubernetes.io/name": "metallb",
@@ -206,7 +206,7 @@ def test_webhooks(mode: str) -> None:
 
 
 @both
-def test_kinds(mode: str) -> None:
+def test_crds(mode: str) -> None:
     found = {o["spec"]["names"]["plural"]: o for o in MODES[mode].of("CustomResourceDefinition")}
     assert set(found) == set(CRDS)
     for plural, (versions, columns) in CRDS.items():
@@ -224,24 +224,24 @@ def test_kinds(mode: str) -> None:
     assert "caBundle" not in str(MODES[mode])
 
 
-def described(schema: dict[str, Any], path: str) -> list[str]:
+def undescribed_fields(schema: dict[str, Any], path: str) -> list[str]:
     """Fields without a description, for kubectl explain."""
     missing = [] if schema.get("description") or path.endswith(".metadata") else [path]
     for name, field in schema.get("properties", {}).items():
-        missing += described(field, f"{path}.{name}")
+        missing += undescribed_fields(field, f"{path}.{name}")
     items = schema.get("items", {})
     for name, field in items.get("properties", {}).items():
-        missing += described(field, f"{path}.{name}")
+        missing += undescribed_fields(field, f"{path}.{name}")
     return missing
 
 
-def test_every_field_is_explained() -> None:
+def test_every_field_has_a_description() -> None:
     for o in PLAIN.of("CustomResourceDefinition"):
         for v in o["spec"]["versions"]:
-            assert not described(v["schema"]["openAPIV3Schema"], f"{o['metadata']['name']} {v['name']}")
+            assert not undescribed_fields(v["schema"]["openAPIV3Schema"], f"{o['metadata']['name']} {v['name']}")
 
 
-def test_roles_grant_what_is_used_and_nothing_on_all_objects() -> None:
+def test_roles_have_no_wildcards() -> None:
     for mode in MODES.values():
         for role in mode.of("ClusterRole") + mode.of("Role"):
             for rule in role["rules"]:
@@ -253,23 +253,23 @@ def test_roles_grant_what_is_used_and_nothing_on_all_objects() -> None:
 
 
 @both
-def test_a_controller_of_metallbs_may_still_write_addresses(mode: str) -> None:
+def test_upstream_controller_may_still_update_service_status(mode: str) -> None:
     """Roles are replaced before it is. It writes by PUT, ours by PATCH."""
     roles = MODES[mode].of("ClusterRole")
     (verbs,) = [rule["verbs"] for o in roles for rule in o["rules"] if "services/status" in rule["resources"]]
     assert sorted(verbs) == ["patch", "update"]
 
 
-def test_manifests_are_those_of_the_chart() -> None:
+def test_manifests_match_the_chart() -> None:
     import runpy
     generated = runpy.run_path(str(ROOT / "manifests/generate"))["generate"]()
     assert generated == (ROOT / "manifests/metallb.yaml").read_text(), "run `make manifests`"
 
 
-def test_one_oldest_kubernetes() -> None:
+def test_docs_and_chart_agree_on_the_minimum_kubernetes() -> None:
     """1.25: there the API server judges by the rules in our kinds without being told to."""
-    said = re.match(r"# Install it\n\nKubernetes (1\.\d+) or later", (ROOT / "docs/install.md").read_text())
-    assert said and f'\nkubeVersion: ">= {said[1]}.0-0"\n' in (CHART / "Chart.yaml").read_text()
+    documented = re.match(r"# Install it\n\nKubernetes (1\.\d+) or later", (ROOT / "docs/install.md").read_text())
+    assert documented and f'\nkubeVersion: ">= {documented[1]}.0-0"\n' in (CHART / "Chart.yaml").read_text()
 
 
 def test_one_version_everywhere() -> None:

@@ -7,7 +7,7 @@ import json
 import re
 
 from test.chart.chart import CHART, ROOT, render
-from test.lab.dashboard_svg import heading, shown
+from test.lab.dashboard_svg import heading, visible_panels
 
 DOC = ROOT / "docs/metrics.md"
 NAME = re.compile(r'"((?:metallb|process|certwatcher|controller_runtime|workqueue|rest_client)_[a-z0-9_]+)"')
@@ -19,21 +19,21 @@ def documented() -> dict[str, tuple[str, list[str]]]:
     return {name: (kind, re.findall(r"`(\w+)`", labels)) for name, kind, labels in rows}
 
 
-def test_every_metric_is_there() -> None:
-    programs = [p for room in ("common", "controller", "speaker") for p in (ROOT / room).rglob("*.c")]
+def test_every_metric_is_documented() -> None:
+    programs = [p for top in ("common", "controller", "speaker") for p in (ROOT / top).rglob("*.c")]
     in_source = {name for p in programs for name in NAME.findall(p.read_text())}
     assert len(in_source) > 70
     assert documented().keys() == in_source
 
 
-def test_every_alert_is_there() -> None:
+def test_every_alert_is_documented() -> None:
     rules = render({"prometheus": {"prometheusRule": {"enabled": True}}}).get("PrometheusRule")["spec"]["groups"][0]["rules"]
     rows = re.findall(r"^\| `(MetalLB\w+)` \| `\w+` \| (\w+) \| (\w*)", DOC.read_text(), re.M)
     assert {a: (s, w) for a, s, w in rows} == {r["alert"]: (r["labels"]["severity"], r.get("for", "")) for r in rules}
 
 
-def test_the_picture_shows_todays_dashboard() -> None:
+def test_picture_matches_the_dashboard() -> None:
     """If not: `make picture`."""
     picture = (ROOT / "docs/dashboard.svg").read_text()
-    panels = shown(json.loads((CHART / "dashboards/metallb.json").read_text()))
+    panels = visible_panels(json.loads((CHART / "dashboards/metallb.json").read_text()))
     assert len(panels) > 10 and all(line in picture for p in panels if p["type"] != "row" for line in heading(p))

@@ -45,7 +45,7 @@ vfork vmsplice wait4 waitid waitpid write writev
 """
 DEFAULT = {*NAMES.split(), "arch_prctl", "set_tls"}  # the last two: of x86 alone, and of ARM
 NAMESPACES = 0x7E020000  # CLONE_NEW...
-NO_SUCH_CALL = 38
+ENOSYS = 38
 UNIX, VSOCK, ALG = (int(f) for f in (socket.AF_UNIX, socket.AF_VSOCK, socket.AF_ALG))
 
 
@@ -53,7 +53,7 @@ def profile_of(component: str) -> dict[str, Any]:
     return json.loads((CHART / f"files/seccomp/{component}.json").read_text())
 
 
-def by_default(call: str, args: list[dict[str, Any]] | None = None) -> bool:
+def allowed_by_default(call: str, args: list[dict[str, Any]] | None = None) -> bool:
     """All that this allows is allowed by default, too."""
     if call in DEFAULT:
         return True
@@ -66,21 +66,21 @@ def by_default(call: str, args: list[dict[str, Any]] | None = None) -> bool:
 
 
 @pytest.mark.parametrize("component", ["controller", "speaker"])
-def test_nothing_that_the_default_refuses(component: str) -> None:
+def test_profile_is_a_subset_of_the_runtime_default(component: str) -> None:
     profile = profile_of(component)
     assert profile["defaultAction"] == "SCMP_ACT_ERRNO"
     assert {r["action"] for r in profile["syscalls"]} == {"SCMP_ACT_ALLOW", "SCMP_ACT_ERRNO"}
     wider = [(call, r.get("args")) for r in profile["syscalls"] if r["action"] == "SCMP_ACT_ALLOW" for call in r["names"]
-             if not by_default(call, r.get("args"))]
+             if not allowed_by_default(call, r.get("args"))]
     assert not wider, wider
     refused = {call: r["errnoRet"] for r in profile["syscalls"] if r["action"] == "SCMP_ACT_ERRNO" for call in r["names"]}
-    assert refused == {"clone3": NO_SUCH_CALL}, "with any other error the C library makes no thread"
+    assert refused == {"clone3": ENOSYS}, "with any other error the C library makes no thread"
 
 
-@pytest.mark.parametrize("call,op,value,fine", [
+@pytest.mark.parametrize("call,op,value,allowed", [
     ("read", None, 0, True), ("unshare", None, 0, False), ("clone3", None, 0, False), ("clone", None, 0, False),
     ("clone", "SCMP_CMP_MASKED_EQ", NAMESPACES, True), ("clone", "SCMP_CMP_MASKED_EQ", NAMESPACES >> 1, False),
     ("socket", None, 0, False), ("socket", "SCMP_CMP_EQ", UNIX, True), ("socket", "SCMP_CMP_EQ", VSOCK, False),
     ("socket", "SCMP_CMP_NE", UNIX, False)])
-def test_a_wider_rule_is_noticed(call: str, op: str | None, value: int, fine: bool) -> None:
-    assert by_default(call, [{"index": 0, "op": op, "value": value, "valueTwo": 0}] if op else None) == fine
+def test_wider_rule_is_detected(call: str, op: str | None, value: int, allowed: bool) -> None:
+    assert allowed_by_default(call, [{"index": 0, "op": op, "value": value, "valueTwo": 0}] if op else None) == allowed

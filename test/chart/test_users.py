@@ -13,9 +13,9 @@ from typing import Any
 
 import yaml
 
-from test.chart.chart import CHART, HERE, Objects, render, umbrella
+from test.chart.chart import CHART, CHART_TESTS, Objects, render, umbrella
 from test.lab.lab import Lab, Pod
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 LAN = "192.168.1"  # of the second and the third user; the first one's is the lab's own
 
@@ -31,8 +31,8 @@ def cluster(found: Objects, namespace: str) -> Iterator[Lab]:
         rest = [o for o in found if o["kind"] != "CustomResourceDefinition" and "metallb.io" not in o["apiVersion"]]
         lab.kubectl("apply", "--server-side", "-n", namespace, "-f", "-", input=yaml.safe_dump_all(rest))
         lab.webhook_endpoints()
-        for n, place in enumerate((lab.client, *lab.nodes), 9):
-            (place.run if place is lab.client else place.exec)("ip", "addr", "add", f"{LAN}.{n}/24", "dev", "eth0")
+        for n, host in enumerate((lab.client, *lab.nodes), 9):
+            (host.run if host is lab.client else host.exec)("ip", "addr", "add", f"{LAN}.{n}/24", "dev", "eth0")
         lab.start_programs()
         own = [o for o in found if "metallb.io" in o["apiVersion"]]
         if own:
@@ -51,7 +51,7 @@ def serve(lab: Lab, service: str, pod: Pod) -> None:
 def answered(lab: Lab, service: str, port: int) -> str:
     """The address, once a client gets an answer there, by ARP and by TCP."""
     ip = lab.wait_address(service)
-    lab.wait_for(f"{ip}:{port} answers", lambda: lab.client.tcp(ip, port) is not None or Not("no answer"), 20)
+    lab.wait_for(f"{ip}:{port} answers", lambda: lab.client.tcp(ip, port) is not None or NotYet("no answer"), 20)
     assert lab.client.neighbour(ip) in {n.mac for n in lab.nodes}
     refused = [e for e in lab.audit.entries() if e.code == 403]
     assert not refused, f"the roles grant what the programs ask for: {refused[:5]}"
@@ -62,20 +62,20 @@ def rows(text: str) -> list[list[str]]:
     return [line.split() for line in text.strip().split("\n")][1:]
 
 
-def application(here: Path, namespace: str) -> Objects:
+def application(files: Path, namespace: str) -> Objects:
     """What Argo CD makes of an Application: the release has its name. Only repository and version are others."""
-    said = yaml.safe_load((here / "Application.yaml").read_text())
-    return render(here / "values.yaml", release=said["metadata"]["name"], namespace=namespace,
-                  chart=CHART.parent / said["spec"]["source"]["chart"])
+    manifest = yaml.safe_load((files / "Application.yaml").read_text())
+    return render(files / "values.yaml", release=manifest["metadata"]["name"], namespace=namespace,
+                  chart=CHART.parent / manifest["spec"]["source"]["chart"])
 
 
-def test_the_first_user() -> None:
-    here = HERE / "users/gitops"
-    with cluster(application(here, "metallb"), "metallb") as lab:
+def test_gitops_user() -> None:
+    files = CHART_TESTS / "users/gitops"
+    with cluster(application(files, "metallb"), "metallb") as lab:
         for name in ("IPAddressPool.yaml", "L2Advertisement.yaml"):
-            lab.kubectl("apply", "-n", "metallb", "-f", str(here / name))
+            lab.kubectl("apply", "-n", "metallb", "-f", str(files / name))
         web, postgres = lab.pod("web", 1, 8080), lab.pod("postgres", 2, 5432)
-        lab.kubectl("apply", "-f", str(here / "services.yaml"))
+        lab.kubectl("apply", "-f", str(files / "services.yaml"))
         serve(lab, "web-service", web)
         serve(lab, "database", postgres)
         assert {answered(lab, "web-service", 80), answered(lab, "database", 5432)} == {"10.4.11.0", "10.4.11.1"}
@@ -86,13 +86,13 @@ def test_the_first_user() -> None:
         assert lab.controller and lab.controller.lines(msg="IP address assigned by controller")
 
 
-def test_the_second_user() -> None:
-    here = HERE / "users/homelab"
+def test_homelab_user() -> None:
+    files = CHART_TESTS / "users/homelab"
     with cluster(render(), "metallb-system") as lab:
         for name in ("ipaddresspool.yaml", "l2advertisement.yaml"):
-            lab.kubectl("apply", "-f", str(here / name))
+            lab.kubectl("apply", "-f", str(files / name))
         app = lab.pod("app", 1, 5432)
-        lab.kubectl("apply", "-f", str(here / "services.yaml"))
+        lab.kubectl("apply", "-f", str(files / "services.yaml"))
         for name in ("my-service", "my-service-at-205"):
             serve(lab, name, app)
         assert answered(lab, "my-service", 5432) == "192.168.1.200"
@@ -101,7 +101,7 @@ def test_the_second_user() -> None:
         assert row[:2] == ["my-service", "LoadBalancer"] and row[3] == "192.168.1.200" and row[4].startswith("5432:3")
         assert len(rows(lab.kubectl("get", "pods", "-n", "metallb-system"))) == 3
         lab.wait_for("the events are there", lambda: all(
-            words in lab.kubectl("describe", "svc", "my-service") for words in ("IPAllocated", "announcing from node")))
+            text in lab.kubectl("describe", "svc", "my-service") for text in ("IPAllocated", "announcing from node")))
         assert "default" in lab.kubectl("get", "ipaddresspool", "-n", "metallb-system")
         assert "default" in lab.kubectl("get", "l2advertisement", "-n", "metallb-system")
         assert len(rows(lab.kubectl("get", "pods", "-n", "metallb-system", "-l", "component=speaker"))) == 2
@@ -109,7 +109,7 @@ def test_the_second_user() -> None:
         assert "192.168.1.200 " in lab.client.run("ip", "neigh").stdout
 
 
-def test_the_third_user(tmp_path: Path) -> None:
+def test_umbrella_chart_user(tmp_path: Path) -> None:
     with cluster(render(chart=umbrella(tmp_path)), "metallb-system") as lab:
         jellyfin: dict[str, Any] = {"metallb.universe.tf/loadBalancerIPs": "192.168.1.231"}
         ingress = {"metallb.universe.tf/loadBalancerIPs": "192.168.1.241"}
@@ -118,9 +118,9 @@ def test_the_third_user(tmp_path: Path) -> None:
         assert answered(lab, "ingress-internal", 80) == "192.168.1.241"
         lab.service("jellyfin", [pod], annotations=jellyfin)
 
-        def why() -> bool | Not:
-            said = lab.kubectl("describe", "svc", "jellyfin")
-            return all(w in said for w in ("AllocationFailed", "192.168.1.231", "default")) or Not(said)
+        def why() -> bool | NotYet:
+            output = lab.kubectl("describe", "svc", "jellyfin")
+            return all(w in output for w in ("AllocationFailed", "192.168.1.231", "default")) or NotYet(output)
 
         lab.wait_for("the reason is said, and names the nearest pool", why)
         assert lab.addresses("jellyfin") == []

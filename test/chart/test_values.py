@@ -13,7 +13,20 @@ from typing import Any
 import pytest
 import yaml
 
-from test.chart.chart import CHART, ERAS, HERE, ROOT, Objects, helm, notes, pack, refusal, render, reused, umbrella
+from test.chart.chart import (
+    CHART,
+    CHART_TESTS,
+    ROOT,
+    UPSTREAM_VERSIONS,
+    Objects,
+    chart_with_reused_values,
+    helm,
+    pack,
+    render,
+    render_error,
+    render_notes,
+    umbrella,
+)
 
 
 def args(found: Objects, kind: str) -> list[str]:
@@ -28,9 +41,9 @@ def leaves(values: dict[str, Any], path: str = "") -> set[str]:
     return {leaf for k, v in values.items() for leaf in (leaves(v, f"{path}{k}.") if isinstance(v, dict) and v else [f"{path}{k}"])}
 
 
-def test_values_of_our_own_are_in_the_documents() -> None:
+def test_new_values_are_documented() -> None:
     """Each of them, or what it is a part of."""
-    known = set().union(*(leaves(yaml.safe_load((HERE / f"values/{era}.yaml").read_text())) for era in ERAS))
+    known = set().union(*(leaves(yaml.safe_load((CHART_TESTS / f"values/{version}.yaml").read_text())) for version in UPSTREAM_VERSIONS))
     text = "".join(path.read_text() for path in (ROOT / "docs").glob("*.md"))
     own = leaves(yaml.safe_load((CHART / "values.yaml").read_text())) - known
     assert "controller.replicas" in own and "speaker.memberlist.mlBindPort" not in own
@@ -46,7 +59,7 @@ def test_helm_lint_finds_nothing() -> None:
     assert "0 chart(s) failed" in helm("lint", "--strict", str(CHART)).stdout
 
 
-def test_the_packed_chart_is_the_folder(tmp_path: Path) -> None:
+def test_packed_chart_matches_the_directory(tmp_path: Path) -> None:
     tgz = pack(tmp_path)
     assert render(chart=tgz) == render()
     shutil.copytree(ROOT / "charts", tmp_path / "charts", copy_function=shutil.copyfile)  # other times and modes
@@ -59,7 +72,7 @@ def test_a_chart_of_another_version(tmp_path: Path) -> None:
     tgz = pack(tmp_path, "VERSION=1.2.3-rc.1")
     assert tgz == tmp_path / "metallb-1.2.3-rc.1.tgz"
     with tarfile.open(tgz) as t:
-        found = [yaml.safe_load(t.extractfile(f"metallb/{folder}Chart.yaml") or b"") for folder in ("", "charts/crds/")]
+        found = [yaml.safe_load(t.extractfile(f"metallb/{directory}Chart.yaml") or b"") for directory in ("", "charts/crds/")]
     assert {(c["version"], c["appVersion"]) for c in found} == {("1.2.3-rc.1", "v1.2.3-rc.1")}
     assert found[0]["dependencies"][0]["version"] == "1.2.3-rc.1"
     assert render(chart=tgz).container("DaemonSet")["image"] == "metallb-c/speaker:v1.2.3-rc.1"
@@ -68,14 +81,14 @@ def test_a_chart_of_another_version(tmp_path: Path) -> None:
             pack(tmp_path, f"VERSION={wrong}")
 
 
-@pytest.mark.parametrize("era", ERAS)
-def test_all_values_of_an_era(era: str) -> None:
-    found = render(HERE / f"values/{era}.yaml")
+@pytest.mark.parametrize("version", UPSTREAM_VERSIONS)
+def test_default_values_of_an_upstream_version(version: str) -> None:
+    found = render(CHART_TESTS / f"values/{version}.yaml")
     for kind, component in (("Deployment", "controller"), ("DaemonSet", "speaker")):
         container = found.container(kind)
         assert container["name"] == component
         assert container["image"] == f"metallb-c/{component}:v0.16.1", "MetalLB's default image means ours"
-        plain = era.startswith("0.14")
+        plain = version.startswith("0.14")
         assert ("--metrics-plain-http" in container["args"]) == plain
         assert ("--port=7472" in container["args"]) == plain
         assert ("monitoring" in ports(found, kind)) == plain
@@ -83,10 +96,10 @@ def test_all_values_of_an_era(era: str) -> None:
     assert not found.of("PodMonitor") and not found.of("NetworkPolicy")
 
 
-@pytest.mark.parametrize("era", ERAS)
-def test_upgrade_with_the_values_of_an_old_release(era: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("version", UPSTREAM_VERSIONS)
+def test_upgrade_with_the_values_of_an_old_release(version: str, tmp_path: Path) -> None:
     """--reuse-values: keys that did not exist then are missing, not at our defaults."""
-    found = render(chart=reused(era, tmp_path))
+    found = render(chart=chart_with_reused_values(version, tmp_path))
     assert found.names("Deployment") == {"metallb-controller"} and found.names("DaemonSet") == {"metallb-speaker"}
     assert found.names("ConfigMap") == {"metallb-excludel2"}
     assert len(found.of("CustomResourceDefinition")) == 9
@@ -99,7 +112,7 @@ def test_upgrade_with_the_values_of_an_old_release(era: str, tmp_path: Path) -> 
 def test_upgrade_with_the_values_of_0_13(tmp_path: Path) -> None:
     """They have less than those of 0.14.3, and null where a comment was all that stood in a map.
     Those of 0.12 have no `crds` either."""
-    chart = reused("0.14.3", tmp_path)
+    chart = chart_with_reused_values("0.14.3", tmp_path)
     expected = render(chart=chart)
     values = yaml.safe_load((chart / "values.yaml").read_text())
     for path in ("controller.labels", "controller.extraContainers", "prometheus.serviceMonitor", "prometheus.rbacProxy",
@@ -126,27 +139,27 @@ def test_the_umbrella_chart(tmp_path: Path) -> None:
     assert found.get("IPAddressPool")["spec"]["addresses"] == ["192.168.1.240-192.168.1.244"]
 
 
-def test_the_document_says_what_such_a_chart_depends_on() -> None:
-    said = re.findall(r"^```yaml\n(dependencies:.*?)^```$", (ROOT / "docs/migrate.md").read_text(), re.M | re.S)
-    chart = yaml.safe_load((HERE / "users/umbrella/Chart.yaml").read_text())
-    assert [yaml.safe_load(block)["dependencies"] for block in said] == [chart["dependencies"]]
+def test_documented_umbrella_dependency_matches() -> None:
+    output = re.findall(r"^```yaml\n(dependencies:.*?)^```$", (ROOT / "docs/migrate.md").read_text(), re.M | re.S)
+    chart = yaml.safe_load((CHART_TESTS / "users/umbrella/Chart.yaml").read_text())
+    assert [yaml.safe_load(block)["dependencies"] for block in output] == [chart["dependencies"]]
 
 
 def test_without_frr() -> None:
-    found = render(HERE / "users/gitops/values.yaml", namespace="metallb")
+    found = render(CHART_TESTS / "users/gitops/values.yaml", namespace="metallb")
     assert found.get("DaemonSet", "metallb-speaker")["metadata"]["namespace"] == "metallb"
     assert {o["metadata"].get("namespace", "metallb") for o in found} == {"metallb"}
 
 
-def theirs(component: str, *, repository: str | None = None, tag: str | None = None,
-           policy: str | None = None) -> dict[str, Any]:
+def image_values(component: str, *, repository: str | None = None, tag: str | None = None,
+                 policy: str | None = None) -> dict[str, Any]:
     image = {"repository": repository, "tag": tag, "pullPolicy": policy}
     return {component: {"image": {k: v for k, v in image.items() if v}}}
 
 
 DIGEST = "sha256:" + "5e" * 32
 # Accepted, and without any effect on what is rendered.
-SILENT: list[dict[str, Any]] = [
+NO_EFFECT: list[dict[str, Any]] = [
     {"speaker": {"frr": {"enabled": True}}}, {"speaker": {"frr": {"enabled": False}}},
     {"frrk8s": {"enabled": True}}, {"frrk8s": {"enabled": False, "namespace": "x"}}, {"frr-k8s": {"enabled": False}},
     {"speaker": {"bgpDebounceTimeout": 3}}, {"speaker": {"startupProbe": {"enabled": True, "periodSeconds": 5}}},
@@ -159,13 +172,16 @@ SILENT: list[dict[str, Any]] = [
     {"crds": None}, {"controller": {"webhookMode": "", "image": {"pullPolicy": ""}, "command": []}, "speaker": {"command": []}},
     {"prometheus": {"speakerMetricsTLSSecret": None, "secureMetricsPort": 9120}},
     {"installCRDs": True}, {"speaker": {"initContainers": {"cpFrrFiles": {"resources": {}}}}}, {"ignore-exclude-lb": True},
-    {"speaker": {"secretName": ""}}, theirs("controller", tag="v0.14.5"), theirs("speaker", tag="0.15.2-debian-12-r3"),
-    theirs("speaker", repository="metallb/speaker", tag="v0.9.3"), theirs("controller", repository="docker.io/metallb/controller"),
-    theirs("controller", repository="bitnami/metallb-controller", tag="0.14.8-debian-12-r0"),
-    theirs("speaker", repository="quay.io/metallb/speaker", tag="main"),
-    theirs("controller", repository="quay.io/metallb/controller", policy="Always"), theirs("speaker", tag="v0.14.5", policy="Always"),
-    theirs("controller", tag="v0.16.2"), theirs("speaker", tag="v0.16.1@sha256:" + "5e" * 32), theirs("speaker", tag="v0.14"),
-    theirs("speaker", repository="quay.io/metallb/speaker@sha256", tag="5e" * 32)]
+    {"speaker": {"secretName": ""}}, image_values("controller", tag="v0.14.5"), image_values("speaker", tag="0.15.2-debian-12-r3"),
+    image_values("speaker", repository="metallb/speaker", tag="v0.9.3"),
+    image_values("controller", repository="docker.io/metallb/controller"),
+    image_values("controller", repository="bitnami/metallb-controller", tag="0.14.8-debian-12-r0"),
+    image_values("speaker", repository="quay.io/metallb/speaker", tag="main"),
+    image_values("controller", repository="quay.io/metallb/controller", policy="Always"),
+    image_values("speaker", tag="v0.14.5", policy="Always"),
+    image_values("controller", tag="v0.16.2"), image_values("speaker", tag="v0.16.1@sha256:" + "5e" * 32),
+    image_values("speaker", tag="v0.14"),
+    image_values("speaker", repository="quay.io/metallb/speaker@sha256", tag="5e" * 32)]
 
 
 @pytest.mark.parametrize("repository,tag,image", [
@@ -174,8 +190,8 @@ SILENT: list[dict[str, Any]] = [
     ("registry.example/metallb-c/speaker@sha256", "5e" * 32, "registry.example/metallb-c/speaker@sha256:" + "5e" * 32),
     ("registry.example/metallb/speaker", None, "registry.example/metallb/speaker:v0.16.1"),
     (None, "v0.16.1-fixed", "metallb-c/speaker:v0.16.1-fixed"), (None, "mine", "metallb-c/speaker:mine")])
-def test_images_of_ones_own(repository: str | None, tag: str | None, image: str) -> None:
-    container = render(theirs("speaker", repository=repository, tag=tag, policy="Always")).container("DaemonSet")
+def test_custom_images(repository: str | None, tag: str | None, image: str) -> None:
+    container = render(image_values("speaker", repository=repository, tag=tag, policy="Always")).container("DaemonSet")
     assert (container["image"], container["imagePullPolicy"]) == (image, "Always")
 
 
@@ -195,7 +211,7 @@ def test_images_named_as_in_other_charts(image: dict[str, str], used: str) -> No
     assert render({"speaker": {"image": image}}).container("DaemonSet")["image"] == used
 
 
-def test_secrets_for_images_wherever_they_are_named() -> None:
+def test_image_pull_secrets_are_merged() -> None:
     found = render({"imagePullSecrets": [{"name": "a"}], "global": {"imagePullSecrets": ["a", "b"]},
                     "speaker": {"image": {"pullSecrets": ["c", {"name": "b"}]}}})
     for kind, names in (("Deployment", "ab"), ("DaemonSet", "abc")):
@@ -222,7 +238,7 @@ def test_labels_for_all_objects() -> None:
         assert spec["template"]["metadata"]["labels"]["team"] == "net"
 
 
-def test_a_copy_of_metallbs_image_does_not_run_unnoticed() -> None:
+def test_mirrored_upstream_image_fails_to_start() -> None:
     """Ours may have its name and tag. A flag that MetalLB does not know ends its program; all others are in 0.16, too."""
     for values in ({}, {"prometheus": {"metricsPort": 7472}}, {"prometheus": {"metricsPort": 0}}):
         found = render(values)
@@ -230,12 +246,12 @@ def test_a_copy_of_metallbs_image_does_not_run_unnoticed() -> None:
             assert any(a.startswith("--metrics-plain-http") for a in args(found, kind)), values
 
 
-@pytest.mark.parametrize("values", SILENT, ids=str)
+@pytest.mark.parametrize("values", NO_EFFECT, ids=str)
 def test_values_without_effect(values: dict[str, Any]) -> None:
     assert render(values) == render()
 
 
-REFUSED: list[tuple[dict[str, Any], str, str]] = [  # values, the key named, the words
+REJECTED: list[tuple[dict[str, Any], str, str]] = [  # values, the key named, the words
     ({"protocol": "bgp"}, "protocol", "layer 2 only"), ({"protocol": "ospf"}, "protocol", "only layer2 is known"),
     ({"frrk8s": {"external": True}}, "frrk8s.external", "layer 2 only"),
     ({"frrk8s": {"enabled": True}, "speaker": {"frr": {"enabled": True}}}, "speaker.frr.enabled", "Set both to false"),
@@ -255,11 +271,12 @@ REFUSED: list[tuple[dict[str, Any], str, str]] = [  # values, the key named, the
     ({"prometheus": {"metricsPort": 17472}}, "controller.livenessProbe.port", "both 17472"),
     ({"controller": {"livenessProbe": {"port": 9443}}}, "controller.livenessProbe.port", "both 9443"),
     ({"speaker": {"readinessProbe": {"port": 9120}}}, "speaker.readinessProbe.port", "both 9120"),
-    (theirs("speaker", repository="harbor.internal/metallb/speaker", tag="v0.14.5"), "speaker.image", "MetalLB's"),
-    (theirs("controller", repository="harbor.internal/x/metallb-controller", tag="0.15.2-debian-12-r3"), "controller.image", "MetalLB's"),
-    (theirs("speaker", repository="localhost:5000/metallb/speaker", tag="v0.16.0@sha256:5e"), "speaker.image", "MetalLB's"),
-    (theirs("speaker", repository="x/mirrored-metallb-speaker", tag="v0.13.10"), "speaker.image", "MetalLB's"),
-    (theirs("speaker", repository="x/metallb/0.15.3/speaker", tag="v0.15.3"), "speaker.image", "MetalLB's"),
+    (image_values("speaker", repository="harbor.internal/metallb/speaker", tag="v0.14.5"), "speaker.image", "MetalLB's"),
+    (image_values("controller", repository="harbor.internal/x/metallb-controller", tag="0.15.2-debian-12-r3"), "controller.image",
+     "MetalLB's"),
+    (image_values("speaker", repository="localhost:5000/metallb/speaker", tag="v0.16.0@sha256:5e"), "speaker.image", "MetalLB's"),
+    (image_values("speaker", repository="x/mirrored-metallb-speaker", tag="v0.13.10"), "speaker.image", "MetalLB's"),
+    (image_values("speaker", repository="x/metallb/0.15.3/speaker", tag="v0.15.3"), "speaker.image", "MetalLB's"),
     ({"speaker": {"image": {"registry": "harbor.internal", "repository": "metallb/speaker", "tag": "v0.14.5"}}},
      "speaker.image", "MetalLB's"),
     ({"extraDeploy": [{"kind": "IPAddressPool"}]}, "extraDeploy", "ipAddressPools"),
@@ -295,18 +312,18 @@ REFUSED: list[tuple[dict[str, Any], str, str]] = [  # values, the key named, the
     ({"prometheus": {"metricsPort": "9120"}}, "/prometheus/metricsPort", "got string")]
 
 
-@pytest.mark.parametrize("values,key,words", REFUSED, ids=[k for _, k, _ in REFUSED])
-def test_refused_with_a_sentence(values: dict[str, Any], key: str, words: str) -> None:
-    said = refusal(values)
-    assert key in said and words in said, said
+@pytest.mark.parametrize("values,key,expected", REJECTED, ids=[k for _, k, _ in REJECTED])
+def test_invalid_values_are_rejected_with_a_message(values: dict[str, Any], key: str, expected: str) -> None:
+    output = render_error(values)
+    assert key in output and expected in output, output
 
 
-def test_a_port_is_free_where_nothing_listens() -> None:
+def test_port_of_a_disabled_listener_can_be_reused() -> None:
     render({"controller": {"webhookMode": "disabled", "livenessProbe": {"port": 9443}}})
     render({"speaker": {"memberlist": {"enabled": False}}, "prometheus": {"metricsPort": 7946}})
 
 
-def test_metrics_of_both_eras() -> None:
+def test_metrics_port_of_old_and_new_values() -> None:
     scrape = {"scrapeAnnotations": True}
     monitor = {"serviceMonitor": {"enabled": True, "interval": 30}, "rbacPrometheus": False}
     for values, port, name, endpoint in (
@@ -341,7 +358,7 @@ def test_intervals(interval: Any, text: str | None) -> None:
     assert {o["spec"]["podMetricsEndpoints"][0].get("interval") for o in found.of("PodMonitor")} == {text}
 
 
-def test_labels_of_ones_own_win_where_something_selects_by_them() -> None:
+def test_additional_labels_override_chart_labels_on_monitoring_objects() -> None:
     own = {"app.kubernetes.io/instance": "prometheus", "app.kubernetes.io/component": "monitoring", "release": "kps"}
     more, off = {"additionalLabels": own}, {"rbacPrometheus": False}
     services = {"serviceMonitor": {"enabled": True, "speaker": more, "controller": more}}
@@ -435,16 +452,16 @@ def test_values_reach_the_pods() -> None:
         "containers"][0]["env"]
 
 
-@pytest.mark.parametrize("given,of_the_pod", [
+@pytest.mark.parametrize("given,pod_context", [
     ({"enabled": True, "runAsUser": 0, "allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "privileged": False,
       "procMount": "Default", "capabilities": {"add": ["NET_ADMIN"]}}, {"runAsUser": 0}),
     ({"enabled": False, "fsGroup": 1001}, None), ({"capabilities": {"drop": ["ALL"]}}, None), ({"fsGroup": 0}, {"fsGroup": 0})])
-def test_the_security_context_of_bitnamis_old_values(given: dict[str, Any], of_the_pod: Any) -> None:
+def test_the_security_context_of_bitnamis_old_values(given: dict[str, Any], pod_context: Any) -> None:
     """Pod's and container's in one. The API server refuses a Pod with fields that only a container has."""
     usual = {"runAsNonRoot": True, "runAsUser": 65534, "fsGroup": 65534}
     found = render({"controller": {"securityContext": given}, "speaker": {"securityContext": given}})
     for kind, before in (("Deployment", usual), ("DaemonSet", {})):
-        expected = {**before, **(of_the_pod or {})} if given.get("enabled") is not False else {}
+        expected = {**before, **(pod_context or {})} if given.get("enabled") is not False else {}
         assert found.get(kind)["spec"]["template"]["spec"].get("securityContext", {}) == expected
         assert found.container(kind)["securityContext"] == render().container(kind)["securityContext"]
 
@@ -466,7 +483,7 @@ def test_tls_of_the_controller_as_before_0_16(tls: dict[str, str], old: dict[str
     ({}, None, "metallb-memberlist"), ({"secretName": "mine"}, None, "mine"), ({"secretName": "mine", "secretKey": ""}, None, "mine"),
     ({"secretName": "mine", "secretKey": "secretkey"}, None, "mine"),
     ({"secretName": "mine", "secretKey": "gossip"}, [{"key": "gossip", "path": "secretkey"}], None)])
-def test_the_key_of_the_ring_in_a_secret_of_ones_own(given: dict[str, str], items: Any, made: str | None) -> None:
+def test_memberlist_key_in_a_custom_secret(given: dict[str, str], items: Any, made: str | None) -> None:
     """The controller makes one that is missing, under the key `secretkey`: so not where another is asked for."""
     found = render({"speaker": given})
     (volume,) = [v for v in found.get("DaemonSet")["spec"]["template"]["spec"]["volumes"] if v["name"] == "memberlist"]
@@ -513,12 +530,12 @@ def test_pools_and_advertisements_of_the_values() -> None:
 
 
 @pytest.mark.parametrize("key,plural", [("ipAddressPools", "ipaddresspools"), ("l2Advertisements", "l2advertisements")])
-def test_a_field_that_its_kind_does_not_have(key: str, plural: str) -> None:
+def test_unknown_pool_or_l2advertisement_field_is_rejected(key: str, plural: str) -> None:
     """The API server would drop it: what was for a few were for everybody."""
     schema = render().get("CustomResourceDefinition", f"{plural}.metallb.io")["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
-    said = refusal({key: [{"name": "a", "protocol": "layer2"}]})
-    assert f"{key}[0].protocol: " in said
-    assert set(said.split("There are ")[1].split(".")[0].split(", ")) == set(schema["properties"]["spec"]["properties"])
+    output = render_error({key: [{"name": "a", "protocol": "layer2"}]})
+    assert f"{key}[0].protocol: " in output
+    assert set(output.split("There are ")[1].split(".")[0].split(", ")) == set(schema["properties"]["spec"]["properties"])
 
 
 def test_labels_and_annotations_of_a_pool() -> None:
@@ -529,19 +546,19 @@ def test_labels_and_annotations_of_a_pool() -> None:
     assert given.items() <= pool["metadata"]["annotations"].items() and len(pool["metadata"]["annotations"]) == 4
 
 
-def test_the_document_shows_how_pools_stand_in_values(tmp_path: Path) -> None:
-    (shown,) = re.findall(r"^```yaml\n(ipAddressPools:.*?)^```$", (ROOT / "docs/configure.md").read_text(), re.M | re.S)
-    (tmp_path / "values.yaml").write_text(shown)
+def test_documented_pool_values_render(tmp_path: Path) -> None:
+    (documented,) = re.findall(r"^```yaml\n(ipAddressPools:.*?)^```$", (ROOT / "docs/configure.md").read_text(), re.M | re.S)
+    (tmp_path / "values.yaml").write_text(documented)
     found = render(tmp_path / "values.yaml")
     assert len(found.of("IPAddressPool")) == 2 and len(found.of("L2Advertisement")) == 1
 
 
-@pytest.mark.parametrize("ours,metallbs,flags", [
+@pytest.mark.parametrize("refresh,gratuitous,flags", [
     (None, None, []), (0, None, ["--refresh-interval=0"]), (None, 60, ["--gratuitous-arp-interval=60"]),
     (None, 0, []), (10, 0, ["--refresh-interval=10"])])
-def test_intervals_of_announcements(ours: int | None, metallbs: int | None, flags: list[str]) -> None:
+def test_intervals_of_announcements(refresh: int | None, gratuitous: int | None, flags: list[str]) -> None:
     """0 is the default of MetalLB's chart and comes with --reuse-values: it says nothing, as with the flag of that name."""
-    found = render({"speaker": {"refreshInterval": ours, "gratuitousARPInterval": metallbs}})
+    found = render({"speaker": {"refreshInterval": refresh, "gratuitousARPInterval": gratuitous}})
     assert [a for a in args(found, "DaemonSet") if "interval" in a] == flags
 
 
@@ -553,7 +570,7 @@ def test_types_that_other_charts_take() -> None:
     assert found.get("NetworkPolicy")["spec"]["egress"] == [{"ports": [{"protocol": "TCP", "port": 443}]}]
     assert found.container("DaemonSet")["readinessProbe"]["httpGet"]["port"] == 1234
     assert "--tls-curve-preferences=4588" in args(render({"tls": {"curvePreferences": 4588}}), "DaemonSet")
-    assert "networkpolicies/apiPort" in refusal({"networkpolicies": {"apiPort": "https"}})
+    assert "networkpolicies/apiPort" in render_error({"networkpolicies": {"apiPort": "https"}})
 
 
 def test_labels_need_no_quotes() -> None:
@@ -564,7 +581,7 @@ def test_labels_need_no_quotes() -> None:
     for o in (found.get("Deployment"), found.get("DaemonSet")):
         for labels in (o["metadata"]["labels"], o["spec"]["template"]["metadata"]["labels"]):
             assert text.items() <= labels.items()
-    assert "/speaker/labels/team" in refusal({"speaker": {"labels": {"team": {"a": "b"}}}})
+    assert "/speaker/labels/team" in render_error({"speaker": {"labels": {"team": {"a": "b"}}}})
 
 
 def types(o: Any, path: str = "") -> set[tuple[str, str]]:
@@ -574,27 +591,31 @@ def types(o: Any, path: str = "") -> set[tuple[str, str]]:
     return {(path, type(o).__name__)}
 
 
-def named(word: str) -> list[Any]:
+def render_with_name(name_value: str) -> list[Any]:
     """All objects of the chart, with this word wherever a text of the user's is asked for."""
-    own = {"serviceAccount": {"create": True, "name": word, "annotations": {"a": word}}, "labels": {"a": word},
-           "podAnnotations": {"a": word}, "nodeSelector": {"a": word}, "priorityClassName": word, "runtimeClassName": word,
-           "command": word, "image": {"repository": word}}
-    more = {"additionalLabels": {"a": word}, "annotations": {"a": word}}
-    values = {"nameOverride": word, "fullnameOverride": word, "imagePullSecrets": [{"name": word}], "loadBalancerClass": word,
-              "controller": {**own, "replicas": 2, "extraArgs": [f"--webhook-secret={word}"]},
-              "speaker": {**own, "secretName": word, "memberlist": {"mlBindAddrOverride": word}},
-              "tls": {"controllerMetricsTLSSecret": word, "speakerMetricsTLSSecret": word}, "networkpolicies": {"enabled": True},
-              "ipAddressPools": [{"name": word, "labels": {"a": word}, "annotations": {"a": word}}]}
-    prometheus = {"serviceAccount": word, "namespace": word, "prometheusRule": {"enabled": True, **more},
-                  "grafanaDashboard": {"enabled": True, "labels": {"a": word}, "annotations": {"a": word}, "namespace": word}}
-    return [render({**values, "prometheus": {**prometheus, **monitor}}, release=word, namespace=word)
+    own = {"serviceAccount": {"create": True, "name": name_value, "annotations": {"a": name_value}}, "labels": {"a": name_value},
+           "podAnnotations": {"a": name_value}, "nodeSelector": {"a": name_value}, "priorityClassName": name_value,
+           "runtimeClassName": name_value,
+           "command": name_value, "image": {"repository": name_value}}
+    more = {"additionalLabels": {"a": name_value}, "annotations": {"a": name_value}}
+    values = {"nameOverride": name_value, "fullnameOverride": name_value, "imagePullSecrets": [{"name": name_value}],
+              "loadBalancerClass": name_value,
+              "controller": {**own, "replicas": 2, "extraArgs": [f"--webhook-secret={name_value}"]},
+              "speaker": {**own, "secretName": name_value, "memberlist": {"mlBindAddrOverride": name_value}},
+              "tls": {"controllerMetricsTLSSecret": name_value, "speakerMetricsTLSSecret": name_value},
+              "networkpolicies": {"enabled": True},
+              "ipAddressPools": [{"name": name_value, "labels": {"a": name_value}, "annotations": {"a": name_value}}]}
+    prometheus = {"serviceAccount": name_value, "namespace": name_value, "prometheusRule": {"enabled": True, **more},
+                  "grafanaDashboard": {"enabled": True, "labels": {"a": name_value}, "annotations": {"a": name_value},
+                                       "namespace": name_value}}
+    return [render({**values, "prometheus": {**prometheus, **monitor}}, release=name_value, namespace=name_value)
             for monitor in ({"podMonitor": {"enabled": True, **more}}, {"serviceMonitor": {"enabled": True, "speaker": more}})]
 
 
-@pytest.mark.parametrize("word", ["123", "1e5", "007", "0x1f", "true", "on", "null"])
-def test_names_that_look_like_something_else(word: str) -> None:
+@pytest.mark.parametrize("name_value", ["123", "1e5", "007", "0x1f", "true", "on", "null"])
+def test_names_that_resemble_numbers_or_booleans_stay_strings(name_value: str) -> None:
     """Without quotes they would be, and the API server refuse the object."""
-    assert not types(named(word)) ^ types(named("word"))
+    assert not types(render_with_name(name_value)) ^ types(render_with_name("word"))
 
 
 def test_names_follow_the_release() -> None:
@@ -648,30 +669,31 @@ def test_network_policies() -> None:
     assert found.get("NetworkPolicy", "default-deny")["spec"]["podSelector"] == {}
 
 
-def test_the_notes_say_what_to_do_and_what_is_odd() -> None:
-    said = notes()
-    assert "kind: IPAddressPool" in said and "kubectl get pods -n metallb-system" in said
-    assert "About your values" not in said + notes({"prometheus": {"plainHTTP": True, "metricsPort": 0}})
+def test_notes_give_next_steps_and_warnings() -> None:
+    output = render_notes()
+    assert "kind: IPAddressPool" in output and "kubectl get pods -n metallb-system" in output
+    assert "About your values" not in output + render_notes({"prometheus": {"plainHTTP": True, "metricsPort": 0}})
     idle = {"prometheusRule": {"enabled": False}, "speaker": {
         "metrics": {"enabled": False}, "securityContext": {"capabilities": {"drop": ["ALL"]}}}}
-    assert notes(idle) == said, "Bitnami's own defaults"
+    assert render_notes(idle) == output, "Bitnami's own defaults"
     own: dict[str, Any] = {"ipAddressPools": [{"name": "a"}]}
-    with_both = notes({**own, "l2Advertisements": [{"name": "a"}]})
+    with_both = render_notes({**own, "l2Advertisements": [{"name": "a"}]})
     assert "kind: IPAddressPool" not in with_both and "About your values" not in with_both
-    for values, word in ((own, "ipAddressPools"), ({"existingConfigMap": "c"}, "existingConfigMap"), ({"protocol": "layer2"}, "protocol"),
-                         ({"speaker": {"frr": {"enabled": True}}}, "speaker.frr.enabled"),
-                         ({"frrk8s": {"enabled": True}}, "frrk8s.enabled"),
-                         ({"speaker": {"bgpDebounceTimeout": 3}}, "speaker.bgpDebounceTimeout"),
-                         ({"prometheus": {"metricsPort": 7472}}, "prometheus.metricsPort"),
-                         ({"prometheus": {"plainHTTP": True}}, "prometheus.plainHTTP"),
-                         ({"controller": {"webhookMode": "disabled"}}, "controller.webhookMode"),
-                         ({"metallb": {"speaker": {}}}, "metallb: "), ({"networkPolicy": {"enabled": True}}, "networkPolicy"),
-                         ({"commonAnnotations": {"a": "b"}}, "commonAnnotations"),
-                         ({"global": {"imageRegistry": "r"}}, "global.imageRegistry"),
-                         ({"speaker": {"podLabels": {"a": "b"}}}, "speaker.podLabels"),
-                         ({"speaker": {"metrics": {"serviceMonitor": {"enabled": True}}}}, "speaker.metrics"),
-                         ({"speaker": {"securityContext": {"capabilities": {"add": ["NET_ADMIN"]}}}}, "speaker.securityContext"),
-                         (theirs("speaker", repository="quay.io/metallb/speaker"), "speaker.image"),
-                         (theirs("speaker", repository="harbor.internal/metallb/speaker"), "speaker.image"),
-                         (theirs("controller", repository="r/metallb-controller", tag="v0.16.2"), "controller.image")):
-        assert f"* {word}" in notes(values).split("About your values:")[1]
+    for values, name_value in ((own, "ipAddressPools"), ({"existingConfigMap": "c"}, "existingConfigMap"),
+                               ({"protocol": "layer2"}, "protocol"),
+                               ({"speaker": {"frr": {"enabled": True}}}, "speaker.frr.enabled"),
+                               ({"frrk8s": {"enabled": True}}, "frrk8s.enabled"),
+                               ({"speaker": {"bgpDebounceTimeout": 3}}, "speaker.bgpDebounceTimeout"),
+                               ({"prometheus": {"metricsPort": 7472}}, "prometheus.metricsPort"),
+                               ({"prometheus": {"plainHTTP": True}}, "prometheus.plainHTTP"),
+                               ({"controller": {"webhookMode": "disabled"}}, "controller.webhookMode"),
+                               ({"metallb": {"speaker": {}}}, "metallb: "), ({"networkPolicy": {"enabled": True}}, "networkPolicy"),
+                               ({"commonAnnotations": {"a": "b"}}, "commonAnnotations"),
+                               ({"global": {"imageRegistry": "r"}}, "global.imageRegistry"),
+                               ({"speaker": {"podLabels": {"a": "b"}}}, "speaker.podLabels"),
+                               ({"speaker": {"metrics": {"serviceMonitor": {"enabled": True}}}}, "speaker.metrics"),
+                               ({"speaker": {"securityContext": {"capabilities": {"add": ["NET_ADMIN"]}}}}, "speaker.securityContext"),
+                               (image_values("speaker", repository="quay.io/metallb/speaker"), "speaker.image"),
+                               (image_values("speaker", repository="harbor.internal/metallb/speaker"), "speaker.image"),
+                               (image_values("controller", repository="r/metallb-controller", tag="v0.16.2"), "controller.image")):
+        assert f"* {name_value}" in render_notes(values).split("About your values:")[1]

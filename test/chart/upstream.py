@@ -43,40 +43,40 @@ def binding(scope: str, name: str, *accounts: str) -> list[dict[str, Any]]:
              "subjects": [{"kind": "ServiceAccount", "name": a, "namespace": "metallb-system"} for a in accounts]}]
 
 
-def bare(schema: Any) -> Any:
+def upstream_schema(schema: Any) -> Any:
     """Without descriptions and without what only our schemas say."""
     if isinstance(schema, list):
-        return [bare(v) for v in schema]
+        return [upstream_schema(v) for v in schema]
     if not isinstance(schema, dict):
         return schema
-    own = {"withheldIPv4", "withheldIPv6", "conditions"}
-    return {k: bare(v) for k, v in schema.items()
-            if not (k == "description" and isinstance(v, str)) and k not in own | {"pattern", "minItems"}}
+    extensions = {"withheldIPv4", "withheldIPv6", "conditions"}
+    return {k: upstream_schema(v) for k, v in schema.items()
+            if not (k == "description" and isinstance(v, str)) and k not in extensions | {"pattern", "minItems"}}
 
 
-def bundle(certificate: Path) -> str:
+def ca_bundle(certificate: Path) -> str:
     return base64.b64encode(certificate.read_bytes()).decode()
 
 
-def hook_service(era: str) -> str:
+def webhook_service(version: str) -> str:
     """Of the plain manifests; the chart's has always had the long name."""
-    return "webhook-service" if era == "0.14.3" else "metallb-webhook-service"
+    return "webhook-service" if version == "0.14.3" else "metallb-webhook-service"
 
 
-def kinds(ours: Objects, certificate: Path, era: str = "0.14.5") -> list[dict[str, Any]]:
+def crds(rendered: Objects, certificate: Path, version: str = "0.14.5") -> list[dict[str, Any]]:
     """The kinds of 0.14.5: seven of our nine. Any certificate does as the caBundle that nobody can use. Or those of 0.14.3, one less,
     or of 0.16.1."""
-    found, old = [], era != "0.16.1"
-    for o in copy.deepcopy(ours.of("CustomResourceDefinition")):
+    found, old = [], version != "0.16.1"
+    for o in copy.deepcopy(rendered.of("CustomResourceDefinition")):
         plural = o["spec"]["names"]["plural"]
         if plural in ("servicebgpstatuses", "configurationstates"):
             found += [o] * (not old)
             continue
-        if plural == "servicel2statuses" and era == "0.14.3":
+        if plural == "servicel2statuses" and version == "0.14.3":
             continue
         o["metadata"]["annotations"] = {"controller-gen.kubebuilder.io/version": "v0.14.0"}
         for v in o["spec"]["versions"]:
-            v["schema"] = bare(v["schema"])
+            v["schema"] = upstream_schema(v["schema"])
             v["additionalPrinterColumns"] = v.get("additionalPrinterColumns", [])[:3]
         if plural == "ipaddresspools" and old:
             status = o["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"]
@@ -88,16 +88,16 @@ def kinds(ours: Objects, certificate: Path, era: str = "0.14.5") -> list[dict[st
         if plural == "bgppeers" and old:
             hook = o["spec"]["conversion"]["webhook"]
             hook["conversionReviewVersions"] = ["v1beta1", "v1beta2"]
-            hook["clientConfig"]["caBundle"] = bundle(certificate)
-            hook["clientConfig"]["service"]["name"] = hook_service(era)
+            hook["clientConfig"]["caBundle"] = ca_bundle(certificate)
+            hook["clientConfig"]["service"]["name"] = webhook_service(version)
         found.append(o)
     return found
 
 
-def release(ours: Objects, certificate: Path) -> list[dict[str, Any]]:
+def release(rendered: Objects, certificate: Path) -> list[dict[str, Any]]:
     accounts = [{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": f"metallb-{c}", "labels": LABELS}}
                 for c in ("controller", "speaker")]
-    return [*kinds(ours, certificate), *accounts,
+    return [*crds(rendered, certificate), *accounts,
             {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "metallb-webhook-cert", "labels": LABELS}},
             {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "metallb-excludel2", "labels": LABELS},
              "data": {"excludel2.yaml": "announcedInterfacesToExclude: []\n"}},
@@ -112,12 +112,12 @@ def release(ours: Objects, certificate: Path) -> list[dict[str, Any]]:
             *binding("", "metallb-pod-lister", "metallb-speaker")]
 
 
-def chart(ours: Objects, certificate: Path, into: Path) -> Path:
+def chart(rendered: Objects, certificate: Path, directory: Path) -> Path:
     """A chart that installs that, called as theirs is."""
-    (into / "templates").mkdir(parents=True)
-    (into / "Chart.yaml").write_text("apiVersion: v2\nname: metallb\nversion: 0.14.5\nappVersion: v0.14.5\n")
-    (into / "templates/all.yaml").write_text(yaml.safe_dump_all(release(ours, certificate)))
-    return into
+    (directory / "templates").mkdir(parents=True)
+    (directory / "Chart.yaml").write_text("apiVersion: v2\nname: metallb\nversion: 0.14.5\nappVersion: v0.14.5\n")
+    (directory / "templates/all.yaml").write_text(yaml.safe_dump_all(release(rendered, certificate)))
+    return directory
 
 
 # ---- whole enough to run ----
@@ -133,20 +133,20 @@ def rule(group: str, resources: list[str], verbs: list[str], *names: str) -> dic
     return {**found, "resourceNames": list(names)} if names else found
 
 
-ERAS = ("0.14.3", "0.14.5", "0.16.1")
+UPSTREAM_VERSIONS = ("0.14.3", "0.14.5", "0.16.1")
 
 
-class Theirs:
+class UpstreamRelease:
     """What one of them installs, with these images ({"controller": ..., "speaker": ...})."""
 
-    def __init__(self, era: str, images: dict[str, str]) -> None:
-        self.era, self.new, self.images = era, era == "0.16.1", images
-        self.prefix = "metallb-" if self.new else ""
+    def __init__(self, version: str, images: dict[str, str]) -> None:
+        self.version, self.is_0_16, self.images = version, version == "0.16.1", images
+        self.prefix = "metallb-" if self.is_0_16 else ""
         self.secret = f"{self.prefix}memberlist"
-        self.cert = "webhook-server-cert" if era == "0.14.3" else "metallb-webhook-cert"
+        self.cert = "webhook-server-cert" if version == "0.14.3" else "metallb-webhook-cert"
 
     def selector(self, component: str) -> dict[str, str]:
-        if not self.new:
+        if not self.is_0_16:
             return {"app": "metallb", "component": component}
         return {**SELECTOR, "app.kubernetes.io/component": component}
 
@@ -155,37 +155,37 @@ class Theirs:
     def _roles(self) -> list[tuple[str, str, list[str], list[dict[str, Any]]]]:
         """(kind, name, accounts, rules), as far as it concerns layer 2."""
         group, hooks, crds = "apiextensions.k8s.io", "validatingwebhookconfigurations", "customresourcedefinitions"
-        wide = "metallb" if self.new else SYSTEM
-        states = ["configurationstates"] * self.new
-        ask = [rule("authentication.k8s.io", ["tokenreviews"], ["create"]),
-               rule("authorization.k8s.io", ["subjectaccessreviews"], ["create"])] * self.new
+        wide = "metallb" if self.is_0_16 else SYSTEM
+        states = ["configurationstates"] * self.is_0_16
+        auth_rules = [rule("authentication.k8s.io", ["tokenreviews"], ["create"]),
+                      rule("authorization.k8s.io", ["subjectaccessreviews"], ["create"])] * self.is_0_16
         controller = [
             rule("", ["services", "namespaces"], READ), rule("", ["nodes"], ["list"]),
             rule("", ["services/status"], ["update"]), rule("", ["events"], ["create", "patch"]),
             rule("admissionregistration.k8s.io", [hooks], ALL, "metallb-webhook-configuration"),
             rule("admissionregistration.k8s.io", [hooks], ["list", "watch"]),
             rule(group, [crds], ALL, *(f"{p}.metallb.io" for p in PLURALS + states)), rule(group, [crds], ["list", "watch"])]
-        if self.new:
+        if self.is_0_16:
             controller += [rule("metallb.io", states, ALL),
                            rule("metallb.io", ["configurationstates/status"], ["get", "patch", "update"])]
-        reports = [f"{p}{s}" for p in ["servicel2statuses"] * (self.era != "0.14.3") + states for s in ("", "/status")]
+        reports = [f"{p}{s}" for p in ["servicel2statuses"] * (self.version != "0.14.3") + states for s in ("", "/status")]
         return [
-            ("ClusterRole", f"{wide}:controller", ["controller"], controller + ask),
+            ("ClusterRole", f"{wide}:controller", ["controller"], controller + auth_rules),
             ("ClusterRole", f"{wide}:speaker", ["speaker"], [
                 rule("", ["services", "endpoints", "nodes", "namespaces"], READ),
                 rule("discovery.k8s.io", ["endpointslices"], READ), rule("", ["events"], ["create", "patch"]),
-                *[rule("metallb.io", reports, ["*"])] * bool(reports), *ask]),
+                *[rule("metallb.io", reports, ["*"])] * bool(reports), *auth_rules]),
             ("Role", f"{self.prefix}controller", ["controller"], [
                 rule("", ["secrets"], ALL), rule("", ["secrets"], ["list"], self.secret),
                 rule("apps", ["deployments"], ["get"], f"{self.prefix}controller"),
                 rule("metallb.io", ["bgppeers"], ["get", "list"]),
                 rule("metallb.io", [p for p in PLURALS if p != "bgppeers"], READ),
-                *[rule("metallb.io", ["ipaddresspools/status"], ["update"])] * self.new]),
-            ("Role", f"{self.prefix}pod-lister", ["controller"] * self.new + ["speaker"], [
-                rule("", ["pods"], ["list", "get"] if self.new else ["list"]),
+                *[rule("metallb.io", ["ipaddresspools/status"], ["update"])] * self.is_0_16]),
+            ("Role", f"{self.prefix}pod-lister", ["controller"] * self.is_0_16 + ["speaker"], [
+                rule("", ["pods"], ["list", "get"] if self.is_0_16 else ["list"]),
                 rule("", ["secrets", "configmaps"], READ), rule("metallb.io", PLURALS, READ)])]
 
-    def _rights(self) -> list[dict[str, Any]]:
+    def _rbac_objects(self) -> list[dict[str, Any]]:
         api, found = "rbac.authorization.k8s.io", []
         for kind, name, accounts, rules in self._roles():
             meta = {"name": name, **({"namespace": SYSTEM} if kind == "Role" else {})}
@@ -201,14 +201,14 @@ class Theirs:
         found = {}
         for kind, path in (("liveness", "/healthz"), ("readiness", "/readyz")):
             get: dict[str, Any] = {"path": "/metrics", "port": "monitoring"}
-            if self.new:
+            if self.is_0_16:
                 get = {"path": path, "port": 17472, **({"host": "127.0.0.1"} if local else {})}
             found[f"{kind}Probe"] = {"httpGet": get, "initialDelaySeconds": 10, "periodSeconds": 10, "timeoutSeconds": 1,
                                      "successThreshold": 1, "failureThreshold": 3}
         return found
 
     def _metrics(self) -> dict[str, Any]:
-        return {"name": "metricshttps", "containerPort": 9120} if self.new else {"name": "monitoring", "containerPort": 7472}
+        return {"name": "metricshttps", "containerPort": 9120} if self.is_0_16 else {"name": "monitoring", "containerPort": 7472}
 
     def _workload(self, kind: str, component: str, pod: dict[str, Any], **container: Any) -> dict[str, Any]:
         labels = self.selector(component)
@@ -222,7 +222,7 @@ class Theirs:
         env = [{"name": "METALLB_ML_SECRET_NAME", "value": self.secret},
                {"name": "METALLB_DEPLOYMENT", "value": f"{self.prefix}controller"}]
         args = ["--port=7472", "--log-level=info", "--tls-min-version=VersionTLS12"]
-        if self.new:
+        if self.is_0_16:
             args = ["--port=9120", "--log-level=info", "--webhook-mode=enabled"]
             env = [field("METALLB_POD_NAME", "metadata.name"), *env, {"name": "METALLB_BGP_TYPE", "value": "frr-k8s"}]
         return self._workload(
@@ -236,15 +236,15 @@ class Theirs:
             volumeMounts=[{"name": "cert", "mountPath": "/tmp/k8s-webhook-server/serving-certs", "readOnly": True}])
 
     def _daemonset(self) -> dict[str, Any]:
-        who = ",".join(f"{k}={v}" for k, v in self.selector("speaker").items() if k != "app.kubernetes.io/instance")
+        ml_labels = ",".join(f"{k}={v}" for k, v in self.selector("speaker").items() if k != "app.kubernetes.io/instance")
         env = [field("METALLB_NODE_NAME", "spec.nodeName"), field("METALLB_HOST", "status.hostIP"),
-               field("METALLB_ML_BIND_ADDR", "status.podIP"), {"name": "METALLB_ML_LABELS", "value": who},
+               field("METALLB_ML_BIND_ADDR", "status.podIP"), {"name": "METALLB_ML_LABELS", "value": ml_labels},
                {"name": "METALLB_ML_SECRET_KEY_PATH", "value": "/etc/ml_secret_key"}]
         mounts = [("memberlist", "/etc/ml_secret_key"), ("metallb-excludel2", "/etc/metallb")]
         volumes: list[dict[str, Any]] = [
             {"name": "memberlist", "secret": {"secretName": self.secret, "defaultMode": 0o644}},
             {"name": "metallb-excludel2", "configMap": {"name": "metallb-excludel2", "defaultMode": 0o400}}]
-        if self.new:
+        if self.is_0_16:
             env += [{"name": "METALLB_ML_BIND_PORT", "value": "7946"}, {"name": "METALLB_BGP_TYPE", "value": "frr-k8s"},
                     field("METALLB_POD_NAME", "metadata.name")]
             mounts += [("memberlist-config", "/etc/metallb/memberlist")]
@@ -252,27 +252,27 @@ class Theirs:
         taints = [{"key": f"node-role.kubernetes.io/{t}", "effect": "NoSchedule", "operator": "Exists"}
                   for t in ("master", "control-plane")]
         return self._workload(
-            "DaemonSet", "speaker", {"hostNetwork": True, "terminationGracePeriodSeconds": 0 if self.new else 2,
+            "DaemonSet", "speaker", {"hostNetwork": True, "terminationGracePeriodSeconds": 0 if self.is_0_16 else 2,
                                      "tolerations": taints, "volumes": volumes},
-            args=["--port=9120" if self.new else "--port=7472", "--log-level=info"], env=env, **self._probes(True),
+            args=["--port=9120" if self.is_0_16 else "--port=7472", "--log-level=info"], env=env, **self._probes(True),
             ports=[self._metrics(), {"name": "memberlist-tcp", "containerPort": 7946, "protocol": "TCP"},
                    {"name": "memberlist-udp", "containerPort": 7946, "protocol": "UDP"}],
             securityContext={"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True,
                              "capabilities": {"drop": ["ALL"], "add": ["NET_RAW"]}},
             volumeMounts=[{"name": name, "mountPath": path, "readOnly": True} for name, path in mounts])
 
-    def objects(self, ours: Objects) -> list[dict[str, Any]]:
+    def objects(self, rendered: Objects) -> list[dict[str, Any]]:
         """All but the kinds; @ours for what is the same: the list of interfaces, and who is asked about objects."""
-        hooks, excluded = copy.deepcopy(ours.get("ValidatingWebhookConfiguration")), ours.get("ConfigMap", "metallb-excludel2")
+        hooks, excluded = copy.deepcopy(rendered.get("ValidatingWebhookConfiguration")), rendered.get("ConfigMap", "metallb-excludel2")
         for hook in hooks["webhooks"]:
-            hook["clientConfig"]["service"]["name"] = hook_service(self.era)
+            hook["clientConfig"]["service"]["name"] = webhook_service(self.version)
         made: list[tuple[str, str, dict[str, Any]]] = [
             *(("ServiceAccount", f"{self.prefix}{c}", {}) for c in ("controller", "speaker")),
             ("Secret", self.cert, {}), ("ConfigMap", "metallb-excludel2", {"data": excluded["data"]}),
-            ("Service", hook_service(self.era), {"spec": {
+            ("Service", webhook_service(self.version), {"spec": {
                 "ports": [{"port": 443, "targetPort": 9443}], "selector": self.selector("controller")}})]
         return [*({"apiVersion": "v1", "kind": k, "metadata": {"name": n, "namespace": SYSTEM}, **more} for k, n, more in made),
-                *self._rights(), self._deployment(), self._daemonset(),
+                *self._rbac_objects(), self._deployment(), self._daemonset(),
                 {**hooks, "metadata": {"name": hooks["metadata"]["name"]}}]
 
 

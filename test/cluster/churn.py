@@ -16,16 +16,16 @@ from datetime import datetime
 from typing import Any
 
 from test.chart.chart import CHART
-from test.cluster.cluster import CORE, PATIENT, Cluster
-from test.cluster.test_install import KINDS, status_of
+from test.cluster.cluster import CORE, DEFAULT_TOLERATIONS, Cluster
+from test.cluster.test_install import POOL_YAML, proc_status
 from test.lab.api import ApiError
 from test.lab.failover import EXCLUDE, Observer
 from test.lab.lab import NAMESPACE
-from test.lab.process import Not
+from test.lab.process import NotYet
 
-STEADY = {"steady0": {}, "steady1": {}, "steady2": {"ipFamilyPolicy": "RequireDualStack"},
-          "steady3": {"ipFamilyPolicy": "RequireDualStack"}}
-ONE = f"{CORE}/default/services"
+STABLE_SERVICES = {"steady0": {}, "steady1": {}, "steady2": {"ipFamilyPolicy": "RequireDualStack"},
+                   "steady3": {"ipFamilyPolicy": "RequireDualStack"}}
+SERVICES_PATH = f"{CORE}/default/services"
 PAUSE_S = 0.5
 CUT_S = 3.0
 # No node may be given up. A stopped API server takes 15 s to end, and whoever watches it waits up to a minute before they ask a
@@ -34,7 +34,8 @@ CUT_S = 3.0
 GRACE_S = 300
 LIMIT_S = 240  # for what Kubernetes does after it
 READY = "http://127.0.0.1:17472/readyz"  # of a speaker, on its node
-PATIENCE = ["--set-json", f"controller.tolerations={json.dumps(PATIENT)}"]  # no program may end because a machine is slow
+# no program may end because a machine is slow
+TOLERATION_ARGS = ["--set-json", f"controller.tolerations={json.dumps(DEFAULT_TOLERATIONS)}"]
 WARM_S = 20  # after the rough part, before memory is measured
 
 
@@ -57,7 +58,7 @@ def is_ready(pod: dict[str, Any]) -> bool:
     return any(c["type"] == "Ready" and c["status"] == "True" for c in pod["status"].get("conditions", []))
 
 
-def settled(cluster: Cluster) -> None:
+def wait_rollout(cluster: Cluster) -> None:
     for name in ("daemonset/metallb-speaker", "deployment/metallb-controller"):
         cluster.kubectl("rollout", "status", name, "-n", NAMESPACE, f"--timeout={LIMIT_S}s", timeout=LIMIT_S + 10)
 
@@ -67,42 +68,42 @@ class Churn:
 
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self.cluster, self.rng = cluster, random.Random(seed)
-        self.done: list[tuple[str, float, float]] = []  # begun and ended when
+        self.history: list[tuple[str, float, float]] = []  # begun and ended when
         self.level = "info"
-        self.calm: dict[Callable[[], None], int] = {
+        self.calm_actions: dict[Callable[[], None], int] = {
             self.create: 12, self.delete: 9, self.change: 8, self.scale: 4, self.kill_pod: 4, self.exclude: 4, self.cut_off: 1,
             self.restart_api: 1}
-        self.rough: dict[Callable[[], None], int] = {
-            **self.calm, self.kill_program: 3, self.roll: 2, self.upgrade: 1, self.power_cycle: 1}
+        self.disruptive_actions: dict[Callable[[], None], int] = {
+            **self.calm_actions, self.kill_program: 3, self.roll: 2, self.upgrade: 1, self.power_cycle: 1}
 
-    def step(self, rough: bool) -> None:
-        of = self.rough if rough else self.calm
-        (what,) = self.rng.choices(list(of), list(of.values()))
-        begun = time.monotonic()
+    def step(self, disruptive: bool) -> None:
+        actions = self.disruptive_actions if disruptive else self.calm_actions
+        (action,) = self.rng.choices(list(actions), list(actions.values()))
+        started = time.monotonic()
         try:
-            what()
+            action()
         except ApiError as e:  # of somebody who takes what is not there, or is there already
             if e.status not in (404, 409, 422):
                 raise
-        self.done.append((what.__name__, begun, time.monotonic()))
+        self.history.append((action.__name__, started, time.monotonic()))
         time.sleep(self.rng.uniform(0, PAUSE_S))
 
-    def pick(self, some: Sequence[Any]) -> Any:
-        return some[int(self.rng.random() * len(some))]
+    def pick(self, choices: Sequence[Any]) -> Any:
+        return choices[int(self.rng.random() * len(choices))]
 
     # ---- users ----
 
     def create(self) -> None:
         name = f"churn{self.pick(range(16))}"
         policy = self.pick([{}, {"ipFamilyPolicy": "RequireDualStack"}, {"externalTrafficPolicy": "Local"}])
-        self.cluster.api.create(ONE, self.cluster.service_object(name, selector={"app": "web"}, **policy))
+        self.cluster.api.create(SERVICES_PATH, self.cluster.service_object(name, selector={"app": "web"}, **policy))
 
     def delete(self) -> None:
-        self.cluster.api.delete(f"{ONE}/churn{self.pick(range(16))}")
+        self.cluster.api.delete(f"{SERVICES_PATH}/churn{self.pick(range(16))}")
 
     def change(self) -> None:
         name, policy = f"churn{self.pick(range(16))}", self.pick(["Local", "Cluster"])
-        self.cluster.api.patch(f"{ONE}/{name}", {"spec": {"externalTrafficPolicy": policy}})
+        self.cluster.api.patch(f"{SERVICES_PATH}/{name}", {"spec": {"externalTrafficPolicy": policy}})
 
     def scale(self) -> None:
         self.cluster.api.patch("/apis/apps/v1/namespaces/default/deployments/web", {"spec": {"replicas": self.pick([3, 4, 5])}})
@@ -141,7 +142,7 @@ class Churn:
         machine = self.cluster.machines[node.name]
         self.cluster.power_on(machine)
         self.cluster.wait_for(f"the speaker of {node.name} is ready", lambda: (
-            said := machine.run("curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", READY, check=False)) == "200" or Not(said),
+            status := machine.run("curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", READY, check=False)) == "200" or NotYet(status),
                               LIMIT_S, 0.5)
 
     def restart_api(self) -> None:
@@ -159,20 +160,20 @@ class Churn:
         ended = pods[int(at * len(pods))]
         self.cluster.api.delete(f"{CORE}/{NAMESPACE}/pods/{ended}")
 
-        def replaced() -> bool | Not:
+        def replaced() -> bool | NotYet:
             ready = [p["metadata"]["name"] for p in self.cluster.program_pods(component) if is_ready(p)]
-            return len(set(ready) - {ended}) >= len(pods) or Not(ready)
+            return len(set(ready) - {ended}) >= len(pods) or NotYet(ready)
         self.cluster.wait_for(f"{ended} has been replaced", replaced, LIMIT_S, 0.2)
 
     def roll(self) -> None:
         self.cluster.kubectl("rollout", "restart", "daemonset/metallb-speaker", "-n", NAMESPACE)
-        settled(self.cluster)
+        wait_rollout(self.cluster)
 
     def upgrade(self) -> None:
         self.level = "debug" if self.level == "info" else "info"
         self.cluster.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", "--set",
-                          f"speaker.logLevel={self.level},controller.logLevel={self.level}", *PATIENCE)
-        settled(self.cluster)
+                          f"speaker.logLevel={self.level},controller.logLevel={self.level}", *TOLERATION_ARGS)
+        wait_rollout(self.cluster)
 
 
 @dataclass(frozen=True)
@@ -186,19 +187,19 @@ class Used:
 
 
 @dataclass
-class Soaked:
+class SoakResult:
     """What came of it. Times in ms; of each pod of the programs what it used, at two times of the calm part."""
 
     done: collections.Counter[str] = field(default_factory=collections.Counter)
-    calm: int = 0  # things done in the calm part
-    begun: dict[str, str] = field(default_factory=dict)  # addresses of the steady Services, then and now
-    ended: dict[str, str] = field(default_factory=dict)
+    calm_count: int = 0  # things done in the calm part
+    ips_before: dict[str, str] = field(default_factory=dict)  # addresses of the steady Services, then and now
+    ips_after: dict[str, str] = field(default_factory=dict)
     lan: dict[str, Any] = field(default_factory=dict)
     early: dict[str, Used] = field(default_factory=dict)
     late: dict[str, Used] = field(default_factory=dict)
     written: collections.Counter[tuple[str, str]] = field(default_factory=collections.Counter)  # calm part, by verb and resource
     calm_s: float = 0
-    stories: list[str] = field(default_factory=list)  # see story()
+    timelines: list[str] = field(default_factory=list)  # see story()
 
     def worst(self, what: str) -> float:
         return max(a[what] for a in self.lan.values())
@@ -206,69 +207,69 @@ class Soaked:
     def __str__(self) -> str:
         return "\n".join([f"done: {dict(self.done)}", *(
             f"{ip}: silent for {a['longest_silence_ms']:.0f} ms, two for {a['longest_double_ms']:.0f} ms" for ip, a in self.lan.items()),
-            *self.stories,
+            *self.timelines,
             *(f"{pod}: {self.early.get(pod)} -> {now}" for pod, now in self.late.items()),
-            f"{sum(self.written.values())} writes for {self.calm} things done in {self.calm_s:.0f} s: {dict(self.written)}"])
+            f"{sum(self.written.values())} writes for {self.calm_count} things done in {self.calm_s:.0f} s: {dict(self.written)}"])
 
     def growth(self) -> float:
         """Of the one whose own memory grew most, in percent of all that it had; below zero: it became less."""
         return max((now.own - self.early[pod].own) / self.early[pod].resident * 100 for pod, now in self.late.items())
 
 
-def used(cluster: Cluster) -> dict[str, Used]:
+def usage(cluster: Cluster) -> dict[str, Used]:
     found = {}
     for component in ("controller", "speaker"):
         for pod in cluster.program_pods(component):
-            status = status_of(cluster, pod, component)
+            status = proc_status(cluster, pod, component)
             found[pod["metadata"]["name"]] = Used(*(int(status[k].split()[0]) for k in ("VmRSS", "RssAnon", "descriptors")))
     return found
 
 
-def used_at_least(cluster: Cluster) -> dict[str, Used]:
+def minimum_usage(cluster: Cluster) -> dict[str, Used]:
     """The least of some looks: connections that were made just now come and go, and what leaks stays."""
-    looks = [used(cluster)]
+    samples = [usage(cluster)]
     for _ in range(4):
         time.sleep(3)
-        looks.append(used(cluster))
-    return {pod: Used(*(min(getattr(look[pod], f.name) for look in looks) for f in fields(Used)))
-            for pod in looks[0] if all(pod in look for look in looks)}
+        samples.append(usage(cluster))
+    return {pod: Used(*(min(getattr(sample[pod], f.name) for sample in samples) for f in fields(Used)))
+            for pod in samples[0] if all(pod in sample for sample in samples)}
 
 
-def no_address_belongs_to_two(cluster: Cluster) -> None:
-    owners = collections.Counter(i["ip"] for s in cluster.api.items(ONE)
+def assert_no_duplicate_ips(cluster: Cluster) -> None:
+    owners = collections.Counter(i["ip"] for s in cluster.api.items(SERVICES_PATH)
                                  for i in s["status"].get("loadBalancer", {}).get("ingress", []))
     assert all(n == 1 for n in owners.values()), owners
 
 
 def addresses(cluster: Cluster) -> dict[str, str]:
-    return {name: ",".join(cluster.addresses(name)) for name in STEADY}
+    return {name: ",".join(cluster.addresses(name)) for name in STABLE_SERVICES}
 
 
-def steady(cluster: Cluster, name: str, more: dict[str, Any]) -> None:
+def create_stable_service(cluster: Cluster, name: str, more: dict[str, Any]) -> None:
     """A Service whose endpoints are ready whatever becomes of the pods: its addresses are never silent by right."""
-    made = cluster.api.create(ONE, cluster.service_object(name, **more))
+    made = cluster.api.create(SERVICES_PATH, cluster.service_object(name, **more))
     pods = cluster.api.items(f"{CORE}/default/pods", labels="app=web")
     for n in [int(f[-1]) for f in made["spec"]["ipFamilies"]]:
         ips = [i["ip"] for p in pods for i in p["status"]["podIPs"] if (":" in i["ip"]) == (n == 6)]
         cluster.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", {
-            **cluster.slice_object(name, [], family=n),
+            **cluster.endpoint_slice_object(name, [], family=n),
             "endpoints": [{"addresses": [ip], "conditions": {"ready": True}} for ip in ips]})
 
 
 def prepare(cluster: Cluster) -> None:
-    cluster.install(*PATIENCE)
-    cluster.configure(text=KINDS.replace("10.4.11.0/28", "10.4.11.0/24").replace(
+    cluster.install(*TOLERATION_ARGS)
+    cluster.configure(text=POOL_YAML.replace("10.4.11.0/28", "10.4.11.0/24").replace(
         "fd00:10:4::b:0-fd00:10:4::b:f", "fd00:10:4::b:0/120"))
-    cluster.deploy("web", [8080], replicas=3, tolerations=PATIENT)
-    for name, more in STEADY.items():
-        steady(cluster, name, more)
-    for name in STEADY:
+    cluster.deploy("web", [8080], replicas=3, tolerations=DEFAULT_TOLERATIONS)
+    for name, more in STABLE_SERVICES.items():
+        create_stable_service(cluster, name, more)
+    for name in STABLE_SERVICES:
         cluster.wait_address(name)
         for ip in cluster.addresses(name):
-            cluster.ask(ip, 80)
+            cluster.wait_response(ip, 80)
 
 
-def logged(cluster: Cluster, address: str, begin: float, seconds: float) -> list[str]:
+def logs_around(cluster: Cluster, address: str, begin: float, seconds: float) -> list[str]:
     """What the speakers that still run said around that time, but not of other addresses."""
     at = time.time() - time.monotonic() + begin
     found = []
@@ -281,68 +282,70 @@ def logged(cluster: Cluster, address: str, begin: float, seconds: float) -> list
     return [f"{since:.2f} s, {node}: {text}" for since, node, text in sorted(found)]
 
 
-def story(churn: Churn, watched_since: float, lan: dict[str, Any], what: str, bound_ms: float) -> list[str]:
+def timeline(churn: Churn, observed_since: float, lan: dict[str, Any], what: str, bound_ms: float) -> list[str]:
     """Of the longest silence, or the longest double: what was done half a minute before and during it, in seconds from its begin.
     Past the bound, what was logged too."""
-    of = max(lan.values(), key=lambda a: a[f"longest_{what}_ms"])
-    at, seconds = watched_since + of[f"longest_{what}_at_ms"] / 1000, of[f"longest_{what}_ms"] / 1000
-    done = [f"{name} from {begun - at:.1f} to {ended - at:.1f} s" for name, begun, ended in churn.done
-            if ended > at - 30 and begun < at + seconds]
-    return [f"around the longest {what}, of {of['address']}: {', '.join(done)}",
-            *(logged(churn.cluster, of["address"], at, seconds) if seconds * 1000 > bound_ms else [])]
+    worst = max(lan.values(), key=lambda a: a[f"longest_{what}_ms"])
+    at, seconds = observed_since + worst[f"longest_{what}_at_ms"] / 1000, worst[f"longest_{what}_ms"] / 1000
+    done = [f"{name} from {started - at:.1f} to {ended - at:.1f} s" for name, started, ended in churn.history
+            if ended > at - 30 and started < at + seconds]
+    return [f"around the longest {what}, of {worst['address']}: {', '.join(done)}",
+            *(logs_around(churn.cluster, worst["address"], at, seconds) if seconds * 1000 > bound_ms else [])]
 
 
-def soak(cluster: Cluster, seed: int, rough_s: float, calm_s: float) -> Soaked:
+def soak(cluster: Cluster, seed: int, disruptive_s: float, calm_s: float) -> SoakResult:
     """Everything that must hold at each moment is asserted here; figures are the caller's to judge."""
     prepare(cluster)
-    said, churn = Soaked(begun=addresses(cluster)), Churn(cluster, seed)
-    watch = Observer(cluster, *(ip for ips in said.begun.values() for ip in ips.split(",")), ms=(rough_s + calm_s) * 1000 + 900000)
-    begun, since, calm_from = time.monotonic(), 0, 0.0
+    result, churn = SoakResult(ips_before=addresses(cluster)), Churn(cluster, seed)
+    observer = Observer(cluster, *(ip for ips in result.ips_before.values() for ip in ips.split(",")),
+                        ms=(disruptive_s + calm_s) * 1000 + 900000)
+    started, since, calm_from = time.monotonic(), 0, 0.0
 
-    def go_on(seconds: float, rough: bool) -> None:
+    def run_churn(seconds: float, disruptive: bool) -> None:
         until = time.monotonic() + seconds
         while time.monotonic() < until:
-            churn.step(rough)
-            no_address_belongs_to_two(cluster)
+            churn.step(disruptive)
+            assert_no_duplicate_ips(cluster)
     try:
-        go_on(rough_s, True)
+        run_churn(disruptive_s, True)
         if churn.level == "debug":  # a line for each answer: the kubelet would soon have dropped those that explain a silence
             churn.upgrade()
-        settled(cluster)
+        wait_rollout(cluster)
         churn.rng.seed(f"calm {seed}")  # the same, however much a machine got done in the rough part
-        go_on(WARM_S, False)
-        said.early, since, calm_from, said.calm = used_at_least(cluster), cluster.audit.mark(), time.monotonic(), -len(churn.done)
-        go_on(calm_s - WARM_S, False)
-        said.calm += len(churn.done)
-        said.late, said.calm_s = used_at_least(cluster), time.monotonic() - calm_from
-        said.written = collections.Counter((e.verb, e.resource) for e in cluster.audit.writes(
+        run_churn(WARM_S, False)
+        result.early, since, calm_from, result.calm_count = minimum_usage(cluster), cluster.audit.mark(), time.monotonic(), -len(
+            churn.history)
+        run_churn(calm_s - WARM_S, False)
+        result.calm_count += len(churn.history)
+        result.late, result.calm_s = minimum_usage(cluster), time.monotonic() - calm_from
+        result.written = collections.Counter((e.verb, e.resource) for e in cluster.audit.writes(
             since, user=lambda u: u.startswith("metallb-"), resource=lambda r: r != "leases"))
     except BaseException:
-        print(f"after {time.monotonic() - begun:.0f} s: ... {[name for name, _, _ in churn.done[-30:]]}")
+        print(f"after {time.monotonic() - started:.0f} s: ... {[name for name, _, _ in churn.history[-30:]]}")
         raise
     finally:
-        said.lan = watch.end()
-    said.stories = (story(churn, begun, said.lan, "silence", MEASURED.silent_ms)
-                    + story(churn, begun, said.lan, "double", MEASURED.double_ms))
-    said.done, said.ended = collections.Counter(name for name, _, _ in churn.done), addresses(cluster)
-    assert said.early.keys() == said.late.keys(), f"programs ended or moved in the calm part: {said.early} {said.late}"
-    at_rest(cluster)
-    return said
+        result.lan = observer.stop()
+    result.timelines = (timeline(churn, started, result.lan, "silence", MEASURED.silent_ms)
+                        + timeline(churn, started, result.lan, "double", MEASURED.double_ms))
+    result.done, result.ips_after = collections.Counter(name for name, _, _ in churn.history), addresses(cluster)
+    assert result.early.keys() == result.late.keys(), f"programs ended or moved in the calm part: {result.early} {result.late}"
+    check_final_state(cluster)
+    return result
 
 
-def at_rest(cluster: Cluster) -> None:
+def check_final_state(cluster: Cluster) -> None:
     """Every Service has an address, and of each address one node answers."""
     for n in cluster.nodes:
         cluster.api.patch(n.path(), {"metadata": {"labels": {EXCLUDE: None}}})
 
-    def all_have() -> bool | Not:
-        return all(s["status"].get("loadBalancer", {}).get("ingress") for s in cluster.api.items(ONE)
-                   if s["spec"]["type"] == "LoadBalancer") or Not(cluster.kubectl("get", "svc"))
+    def all_have() -> bool | NotYet:
+        return all(s["status"].get("loadBalancer", {}).get("ingress") for s in cluster.api.items(SERVICES_PATH)
+                   if s["spec"]["type"] == "LoadBalancer") or NotYet(cluster.kubectl("get", "svc"))
     cluster.wait_for("every Service has its address", all_have, LIMIT_S, 0.5)
-    every = [i["ip"] for s in cluster.api.items(ONE) for i in s["status"].get("loadBalancer", {}).get("ingress", [])]
+    every = [i["ip"] for s in cluster.api.items(SERVICES_PATH) for i in s["status"].get("loadBalancer", {}).get("ingress", [])]
 
-    def one_each() -> bool | Not:
-        found = Observer(cluster, *every, ms=500).end(now=False)
+    def one_each() -> bool | NotYet:
+        found = Observer(cluster, *every, ms=500).stop(now=False)
         wrong = [t for t in found.values() if t["doubled"] or not t["answered"]]
-        return not wrong or Not(wrong)
+        return not wrong or NotYet(wrong)
     cluster.wait_for("one node answers for each", one_each, LIMIT_S, 0.5)

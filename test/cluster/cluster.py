@@ -18,7 +18,7 @@ from test.chart.chart import pack
 from test.cluster.node import PAUSE, Machine
 from test.lab import network
 from test.lab.lab import API_PORT, NAMESPACE, Lab, Node, tool
-from test.lab.process import Not, Process
+from test.lab.process import NotYet, Process
 from test.lab.sandbox import ROOT
 
 HOME_LAN = "192.168.1"  # a second subnet of the same LAN, that of most users at home
@@ -28,10 +28,10 @@ CORE = "/api/v1/namespaces"
 
 def images() -> list[Path]:
     """The tars of the controller and the speaker. $IMAGES names the folder of ones that are there already."""
-    folder = Path(os.environ.get("IMAGES") or ROOT / "build/images")
+    directory = Path(os.environ.get("IMAGES") or ROOT / "build/images")
     if "IMAGES" not in os.environ:
         subprocess.run(["make", "-s", "images"], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
-    return [folder / "controller.tar", folder / "speaker.tar"]
+    return [directory / "controller.tar", directory / "speaker.tar"]
 
 
 def write_image(tar: Path, name: str, program: Path) -> None:
@@ -53,29 +53,29 @@ def write_image(tar: Path, name: str, program: Path) -> None:
 
 
 # As pods are in every cluster but ours, which gives a node up after seconds and evicts what ran there.
-PATIENT = [{"key": f"node.kubernetes.io/{state}", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
-           for state in ("not-ready", "unreachable")]
+DEFAULT_TOLERATIONS = [{"key": f"node.kubernetes.io/{state}", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
+                       for state in ("not-ready", "unreachable")]
 
 
 class Cluster(Lab):
-    more_users = {f"kubelet-node{n}": (f"system:node:node{n}", ["system:nodes"]) for n in (1, 2, 3)}
+    extra_users = {f"kubelet-node{n}": (f"system:node:node{n}", ["system:nodes"]) for n in (1, 2, 3)}
 
     def __init__(self, grace_s: int = 10) -> None:
         """grace_s: after so long without a word a node is given up, and what runs there is ready no more. Kubernetes waits 50 s."""
         self.grace_s = grace_s
         self.machines: dict[str, Machine] = {}
         self.tars, self.chart = images(), pack()
-        self.begun = 0  # where in the audit log the test began
+        self.audit_start = 0  # where in the audit log the test began
         super().__init__(manifests=None)
 
     # ---- setting up ----
 
     def _start(self) -> None:
-        begun = time.monotonic()
+        started = time.monotonic()
         super()._start()
         for n in self.nodes:
-            n.exec("ip", "addr", "add", f"{HOME_LAN}.{n.place.number}/24", "dev", "eth0")
-        self.client.run("ip", "addr", "add", f"{HOME_LAN}.{self.client.place.number}/24", "dev", "eth0")
+            n.exec("ip", "addr", "add", f"{HOME_LAN}.{n.host.number}/24", "dev", "eth0")
+        self.client.run("ip", "addr", "add", f"{HOME_LAN}.{self.client.host.number}/24", "dev", "eth0")
         for name, more in (("kube-controller-manager", [
                 f"--root-ca-file={self.ca}", f"--service-account-private-key-file={self.dir}/pki/sa.key",
                 f"--cluster-cidr={network.PODS4},{network.PODS6}", "--allocate-node-cidrs=false",
@@ -84,11 +84,11 @@ class Cluster(Lab):
             self.process(name, [tool(name), f"--kubeconfig={self.kubeconfig}", "--leader-elect=false",
                                 "--bind-address=127.0.0.1", f"--cert-dir={self.dir}/home", *more], netns=self.cp.name).start()
         self.wait_nodes()
-        self.seconds["all"] = time.monotonic() - begun
+        self.seconds["all"] = time.monotonic() - started
 
     def _apiserver_argv(self) -> list[str]:
-        not_here = ("--endpoint-reconciler-type", "--disable-admission-plugins", "--authorization-mode")
-        return [*(a for a in super()._apiserver_argv() if not a.startswith(not_here)), "--authorization-mode=Node,RBAC",
+        replaced = ("--endpoint-reconciler-type", "--disable-admission-plugins", "--authorization-mode")
+        return [*(a for a in super()._apiserver_argv() if not a.startswith(replaced)), "--authorization-mode=Node,RBAC",
                 "--enable-aggregator-routing=true", "--kubelet-preferred-address-types=InternalIP",
                 "--default-not-ready-toleration-seconds=5", "--default-unreachable-toleration-seconds=5"]
 
@@ -104,7 +104,7 @@ class Cluster(Lab):
             self.pod_tar = self.dir / "pod.tar"
             write_image(self.pod_tar, PAUSE, self.build / "cluster/pod")
             for n in self.nodes:
-                self.machines[n.name] = Machine(self.box, n.place, (f"https://{self.cp.ip}:{API_PORT}", self.ca), self.tokens,
+                self.machines[n.name] = Machine(self.sandbox, n.host, (f"https://{self.cp.ip}:{API_PORT}", self.ca), self.tokens,
                                                 self.build / "cluster/pod")
             with ThreadPoolExecutor(3) as pool:
                 list(pool.map(self.power_on, self.machines.values()))
@@ -119,10 +119,10 @@ class Cluster(Lab):
 
     def wait_nodes(self, timeout: float = 90) -> None:
         """Until every kubelet says that it is ready."""
-        def ready() -> bool | Not:
+        def ready() -> bool | NotYet:
             for o in self.api.items("/api/v1/nodes"):
                 if not any(c["type"] == "Ready" and c["status"] == "True" for c in o["status"]["conditions"]):
-                    return Not(f"{o['metadata']['name']}: {o['status'].get('conditions')}")
+                    return NotYet(f"{o['metadata']['name']}: {o['status'].get('conditions')}")
             return True
         self.wait_for("all nodes are ready", ready, timeout, 0.2)
 
@@ -140,9 +140,9 @@ class Cluster(Lab):
         self.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": PRIVILEGED}})
 
     def helm(self, *args: str, check: bool = True, timeout: float = 180) -> str:
-        home = self.dir / "home"
-        env = {"KUBECONFIG": str(self.kubeconfig), **{f"HELM_{k}_HOME": str(home / k) for k in ("CACHE", "CONFIG", "DATA")}}
-        r = self.box.run([tool("helm"), *args], netns=self.cp.name, env=env, timeout=timeout, check=check)
+        home_dir = self.dir / "home"
+        env = {"KUBECONFIG": str(self.kubeconfig), **{f"HELM_{k}_HOME": str(home_dir / k) for k in ("CACHE", "CONFIG", "DATA")}}
+        r = self.sandbox.run([tool("helm"), *args], netns=self.cp.name, env=env, timeout=timeout, check=check)
         return r.stdout + ("" if check else r.stderr)
 
     def install(self, *args: str, release: str = "metallb", namespace: str = NAMESPACE) -> str:
@@ -153,12 +153,12 @@ class Cluster(Lab):
     def configure(self, *args: str, text: str | None = None) -> None:
         """kubectl apply of pools and advertisements. That a Pod of the webhook's is ready gets about in the cluster a moment after
         helm and kubectl have seen it; until then the API server has nobody to ask."""
-        def taken() -> bool | Not:
-            said = self.kubectl("apply", *args, "-f", "-", input=text, check=False)
-            errors = [line for line in said.split("\n") if "rror" in line]
-            assert all("failed calling webhook" in line for line in errors), said  # what is refused stays refused
-            return not errors or Not(errors)
-        self.wait_for("the pools are taken", taken, 30, 0.5)
+        def applied() -> bool | NotYet:
+            output = self.kubectl("apply", *args, "-f", "-", input=text, check=False)
+            errors = [line for line in output.split("\n") if "rror" in line]
+            assert all("failed calling webhook" in line for line in errors), output  # what is refused stays refused
+            return not errors or NotYet(errors)
+        self.wait_for("the pools are taken", applied, 30, 0.5)
 
     def uninstall(self) -> None:
         """Whatever of the programs is there, from helm or from manifests. Pods first: a namespace that holds some is looked at
@@ -175,7 +175,7 @@ class Cluster(Lab):
                 if "metallb" in o["metadata"]["name"]:
                     self.api.delete(f"/apis/{kind}/{o['metadata']['name']}")
         for n in spaces:
-            self.wait_for("the pods are gone", lambda n=n: not (left := self.api.items(f"{CORE}/{n}/pods")) or Not(
+            self.wait_for("the pods are gone", lambda n=n: not (left := self.api.items(f"{CORE}/{n}/pods")) or NotYet(
                 [p["metadata"]["name"] for p in left]), 180, 0.1)
             self.api.delete(f"{CORE}/{n}")
         self.wait_for("the namespaces are gone", lambda: not any(self.api.find(f"{CORE}/{n}") for n in spaces), 60, 0.1)
@@ -203,21 +203,21 @@ class Cluster(Lab):
                     "containers": [{"name": "pod", "image": PAUSE, "args": [str(p) for p in ports]}]}}}})
         self.kubectl("rollout", "status", f"deployment/{name}", "--timeout=60s", timeout=70)
 
-    def delete_slices(self, name: str, namespace: str = "default") -> None:
+    def delete_endpoint_slices(self, name: str, namespace: str = "default") -> None:
         """kube-controller-manager does it, as soon as it hears that the Service is gone."""
         path = f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices"
         self.wait_for(f"the slices of {name} are gone", lambda: not (
-            left := self.api.items(path, labels=f"kubernetes.io/service-name={name}")) or Not(left), 180, 0.2)
+            left := self.api.items(path, labels=f"kubernetes.io/service-name={name}")) or NotYet(left), 180, 0.2)
 
-    def program_pods(self, component: str, ending: bool = False) -> list[dict[str, Any]]:
+    def program_pods(self, component: str, terminating: bool = False) -> list[dict[str, Any]]:
         """By our label; those of MetalLB's chart, with only the images changed, have just the other. Those that end are still
         there some seconds after what took their place is ready: they count only if asked for."""
         found = self.api.items("/api/v1/pods", labels=f"component={component}") or self.api.items(
             "/api/v1/pods", labels=f"app.kubernetes.io/component={component}")
-        return [p for p in found if ending or "deletionTimestamp" not in p["metadata"] and p["status"].get("phase") not in (
+        return [p for p in found if terminating or "deletionTimestamp" not in p["metadata"] and p["status"].get("phase") not in (
             "Succeeded", "Failed")]
 
-    def ask(self, ip: str, port: int, timeout: float = 30) -> str:
+    def wait_response(self, ip: str, port: int, timeout: float = 30) -> str:
         """What a client on the LAN is told there, as soon as anybody answers."""
-        said = self.wait_for(f"{ip}:{port} answers", lambda: self.client.tcp(ip, port) or Not(self.client.neighbour(ip)), timeout)
-        return said.decode().strip()
+        output = self.wait_for(f"{ip}:{port} answers", lambda: self.client.tcp(ip, port) or NotYet(self.client.neighbour(ip)), timeout)
+        return output.decode().strip()

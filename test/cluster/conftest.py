@@ -13,18 +13,18 @@ from test.cluster.cluster import Cluster
 
 
 @pytest.fixture(scope="session")
-def whole() -> Iterator[Cluster]:
+def shared_cluster() -> Iterator[Cluster]:
     with Cluster() as c:
         yield c
 
 
 @pytest.fixture
-def cluster(whole: Cluster, request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    whole.begun = whole.audit.mark()
-    yield whole
+def cluster(shared_cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    shared_cluster.audit_start = shared_cluster.audit.mark()
+    yield shared_cluster
     if os.environ.get("LAB_KEEP") and getattr(request.node, "failed", False):
-        pytest.exit("LAB_KEEP: the cluster stays as the failed test left it\n" + whole.keep(), 1)
-    whole.clean()
+        pytest.exit("LAB_KEEP: the cluster stays as the failed test left it\n" + shared_cluster.keep(), 1)
+    shared_cluster.clean()
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -38,6 +38,6 @@ def pytest_runtest_makereport(item: pytest.Item, call: Any) -> Iterator[None]:
     outcome = yield
     report = outcome.get_result()
     item.failed = getattr(item, "failed", False) or report.failed  # type: ignore[attr-defined]
-    whole = getattr(item, "funcargs", {}).get("whole")
-    if report.failed and isinstance(whole, Cluster) and "NAMESPACE" not in str(report.longrepr):
-        report.sections.append(("the cluster", "\n".join(whole.tails())))
+    shared_cluster = getattr(item, "funcargs", {}).get("shared_cluster")
+    if report.failed and isinstance(shared_cluster, Cluster) and "NAMESPACE" not in str(report.longrepr):
+        report.sections.append(("the cluster", "\n".join(shared_cluster.tails())))

@@ -13,7 +13,7 @@ from typing import Any
 from test.lab import linux, network, pki
 from test.lab.lab import tool, tools_dir
 from test.lab.process import Process, wait_until
-from test.lab.sandbox import Box
+from test.lab.sandbox import Sandbox
 
 PAUSE = "docker.io/lab/pod:1"
 CNI = "/usr/lib/cni"
@@ -71,22 +71,22 @@ class NodeProcess(Process):
 class Machine:
     """boot() makes the namespaces, start() what runs there. files: where its configuration is kept."""
 
-    def __init__(self, box: Box, place: network.Place, api: tuple[str, Path], tokens: pki.Tokens,
+    def __init__(self, sandbox: Sandbox, host: network.Host, api: tuple[str, Path], tokens: pki.Tokens,
                  pod: Path) -> None:
-        self.box, self.place, self.name, self.pod = box, place, place.name, pod
+        self.sandbox, self.host, self.name, self.pod = sandbox, host, host.name, pod
         self.path = f"{tools_dir()}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-        self.files = box.dir / "nodes" / place.name
-        self.server, self.ca, self.token = *api, tokens[f"kubelet-{place.name}"]
-        self.cgroup = f"{box.dir.name}/{place.name}"
+        self.files = sandbox.dir / "nodes" / host.name
+        self.server, self.ca, self.token = *api, tokens[f"kubelet-{host.name}"]
+        self.cgroup = f"{sandbox.dir.name}/{host.name}"
         self.containerd = self._process("containerd", [tool("containerd"), "--config", f"{self.files}/containerd.toml"])
         self.kubelet = self._process("kubelet", [
             tool("kubelet"), f"--config={self.files}/kubelet.json", f"--kubeconfig={self.files}/kubeconfig",
-            f"--hostname-override={self.name}", f"--node-ip={place.ip},{place.ip6}", "--root-dir=/var/lib/kubelet"])
+            f"--hostname-override={self.name}", f"--node-ip={host.ip},{host.ip6}", "--root-dir=/var/lib/kubelet"])
         self.kube_proxy: NodeProcess | None = None
         self._init: subprocess.Popen | None = None
 
     def _process(self, name: str, argv: list[str]) -> NodeProcess:
-        return NodeProcess(self.box, f"{name}-{self.name}", argv, env={"PATH": self.path})
+        return NodeProcess(self.sandbox, f"{name}-{self.name}", argv, env={"PATH": self.path})
 
     @property
     def pid(self) -> int:
@@ -98,13 +98,13 @@ class Machine:
     def alive(self) -> bool:
         return self._init is not None and self._init.poll() is None
 
-    def enter(self) -> list[str]:
+    def enter_argv(self) -> list[str]:
         """The words before a command that is to run on it, for somebody in the box."""
         return ["nsenter", f"--target={linux.pids_of(self.pid)[1]}", "--mount", "--uts", "--ipc", "--net", "--pid", "--root",
                 "--wd", "--"]
 
     def run(self, *argv: str, **kw: Any) -> str:
-        return self.box.run([*self.enter(), *argv], env={"PATH": self.path}, **kw).stdout
+        return self.sandbox.run([*self.enter_argv(), *argv], env={"PATH": self.path}, **kw).stdout
 
     def kill(self) -> None:
         """The power goes."""
@@ -118,7 +118,7 @@ class Machine:
         self._write_files()
         self._make_cgroups()
         (self.files / "booted").unlink(missing_ok=True)
-        self._init = self.box.popen(
+        self._init = self.sandbox.popen(
             ["nsenter", f"--net=/run/netns/{self.name}", "unshare", "--mount", "--propagation=private", "--uts", "--ipc",
              "--pid", "--fork", "--kill-child", "sh", "-c", BOOT],
             env={"DIR": str(self.files), "NAME": self.name, "POD": str(self.pod)}, stderr=subprocess.PIPE, text=True)
@@ -146,7 +146,7 @@ class Machine:
         return "Server:" in self.run("ctr", "version", check=False)
 
     def _start(self, p: NodeProcess) -> None:
-        plain, p.argv = p.argv, [*self.enter(), *p.argv]
+        plain, p.argv = p.argv, [*self.enter_argv(), *p.argv]
         p.start()
         p.argv = plain
 
@@ -161,7 +161,7 @@ class Machine:
         (cni / "lab.conflist").write_text(json.dumps({"cniVersion": "1.0.0", "name": "lab", "plugins": [{
             "type": "bridge", "bridge": "cni0", "isGateway": True, "hairpinMode": True, "ipam": {
                 "type": "host-local", "dataDir": "/run/cni", "routes": [{"dst": "0.0.0.0/0"}, {"dst": "::/0"}],
-                "ranges": [[{"subnet": f"{self.place.pod_ip(0)}/24"}], [{"subnet": f"{self.place.pod_ip6(0)}/64"}]]}}]}))
+                "ranges": [[{"subnet": f"{self.host.pod_ip(0)}/24"}], [{"subnet": f"{self.host.pod_ip6(0)}/64"}]]}}]}))
         cri = 'plugins."io.containerd.grpc.v1.cri"'
         (self.files / "containerd.toml").write_text(f"""version = 2
 disabled_plugins = ["io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.zfs",

@@ -7,24 +7,24 @@ import re
 
 import pytest
 
-from test.chart.chart import CHART, HERE
+from test.chart.chart import CHART, CHART_TESTS
 from test.cluster.cluster import Cluster
-from test.cluster.test_install import KINDS
-from test.lab.doc_commands import commands, typed
+from test.cluster.test_install import POOL_YAML
+from test.lab.doc_commands import commands, run_doc_command
 from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
 
-NOT_HERE = {
+SKIPPED = {
     "helm dependency update": "is for a chart of the reader's own, as in test/chart/test_values.py",
     "helm template charts/metallb -f values.yaml": "our helm must be told for which Kubernetes, as in test/chart/test_values.py",
     "kubectl edit configmap kube-proxy -n kube-system": "kube-proxy is no pod here, and has no ConfigMap",
     "kubectl rollout restart daemonset/kube-proxy -n kube-system": "as above",
 }
-LEFT = list(dict.fromkeys(c.text for c in commands() if not c.installs and not c.asks))
-OF_MANIFESTS = re.compile(r"manifests|(deploy|deployment|daemonset)/(controller|speaker)\b")  # Helm's names begin with the release
+REMAINING = list(dict.fromkeys(c.text for c in commands() if not c.is_install and not c.is_query))
+FOR_MANIFESTS = re.compile(r"manifests|(deploy|deployment|daemonset)/(controller|speaker)\b")  # Helm's names begin with the release
 
 
-def installed(cluster: Cluster, name: str) -> None:
+def ensure_installed(cluster: Cluster, name: str) -> None:
     """As the documents say, with an announced Service; an earlier command may have removed it."""
     if cluster.api.find(f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/{name}"):
         return
@@ -35,23 +35,24 @@ def installed(cluster: Cluster, name: str) -> None:
             cluster.kubectl("rollout", "status", workload, "-n", NAMESPACE, "--timeout=60s", timeout=70)
     else:
         cluster.install()
-    cluster.configure(text=KINDS)
+    cluster.configure(text=POOL_YAML)
     cluster.apply(cluster.service_object("web", selector={"app": "web"}))
-    cluster.ask(cluster.wait_address("web"), 80)
+    cluster.wait_response(cluster.wait_address("web"), 80)
 
 
 @pytest.mark.parametrize("name", ["metallb-controller", "controller"])
 def test_commands_work(cluster: Cluster, name: str) -> None:
     """On a release of the chart, and on the manifests."""
-    assert NOT_HERE.keys() <= set(LEFT), "it is in no document any more"
-    here = cluster.dir / f"reader-of-{name}"
-    here.mkdir()
-    for file, of in (("charts", CHART.parent), ("manifests", ROOT / "manifests"), ("values.yaml", HERE / "users/gitops/values.yaml")):
-        (here / file).symlink_to(of)
+    assert SKIPPED.keys() <= set(REMAINING), "it is in no document any more"
+    work_dir = cluster.dir / f"reader-of-{name}"
+    work_dir.mkdir()
+    for file, target in (("charts", CHART.parent), ("manifests", ROOT / "manifests"),
+                         ("values.yaml", CHART_TESTS / "users/gitops/values.yaml")):
+        (work_dir / file).symlink_to(target)
     cluster.deploy("web", [8080])
-    mine = [c for c in LEFT if c not in NOT_HERE and bool(OF_MANIFESTS.search(c)) == (name == "controller")]
-    assert len(mine) >= 3
-    for command in mine:
-        installed(cluster, name)
-        r = typed(cluster, command, here, 300)
+    selected = [c for c in REMAINING if c not in SKIPPED and bool(FOR_MANIFESTS.search(c)) == (name == "controller")]
+    assert len(selected) >= 3
+    for command in selected:
+        ensure_installed(cluster, name)
+        r = run_doc_command(cluster, command, work_dir, 300)
         assert r.returncode == 0, f"{command}: {r.returncode}\n{r.stdout[-2000:]}{r.stderr[-2000:]}"

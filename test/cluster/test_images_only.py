@@ -12,12 +12,12 @@ import yaml
 from test.chart import upstream
 from test.chart.chart import Objects, render
 from test.cluster.cluster import CORE, Cluster
-from test.cluster.test_install import answers_in_both_families
+from test.cluster.test_install import assert_dual_stack_service_works
 from test.lab.lab import NAMESPACE
-from test.lab.process import Not
+from test.lab.process import NotYet
 
-SAID = {"controller": ["may not patch a status", "may not use Leases", "services get no condition metallb.io/Announced"],
-        "speaker": ["the usual interfaces are excluded"]}
+EXPECTED_WARNINGS = {"controller": ["may not patch a status", "may not use Leases", "services get no condition metallb.io/Announced"],
+                     "speaker": ["the usual interfaces are excluded"]}
 
 
 def warnings(cluster: Cluster, component: str) -> list[dict[str, Any]]:
@@ -29,49 +29,50 @@ def warnings(cluster: Cluster, component: str) -> list[dict[str, Any]]:
     return found
 
 
-def leads(cluster: Cluster) -> bool:
+def has_leader(cluster: Cluster) -> bool:
     return any('"event":"leader"' in cluster.kubectl("logs", "-n", NAMESPACE, pod["metadata"]["name"], check=False)
                for pod in cluster.program_pods("controller"))
 
 
-def whole(cluster: Cluster, component: str, count: int) -> bool | Not:
+def all_ready(cluster: Cluster, component: str, count: int) -> bool | NotYet:
     pods = cluster.program_pods(component)
     state = [(p["metadata"]["name"], s["ready"]) for p in pods for s in p["status"].get("containerStatuses", [])]
-    return len(pods) == len(state) == count and all(ready for _, ready in state) or Not(state)
+    return len(pods) == len(state) == count and all(ready for _, ready in state) or NotYet(state)
 
 
-@pytest.mark.parametrize("era", upstream.ERAS)
-def test_our_images_under_their_manifests(cluster: Cluster, era: str) -> None:
-    ours = render()
-    release = upstream.Theirs(era, {c: ours.container(k)["image"] for k, c in (("Deployment", "controller"), ("DaemonSet", "speaker"))})
+@pytest.mark.parametrize("version", upstream.UPSTREAM_VERSIONS)
+def test_images_work_with_upstream_manifests(cluster: Cluster, version: str) -> None:
+    rendered = render()
+    release = upstream.UpstreamRelease(version, {c: rendered.container(k)["image"]
+                                                 for k, c in (("Deployment", "controller"), ("DaemonSet", "speaker"))})
     cluster.make_namespace(NAMESPACE)
-    kinds = upstream.kinds(Objects(ours.of("CustomResourceDefinition")), cluster.ca, era)
-    cluster.kubectl("apply", "--server-side", "-f", "-", input=yaml.safe_dump_all(kinds))
+    crds = upstream.crds(Objects(rendered.of("CustomResourceDefinition")), cluster.ca, version)
+    cluster.kubectl("apply", "--server-side", "-f", "-", input=yaml.safe_dump_all(crds))
     cluster.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
-    cluster.apply(release.objects(ours))
+    cluster.apply(release.objects(rendered))
     for name in (f"deployment/{release.prefix}controller", f"daemonset/{release.prefix}speaker"):
         cluster.kubectl("rollout", "status", name, "-n", NAMESPACE, "--timeout=120s", timeout=130)
     # That these roles know no Leases is believed after some seconds; the probes of 0.14 do not wait for it.
-    cluster.wait_for("the controller leads", lambda: leads(cluster), 15, 0.5)
-    answers_in_both_families(cluster)
+    cluster.wait_for("the controller leads", lambda: has_leader(cluster), 15, 0.5)
+    assert_dual_stack_service_works(cluster)
     for component, count in (("controller", 1), ("speaker", 3)):
-        assert whole(cluster, component, count)
+        assert all_ready(cluster, component, count)
         assert not any(p["status"]["containerStatuses"][0]["restartCount"] for p in cluster.program_pods(component))
 
-        def all_said(component: str = component) -> list[str] | Not:
+        def all_logged(component: str = component) -> list[str] | NotYet:
             found = [json.dumps(line) for line in warnings(cluster, component)]
-            left = [words for words in SAID[component] if not any(words in line for line in found)]
-            return Not((left, found)) if left else found
-        found = cluster.wait_for(f"the {component} says what is missing", all_said, 60, 0.5)
+            left = [text for text in EXPECTED_WARNINGS[component] if not any(text in line for line in found)]
+            return NotYet((left, found)) if left else found
+        found = cluster.wait_for(f"the {component} says what is missing", all_logged, 60, 0.5)
         assert len(found) < 20 * count, found
     node = cluster.nodes[0]
-    status, page = cluster.http(node.place, 9120 if release.new else 7472, "/metrics")
-    assert (status == 200 and "process_resident_memory_bytes" in page) == (not release.new), (status, page[:200])
+    status, page = cluster.http(node.host, 9120 if release.is_0_16 else 7472, "/metrics")
+    assert (status == 200 and "process_resident_memory_bytes" in page) == (not release.is_0_16), (status, page[:200])
 
     # The next pod may come before the last one is gone: their grace is nothing at all, or two seconds.
     (pod,) = [p for p in cluster.program_pods("speaker") if p["spec"]["nodeName"] == node.name]
     cluster.api.delete(f"{CORE}/{NAMESPACE}/pods/{pod['metadata']['name']}")
     cluster.wait_for("it is replaced", lambda: pod["metadata"]["uid"] not in {
-        p["metadata"]["uid"] for p in cluster.program_pods("speaker")} and whole(cluster, "speaker", 3), 60, 0.5)
+        p["metadata"]["uid"] for p in cluster.program_pods("speaker")} and all_ready(cluster, "speaker", 3), 60, 0.5)
     for ip in cluster.addresses("web"):
-        assert cluster.ask(ip, 80).startswith("web-")
+        assert cluster.wait_response(ip, 80).startswith("web-")

@@ -9,11 +9,11 @@ from typing import Any
 from test.chart.chart import CHART
 from test.cluster.cluster import CORE, Cluster
 from test.lab.lab import NAMESPACE
-from test.lab.process import Not
+from test.lab.process import NotYet
 from test.lab.sandbox import ROOT
 
 NET_RAW = 1 << 13
-KINDS = """
+POOL_YAML = """
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata: {name: both, namespace: metallb-system}
@@ -25,7 +25,7 @@ metadata: {name: both, namespace: metallb-system}
 """
 
 
-def status_of(cluster: Cluster, pod: dict[str, Any], program: str) -> dict[str, str]:
+def proc_status(cluster: Cluster, pod: dict[str, Any], program: str) -> dict[str, str]:
     """/proc/PID/status of the pod's program, read on its node, and how many descriptors are open: the images have no shell."""
     node = cluster.machines[pod["spec"]["nodeName"]]
     text = node.run("sh", "-c", f"for d in /proc/[0-9]*; do [ \"$(readlink $d/exe)\" != /{program} ] || "
@@ -33,9 +33,9 @@ def status_of(cluster: Cluster, pod: dict[str, Any], program: str) -> dict[str, 
     return dict(line.split(":\t", 1) for line in text.split("\n") if ":\t" in line)
 
 
-def has_few_rights(cluster: Cluster, component: str, capabilities: int) -> None:
+def assert_least_privilege(cluster: Cluster, component: str, capabilities: int) -> None:
     for pod in cluster.program_pods(component):
-        found = status_of(cluster, pod, component)
+        found = proc_status(cluster, pod, component)
         assert found["Uid"].split() == ["65534"] * 4, f"{component} runs as {found['Uid']}"
         assert int(found["CapEff"], 16) & ~capabilities == 0 and int(found["CapBnd"], 16) == capabilities, found
         assert found["NoNewPrivs"] == "1" and found["Seccomp"] == "2", found
@@ -43,21 +43,21 @@ def has_few_rights(cluster: Cluster, component: str, capabilities: int) -> None:
         assert int(found["CapPrm"], 16) == NET_RAW, "from the file, since a runtime gives no ambient one"
 
 
-def answers_in_both_families(cluster: Cluster) -> None:
+def assert_dual_stack_service_works(cluster: Cluster) -> None:
     """From nothing to answers: pools, a Deployment and a dual-stack Service."""
-    cluster.configure(text=KINDS)
+    cluster.configure(text=POOL_YAML)
     cluster.deploy("web", [8080], replicas=2)
     cluster.apply(cluster.service_object("web", ipFamilyPolicy="RequireDualStack", selector={"app": "web"}))
     cluster.wait_address("web")
     ips = cluster.addresses("web")
     assert sorted(":" in ip for ip in ips) == [False, True], ips
     for ip in ips:
-        assert cluster.ask(ip, 80).startswith("web-")
+        assert cluster.wait_response(ip, 80).startswith("web-")
         assert (cluster.client.udp(ip, 80, b"twice") or b"").endswith(b" twice")
         assert cluster.client.neighbour(ip) in {n.mac for n in cluster.nodes}
 
 
-def is_ready_and_never_failed(cluster: Cluster, component: str, count: int) -> None:
+def assert_ready_without_restarts(cluster: Cluster, component: str, count: int) -> None:
     pods = cluster.program_pods(component)
     assert len(pods) == count
     for pod in pods:
@@ -68,49 +68,49 @@ def is_ready_and_never_failed(cluster: Cluster, component: str, count: int) -> N
     assert not warnings, warnings
 
 
-def all_are_ready_with_few_rights(cluster: Cluster) -> None:
+def assert_ready_with_least_privilege(cluster: Cluster) -> None:
     for component, count, capabilities in (("controller", 1, 0), ("speaker", 3, NET_RAW)):
-        is_ready_and_never_failed(cluster, component, count)
-        has_few_rights(cluster, component, capabilities)
+        assert_ready_without_restarts(cluster, component, count)
+        assert_least_privilege(cluster, component, capabilities)
 
 
-def pods_are_as_in_the_readme(cluster: Cluster, way: int) -> None:
+def assert_pods_match_readme(cluster: Cluster, index: int) -> None:
     """But for the ends of their names, and ages."""
-    def plain(text: str) -> list[list[str]]:
+    def normalize(text: str) -> list[list[str]]:
         text = re.sub(r"(?<=controller)-[a-z0-9]+-[a-z0-9]{5}(?= )|(?<=speaker)-[a-z0-9]{5}(?= )", "-x", text)
         return [re.sub(r"\b\d+s\b", "AGE", line).split() for line in text.strip().split("\n")]
     command = "kubectl get pods -n metallb-system"
-    shown = re.findall(rf"^\$ {command}\n(.*?)^```$", (ROOT / "README.md").read_text(), re.M | re.S)
+    documented = re.findall(rf"^\$ {command}\n(.*?)^```$", (ROOT / "README.md").read_text(), re.M | re.S)
 
-    def alike() -> bool | Not:  # helm is content while one speaker is not ready yet
-        said = plain(cluster.kubectl(*command.split()[1:]))
-        return said == plain(shown[way]) or Not(said)
-    cluster.wait_for("the pods are as in the README", alike, 60, 0.5)
+    def matches() -> bool | NotYet:  # helm is content while one speaker is not ready yet
+        output = normalize(cluster.kubectl(*command.split()[1:]))
+        return output == normalize(documented[index]) or NotYet(output)
+    cluster.wait_for("the pods are as in the README", matches, 60, 0.5)
 
 
 def test_helm_install_and_wait(cluster: Cluster) -> None:
-    said = cluster.install()
-    assert "kind: IPAddressPool" in said
-    pods_are_as_in_the_readme(cluster, 0)
-    answers_in_both_families(cluster)
-    all_are_ready_with_few_rights(cluster)
+    output = cluster.install()
+    assert "kind: IPAddressPool" in output
+    assert_pods_match_readme(cluster, 0)
+    assert_dual_stack_service_works(cluster)
+    assert_ready_with_least_privilege(cluster)
 
 
 def test_kubectl_apply(cluster: Cluster) -> None:
     cluster.kubectl("apply", "-f", str(ROOT / "manifests/metallb.yaml"))
     for name in ("deployment/controller", "daemonset/speaker"):
         cluster.kubectl("rollout", "status", name, "-n", NAMESPACE, "--timeout=60s", timeout=70)
-    pods_are_as_in_the_readme(cluster, 1)
-    answers_in_both_families(cluster)
-    all_are_ready_with_few_rights(cluster)
+    assert_pods_match_readme(cluster, 1)
+    assert_dual_stack_service_works(cluster)
+    assert_ready_with_least_privilege(cluster)
 
 
 def test_helm_install_with_the_seccomp_profiles(cluster: Cluster) -> None:
     """As docs/security.md says: first the files on every node."""
-    folder = "/var/lib/kubelet/seccomp/metallb"
+    directory = "/var/lib/kubelet/seccomp/metallb"
     for machine in cluster.machines.values():
-        machine.run("mkdir", "-p", folder)
-        machine.run("cp", *(f"{CHART}/files/seccomp/{c}.json" for c in ("controller", "speaker")), folder)
+        machine.run("mkdir", "-p", directory)
+        machine.run("cp", *(f"{CHART}/files/seccomp/{c}.json" for c in ("controller", "speaker")), directory)
     cluster.install("--set", "seccomp.enabled=true")
-    answers_in_both_families(cluster)
-    all_are_ready_with_few_rights(cluster)
+    assert_dual_stack_service_works(cluster)
+    assert_ready_with_least_privilege(cluster)

@@ -16,21 +16,21 @@ SEED = int(os.environ.get("SOAK_SEED", "1"))  # another one each time is for mak
 
 
 @pytest.fixture(scope="module")
-def whole() -> Iterator[Cluster]:
+def shared_cluster() -> Iterator[Cluster]:
     """A cluster of its own, that gives no node up."""
     with Cluster(GRACE_S) as c:
         yield c
 
 
-def test_minutes_of_churn(cluster: Cluster) -> None:
+def test_soak_stays_within_bounds(cluster: Cluster) -> None:
     print(f"SOAK_SEED={SEED}")
-    said = soak(cluster, SEED, SECONDS * 0.4, SECONDS * 0.6)
-    print(said)
-    assert said.ended == said.begun
-    for a in said.lan.values():
+    result = soak(cluster, SEED, SECONDS * 0.4, SECONDS * 0.6)
+    print(result)
+    assert result.ips_after == result.ips_before
+    for a in result.lan.values():
         assert a["longest_silence_ms"] < TESTED.silent_ms and a["longest_double_ms"] < TESTED.double_ms, a
-    for pod, now in said.late.items():
-        then = said.early[pod]
+    for pod, now in result.late.items():
+        then = result.early[pod]
         assert now.own - then.own < then.resident * TESTED.memory / 100 + 512, (pod, then, now)
         assert now.descriptors <= then.descriptors + TESTED.descriptors, (pod, then, now)
-    assert sum(said.written.values()) < TESTED.writes * said.calm + 60, said.written
+    assert sum(result.written.values()) < TESTED.writes * result.calm_count + 60, result.written

@@ -10,50 +10,50 @@ import pytest
 
 from test.chart.chart import CHART
 from test.cluster.cluster import CORE, Cluster
-from test.cluster.test_install import KINDS
-from test.cluster.traffic import Felt, traffic
+from test.cluster.test_install import POOL_YAML
+from test.cluster.traffic import TrafficImpact, traffic
 from test.lab.election import winner
-from test.lab.failover import EXCLUDE, answering, owner, wait_moved
+from test.lab.failover import EXCLUDE, owner, responders, wait_moved
 from test.lab.lab import NAMESPACE, Node
-from test.lab.process import Not
-from test.lab.upstream_speakers import Ring
+from test.lab.process import NotYet
+from test.lab.upstream_speakers import UpstreamSpeakers
 
 SILENT_MS = 10000  # wide, for busy machines: the figures are make bench's
 DEAD_MS = 30000
 DS = f"/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets/metallb-speaker"
 
 
-OURS = "lab/ours"  # on nodes where our speaker is to run
+SPEAKER_LABEL = "lab/ours"  # on nodes where our speaker is to run
 # Addresses go back to their nodes while the next ones are rolled, not a minute later; kubelets here look for news every 10 s.
-RELEASE = ("--set-string", "speaker.nodeSelector.lab/ours=true", "--set", "speaker.extraArgs={--failback-delay=5,--ml-key-delay=25}")
+RELEASE_ARGS = ("--set-string", "speaker.nodeSelector.lab/ours=true", "--set", "speaker.extraArgs={--failback-delay=5,--ml-key-delay=25}")
 
 
 @pytest.fixture(scope="module")
-def used(whole: Cluster) -> Iterator[Cluster]:
+def live(shared_cluster: Cluster) -> Iterator[Cluster]:
     """A release with a Service in it; the tests of this file leave it working."""
-    for n in whole.nodes:
-        label(whole, n, "true")
+    for n in shared_cluster.nodes:
+        label(shared_cluster, n, "true")
     try:
-        whole.install(*RELEASE)
-        whole.configure(text=KINDS)
-        whole.deploy("web", [8080], replicas=3)
-        whole.apply(whole.service_object("web", ipFamilyPolicy="RequireDualStack", selector={"app": "web"}))
-        whole.wait_address("web")
-        yield whole
+        shared_cluster.install(*RELEASE_ARGS)
+        shared_cluster.configure(text=POOL_YAML)
+        shared_cluster.deploy("web", [8080], replicas=3)
+        shared_cluster.apply(shared_cluster.service_object("web", ipFamilyPolicy="RequireDualStack", selector={"app": "web"}))
+        shared_cluster.wait_address("web")
+        yield shared_cluster
     finally:
-        whole.clean()
+        shared_cluster.clean()
 
 
 @pytest.fixture
-def ip(used: Cluster) -> str:
-    address = next(ip for ip in used.addresses("web") if ":" not in ip)
-    used.ask(address, 80)
-    owner(used, address)
+def ip(live: Cluster) -> str:
+    address = next(ip for ip in live.addresses("web") if ":" not in ip)
+    live.wait_response(address, 80)
+    owner(live, address)
     return address
 
 
 def label(cluster: Cluster, node: Node, value: str | None) -> None:
-    cluster.api.patch(node.path(), {"metadata": {"labels": {OURS: value}}})
+    cluster.api.patch(node.path(), {"metadata": {"labels": {SPEAKER_LABEL: value}}})
 
 
 def rollout(cluster: Cluster) -> None:
@@ -61,109 +61,109 @@ def rollout(cluster: Cluster) -> None:
         cluster.kubectl("rollout", "status", name, "-n", NAMESPACE, "--timeout=120s", timeout=130)
 
 
-def one_answers(cluster: Cluster, ip: str) -> Node:
+def assert_one_owner(cluster: Cluster, ip: str) -> Node:
     node = owner(cluster, ip)
-    assert cluster.ask(ip, 80).startswith("web-")
+    assert cluster.wait_response(ip, 80).startswith("web-")
     return node
 
 
-def elected_answers(cluster: Cluster, ip: str) -> Node:
+def wait_elected_owner(cluster: Cluster, ip: str) -> Node:
     """The node that is first in line has the address: others may have kept it for a while, since its speaker was new."""
-    def first() -> bool | Not:
-        said = cluster.box.run([str(cluster.build / "kubectl-metallb"), "who", ip], netns=cluster.cp.name, check=False,
-                               env={"KUBECONFIG": str(cluster.kubeconfig)})
-        return "announces; first in line" in said.stdout or Not(said.stdout + said.stderr)
+    def first() -> bool | NotYet:
+        output = cluster.sandbox.run([str(cluster.build / "kubectl-metallb"), "who", ip], netns=cluster.cp.name, check=False,
+                                     env={"KUBECONFIG": str(cluster.kubeconfig)})
+        return "announces; first in line" in output.stdout or NotYet(output.stdout + output.stderr)
     cluster.wait_for("the elected node announces", first, 90, 0.5)
-    return one_answers(cluster, ip)
+    return assert_one_owner(cluster, ip)
 
 
-def nothing_was_lost(felt: Felt) -> None:
-    assert felt.sent > 200 and felt.lost == 0 and felt.refused == 0 and felt.cut <= len(felt.owners), felt
-    assert felt.silent_ms < SILENT_MS, felt
+def assert_no_loss(impact: TrafficImpact) -> None:
+    assert impact.sent > 200 and impact.lost == 0 and impact.refused == 0 and impact.cut <= len(impact.owners), impact
+    assert impact.silent_ms < SILENT_MS, impact
 
 
-def test_a_rolling_update_of_the_speakers(used: Cluster, ip: str) -> None:
-    before = {p["metadata"]["uid"] for p in used.program_pods("speaker")}
-    with traffic(used, ip) as felt:
-        used.kubectl("rollout", "restart", "daemonset/metallb-speaker", "-n", NAMESPACE)
-        rollout(used)
-    nothing_was_lost(felt)
-    assert not before & {p["metadata"]["uid"] for p in used.program_pods("speaker")}
-    one_answers(used, ip)
+def test_rolling_update_of_speakers_loses_no_packet(live: Cluster, ip: str) -> None:
+    before = {p["metadata"]["uid"] for p in live.program_pods("speaker")}
+    with traffic(live, ip) as impact:
+        live.kubectl("rollout", "restart", "daemonset/metallb-speaker", "-n", NAMESPACE)
+        rollout(live)
+    assert_no_loss(impact)
+    assert not before & {p["metadata"]["uid"] for p in live.program_pods("speaker")}
+    assert_one_owner(live, ip)
 
 
-def test_helm_upgrade_and_rollback(used: Cluster, ip: str) -> None:
+def test_helm_upgrade_and_rollback_lose_no_packet(live: Cluster, ip: str) -> None:
     """Of both programs at once, to other arguments and back."""
-    with traffic(used, ip) as felt:
-        used.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE, "--set",
+    with traffic(live, ip) as impact:
+        live.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE_ARGS, "--set",
                   "speaker.logLevel=debug,controller.logLevel=debug")
-        assert "--log-level=debug" in json.dumps(used.api.get(DS))
-        used.helm("rollback", "metallb", "-n", NAMESPACE, "--wait")
-        assert "--log-level=debug" not in json.dumps(used.api.get(DS))
-    nothing_was_lost(felt)
-    one_answers(used, ip)
+        assert "--log-level=debug" in json.dumps(live.api.get(DS))
+        live.helm("rollback", "metallb", "-n", NAMESPACE, "--wait")
+        assert "--log-level=debug" not in json.dumps(live.api.get(DS))
+    assert_no_loss(impact)
+    assert_one_owner(live, ip)
 
 
-def test_one_upgrade_gives_a_pool_of_the_values_another_name(used: Cluster) -> None:
+def test_renaming_a_pool_in_one_upgrade_loses_no_packet(live: Cluster) -> None:
     """Helm makes the new one before it deletes the old one."""
     kept = "10.4.11.40"
 
     def upgrade(pools: list[str]) -> None:
         values = json.dumps([{"name": name, "addresses": ["10.4.11.32/28"], "autoAssign": False} for name in pools])
-        used.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE, "--set-json", f"ipAddressPools={values}")
+        live.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE_ARGS, "--set-json", f"ipAddressPools={values}")
 
     def pool() -> str:
-        return str(used.api.get(f"{CORE}/default/services/kept")["metadata"]["annotations"]["metallb.io/ip-allocated-from-pool"])
+        return str(live.api.get(f"{CORE}/default/services/kept")["metadata"]["annotations"]["metallb.io/ip-allocated-from-pool"])
     upgrade(["old"])
-    used.apply(used.service_object("kept", annotations={"metallb.io/loadBalancerIPs": kept}, selector={"app": "web"}))
-    used.ask(kept, 80)
-    with traffic(used, kept) as felt:
+    live.apply(live.service_object("kept", annotations={"metallb.io/loadBalancerIPs": kept}, selector={"app": "web"}))
+    live.wait_response(kept, 80)
+    with traffic(live, kept) as impact:
         upgrade(["new"])
-        used.wait_for("the new pool has it", lambda: pool() == "new" or Not(pool()))
-    nothing_was_lost(felt)
-    assert used.addresses("kept") == [kept]
-    used.delete_service("kept")
+        live.wait_for("the new pool has it", lambda: pool() == "new" or NotYet(pool()))
+    assert_no_loss(impact)
+    assert live.addresses("kept") == [kept]
+    live.delete_service("kept")
     upgrade([])
 
 
-def test_kubectl_drain(used: Cluster, ip: str) -> None:
+def test_node_drain_loses_no_packet(live: Cluster, ip: str) -> None:
     """The speaker stays, since a DaemonSet's pods do; a drained node announces for as long as it can forward. The user's pods go
     last: they end at once, and what was under way to them is lost with them."""
-    node = one_answers(used, ip)
+    node = assert_one_owner(live, ip)
     drain = ["drain", node.name, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=90s"]
-    with traffic(used, ip) as felt:
-        used.kubectl(*drain, "--pod-selector=app!=web", timeout=100)
-        rollout(used)
-    nothing_was_lost(felt)
-    with traffic(used, ip) as felt:
-        used.kubectl(*drain, timeout=100)
-    assert felt.silent_ms < SILENT_MS and felt.owners, felt
-    one_answers(used, ip)
-    used.kubectl("uncordon", node.name)
+    with traffic(live, ip) as impact:
+        live.kubectl(*drain, "--pod-selector=app!=web", timeout=100)
+        rollout(live)
+    assert_no_loss(impact)
+    with traffic(live, ip) as impact:
+        live.kubectl(*drain, timeout=100)
+    assert impact.silent_ms < SILENT_MS and impact.owners, impact
+    assert_one_owner(live, ip)
+    live.kubectl("uncordon", node.name)
 
 
-def test_the_announcing_pod_is_deleted(used: Cluster, ip: str) -> None:
-    node = one_answers(used, ip)
-    (pod,) = [p for p in used.program_pods("speaker") if p["spec"]["nodeName"] == node.name]
-    with traffic(used, ip) as felt:
-        used.kubectl("delete", "pod", pod["metadata"]["name"], "-n", NAMESPACE)
-        rollout(used)
-    nothing_was_lost(felt)
-    one_answers(used, ip)
+def test_deleting_the_announcing_pod_loses_no_packet(live: Cluster, ip: str) -> None:
+    node = assert_one_owner(live, ip)
+    (pod,) = [p for p in live.program_pods("speaker") if p["spec"]["nodeName"] == node.name]
+    with traffic(live, ip) as impact:
+        live.kubectl("delete", "pod", pod["metadata"]["name"], "-n", NAMESPACE)
+        rollout(live)
+    assert_no_loss(impact)
+    assert_one_owner(live, ip)
 
 
-def test_pods_are_evicted(used: Cluster, ip: str) -> None:
+def test_recovers_after_all_pods_are_evicted(live: Cluster, ip: str) -> None:
     """All of them at one moment, as by `kubectl drain` of a whole cluster or a priority that is higher."""
-    with traffic(used, ip) as felt:
-        for p in used.program_pods("controller") + used.program_pods("speaker"):
+    with traffic(live, ip) as impact:
+        for p in live.program_pods("controller") + live.program_pods("speaker"):
             name = p["metadata"]["name"]
-            used.api.create(f"{CORE}/{NAMESPACE}/pods/{name}/eviction", {
+            live.api.create(f"{CORE}/{NAMESPACE}/pods/{name}/eviction", {
                 "apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name, "namespace": NAMESPACE}})
-        used.wait_for("new pods are there", lambda: len(used.program_pods("speaker", ending=True)) == 3 and not any(
-            "deletionTimestamp" in p["metadata"] for p in used.program_pods("speaker", ending=True)), 60, 0.2)
-        rollout(used)
-    assert felt.silent_ms < DEAD_MS, felt
-    one_answers(used, ip)
+        live.wait_for("new pods are there", lambda: len(live.program_pods("speaker", terminating=True)) == 3 and not any(
+            "deletionTimestamp" in p["metadata"] for p in live.program_pods("speaker", terminating=True)), 60, 0.2)
+        rollout(live)
+    assert impact.silent_ms < DEAD_MS, impact
+    assert_one_owner(live, ip)
 
 
 def leader(cluster: Cluster) -> str:
@@ -172,133 +172,133 @@ def leader(cluster: Cluster) -> str:
     return lease["spec"]["holderIdentity"]
 
 
-def test_two_controllers_and_their_budget(used: Cluster, ip: str) -> None:
+def test_disruption_budget_keeps_one_controller(live: Cluster, ip: str) -> None:
     """Drained of the leader the other one leads; the last one is not evicted, and so a drain of its node does not end."""
-    used.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE, "--set", "controller.replicas=2")
-    where = {p["metadata"]["name"]: p["spec"]["nodeName"] for p in used.program_pods("controller")}
+    live.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE_ARGS, "--set", "controller.replicas=2")
+    where = {p["metadata"]["name"]: p["spec"]["nodeName"] for p in live.program_pods("controller")}
     assert len(set(where.values())) == 2, f"on two nodes: {where}"
-    first = used.wait_for("one of them leads", lambda: leader(used) in where and leader(used), 60, 0.3)
+    first = live.wait_for("one of them leads", lambda: leader(live) in where and leader(live), 60, 0.3)
     (other,) = where.keys() - {first}
-    used.kubectl("cordon", *(n.name for n in used.nodes))
+    live.kubectl("cordon", *(n.name for n in live.nodes))
     drain = ["--ignore-daemonsets", "--pod-selector=app.kubernetes.io/component=controller"]
-    used.kubectl("drain", where[first], *drain, "--timeout=60s", timeout=70)
-    used.wait_for("the other one leads", lambda: leader(used) == other or Not(leader(used)), 60, 0.3)
-    said = used.kubectl("drain", where[other], *drain, "--timeout=3s", check=False)
-    assert "would violate the pod's disruption budget" in said, said
-    used.apply(used.service_object("late", selector={"app": "web"}))
-    used.wait_address("late", timeout=60)
-    used.kubectl("uncordon", *(n.name for n in used.nodes))
-    rollout(used)
-    used.kubectl("drain", where[other], *drain, "--timeout=60s", timeout=70)
-    used.kubectl("uncordon", where[other])
-    used.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE)
-    used.delete_service("late")
-    one_answers(used, ip)
+    live.kubectl("drain", where[first], *drain, "--timeout=60s", timeout=70)
+    live.wait_for("the other one leads", lambda: leader(live) == other or NotYet(leader(live)), 60, 0.3)
+    output = live.kubectl("drain", where[other], *drain, "--timeout=3s", check=False)
+    assert "would violate the pod's disruption budget" in output, output
+    live.apply(live.service_object("late", selector={"app": "web"}))
+    live.wait_address("late", timeout=60)
+    live.kubectl("uncordon", *(n.name for n in live.nodes))
+    rollout(live)
+    live.kubectl("drain", where[other], *drain, "--timeout=60s", timeout=70)
+    live.kubectl("uncordon", where[other])
+    live.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE_ARGS)
+    live.delete_service("late")
+    assert_one_owner(live, ip)
 
 
-def test_a_speaker_of_metallbs_is_in_the_ring(used: Cluster, ip: str) -> None:
+def test_upstream_speaker_can_replace_one_speaker(live: Cluster, ip: str) -> None:
     """As when only some nodes were migrated: on one of them, the elected one, memberlist itself stands for a speaker of MetalLB's,
     and ours takes its place again."""
-    node = next(n for n in used.nodes if n.name == winner([n.name for n in used.nodes], ip))
-    ring = Ring(used, "metallb-memberlist", [ip])
+    node = next(n for n in live.nodes if n.name == winner([n.name for n in live.nodes], ip))
+    upstream = UpstreamSpeakers(live, "metallb-memberlist", [ip])
 
     def speakers(count: int) -> None:
-        def there() -> bool | Not:
-            pods = used.program_pods("speaker", ending=True)
+        def there() -> bool | NotYet:
+            pods = live.program_pods("speaker", terminating=True)
             ready = [p["spec"]["nodeName"] for p in pods if "deletionTimestamp" not in p["metadata"]
                      and all(s["ready"] for s in p["status"].get("containerStatuses", [{"ready": False}]))]
-            return len(pods) == len(ready) == count or Not([p["metadata"]["name"] for p in pods])
-        used.wait_for(f"{count} of our speakers run", there, 60, 0.2)
+            return len(pods) == len(ready) == count or NotYet([p["metadata"]["name"] for p in pods])
+        live.wait_for(f"{count} of our speakers run", there, 60, 0.2)
 
-    with traffic(used, ip) as felt:
-        label(used, node, None)
+    with traffic(live, ip) as impact:
+        label(live, node, None)
         speakers(2)
-        one_answers(used, ip)
-        theirs = ring.speaker(node, [n for n in used.nodes if n is not node])
-        used.wait_for("it announces", lambda: answering(used, ip) == [node.mac] or Not(answering(used, ip)), 60)
-        one_answers(used, ip)
-        ring.end(theirs)
-        label(used, node, "true")
+        assert_one_owner(live, ip)
+        go_speaker = upstream.speaker(node, [n for n in live.nodes if n is not node])
+        live.wait_for("it announces", lambda: responders(live, ip) == [node.mac] or NotYet(responders(live, ip)), 60)
+        assert_one_owner(live, ip)
+        upstream.stop(go_speaker)
+        label(live, node, "true")
         speakers(3)
-        used.wait_for("ours announces", lambda: answering(used, ip) == [node.mac] or Not(answering(used, ip)), 90)
-    assert felt.lost == felt.refused == 0 and felt.silent_ms < SILENT_MS and felt.double_ms < SILENT_MS, felt
-    assert len(felt.owners) > 2, "it moved, twice there and twice back"
-    elected_answers(used, ip)
+        live.wait_for("ours announces", lambda: responders(live, ip) == [node.mac] or NotYet(responders(live, ip)), 90)
+    assert impact.lost == impact.refused == 0 and impact.silent_ms < SILENT_MS and impact.double_ms < SILENT_MS, impact
+    assert len(impact.owners) > 2, "it moved, twice there and twice back"
+    wait_elected_owner(live, ip)
 
 
-def test_a_node_dies_and_comes_back(used: Cluster, ip: str) -> None:
-    node = elected_answers(used, ip)
-    machine = used.machines[node.name]
-    with traffic(used, ip) as felt:
+def test_failover_and_failback_after_a_node_power_loss(live: Cluster, ip: str) -> None:
+    node = wait_elected_owner(live, ip)
+    machine = live.machines[node.name]
+    with traffic(live, ip) as impact:
         node.unplug()
         machine.kill()
-        used.wait_for("another node answers", lambda: len(m := answering(used, ip)) == 1 and m != [node.mac] or Not(m), 30)
+        live.wait_for("another node answers", lambda: len(m := responders(live, ip)) == 1 and m != [node.mac] or NotYet(m), 30)
 
-        def given_up() -> bool | Not:
-            state = {c["type"]: c["status"] for c in used.api.get(node.path())["status"]["conditions"]}
-            return state["Ready"] != "True" or Not(state)
-        used.wait_for("the cluster sees it, too", given_up, 60, 0.5)
-        used.wait_for("the pods went elsewhere", lambda: all(
+        def not_ready() -> bool | NotYet:
+            state = {c["type"]: c["status"] for c in live.api.get(node.path())["status"]["conditions"]}
+            return state["Ready"] != "True" or NotYet(state)
+        live.wait_for("the cluster sees it, too", not_ready, 60, 0.5)
+        live.wait_for("the pods went elsewhere", lambda: all(
             p["spec"]["nodeName"] != node.name or "deletionTimestamp" in p["metadata"]
-            for p in used.program_pods("controller")), 60, 0.5)
-    assert felt.silent_ms < DEAD_MS and felt.double_ms < SILENT_MS, felt
-    one_answers(used, ip)
+            for p in live.program_pods("controller")), 60, 0.5)
+    assert impact.silent_ms < DEAD_MS and impact.double_ms < SILENT_MS, impact
+    assert_one_owner(live, ip)
     node.plug()
-    used.power_on(machine)
-    used.wait_nodes()
-    rollout(used)
-    used.wait_for("it announces again", lambda: answering(used, ip) == [node.mac] or Not(answering(used, ip)), 90)
-    one_answers(used, ip)
+    live.power_on(machine)
+    live.wait_nodes()
+    rollout(live)
+    live.wait_for("it announces again", lambda: responders(live, ip) == [node.mac] or NotYet(responders(live, ip)), 90)
+    assert_one_owner(live, ip)
 
 
-def test_kube_proxy_is_late_to_hear_that_the_api_server_is_back(used: Cluster, ip: str) -> None:
+def test_speakers_reach_the_api_server_despite_stale_kube_proxy_rules(live: Cluster, ip: str) -> None:
     """A server that is stopped takes itself out of its Service, to which connections are refused from then on."""
-    node = elected_answers(used, ip)
-    proxies = [m.kube_proxy for m in used.machines.values() if m.kube_proxy]
-    used.apiserver.stop()
+    node = wait_elected_owner(live, ip)
+    proxies = [m.kube_proxy for m in live.machines.values() if m.kube_proxy]
+    live.apiserver.stop()
     for p in proxies:
         p.pause()
     try:
-        used.apiserver.start()
-        used.wait_api()
-        (service,) = used.api.get(f"{CORE}/default/services/kubernetes")["spec"]["clusterIPs"]
-        for m in used.machines.values():
+        live.apiserver.start()
+        live.wait_api()
+        (service,) = live.api.get(f"{CORE}/default/services/kubernetes")["spec"]["clusterIPs"]
+        for m in live.machines.values():
             assert m.run("curl", "-sk", "-m5", "-o", "/dev/null", "-w", "%{exitcode}", f"https://{service}/livez", check=False) == "7"
-        used.api.patch(node.path(), {"metadata": {"labels": {EXCLUDE: ""}}})
-        wait_moved(used, ip, node)
-        for pod in used.program_pods("speaker"):
-            used.wait_for("it says so", lambda pod=pod: "the server is asked directly" in (
-                said := used.kubectl("logs", "-n", NAMESPACE, pod["metadata"]["name"], check=False)) or Not(said[-1000:]), 30, 0.5)
+        live.api.patch(node.path(), {"metadata": {"labels": {EXCLUDE: ""}}})
+        wait_moved(live, ip, node)
+        for pod in live.program_pods("speaker"):
+            live.wait_for("it says so", lambda pod=pod: "the server is asked directly" in (
+                output := live.kubectl("logs", "-n", NAMESPACE, pod["metadata"]["name"], check=False)) or NotYet(output[-1000:]), 30, 0.5)
     finally:
         for p in proxies:
             p.resume()
-        used.api.patch(node.path(), {"metadata": {"labels": {EXCLUDE: None}}})
-    elected_answers(used, ip)
+        live.api.patch(node.path(), {"metadata": {"labels": {EXCLUDE: None}}})
+    wait_elected_owner(live, ip)
 
 
-def test_the_key_of_the_ring_is_changed(used: Cluster, ip: str) -> None:
+def test_memberlist_key_rotation_moves_no_ip(live: Cluster, ip: str) -> None:
     """In the Secret alone, as docs/operate.md says: nobody restarts, no address moves, and who comes later is in the ring, too."""
-    elected_answers(used, ip)
+    wait_elected_owner(live, ip)
 
     def running() -> dict[str, tuple[str, int]]:
         return {p["metadata"]["name"]: (p["metadata"]["uid"], p["status"]["containerStatuses"][0]["restartCount"])
-                for p in used.program_pods("speaker")}
+                for p in live.program_pods("speaker")}
 
-    def in_the_ring() -> bool | Not:
-        found = [m.run("curl", "-sk", "-H", f"Authorization: Bearer {used.tokens['admin']}", "https://127.0.0.1:9120/metrics", check=False)
-                 for m in used.machines.values()]
+    def all_are_members() -> bool | NotYet:
+        found = [m.run("curl", "-sk", "-H", f"Authorization: Bearer {live.tokens['admin']}", "https://127.0.0.1:9120/metrics", check=False)
+                 for m in live.machines.values()]
         lines = [line for page in found for line in page.split("\n") if line.startswith('metallb_memberlist_members{state="alive"}')]
-        return [line.split()[-1] for line in lines] == ["3"] * 3 or Not(lines)
+        return [line.split()[-1] for line in lines] == ["3"] * 3 or NotYet(lines)
 
     before = running()
-    with traffic(used, ip) as felt:
-        used.kubectl("patch", "secret", "metallb-memberlist", "-n", NAMESPACE, "-p", '{"stringData": {"secretkey": "another one"}}')
+    with traffic(live, ip) as impact:
+        live.kubectl("patch", "secret", "metallb-memberlist", "-n", NAMESPACE, "-p", '{"stringData": {"secretkey": "another one"}}')
         for name in before:
-            used.wait_for(f"{name} sends under the new key", lambda name=name: "the new key sends" in (
-                said := used.kubectl("logs", "-n", NAMESPACE, name, "--tail=-1")) or Not(said[-1000:]), 180, 1)
-        used.wait_for("all are in the ring", in_the_ring, 30, 0.5)
-    nothing_was_lost(felt)
-    assert len(set(felt.owners)) == 1 and running() == before, felt
-    used.kubectl("delete", "pod", next(iter(before)), "-n", NAMESPACE)
-    rollout(used)
-    used.wait_for("the one that knows only the new key is in the ring", in_the_ring, 60, 0.5)
+            live.wait_for(f"{name} sends under the new key", lambda name=name: "the new key sends" in (
+                output := live.kubectl("logs", "-n", NAMESPACE, name, "--tail=-1")) or NotYet(output[-1000:]), 180, 1)
+        live.wait_for("all are in the ring", all_are_members, 30, 0.5)
+    assert_no_loss(impact)
+    assert len(set(impact.owners)) == 1 and running() == before, impact
+    live.kubectl("delete", "pod", next(iter(before)), "-n", NAMESPACE)
+    rollout(live)
+    live.wait_for("the one that knows only the new key is in the ring", all_are_members, 60, 0.5)

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 import yaml
 
-from test.chart.chart import HERE, Objects, render, umbrella
+from test.chart.chart import CHART_TESTS, Objects, render, umbrella
 from test.cluster.cluster import Cluster
 from test.lab.lab import NAMESPACE
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 
 def as_argo_cd(cluster: Cluster, found: Objects, namespace: str) -> None:
@@ -24,9 +24,9 @@ def as_argo_cd(cluster: Cluster, found: Objects, namespace: str) -> None:
     cluster.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
     rest = yaml.safe_dump_all(o for o in found if o not in crds)
 
-    def synced() -> bool | Not:
-        said = cluster.kubectl("apply", "--server-side", "-n", namespace, "-f", "-", input=rest, check=False)
-        return "rror" not in said or Not(said)
+    def synced() -> bool | NotYet:
+        output = cluster.kubectl("apply", "--server-side", "-n", namespace, "-f", "-", input=rest, check=False)
+        return "rror" not in output or NotYet(output)
     cluster.wait_for("all of it is applied", synced, 90, 1)
     for name in ("deployment/metallb-controller", "daemonset/metallb-speaker"):
         cluster.kubectl("rollout", "status", name, "-n", namespace, "--timeout=90s", timeout=100)
@@ -38,22 +38,22 @@ def rows(text: str) -> list[list[str]]:
 
 def answered(cluster: Cluster, service: str, port: int) -> str:
     ip = cluster.wait_address(service)
-    cluster.ask(ip, port)
+    cluster.wait_response(ip, port)
     assert cluster.client.neighbour(ip) in {n.mac for n in cluster.nodes}
     return ip
 
 
-def says(cluster: Cluster, words: str, *args: str) -> str:
+def wait_kubectl_output(cluster: Cluster, expected: str, *args: str) -> str:
     """What kubectl answers, as soon as the words are in it."""
-    def said() -> str | Not:
+    def matches() -> str | NotYet:
         text = cluster.kubectl(*args, check=False)
-        return text if words in text else Not(text)
-    found: str = cluster.wait_for(f"kubectl {' '.join(args)} says {words!r}", said, 30, 0.3)
+        return text if expected in text else NotYet(text)
+    found: str = cluster.wait_for(f"kubectl {' '.join(args)} says {expected!r}", matches, 30, 0.3)
     return found
 
 
-def no_rights_are_missing(cluster: Cluster) -> None:
-    refused = [e for e in cluster.audit.entries(cluster.begun) if e.code == 403 and "metallb" in e.user]
+def assert_no_forbidden_requests(cluster: Cluster) -> None:
+    refused = [e for e in cluster.audit.entries(cluster.audit_start) if e.code == 403 and "metallb" in e.user]
     assert not refused, f"the roles grant what the programs ask for: {refused[:5]}"
 
 
@@ -66,43 +66,43 @@ def apps(cluster: Cluster) -> Cluster:
     return cluster
 
 
-def test_the_first_user(apps: Cluster) -> None:
-    here = HERE / "users/gitops"
-    as_argo_cd(apps, render(here / "values.yaml", namespace="metallb"), "metallb")
+def test_gitops_user(apps: Cluster) -> None:
+    files = CHART_TESTS / "users/gitops"
+    as_argo_cd(apps, render(files / "values.yaml", namespace="metallb"), "metallb")
     for name in ("IPAddressPool.yaml", "L2Advertisement.yaml"):
-        apps.configure("-n", "metallb", text=(here / name).read_text())
-    apps.kubectl("apply", "-f", str(here / "services.yaml"))
+        apps.configure("-n", "metallb", text=(files / name).read_text())
+    apps.kubectl("apply", "-f", str(files / "services.yaml"))
     assert {answered(apps, "web-service", 80), answered(apps, "database", 5432)} == {"10.4.11.0", "10.4.11.1"}
 
-    says(apps, "10.4.11.0 - 10.4.15.254", "get", "ipaddresspools", "-n", "metallb")
+    wait_kubectl_output(apps, "10.4.11.0 - 10.4.15.254", "get", "ipaddresspools", "-n", "metallb")
     (pool,) = rows(apps.kubectl("get", "ipaddresspools", "-n", "metallb"))
     assert pool[:3] == ["primary", "true", "false"]
-    says(apps, "10.4.11.0", "logs", "-n", "metallb", "deployment/metallb-controller")
+    wait_kubectl_output(apps, "10.4.11.0", "logs", "-n", "metallb", "deployment/metallb-controller")
     found = rows(apps.kubectl("get", "pods", "-n", "metallb", "-l", "app.kubernetes.io/component=speaker"))
     assert [r[1:4] for r in found] == [["1/1", "Running", "0"]] * 3, found
 
-    def counted() -> bool | Not:  # written once a second at most
+    def counted() -> bool | NotYet:  # written once a second at most
         status = apps.api.get("/apis/metallb.io/v1beta1/namespaces/metallb/ipaddresspools/primary")["status"]
-        return (status["assignedIPv4"], status["availableIPv4"]) == (2, 1279 - 2) or Not(status)
+        return (status["assignedIPv4"], status["availableIPv4"]) == (2, 1279 - 2) or NotYet(status)
     apps.wait_for("the pool's status counts both addresses", counted, 10)
-    no_rights_are_missing(apps)
+    assert_no_forbidden_requests(apps)
 
 
-def test_the_first_user_by_helm_itself(apps: Cluster) -> None:
-    here = HERE / "users/gitops"
-    apps.install("-f", str(here / "values.yaml"), namespace="metallb")
+def test_gitops_user_with_helm_install(apps: Cluster) -> None:
+    files = CHART_TESTS / "users/gitops"
+    apps.install("-f", str(files / "values.yaml"), namespace="metallb")
     for name in ("IPAddressPool.yaml", "L2Advertisement.yaml"):
-        apps.configure("-n", "metallb", text=(here / name).read_text())
-    apps.kubectl("apply", "-f", str(here / "services.yaml"))
+        apps.configure("-n", "metallb", text=(files / name).read_text())
+    apps.kubectl("apply", "-f", str(files / "services.yaml"))
     answered(apps, "web-service", 80)
 
 
-def test_the_second_user(apps: Cluster) -> None:
-    here = HERE / "users/homelab"
+def test_homelab_user(apps: Cluster) -> None:
+    files = CHART_TESTS / "users/homelab"
     as_argo_cd(apps, render(), NAMESPACE)
     for name in ("ipaddresspool.yaml", "l2advertisement.yaml"):
-        apps.configure(text=(here / name).read_text())
-    apps.kubectl("apply", "-f", str(here / "services.yaml"))
+        apps.configure(text=(files / name).read_text())
+    apps.kubectl("apply", "-f", str(files / "services.yaml"))
     assert answered(apps, "my-service", 5432) == "192.168.1.200"
     assert answered(apps, "my-service-at-205", 5432) == "192.168.1.205"
 
@@ -110,37 +110,37 @@ def test_the_second_user(apps: Cluster) -> None:
     assert row[:2] == ["my-service", "LoadBalancer"] and row[3] == "192.168.1.200" and row[4].startswith("5432:3")
     found = rows(apps.kubectl("get", "pods", "-n", NAMESPACE))
     assert len(found) == 4 and all(r[1:3] == ["1/1", "Running"] for r in found), found
-    for words in ("nodeAssigned", "IPAllocated", '"192.168.1.200"'):
-        says(apps, words, "describe", "svc", "my-service")
+    for expected in ("nodeAssigned", "IPAllocated", '"192.168.1.200"'):
+        wait_kubectl_output(apps, expected, "describe", "svc", "my-service")
     assert "192.168.1.200-192.168.1.220" in apps.kubectl("get", "ipaddresspool", "-n", NAMESPACE)
     assert "default" in apps.kubectl("get", "l2advertisement", "-n", NAMESPACE)
-    logs = says(apps, "announcing", "logs", "-n", NAMESPACE, "-l", "component=speaker")
+    logs = wait_kubectl_output(apps, "announcing", "logs", "-n", NAMESPACE, "-l", "component=speaker")
     assert any("announcing" in line and "192.168.1.200" in line for line in logs.split("\n")), logs
     arp = apps.client.run("arp", "-a").stdout
     (line,) = [line for line in arp.split("\n") if "192.168.1.200" in line]
     assert any(n.mac in line for n in apps.nodes), arp
-    no_rights_are_missing(apps)
+    assert_no_forbidden_requests(apps)
 
 
-USED = {"ingress-internal": "192.168.1.241", "ingress-external": "192.168.1.242", "kanidmd": "192.168.1.243",
-        "free": "192.168.1.244"}
+REQUESTED_IPS = {"ingress-internal": "192.168.1.241", "ingress-external": "192.168.1.242", "kanidmd": "192.168.1.243",
+                 "free": "192.168.1.244"}
 
 
-def the_third_users_services(cluster: Cluster) -> None:
+def check_umbrella_services(cluster: Cluster) -> None:
     """Their list of addresses goes beyond their pool."""
     def service(name: str, ip: str) -> dict[str, Any]:
         return cluster.service_object(name, annotations={"metallb.universe.tf/loadBalancerIPs": ip}, selector={"app": "web-app"})
-    cluster.apply([service(name, ip) for name, ip in [*USED.items(), ("jellyfin", "192.168.1.231")]])
-    for name, ip in USED.items():
+    cluster.apply([service(name, ip) for name, ip in [*REQUESTED_IPS.items(), ("jellyfin", "192.168.1.231")]])
+    for name, ip in REQUESTED_IPS.items():
         assert answered(cluster, name, 80) == ip
-    said = says(cluster, "AllocationFailed", "describe", "svc", "jellyfin")
-    assert "192.168.1.231" in said and '"default"' in said, "the nearest pool is named"
+    output = wait_kubectl_output(cluster, "AllocationFailed", "describe", "svc", "jellyfin")
+    assert "192.168.1.231" in output and '"default"' in output, "the nearest pool is named"
     assert "<pending>" in cluster.kubectl("get", "svc", "jellyfin")
 
 
-def test_the_third_user(apps: Cluster, tmp_path: Path) -> None:
+def test_umbrella_chart_user(apps: Cluster, tmp_path: Path) -> None:
     as_argo_cd(apps, render(chart=umbrella(tmp_path)), NAMESPACE)
-    the_third_users_services(apps)
+    check_umbrella_services(apps)
     for component in ("controller", "speaker"):
         for pod in apps.program_pods(component):
             (container,) = pod["spec"]["containers"]
@@ -148,23 +148,23 @@ def test_the_third_user(apps: Cluster, tmp_path: Path) -> None:
             probe = container["livenessProbe"]
             assert (probe["periodSeconds"], probe["timeoutSeconds"]) == (30, 5)
             assert pod["status"]["containerStatuses"][0]["restartCount"] == 0
-    no_rights_are_missing(apps)
+    assert_no_forbidden_requests(apps)
 
 
-def test_the_third_user_by_helm_itself(apps: Cluster, tmp_path: Path) -> None:
+def test_umbrella_chart_user_with_helm_install(apps: Cluster, tmp_path: Path) -> None:
     """Helm alone refuses a pool beside its own kind on a fresh cluster, and takes both when the kinds are there."""
     chart = umbrella(tmp_path)
     apps.make_namespace(NAMESPACE)
-    said = apps.helm("install", "metallb", str(chart), "-n", NAMESPACE, check=False)
-    assert "ensure CRDs are installed first" in said, said
+    output = apps.helm("install", "metallb", str(chart), "-n", NAMESPACE, check=False)
+    assert "ensure CRDs are installed first" in output, output
     crds = render().of("CustomResourceDefinition")
     apps.kubectl("apply", "--server-side", "-f", "-", input=yaml.safe_dump_all(crds))
     apps.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
     args = ["upgrade", "--install", "metallb", str(chart), "-n", NAMESPACE, "--take-ownership", "--wait", "--timeout=120s"]
 
-    def installed() -> bool | Not:  # the webhooks need a moment, as every retrying installer knows
-        said = apps.helm(*args, check=False)
-        return "STATUS: deployed" in said or Not(said)
+    def installed() -> bool | NotYet:  # the webhooks need a moment, as every retrying installer knows
+        output = apps.helm(*args, check=False)
+        return "STATUS: deployed" in output or NotYet(output)
     apps.wait_for("helm has installed it", installed, 120, 1)
     apps.apply(apps.service_object("ingress", selector={"app": "web-app"}))
     assert answered(apps, "ingress", 80) == "192.168.1.240"

@@ -8,16 +8,16 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from test.cluster.cluster import Cluster
-from test.lab.client_traffic import Knocks, Stream
+from test.lab.client_traffic import TcpProber, UdpStream
 from test.lab.failover import Observer
 
 
-class Datagrams(Stream):
-    PATIENCE = 5.0  # a machine that runs a whole cluster is busy
+class Datagrams(UdpStream):
+    TIMEOUT = 5.0  # a machine that runs a whole cluster is busy
 
 
 @dataclass
-class Felt:
+class TrafficImpact:
     """Of a whole time of traffic."""
 
     sent: int = 0  # datagrams, 200 a second
@@ -30,18 +30,18 @@ class Felt:
 
 
 @contextlib.contextmanager
-def traffic(cluster: Cluster, ip: str) -> Iterator[Felt]:
+def traffic(cluster: Cluster, ip: str) -> Iterator[TrafficImpact]:
     """Filled when the block ends."""
-    felt = Felt()
-    watch, knocks, datagrams = Observer(cluster, ip), Knocks(cluster.box, ip), Datagrams(cluster.box, ip)
+    impact = TrafficImpact()
+    observer, tcp_prober, datagrams = Observer(cluster, ip), TcpProber(cluster.sandbox, ip), Datagrams(cluster.sandbox, ip)
     try:
         time.sleep(0.5)
-        yield felt
+        yield impact
         time.sleep(1)
     finally:
-        datagrams.end()
-        knocks.end()
-        account = watch.end()[ip]
-    felt.sent, felt.lost, felt.refused, felt.cut = len(datagrams.sent), datagrams.lost, len(knocks.failed), knocks.cut
-    felt.silent_ms, felt.double_ms = account["longest_silence_ms"], account["longest_double_ms"]
-    felt.owners = [e["mac"] for e in account["events"]]
+        datagrams.stop()
+        tcp_prober.stop()
+        result = observer.stop()[ip]
+    impact.sent, impact.lost, impact.refused, impact.cut = len(datagrams.sent), datagrams.lost, len(tcp_prober.failed), tcp_prober.cut
+    impact.silent_ms, impact.double_ms = result["longest_silence_ms"], result["longest_double_ms"]
+    impact.owners = [e["mac"] for e in result["events"]]

@@ -23,10 +23,10 @@ from test.lab.sandbox import ROOT
 
 FAILED_LOGS = ROOT / "build/lab-logs"  # where the logs of a lab with a failed test are kept
 SANITIZERS = re.compile(r"(Address|Leak|Thread|UndefinedBehavior)Sanitizer|runtime error:")  # LAB_BUILD=build/asan
-MINE = f"{METALLB}/namespaces/{NAMESPACE}"
+METALLB_NS = f"{METALLB}/namespaces/{NAMESPACE}"
 
 
-def tidy(lab: Lab, revive: bool) -> None:
+def clean_up(lab: Lab, revive: bool) -> None:
     """What a test may leave: objects, faults, dead programs."""
     for node in lab.nodes:
         node.plug()
@@ -40,7 +40,7 @@ def tidy(lab: Lab, revive: bool) -> None:
         lab.api.delete(f"/api/v1/namespaces/{namespace}/services?fieldSelector=metadata.name!%3Dkubernetes")
         lab.api.delete(f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices")
     for kind in ("ipaddresspools", "l2advertisements"):
-        for o in lab.api.items(f"{MINE}/{kind}"):
+        for o in lab.api.items(f"{METALLB_NS}/{kind}"):
             lab.remove(kind, o["metadata"]["name"])
     lab.api.delete("/api/v1/namespaces/default/events")
     revived = []
@@ -65,7 +65,7 @@ def shared_lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
         lab.web = [lab.pod(f"web{n}", n) for n in range(1, len(lab.nodes) + 1)]
         yield lab
         programs = lab.programs() if lab.controller else []
-        for p in programs if not lab.box.kept else []:
+        for p in programs if not lab.sandbox.kept else []:
             p.stop()
         if request.session.testsfailed and (lab.dir / "logs").is_dir():
             name = Path(request.module.__file__ or "lab").stem
@@ -79,7 +79,7 @@ def lab(shared_lab: Lab, request: pytest.FixtureRequest) -> Iterator[Lab]:
     yield shared_lab
     if os.environ.get("LAB_KEEP") and getattr(request.node, "failed", False):
         pytest.exit("LAB_KEEP: the lab stays as the failed test left it\n" + shared_lab.keep(), 1)
-    tidy(shared_lab, getattr(request.module, "REVIVE", True))
+    clean_up(shared_lab, getattr(request.module, "REVIVE", True))
 
 
 @pytest.fixture

@@ -25,23 +25,23 @@ SLACK_S = 5  # for a busy machine
 
 @pytest.fixture(params=["http", "raw"])
 def faults(lab: Lab, request: pytest.FixtureRequest) -> FaultProxy:
-    return through(lab, request.param)
+    return route_through_proxy(lab, request.param)
 
 
 @pytest.fixture
 def http(lab: Lab) -> FaultProxy:
-    return through(lab, "http")
+    return route_through_proxy(lab, "http")
 
 
 @pytest.fixture
 def raw(lab: Lab) -> FaultProxy:
-    return through(lab, "raw")
+    return route_through_proxy(lab, "raw")
 
 
-def through(lab: Lab, door: str) -> FaultProxy:
+def route_through_proxy(lab: Lab, listener: str) -> FaultProxy:
     """All programs run and speak to the API server through this door of the proxy."""
     proxy = lab.fault_proxy()
-    server = getattr(proxy, door)
+    server = getattr(proxy, listener)
     if not lab.controller or any(p.server != server or not p.alive for p in lab.programs()):
         restart(lab, server)
     return proxy
@@ -63,12 +63,12 @@ def web(lab: Lab, pool: str, request: pytest.FixtureRequest) -> str:
     return ip
 
 
-def complaints(p: Program) -> list[dict]:
+def api_error_logs(p: Program) -> list[dict]:
     """Log lines that say that the API server cannot be reached."""
     return [line for line in p.lines(server=lambda _: True) if line["level"] in ("warn", "error")]
 
 
-def works(lab: Lab, name: str = "proof") -> str:
+def assert_new_service_works(lab: Lab, name: str = "proof") -> str:
     """A new Service is given an address and is answered: both programs hear of things again."""
     lab.service(name, lab.web)
     ip = lab.wait_address(name, timeout=40)
@@ -77,15 +77,15 @@ def works(lab: Lab, name: str = "proof") -> str:
 
 
 @pytest.mark.gate
-def test_connections_are_cut(lab: Lab, faults: FaultProxy, web: str) -> None:
+def test_programs_reconnect_after_connections_are_cut(lab: Lab, faults: FaultProxy, web: str) -> None:
     for reset in (True, False):
         assert faults.cut(reset) > 0
         lab.wait_for("all programs are connected again", lambda: faults.connections()["open"] >= 8, 40)
-    works(lab)
+    assert_new_service_works(lab)
     assert lab.addresses("web") == [web]
 
 
-def test_deletes_and_creates_while_nobody_could_see_them(lab: Lab, faults: FaultProxy, web: str) -> None:
+def test_changes_made_while_disconnected_are_applied(lab: Lab, faults: FaultProxy, web: str) -> None:
     lab.service("stays", lab.web)
     stays = lab.wait_address("stays")
     other = str(ipaddress.ip_address(stays) + 5)  # not web's, which the test wants to see silent
@@ -100,7 +100,7 @@ def test_deletes_and_creates_while_nobody_could_see_them(lab: Lab, faults: Fault
     assert lab.addresses("stays") == [stays]
 
 
-def test_a_silent_connection_is_noticed(lab: Lab, faults: FaultProxy, web: str) -> None:
+def test_stalled_connection_is_detected(lab: Lab, faults: FaultProxy, web: str) -> None:
     """Bytes stop, TCP goes on acknowledging: every program gives its connection up within 15 s."""
     before = faults.connections()["accepted"]
     faults.stall()
@@ -108,62 +108,62 @@ def test_a_silent_connection_is_noticed(lab: Lab, faults: FaultProxy, web: str) 
                  NOTICED_S + SLACK_S)
     assert lab.client.who_has(web), "answers do not depend on the API server"
     faults.stall(False)
-    works(lab)
+    assert_new_service_works(lab)
 
 
-def test_a_frozen_server_is_noticed(lab: Lab, raw: FaultProxy, web: str) -> None:
+def test_frozen_api_server_is_detected(lab: Lab, raw: FaultProxy, web: str) -> None:
     """SIGSTOP: the kernel still acknowledges keepalives, only nobody is there. Within 15 s every program says so: the
     controller by not being ready, a speaker, which goes on answering and so stays ready, in its log."""
-    known = {p.name: len(complaints(p)) for p in lab.programs()}
+    known = {p.name: len(api_error_logs(p)) for p in lab.programs()}
     lab.apiserver.signal(signal.SIGSTOP)
     for p in lab.programs():
-        lab.wait_for(f"{p.name} says so", lambda p=p: len(complaints(p)) > known[p.name] or not lab.program_ready(p),
+        lab.wait_for(f"{p.name} says so", lambda p=p: len(api_error_logs(p)) > known[p.name] or not lab.program_ready(p),
                      NOTICED_S + SLACK_S)
         assert lab.program_ready(p, "/healthz"), "a program without an API server is alive"
     assert lab.client.who_has(web)
     lab.apiserver.resume()
     for p in lab.programs():
         lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 40)
-    works(lab)
+    assert_new_service_works(lab)
 
 
-def test_packets_vanish(lab: Lab, raw: FaultProxy, web: str) -> None:
+def test_dropped_packets_are_detected(lab: Lab, raw: FaultProxy, web: str) -> None:
     """No reset, no answer: a firewall that drops. The node's own connection dies by its time-out."""
     node = lab.nodes[0]
     speaker = lab.speakers[node.name]
     port = speaker.server[1]
-    known = len(complaints(speaker))
+    known = len(api_error_logs(speaker))
     node.exec("nft", f"add table inet fault; add chain inet fault out {{ type filter hook output priority -300; }}; "
                      f"add rule inet fault out tcp dport {port} drop")
     try:
-        lab.wait_for("the speaker says so", lambda: len(complaints(speaker)) > known, NOTICED_S + SLACK_S)
+        lab.wait_for("the speaker says so", lambda: len(api_error_logs(speaker)) > known, NOTICED_S + SLACK_S)
     finally:
         node.exec("nft", "delete table inet fault")
     lab.wait_for("the speaker says that it is over",
                  lambda: speaker.lines(msg="the API server can be used again")[known:], 40)
-    works(lab)
+    assert_new_service_works(lab)
 
 
-def test_slow_bytes(lab: Lab, http: FaultProxy, web: str) -> None:
+def test_slow_list_response_is_decoded_correctly(lab: Lab, http: FaultProxy, web: str) -> None:
     """A list that comes in pieces of seven bytes is the same list."""
     for i in range(5):
         lab.service(f"web{i}", lab.web)
     addresses = {f"web{i}": lab.wait_address(f"web{i}") for i in range(5)}
     http.rule(method="GET", slow=7, every=0.0005)
     restart(lab, http.http)
-    works(lab)
+    assert_new_service_works(lab)
     assert {name: lab.addresses(name)[0] for name in addresses} == addresses
 
 
 @pytest.mark.parametrize("cut", [0, 1, 300, 5000])
-def test_cut_in_the_middle(lab: Lab, http: FaultProxy, web: str, cut: int) -> None:
+def test_truncated_list_or_watch_is_retried(lab: Lab, http: FaultProxy, web: str, cut: int) -> None:
     """A list or a watch ends within a line, or before its first byte."""
     rule = http.rule(method="GET", path=r"^/(api|apis)/.*/(services|endpointslices|ipaddresspools)\?", count=6, cut=cut)
     http.cut()
     lab.delete_service("web")
     lab.wait_for("lists or watches were cut", lambda: http.hits(rule) >= 4, 60)
     lab.client.wait_silence(web, timeout=60, tails=lab.tails)
-    works(lab)
+    assert_new_service_works(lab)
 
 
 EXPIRED = json.dumps({"type": "ERROR", "object": {
@@ -187,49 +187,49 @@ def test_relist_loses_no_delete_and_invents_none(lab: Lab, http: FaultProxy, web
                      **fault)
     http.refuse(False)
     lab.client.wait_silence(web, timeout=60, tails=lab.tails)
-    works(lab)
+    assert_new_service_works(lab)
     lab.wait_for("watches met the fault", lambda: http.hits(rule) >= 4, 60)  # those that connected last may come later
     assert lab.addresses("stays") == [stays] and lab.client.who_has(stays)
     for p in lab.speakers.values():
         assert not p.lines(event="serviceWithdrawn", ip=[stays]), "a relist is no reason to withdraw"
 
 
-def test_429_waits_as_told(lab: Lab, http: FaultProxy, web: str) -> None:
+def test_429_honours_retry_after(lab: Lab, http: FaultProxy, web: str) -> None:
     rule = http.rule(method="PATCH", path="services/late/status", count=2, status=429, headers={"Retry-After": "1"})
-    begun = time.monotonic()
+    started = time.monotonic()
     lab.service("late", lab.web)
     lab.wait_address("late", timeout=40)
-    assert http.hits(rule) == 2 and time.monotonic() - begun >= 2
+    assert http.hits(rule) == 2 and time.monotonic() - started >= 2
     tries = [r for r in http.requests() if "services/late/status" in r["path"]]
     assert [r["status"] for r in tries] == [429, 429, 200]
 
 
 @pytest.mark.gate
 @pytest.mark.parametrize("status", [500, 503, 504])
-def test_5xx(lab: Lab, http: FaultProxy, web: str, status: int) -> None:
+def test_5xx_is_retried(lab: Lab, http: FaultProxy, web: str, status: int) -> None:
     """Writes, lists and watches fail for a while."""
     writes = http.rule(method="PATCH", path="services/", count=3, status=status)
     reads = http.rule(method="GET", path=r"^/(api|apis)/", count=10, status=status)
     http.cut()
-    works(lab)
+    assert_new_service_works(lab)
     lab.wait_for("all reads met the fault", lambda: http.hits(reads) == 10, 60)  # those that connected last may come later
     assert http.hits(writes) == 3
 
 
 @pytest.mark.gate
-def test_a_lost_answer_is_not_a_second_address(lab: Lab, http: FaultProxy, web: str) -> None:
+def test_lost_response_does_not_allocate_a_second_ip(lab: Lab, http: FaultProxy, web: str) -> None:
     """The server did the write, the controller never heard of it."""
     rule = http.rule(method="PATCH", path="services/twice/status", count=1, cut="reply")
     lab.service("twice", lab.web)
     ip = lab.wait_address("twice")
     lab.wait_for("the answer was lost", lambda: http.hits(rule) == 1)
-    works(lab)
+    assert_new_service_works(lab)
     assert lab.addresses("twice") == [ip]
     lab.wait_for("the pool counts three", lambda: lab.pool_status("pool").get("assignedIPv4") == 3)
 
 
 @pytest.mark.gate
-def test_unreachable_at_the_start(lab: Lab, raw: FaultProxy, pool: str) -> None:
+def test_programs_wait_for_an_unreachable_api_server_at_startup(lab: Lab, raw: FaultProxy, pool: str) -> None:
     """It goes on trying, says so once and then rarely, is alive, is not ready; and then it works."""
     for p in lab.programs():
         p.stop()
@@ -237,21 +237,21 @@ def test_unreachable_at_the_start(lab: Lab, raw: FaultProxy, pool: str) -> None:
     for p in lab.programs():
         p.start(server=p.server)
     for p in lab.programs():
-        lab.wait_for(f"{p.name} is alive", lambda p=p: lab.http(p.place, 17472, "/healthz")[0] == 200)
+        lab.wait_for(f"{p.name} is alive", lambda p=p: lab.http(p.host, 17472, "/healthz")[0] == 200)
         assert not lab.program_ready(p)
-        lab.wait_for(f"{p.name} says that it cannot reach the API", lambda p=p: complaints(p))
+        lab.wait_for(f"{p.name} says that it cannot reach the API", lambda p=p: api_error_logs(p))
     time.sleep(5)  # the thing to see is that nothing more is said
     for p in lab.programs():
-        assert len(complaints(p)) <= 3
+        assert len(api_error_logs(p)) <= 3
         assert p.alive and not lab.program_ready(p)
     raw.refuse(False)
     for p in lab.programs():
         lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 40)
-    works(lab)
+    assert_new_service_works(lab)
 
 
 @pytest.mark.gate
-def test_api_server_killed_and_back(lab: Lab, raw: FaultProxy, web: str) -> None:
+def test_announcements_survive_an_api_server_crash(lab: Lab, raw: FaultProxy, web: str) -> None:
     """kill -9 in the middle: what was announced stays announced, what happened meanwhile is caught up with."""
     lab.service("gone", lab.web)
     gone = lab.wait_address("gone")
@@ -264,7 +264,7 @@ def test_api_server_killed_and_back(lab: Lab, raw: FaultProxy, web: str) -> None
     lab.wait_api()
     lab.delete_service("gone")
     lab.client.wait_silence(gone, timeout=40, tails=lab.tails)
-    works(lab)
+    assert_new_service_works(lab)
     assert lab.addresses("web") == [web] and lab.client.who_has(web)
     rewritten = [e for e in lab.audit.writes(since, resource="services/status") if e.name == "web"]
     assert not rewritten, "a restart of the server is no reason to write"

@@ -13,40 +13,40 @@ import pytest
 from test.lab import network, pki
 from test.lab.api import MERGE, METALLB
 from test.lab.lab import API_PORT, NAMESPACE, Lab, tool
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 VARIANT = "asan"
-LAB = {"nodes": 2, "apart": True}
+LAB = {"nodes": 2, "gossip_on_mgmt": True}
 SPEAKER_ARGS = ["--failback-delay=0"]  # the elected node announces from the beginning
 EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
-MINE = f"{METALLB}/namespaces/{NAMESPACE}"
+METALLB_NS = f"{METALLB}/namespaces/{NAMESPACE}"
 POOL = "10.4.8.70-10.4.8.71"
 
 
-def run(lab: Lab, *words: str, user: str | None = None, input: str | None = None) -> subprocess.CompletedProcess[str]:
+def run(lab: Lab, *args: str, user: str | None = None, input: str | None = None) -> subprocess.CompletedProcess[str]:
     kubeconfig = lab.kubeconfig
     if user:
         kubeconfig = lab.dir / f"kubeconfig-{user}"
         pki.write_kubeconfig(kubeconfig, f"https://127.0.0.1:{API_PORT}", lab.ca, lab.tokens[user])
-    r: subprocess.CompletedProcess[str] = lab.box.run(
-        [tool("kubectl"), "metallb", *words], netns=lab.cp.name, check=False, input=input,
+    r: subprocess.CompletedProcess[str] = lab.sandbox.run(
+        [tool("kubectl"), "metallb", *args], netns=lab.cp.name, check=False, input=input,
         env={"KUBECONFIG": str(kubeconfig), "PATH": f"{lab.build}:{os.environ['PATH']}"})
     return r
 
 
-def ask(lab: Lab, *words: str, code: int = 0, user: str | None = None, input: str | None = None) -> str:
+def plugin_output(lab: Lab, *args: str, code: int = 0, user: str | None = None, input: str | None = None) -> str:
     """What `kubectl metallb` prints; stderr too when it fails."""
-    r = run(lab, *words, user=user, input=input)
-    assert r.returncode == code, f"{words}: exit code {r.returncode}\n{r.stdout}{r.stderr}"
+    r = run(lab, *args, user=user, input=input)
+    assert r.returncode == code, f"{args}: exit code {r.returncode}\n{r.stdout}{r.stderr}"
     return r.stdout if code == 0 or not r.stderr else r.stdout + r.stderr
 
 
-def says(lab: Lab, *words: str) -> str:
+def wait_why(lab: Lab, *expected: str) -> str:
     """Waits until the first line of `why web` has all these words; the whole answer."""
-    def said() -> str | Not:
-        text = ask(lab, "why", "web")
-        return text if all(w in text.split("\n")[0] for w in words) else Not(text)
-    return lab.wait_for(f"why says {words}", said, 40, 0.3)
+    def matches() -> str | NotYet:
+        text = plugin_output(lab, "why", "web")
+        return text if all(w in text.split("\n")[0] for w in expected) else NotYet(text)
+    return lab.wait_for(f"why says {expected}", matches, 40, 0.3)
 
 
 @pytest.fixture
@@ -55,88 +55,88 @@ def web(lab: Lab) -> Lab:
     lab.advertisement("ad")
     lab.service("web", lab.web)
     lab.wait_address("web")
-    says(lab, "is announced by")
+    wait_why(lab, "is announced by")
     return lab
 
 
-def label(lab: Lab, node: str, value: str | None) -> None:
+def set_exclude_label(lab: Lab, node: str, value: str | None) -> None:
     lab.api.call("PATCH", f"/api/v1/nodes/{node}", {"metadata": {"labels": {EXCLUDE: value}}}, MERGE)
 
 
 def announcer(lab: Lab) -> str:
-    return json.loads(ask(lab, "status", "-o", "json"))["services"][0]["addresses"][0]["announcedBy"]
+    return json.loads(plugin_output(lab, "status", "-o", "json"))["services"][0]["addresses"][0]["announcedBy"]
 
 
-def the_condition_says_the_same(lab: Lab) -> None:
+def wait_condition_matches_why(lab: Lab) -> None:
     """As the first line of `why`, for whoever has no plugin."""
-    def same() -> bool | Not:
+    def same() -> bool | NotYet:
         status = lab.api.get("/api/v1/namespaces/default/services/web")["status"]
-        said = {c["type"]: c["message"] for c in status["conditions"]}.get("metallb.io/Announced", "")
-        line = ask(lab, "why", "web").split("\n")[0]
-        return f"default/web: {said}" == line or Not(f"{said}\n{line}")
+        message = {c["type"]: c["message"] for c in status["conditions"]}.get("metallb.io/Announced", "")
+        line = plugin_output(lab, "why", "web").split("\n")[0]
+        return f"default/web: {message}" == line or NotYet(f"{message}\n{line}")
     lab.wait_for("the condition says what why says", same, 40, 0.3)
 
 
 # ---- the planted faults ----
 
 @pytest.mark.gate
-def test_missing_advertisement(web: Lab) -> None:
+def test_why_reports_a_missing_l2advertisement(web: Lab) -> None:
     web.remove("l2advertisements", "ad")
-    says(web, 'default/web: 10.4.8.70 is not announced: no L2Advertisement covers pool "lan"')
-    the_condition_says_the_same(web)
+    wait_why(web, 'default/web: 10.4.8.70 is not announced: no L2Advertisement covers pool "lan"')
+    wait_condition_matches_why(web)
 
 
-def test_exclude_label(web: Lab) -> None:
+def test_why_reports_the_exclude_label(web: Lab) -> None:
     try:
         for node in web.nodes:
-            label(web, node.name, "")
-        says(web, "is not announced: no node can: node1, node2 carry the label " + EXCLUDE)
-        label(web, "node2", None)
-        says(web, "is announced by node2; node1 carries the label " + EXCLUDE)
+            set_exclude_label(web, node.name, "")
+        wait_why(web, "is not announced: no node can: node1, node2 carry the label " + EXCLUDE)
+        set_exclude_label(web, "node2", None)
+        wait_why(web, "is announced by node2; node1 carries the label " + EXCLUDE)
     finally:
         for node in web.nodes:
-            label(web, node.name, None)
+            set_exclude_label(web, node.name, None)
 
 
-def test_no_endpoint(web: Lab) -> None:
-    web.delete_slices("web")
-    says(web, "is not announced: the Service has no endpoint")
-    the_condition_says_the_same(web)
+def test_why_reports_missing_endpoints(web: Lab) -> None:
+    web.delete_endpoint_slices("web")
+    wait_why(web, "is not announced: the Service has no endpoint")
+    wait_condition_matches_why(web)
 
 
-def test_link_down(web: Lab) -> None:
+def test_why_reports_a_link_that_is_down(web: Lab) -> None:
     node = next(n for n in web.nodes if n.name == announcer(web))
     node.unplug()
-    says(web, f"link eth0 of node {node.name} is down")
+    wait_why(web, f"link eth0 of node {node.name} is down")
     node.plug()
-    says(web, "is announced by")
+    wait_why(web, "is announced by")
 
 
-def test_pool_full(web: Lab) -> None:
+def test_why_reports_a_full_pool(web: Lab) -> None:
     web.service("second", web.web)
     web.wait_address("second")
     web.service("third", web.web)
-    text = web.wait_for("it is refused", lambda: ask(web, "why", "third", "-n", "default"), 20)
+    text = web.wait_for("it is refused", lambda: plugin_output(web, "why", "third", "-n", "default"), 20)
     assert text.startswith('default/third: no address: pool "lan" is full (2 of 2 addresses in use)\n'), text
 
 
-def test_foreign_mac(lab: Lab) -> None:
+def test_why_reports_an_ip_conflict(lab: Lab) -> None:
     """The client has the address of the Service before the Service has it."""
     address = ["ip", "addr", "add", "10.4.8.75/32", "dev", "eth0"]
-    lab.box.run(address, netns=network.CLIENT.name)
+    lab.sandbox.run(address, netns=network.CLIENT.name)
     try:
         lab.pool("lan", "10.4.8.75/32")
         lab.advertisement("ad")
         lab.service("web", lab.web)
         lab.wait_address("web")
-        says(lab, "foreign MAC " + network.CLIENT.mac)
+        wait_why(lab, "foreign MAC " + network.CLIENT.mac)
     finally:
-        lab.box.run([*address[:2], "del", *address[3:]], netns=network.CLIENT.name)
+        lab.sandbox.run([*address[:2], "del", *address[3:]], netns=network.CLIENT.name)
 
 
 # ---- golden answers ----
 
-def normal(lab: Lab, text: str) -> str:
+def normalize(lab: Lab, text: str) -> str:
     """The announcing node is A, the other one B; ages and names of pods are not told."""
     a = announcer(lab)
     for name in ("node1", "node2"):
@@ -164,96 +164,96 @@ LAST EVENTS
 
 
 def test_why_golden(web: Lab) -> None:
-    text = says(web, "is announced by")
+    text = wait_why(web, "is announced by")
     want = WHY.replace("node1", "A" if announcer(web) == "node1" else "B").replace(
         "node2", "A" if announcer(web) == "node2" else "B")
-    got = normal(web, text)
+    got = normalize(web, text)
     assert got.startswith(want), got
     assert 'nodeAssigned' in got and 'Assigned IP ["10.4.8.70"]' in got
     for name in ("svc/web", "default/web"):
-        assert normal(web, ask(web, "why", name)).startswith(want), "as kubectl names it"
-    assert "announced by" in ask(web, "who", "10.4.8.70")
-    assert ask(web, "who", "10.4.8.71") == f"10.4.8.71 is in pool lan ({POOL}) and no Service holds it\n"
+        assert normalize(web, plugin_output(web, "why", name)).startswith(want), "as kubectl names it"
+    assert "announced by" in plugin_output(web, "who", "10.4.8.70")
+    assert plugin_output(web, "who", "10.4.8.71") == f"10.4.8.71 is in pool lan ({POOL}) and no Service holds it\n"
 
 
-def test_a_namespace_called_services(web: Lab) -> None:
+def test_why_accepts_a_namespace_named_services(web: Lab) -> None:
     """What kubectl calls services/web is its Service, if it has one."""
     if not web.api.find("/api/v1/namespaces/services"):
         web.api.create("/api/v1/namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "services"}})
-    assert ask(web, "why", "services/web").startswith("default/web: ")
+    assert plugin_output(web, "why", "services/web").startswith("default/web: ")
     web.service("web", web.web, namespace="services")
-    assert ask(web, "why", "services/web").startswith("services/web: ")
-    assert ask(web, "why", "services/web", "-n", "default").startswith("default/web: ")
+    assert plugin_output(web, "why", "services/web").startswith("services/web: ")
+    assert plugin_output(web, "why", "services/web", "-n", "default").startswith("default/web: ")
 
 
-def test_why_looks_at_others_where_they_matter(web: Lab) -> None:
+def test_why_includes_other_pools_and_sharing_services(web: Lab) -> None:
     """A Service that has all it wants is explained from itself and from what pools say; one that shares, from the others too."""
     web.pool("one", "10.4.8.80/32")
     web.pool("more", "10.4.8.90-10.4.8.91")
     web.service("full", web.web, annotations={"metallb.io/address-pool": "one"})
 
-    def rows(*want: str) -> bool | Not:
-        text = ask(web, "why", "web")
-        return all(re.search(rf"(?m)^{row}$", text) for row in want) or Not(text)
+    def rows(*want: str) -> bool | NotYet:
+        text = plugin_output(web, "why", "web")
+        return all(re.search(rf"(?m)^{row}$", text) for row in want) or NotYet(text)
     web.wait_for("what pools have", lambda: rows(
         r"lan +\S+ +1 of 2 +gave the address", r"one +\S+ +1 of 1 +has no free address", r"more +\S+ +0 of 2 +could give one too"), 20)
-    notes = {"metallb.io/allow-shared-ip": "k", "metallb.io/address-pool": "more"}
+    annotations = {"metallb.io/allow-shared-ip": "k", "metallb.io/address-pool": "more"}
     for port, name in ((81, "a"), (82, "b")):
-        web.service(name, web.web, port=port, annotations=notes)
+        web.service(name, web.web, port=port, annotations=annotations)
         web.wait_address(name)
-    text = ask(web, "why", "a")
+    text = plugin_output(web, "why", "a")
     assert "shared with default/b\n" in text and "could give 10.4.8.71" in text, text
 
 
 @pytest.mark.gate
 def test_status_golden(web: Lab) -> None:
-    says(web, "is announced by")
-    text = web.wait_for("no problems", lambda: (t := ask(web, "status")).startswith("no problems\n") and t or Not(t), 20)
+    wait_why(web, "is announced by")
+    text = web.wait_for("no problems", lambda: (t := plugin_output(web, "status")).startswith("no problems\n") and t or NotYet(t), 20)
     services = text.split("SERVICES")[1].split("POOLS")[0]
     assert services.startswith("   1 of type LoadBalancer, 1 announced\n") and "default/web" in services, text
     assert "\nCONTROLLER   1 ready, serves Services without a loadBalancerClass\n" in text, text
     assert re.search(r"(?m)^lan +10\.4\.8\.70-10\.4\.8\.71 +1 +1 +0 +yes +1 +ad$", text), text
     assert len(re.findall(r"(?m)^node\d +alive +[0-9.]+ .*eth0", text)) == 2, text
-    doc = json.loads(ask(web, "status", "-o", "json"))
+    doc = json.loads(plugin_output(web, "status", "-o", "json"))
     assert doc["problems"] == [] and doc["services"][0]["addresses"][0]["ip"] == "10.4.8.70", doc
     assert doc["pools"][0]["ipv4"] == {"capacity": 2, "assigned": 1, "available": 1, "withheld": 0}
     assert [s["alive"] for s in doc["speakers"]] == [True, True]
     assert "\033" not in text, "colours only on a terminal"
-    assert ask(web, "pools") in text and "LINE" in ask(web, "status", "-o", "wide")
-    assert re.search(r"node1 sees +node1 node2", ask(web, "speakers")), ask(web, "speakers")
+    assert plugin_output(web, "pools") in text and "LINE" in plugin_output(web, "status", "-o", "wide")
+    assert re.search(r"node1 sees +node1 node2", plugin_output(web, "speakers")), plugin_output(web, "speakers")
 
 
 @pytest.mark.gate
-def test_plan_before_and_after(web: Lab) -> None:
+def test_plan_predicts_the_effect_of_a_pool_change(web: Lab) -> None:
     """What is said to change does change when it is applied, and a saved cluster tells the same as the live one."""
     change = json.dumps({"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool",
                          "metadata": {"name": "lan", "namespace": NAMESPACE},
                          "spec": {"addresses": ["10.4.8.78/32"]}})
     want = ("default/web   renumbered   10.4.8.70 (lan) -> 10.4.8.78 (lan)\n1 renumbered\n")
-    assert ask(web, "plan", "-f", "-", input=change, code=2) == want
+    assert plugin_output(web, "plan", "-f", "-", input=change, code=2) == want
     kinds = "services,endpointslices,nodes,namespaces,ipaddresspools,l2advertisements,servicel2statuses"
     saved = web.dir / "now.yaml"
     saved.write_text(web.kubectl("get", "-A", "-o", "yaml", kinds))
-    assert ask(web, "plan", "-f", "-", "--from", str(saved), input=change, code=2) == want
-    assert ask(web, "why", "web", "-n", "default", "-f", str(saved)).startswith("default/web: 10.4.8.70 is announced by")
+    assert plugin_output(web, "plan", "-f", "-", "--from", str(saved), input=change, code=2) == want
+    assert plugin_output(web, "why", "web", "-n", "default", "-f", str(saved)).startswith("default/web: 10.4.8.70 is announced by")
     same = web.kubectl("get", "-n", NAMESPACE, "-o", "yaml", "ipaddresspools,l2advertisements")
-    assert ask(web, "plan", "-f", "-", input=same) == "no Service would change\n"
-    assert json.loads(ask(web, "plan", "-f", "-", "-o", "json", input=change, code=2))["summary"]["renumbered"] == 1
+    assert plugin_output(web, "plan", "-f", "-", input=same) == "no Service would change\n"
+    assert json.loads(plugin_output(web, "plan", "-f", "-", "-o", "json", input=change, code=2))["summary"]["renumbered"] == 1
     web.apply(change)
     web.wait_for("it is renumbered", lambda: web.addresses("web") == ["10.4.8.78"])
     for wrong in (("/32", "/33"), (NAMESPACE, "default"), ("addresses", "address"), ("IPAddressPool", "IPAdressPool")):
-        assert "would be refused" in ask(web, "plan", "-f", "-", input=change.replace(*wrong), code=1), wrong
+        assert "would be refused" in plugin_output(web, "plan", "-f", "-", input=change.replace(*wrong), code=1), wrong
     saved.write_text("error: the server is gone\n")
-    assert "save the cluster with" in ask(web, "plan", "-f", "-", "--from", str(saved), input=change, code=1)
+    assert "save the cluster with" in plugin_output(web, "plan", "-f", "-", "--from", str(saved), input=change, code=1)
 
 
-def test_check(web: Lab) -> None:
-    text = ask(web, "check")
+def test_check_reports_pool_overlaps(web: Lab) -> None:
+    text = plugin_output(web, "check")
     for row in (r"ok +RBAC", r"ok +controller +1 ready", r"ok +speakers +2 of 2 ready", r"ok +port 7946",
                 r"ok +exclude label", r"ok +other controllers", r"ok +ranges", r"ok +subnets"):
         assert re.search(f"(?m)^{row}", text), text
     web.pool("wrong", f"{web.nodes[0].ip}/32", "10.96.0.1/32", "203.0.113.0/24")
-    text = ask(web, "check", code=2)
+    text = plugin_output(web, "check", code=2)
     assert f"pool wrong: {web.nodes[0].ip}/32 holds {web.nodes[0].ip} of node node1" in text
     assert re.search(r"(?m)^FAIL +ranges +pool wrong: 10\.96\.0\.1/32 (overlaps|holds) the cluster IP", text), text
     assert "pool wrong: 203.0.113.0/24 is in no subnet of any node" in text
@@ -261,17 +261,17 @@ def test_check(web: Lab) -> None:
 
 # ---- where there is little to say ----
 
-def test_nothing_to_tell(lab: Lab) -> None:
-    assert ask(lab, "status").startswith(f"nothing to do: no IPAddressPool in {NAMESPACE}, ")
-    assert ask(lab, "why", "nobody", code=1) == "kubectl metallb: there is no Service nobody in namespace default\n"
+def test_output_for_an_empty_cluster(lab: Lab) -> None:
+    assert plugin_output(lab, "status").startswith(f"nothing to do: no IPAddressPool in {NAMESPACE}, ")
+    assert plugin_output(lab, "why", "nobody", code=1) == "kubectl metallb: there is no Service nobody in namespace default\n"
 
 
-def test_forbidden(web: Lab) -> None:
-    text = ask(web, "status", user="stranger", code=1)
+def test_forbidden_user_gets_a_one_line_error(web: Lab) -> None:
+    text = plugin_output(web, "status", user="stranger", code=1)
     assert text.startswith("kubectl metallb: not allowed: ") and text.count("\n") == 1 and "stranger" in text
 
 
-def test_a_tenant(web: Lab) -> None:
+def test_namespace_tenant_gets_the_service_conditions(web: Lab) -> None:
     """Who may read his own namespace alone gets what the controller wrote on the Service."""
     path = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
     web.api.create(f"{path}/roles", {"metadata": {"name": "tenant"}, "rules": [
@@ -280,23 +280,23 @@ def test_a_tenant(web: Lab) -> None:
         "metadata": {"name": "tenant"}, "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "tenant"},
         "subjects": [{"kind": "ServiceAccount", "name": "stranger", "namespace": NAMESPACE}]})
 
-    def told() -> bool | Not:
+    def shows_condition() -> bool | NotYet:
         r = run(web, "why", "web", user="stranger")  # a moment passes until the role is in force
-        return r.stdout.startswith("default/web: 10.4.8.70: announced by node ") or Not(r.stdout + r.stderr)
+        return r.stdout.startswith("default/web: 10.4.8.70: announced by node ") or NotYet(r.stdout + r.stderr)
     try:
-        web.wait_for("the condition is told", told, 30)
-        text = ask(web, "why", "web", user="stranger")
+        web.wait_for("the condition is told", shows_condition, 30)
+        text = plugin_output(web, "why", "web", user="stranger")
         assert '  Assigned IP ["10.4.8.70"] from pool ' in text and "(not allowed to read nodes: " in text, text
-        assert "there is no Service nobody" in ask(web, "why", "nobody", user="stranger", code=1)
+        assert "there is no Service nobody" in plugin_output(web, "why", "nobody", user="stranger", code=1)
     finally:
         web.api.delete(f"{path}/rolebindings/tenant")
         web.api.delete(f"{path}/roles/tenant")
 
 
-def test_unreachable(lab: Lab) -> None:
+def test_unreachable_api_server_gives_a_one_line_error(lab: Lab) -> None:
     kubeconfig = lab.dir / "kubeconfig-nowhere"
     pki.write_kubeconfig(kubeconfig, "https://127.0.0.1:1", lab.ca, lab.tokens["admin"])
-    text = ask(lab, "status", "--kubeconfig", str(kubeconfig), code=1)
+    text = plugin_output(lab, "status", "--kubeconfig", str(kubeconfig), code=1)
     assert text.startswith("kubectl metallb: cannot reach the API server at https://127.0.0.1:1: "), text
     assert text.count("\n") == 1
 
@@ -315,7 +315,7 @@ def login(lab: Lab, token: str) -> None:
     (lab.dir / "logins").unlink(missing_ok=True)
 
 
-def test_credentials_of_a_program(web: Lab) -> None:
+def test_exec_credential_plugin_and_context_flag(web: Lab) -> None:
     """As EKS, GKE and OIDC have them; and another context than the current one."""
     server = {"server": f"https://127.0.0.1:{API_PORT}", "certificate-authority": str(web.ca)}
     plugin = {"apiVersion": "client.authentication.k8s.io/v1", "command": "./login", "provideClusterInfo": True,
@@ -327,38 +327,38 @@ def test_credentials_of_a_program(web: Lab) -> None:
         "contexts": [{"name": n, "context": {"cluster": "c", "user": n}} for n in ("nobody", "me")]}))
     me = ("pools", "--kubeconfig", str(kubeconfig), "--context", "me")
     login(web, web.tokens["admin"])
-    stranger = "kubectl metallb: the API server at https://127.0.0.1:6443 does not know who is asking: "
-    assert ask(web, "pools", "--kubeconfig", str(kubeconfig), code=1).startswith(stranger)
-    assert "lan" in ask(web, *me)
+    unauthorized = "kubectl metallb: the API server at https://127.0.0.1:6443 does not know who is asking: "
+    assert plugin_output(web, "pools", "--kubeconfig", str(kubeconfig), code=1).startswith(unauthorized)
+    assert "lan" in plugin_output(web, *me)
     assert (web.dir / "logins").read_text() == "run\n"
     login(web, "nonsense")
-    assert ask(web, *me, code=1).startswith(stranger)
+    assert plugin_output(web, *me, code=1).startswith(unauthorized)
     (web.dir / "login").unlink()
-    text = ask(web, *me, code=1)
+    text = plugin_output(web, *me, code=1)
     assert text.startswith("kubectl metallb: ") and "cannot be run: " in text and text.count("\n") == 1, text
 
 
-def test_watch(web: Lab) -> None:
+def test_status_watch_prints_only_changes(web: Lab) -> None:
     """Nothing is repeated, what changes is shown, an API server that is away is a line, and it goes on."""
     out = (web.dir / "watched").open("w+")
-    p = web.box.popen([str(web.build / "kubectl-metallb"), "status", "--watch"], netns=web.cp.name, stdout=out,
-                      stderr=out, env={"KUBECONFIG": str(web.kubeconfig)})
+    p = web.sandbox.popen([str(web.build / "kubectl-metallb"), "status", "--watch"], netns=web.cp.name, stdout=out,
+                          stderr=out, env={"KUBECONFIG": str(web.kubeconfig)})
 
     def parts() -> list[str]:
         return (web.dir / "watched").read_text().split("---\n")
 
-    def shown(words: str) -> None:
-        web.wait_for(f"it shows {words!r}", lambda: words in parts()[-1] or Not(parts()[-1]), 60, 0.3)
+    def wait_output(expected: str) -> None:
+        web.wait_for(f"it shows {expected!r}", lambda: expected in parts()[-1] or NotYet(parts()[-1]), 60, 0.3)
     try:
-        shown("no problems\n")
+        wait_output("no problems\n")
         web.remove("l2advertisements", "ad")
-        shown('no L2Advertisement covers pool "lan"')
+        wait_output('no L2Advertisement covers pool "lan"')
         web.apiserver.stop()
-        shown("cannot reach the API server")
+        wait_output("cannot reach the API server")
         web.apiserver.start()
         web.wait_api()
         web.advertisement("ad")
-        shown("no problems\n")
+        wait_output("no problems\n")
         assert p.poll() is None
     finally:
         p.kill()
@@ -367,15 +367,15 @@ def test_watch(web: Lab) -> None:
     assert all(a != b for a, b in zip(parts(), parts()[1:])), parts()
 
 
-def test_watch_for_a_program(web: Lab) -> None:
+def test_status_watch_as_json_prints_only_documents(web: Lab) -> None:
     """As JSON there is nothing between the documents, as with kubectl."""
     path = web.dir / "documents"
     with path.open("w") as out:
-        p = web.box.popen([str(web.build / "kubectl-metallb"), "status", "--watch", "-o", "json"], netns=web.cp.name, stdout=out,
-                          env={"KUBECONFIG": str(web.kubeconfig)})
+        p = web.sandbox.popen([str(web.build / "kubectl-metallb"), "status", "--watch", "-o", "json"], netns=web.cp.name, stdout=out,
+                              env={"KUBECONFIG": str(web.kubeconfig)})
 
-    def has(words: str) -> bool:
-        return words in path.read_text() and path.read_text().endswith("\n}\n")
+    def has(expected: str) -> bool:
+        return expected in path.read_text() and path.read_text().endswith("\n}\n")
     try:
         web.wait_for("there is a document", lambda: has("problems"), 60, 0.3)
         web.remove("l2advertisements", "ad")
@@ -390,31 +390,31 @@ def test_watch_for_a_program(web: Lab) -> None:
     assert n >= 2
 
 
-def test_inside_the_image(web: Lab) -> None:
+def test_controller_explain_works_with_the_controller_rbac(web: Lab) -> None:
     """As `kubectl exec deploy/controller -- /controller explain`: with the rights of the controller alone."""
     kubeconfig = web.dir / "kubeconfig-controller"
     pki.write_kubeconfig(kubeconfig, f"https://127.0.0.1:{API_PORT}", web.ca, web.tokens["controller"])
-    r = web.box.run([str(web.build / "controller"), "explain", "why", "default/web"], netns=web.cp.name, check=False,
-                    env={"KUBECONFIG": str(kubeconfig), "METALLB_NAMESPACE": NAMESPACE})
+    r = web.sandbox.run([str(web.build / "controller"), "explain", "why", "default/web"], netns=web.cp.name, check=False,
+                        env={"KUBECONFIG": str(kubeconfig), "METALLB_NAMESPACE": NAMESPACE})
     assert r.returncode == 0 and r.stdout.startswith("default/web: 10.4.8.70 "), r.stdout + r.stderr
     assert "(not allowed to read " in r.stdout
 
 
-def test_words(lab: Lab) -> None:
+def test_help_completion_and_unknown_flags(lab: Lab) -> None:
     for command in ("status", "why", "who", "pools", "speakers", "plan", "check"):
-        assert f"Examples:\n  kubectl metallb {command}" in ask(lab, command, "--help") or command == "plan"
+        assert f"Examples:\n  kubectl metallb {command}" in plugin_output(lab, command, "--help") or command == "plan"
     for shell in ("bash", "zsh", "fish"):
-        assert "kubectl-metallb __complete" in ask(lab, "completion", shell)
-    assert ask(lab, "__complete", "s").startswith("status\t")
-    assert "unknown flag --nope" in ask(lab, "status", "--nope", code=1)
+        assert "kubectl-metallb __complete" in plugin_output(lab, "completion", shell)
+    assert plugin_output(lab, "__complete", "s").startswith("status\t")
+    assert "unknown flag --nope" in plugin_output(lab, "status", "--nope", code=1)
 
 
-def test_no_speaker(web: Lab) -> None:
+def test_why_reports_that_no_speaker_runs(web: Lab) -> None:
     """The DaemonSet was deleted, and with its Pods went what they owned. The last test: nobody starts them again."""
     for speaker in web.speakers.values():
         speaker.stop()
         web.api.delete(f"/api/v1/namespaces/{NAMESPACE}/pods/{speaker.pod_name}?gracePeriodSeconds=0")
-    web.api.delete(f"{MINE}/configurationstates?labelSelector=metallb.io%2Fcomponent-type%3Dspeaker")
-    web.api.delete(f"{MINE}/servicel2statuses")
-    says(web, f"10.4.8.70 is not announced: no speaker runs: namespace {NAMESPACE} has no pod of one")
-    the_condition_says_the_same(web)
+    web.api.delete(f"{METALLB_NS}/configurationstates?labelSelector=metallb.io%2Fcomponent-type%3Dspeaker")
+    web.api.delete(f"{METALLB_NS}/servicel2statuses")
+    wait_why(web, f"10.4.8.70 is not announced: no speaker runs: namespace {NAMESPACE} has no pod of one")
+    wait_condition_matches_why(web)

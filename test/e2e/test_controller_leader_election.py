@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from test.lab.allocation_checker import Judge
-from test.lab.churn import ONE, SETTLED, Churn, settle
+from test.lab.allocation_checker import AllocationChecker
+from test.lab.churn import SERVICES_PATH, STABLE_SERVICES, Churn, create_stable_services
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.programs import Program
 
@@ -32,7 +32,7 @@ def pair(lab: Lab) -> Iterator[tuple[Program, Program]]:
         lab.spare = lab.second_controller()  # type: ignore[attr-defined]
     a, b = lab.controller, lab.spare  # type: ignore[attr-defined]
     assert a
-    a.server = b.server = lab.server_for(a.place)
+    a.server = b.server = lab.server_for(a.host)
     yield a, b
     for p in (a, b):
         if p.alive:
@@ -41,17 +41,17 @@ def pair(lab: Lab) -> Iterator[tuple[Program, Program]]:
 
 
 @pytest.fixture
-def judge(lab: Lab) -> Iterator[Judge]:
-    with Judge(lab) as j:
+def checker(lab: Lab) -> Iterator[AllocationChecker]:
+    with AllocationChecker(lab) as j:
         yield j
 
 
-def holder(lab: Lab) -> str:
+def lease_holder(lab: Lab) -> str:
     return ((lab.api.find(LEASE) or {}).get("spec") or {}).get("holderIdentity") or ""
 
 
 def wait_leader(lab: Lab, p: Program, timeout: float = CRASH_S + SLACK_S) -> None:
-    lab.wait_for(f"{p.pod_name} leads", lambda: holder(lab) == p.pod_name, timeout)
+    lab.wait_for(f"{p.pod_name} leads", lambda: lease_holder(lab) == p.pod_name, timeout)
     lab.wait_for(f"{p.pod_name} is ready", lambda: lab.program_ready(p), 20)
 
 
@@ -60,110 +60,111 @@ def start_both(lab: Lab, a: Program, b: Program) -> None:
     wait_leader(lab, a)
     b.start()
     lab.wait_for("the other one is ready, as a standby", lambda: lab.program_ready(b), 20)
-    assert "standby" in lab.http(b.place, 17472, "/readyz?verbose")[1] or not b.lines(event="leader")
+    assert "standby" in lab.http(b.host, 17472, "/readyz?verbose")[1] or not b.lines(event="leader")
 
 
 def acquired(lab: Lab, p: Program, since: int) -> float:
     """When the Lease was first written by this process."""
-    return min(e.at for e in lab.audit.writes(since, user="controller", resource="leases", source=p.place.ip, code=200))
+    return min(e.at for e in lab.audit.writes(since, user="controller", resource="leases", source=p.host.ip, code=200))
 
 
-def verdict(lab: Lab, judge: Judge, before: dict[str, str]) -> None:
-    judge.wait_for_rest()
-    accused = judge.twice() + judge.taken(set(SETTLED))
-    assert not accused, "\n".join(accused)
-    assert {name: lab.addresses(name)[0] for name in SETTLED} == before
+def assert_allocations_intact(lab: Lab, checker: AllocationChecker, before: dict[str, str]) -> None:
+    checker.wait_steady_state()
+    violations = checker.duplicates() + checker.unjustified_losses(set(STABLE_SERVICES))
+    assert not violations, "\n".join(violations)
+    assert {name: lab.addresses(name)[0] for name in STABLE_SERVICES} == before
 
 
-def test_hand_over(lab: Lab, pair: tuple[Program, Program], judge: Judge) -> None:
+def test_standby_takes_over_after_shutdown_and_after_a_crash(lab: Lab, pair: tuple[Program, Program], checker: AllocationChecker) -> None:
     """A clean end of the leader, then a crash of the next one, with users at work all the time."""
     a, b = pair
     start_both(lab, a, b)
-    before, seed = settle(lab), random.SystemRandom().randrange(1 << 32)
+    before, seed = create_stable_services(lab), random.SystemRandom().randrange(1 << 32)
     print(f"seed {seed}")
     churn = Churn(lab, seed)
     try:
         since = lab.audit.mark()
         assert a.stop() == 0
         wait_leader(lab, b)
-        given_up = max(e.at for e in lab.audit.writes(since, resource="leases", source=a.place.ip))
-        clean_s = acquired(lab, b, since) - given_up
+        released = max(e.at for e in lab.audit.writes(since, resource="leases", source=a.host.ip))
+        clean_s = acquired(lab, b, since) - released
 
         a.start()
         lab.wait_for("the other one is a standby again", lambda: lab.program_ready(a), 20)
-        since, begun = lab.audit.mark(), time.time()
+        since, started = lab.audit.mark(), time.time()
         b.kill()
         wait_leader(lab, a)
-        crash_s = acquired(lab, a, since) - begun
+        crash_s = acquired(lab, a, since) - started
     finally:
         churn.stop()
     print(f"clean end: {clean_s:.2f} s, crash: {crash_s:.2f} s")
-    verdict(lab, judge, before)
+    assert_allocations_intact(lab, checker, before)
     assert clean_s < CLEAN_S
     assert crash_s < CRASH_S
 
 
 @pytest.mark.parametrize("how", ["stalled", "stopped"])
-def test_the_leader_loses_the_api(lab: Lab, pair: tuple[Program, Program], judge: Judge, how: str) -> None:
+def test_cut_off_leader_writes_nothing_after_losing_the_lease(lab: Lab, pair: tuple[Program, Program], checker: AllocationChecker,
+                                                              how: str) -> None:
     """Its bytes go nowhere, or it is frozen itself. The other one takes over; when the first one is back it finds that out
     before it writes anything."""
     a, b = pair
     proxy = lab.fault_proxy()
     a.server = proxy.raw
     start_both(lab, a, b)
-    before, seed = settle(lab), random.SystemRandom().randrange(1 << 32)
+    before, seed = create_stable_services(lab), random.SystemRandom().randrange(1 << 32)
     print(f"seed {seed}")
     churn = Churn(lab, seed)
     try:
-        since, begun = lab.audit.mark(), time.time()
+        since, started = lab.audit.mark(), time.time()
         if how == "stalled":
             proxy.stall()
         else:
             a.pause()
         wait_leader(lab, b)
-        taken = acquired(lab, b, since)
+        acquired_at = acquired(lab, b, since)
         back = lab.audit.mark()
         proxy.clear()
         a.resume()
-        lab.wait_for("the first one is a standby", lambda: lab.program_ready(a) and not leads(lab, a), 30)
+        lab.wait_for("the first one is a standby", lambda: lab.program_ready(a) and not is_leader(lab, a), 30)
         time.sleep(2)  # both at work side by side: the thing to see is that only one writes
     finally:
         churn.stop()
-    verdict(lab, judge, before)
-    assert taken - begun < CRASH_S
+    assert_allocations_intact(lab, checker, before)
+    assert acquired_at - started < CRASH_S
     # The proxy speaks for the first one from the loopback address. What it froze may arrive, but nothing is carried out.
-    late = [e for e in lab.audit.writes(back, user="controller", source=lambda s: s != b.place.ip)
+    late = [e for e in lab.audit.writes(back, user="controller", source=lambda s: s != b.host.ip)
             if e.code < 300 and e.resource not in ("events", "configurationstates/status")]
     assert not late, late
 
 
-def leads(lab: Lab, p: Program) -> bool:
-    told = p.lines(event="leader")
-    return bool(told) and "not leading" not in told[-1]["msg"]
+def is_leader(lab: Lab, p: Program) -> bool:
+    log_lines = p.lines(event="leader")
+    return bool(log_lines) and "not leading" not in log_lines[-1]["msg"]
 
 
-def test_a_late_write_is_healed(lab: Lab, pair: tuple[Program, Program], judge: Judge) -> None:
+def test_late_write_of_the_old_leader_is_corrected(lab: Lab, pair: tuple[Program, Program], checker: AllocationChecker) -> None:
     """The worst that an old leader can do: a write of its time reaches the server after the new leader gave the address to
     somebody else, and its precondition still holds. The later claim loses."""
     a, b = pair
     proxy = lab.fault_proxy()
     a.server = proxy.http
     lab.pool("one", "10.99.3.1/32")
-    make = {"allocateLoadBalancerNodePorts": False}
-    lab.api.create(ONE, {**lab.service_object("older"), "spec": {"type": "ClusterIP", "ports": [{"port": 80}]}})
-    lab.api.create(ONE, lab.service_object("holder", **make))
+    spec = {"allocateLoadBalancerNodePorts": False}
+    lab.api.create(SERVICES_PATH, {**lab.service_object("older"), "spec": {"type": "ClusterIP", "ports": [{"port": 80}]}})
+    lab.api.create(SERVICES_PATH, lab.service_object("holder", **spec))
     start_both(lab, a, b)
     ip = lab.wait_address("holder")
     time.sleep(1.1)  # the API server counts an object's age in whole seconds
-    lab.api.create(ONE, lab.service_object("late", **make))
+    lab.api.create(SERVICES_PATH, lab.service_object("late", **spec))
     lab.wait_for("it is told to wait", lambda: condition(lab, "late").get("status") == "False")
 
     rule = proxy.rule(method="PATCH", path="services/late/status", count=1, hold=True)
-    lab.api.delete(f"{ONE}/holder")
+    lab.api.delete(f"{SERVICES_PATH}/holder")
     lab.wait_for("the write is on its way", lambda: proxy.hits(rule) == 1)
     proxy.refuse()
     proxy.cut()
-    lab.api.patch(f"{ONE}/older", {"spec": {"type": "LoadBalancer", **make}})
+    lab.api.patch(f"{SERVICES_PATH}/older", {"spec": {"type": "LoadBalancer", **spec}})
     wait_leader(lab, b)
     assert lab.wait_address("older") == ip and not lab.addresses("late")
 
@@ -172,18 +173,18 @@ def test_a_late_write_is_healed(lab: Lab, pair: tuple[Program, Program], judge: 
     lab.wait_for("it is said", lambda: [e for e in lab.events("late") if e["reason"] == "ClearAssignment"])
     assert lab.addresses("older") == [ip]
     proxy.clear()
-    lab.wait_for("the first one is a standby", lambda: lab.program_ready(a) and not leads(lab, a), 30)
-    judge.wait_for_rest()
-    assert len(judge.twice()) == 1, "the one that we let through, and no more"
+    lab.wait_for("the first one is a standby", lambda: lab.program_ready(a) and not is_leader(lab, a), 30)
+    checker.wait_steady_state()
+    assert len(checker.duplicates()) == 1, "the one that we let through, and no more"
     assert lab.addresses("older") == [ip] and condition(lab, "late")["status"] == "False"
 
 
 def condition(lab: Lab, name: str) -> dict[str, Any]:
-    found = lab.api.get(f"{ONE}/{name}").get("status", {}).get("conditions") or []
+    found = lab.api.get(f"{SERVICES_PATH}/{name}").get("status", {}).get("conditions") or []
     return next((c for c in found if c["type"] == "metallb.io/IPAllocated"), {})
 
 
-def test_a_watch_that_stalls_is_given_up(lab: Lab, pair: tuple[Program, Program]) -> None:
+def test_stalled_watch_is_reopened(lab: Lab, pair: tuple[Program, Program]) -> None:
     """One stream stops in the middle of a line while the connection and all others live on."""
     a, _ = pair
     proxy = lab.fault_proxy()
@@ -193,8 +194,8 @@ def test_a_watch_that_stalls_is_given_up(lab: Lab, pair: tuple[Program, Program]
     a.start()
     wait_leader(lab, a)
     lab.wait_for("the watch is open", lambda: proxy.hits(rule) == 1)
-    lab.api.create(ONE, lab.service_object("x", allocateLoadBalancerNodePorts=False))
-    begun = time.monotonic()
+    lab.api.create(SERVICES_PATH, lab.service_object("x", allocateLoadBalancerNodePorts=False))
+    started = time.monotonic()
     lab.wait_address("x", timeout=15 + SLACK_S + 10)
-    print(f"noticed after {time.monotonic() - begun:.1f} s")
+    print(f"noticed after {time.monotonic() - started:.1f} s")
     assert lab.program_ready(a), "nobody needs to hear of it"

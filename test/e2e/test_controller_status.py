@@ -12,11 +12,11 @@ import pytest
 
 from test.lab.api import METALLB, STRATEGIC
 from test.lab.lab import NAMESPACE, Lab, tool
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 VARIANT = "asan"
 LAB = {"nodes": 2}
-MINE = f"{METALLB}/namespaces/{NAMESPACE}"
+METALLB_NS = f"{METALLB}/namespaces/{NAMESPACE}"
 IPS, POOL, KEY = "metallb.io/loadBalancerIPs", "metallb.io/address-pool", "metallb.io/allow-shared-ip"
 
 
@@ -29,60 +29,60 @@ def condition_at(lab: Lab, path: str, kind: str) -> dict[str, Any]:
     return found[0] if found else {}
 
 
-def says(lab: Lab, name: str, words: str, status: str = "False") -> str:
+def wait_service_condition(lab: Lab, name: str, expected: str, status: str = "False") -> str:
     """Waits until the Service's condition says so; the whole message."""
-    def said() -> str | Not:
+    def matches() -> str | NotYet:
         c = condition_at(lab, service_path(name), "metallb.io/IPAllocated")
-        return c["message"] if c.get("status") == status and words in c["message"] else Not(c)
-    return lab.wait_for(f"{name} says {words}", said)
+        return c["message"] if c.get("status") == status and expected in c["message"] else NotYet(c)
+    return lab.wait_for(f"{name} says {expected}", matches)
 
 
-def pool_says(lab: Lab, name: str, kind: str, reason: str) -> dict[str, Any]:
-    def said() -> dict[str, Any] | Not:
-        c = condition_at(lab, f"{MINE}/ipaddresspools/{name}", f"metallb.io/{kind}")
-        return c if c.get("reason") == reason else Not(c)
-    return lab.wait_for(f"pool {name} is {reason}", said)
+def wait_pool_condition(lab: Lab, name: str, kind: str, reason: str) -> dict[str, Any]:
+    def matches() -> dict[str, Any] | NotYet:
+        c = condition_at(lab, f"{METALLB_NS}/ipaddresspools/{name}", f"metallb.io/{kind}")
+        return c if c.get("reason") == reason else NotYet(c)
+    return lab.wait_for(f"pool {name} is {reason}", matches)
 
 
-def ad_says(lab: Lab, name: str, reason: str) -> dict[str, Any]:
-    def said() -> dict[str, Any] | Not:
-        c = condition_at(lab, f"{MINE}/l2advertisements/{name}", "metallb.io/Effective")
-        return c if c.get("reason") == reason else Not(c)
-    return lab.wait_for(f"advertisement {name} is {reason}", said)
+def wait_l2adv_condition(lab: Lab, name: str, reason: str) -> dict[str, Any]:
+    def matches() -> dict[str, Any] | NotYet:
+        c = condition_at(lab, f"{METALLB_NS}/l2advertisements/{name}", "metallb.io/Effective")
+        return c if c.get("reason") == reason else NotYet(c)
+    return lab.wait_for(f"advertisement {name} is {reason}", matches)
 
 
-def verdict(lab: Lab, result: str, words: str) -> None:
+def wait_config_state(lab: Lab, result: str, expected: str) -> None:
     """What the ConfigurationState of the controller says."""
-    def said() -> bool | Not:
-        status = (lab.api.find(f"{MINE}/configurationstates/controller") or {}).get("status", {})
-        return status.get("result") == result and words in status.get("errorSummary", "") or Not(status)
-    lab.wait_for(f"the ConfigurationState is {result}", said)
+    def matches() -> bool | NotYet:
+        status = (lab.api.find(f"{METALLB_NS}/configurationstates/controller") or {}).get("status", {})
+        return status.get("result") == result and expected in status.get("errorSummary", "") or NotYet(status)
+    lab.wait_for(f"the ConfigurationState is {result}", matches)
 
 
-def counters(lab: Lab, name: str, **want: int) -> None:
-    def right() -> bool | Not:
+def wait_counters(lab: Lab, name: str, **want: int) -> None:
+    def matches() -> bool | NotYet:
         status = lab.pool_status(name)
-        return all(status.get(k) == v for k, v in want.items()) or Not(status)
-    lab.wait_for(f"the counters of {name}", right)
+        return all(status.get(k) == v for k, v in want.items()) or NotYet(status)
+    lab.wait_for(f"the counters of {name}", matches)
 
 
-def controller_with(lab: Lab, *args: str) -> None:
+def restart_controller(lab: Lab, *args: str) -> None:
     assert lab.controller
     lab.controller.restart(args=list(args))
     lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
 
 
-def test_no_pools_are_no_mistake(lab: Lab) -> None:
-    verdict(lab, "Valid", "")
-    lab.api.delete(f"{MINE}/configurationstates/controller")
-    controller_with(lab)
-    verdict(lab, "Valid", "")
-    assert "errorSummary" not in lab.api.get(f"{MINE}/configurationstates/controller")["status"]
+def test_configuration_without_pools_is_valid(lab: Lab) -> None:
+    wait_config_state(lab, "Valid", "")
+    lab.api.delete(f"{METALLB_NS}/configurationstates/controller")
+    restart_controller(lab)
+    wait_config_state(lab, "Valid", "")
+    assert "errorSummary" not in lab.api.get(f"{METALLB_NS}/configurationstates/controller")["status"]
 
 
 # ---- what is never handed out ----
 
-def test_node_addresses_are_not_handed_out(lab: Lab) -> None:
+def test_node_ips_are_not_allocated(lab: Lab) -> None:
     one, two = (ipaddress.ip_address(n.ip) for n in lab.nodes)
     lab.pool("lan", f"{one - 1}-{two + 1}", f"{lab.nodes[0].ip6}/128")
     lab.advertisement("all")
@@ -90,10 +90,10 @@ def test_node_addresses_are_not_handed_out(lab: Lab) -> None:
         lab.service(name)
     assert {lab.wait_address(n) for n in ("a", "b")} == {str(one - 1), str(two + 1)}
     lab.service("asks", annotations={IPS: str(one)})
-    says(lab, "asks", f"{one} belongs to a node")
+    wait_service_condition(lab, "asks", f"{one} belongs to a node")
     lab.service("waits")
-    says(lab, "waits", "the rest is withheld")
-    counters(lab, "lan", assignedIPv4=2, availableIPv4=0, withheldIPv4=2, withheldIPv6=1, availableIPv6=0)
+    wait_service_condition(lab, "waits", "the rest is withheld")
+    wait_counters(lab, "lan", assignedIPv4=2, availableIPv4=0, withheldIPv4=2, withheldIPv6=1, availableIPv6=0)
     wide = lab.kubectl("get", "ipaddresspools", "-n", NAMESPACE, "-o", "wide").split("\n")
     assert "WITHHELD" in wide[0] and wide[1].split()[-2:] == ["2", "1"], wide
 
@@ -102,67 +102,67 @@ def test_node_addresses_are_not_handed_out(lab: Lab) -> None:
     lab.api.patch(lab.nodes[1].path() + "/status", {"status": {"addresses": kept}})
     try:
         assert lab.wait_address("waits") == str(two), "given back by the node, offered to who waits"
-        counters(lab, "lan", assignedIPv4=3, withheldIPv4=1)
+        wait_counters(lab, "lan", assignedIPv4=3, withheldIPv4=1)
     finally:
         lab.api.patch(lab.nodes[1].path() + "/status", {"status": {"addresses": addresses}})
-    counters(lab, "lan", assignedIPv4=3, withheldIPv4=1)
+    wait_counters(lab, "lan", assignedIPv4=3, withheldIPv4=1)
     assert lab.addresses("waits") == [str(two)], "who has one keeps it"
 
 
 def test_reserved_addresses(lab: Lab, block: str) -> None:
     first = ipaddress.ip_address(block.split("-")[0])
     lab.pool("pool", block)
-    counters(lab, "pool", availableIPv4=16, withheldIPv4=0)
-    where = f"{MINE}/ipaddresspools/pool"
-    note = {"metallb.io/reserved-addresses": f"{first}, {first + 2}-{first + 14}"}
-    lab.api.patch(where, {"metadata": {"annotations": note}})
-    counters(lab, "pool", availableIPv4=2, withheldIPv4=14)
+    wait_counters(lab, "pool", availableIPv4=16, withheldIPv4=0)
+    where = f"{METALLB_NS}/ipaddresspools/pool"
+    annotation = {"metallb.io/reserved-addresses": f"{first}, {first + 2}-{first + 14}"}
+    lab.api.patch(where, {"metadata": {"annotations": annotation}})
+    wait_counters(lab, "pool", availableIPv4=2, withheldIPv4=14)
     for name in ("a", "b"):
         lab.service(name)
     assert {lab.wait_address(n) for n in ("a", "b")} == {str(first + 1), str(first + 15)}
     lab.service("asks", annotations={IPS: str(first)})
-    says(lab, "asks", f'{first} is reserved in pool "pool"')
+    wait_service_condition(lab, "asks", f'{first} is reserved in pool "pool"')
     lab.api.patch(where, {"metadata": {"annotations": {"metallb.io/reserved-addresses": "printer"}}})
-    pool_says(lab, "pool", "Valid", "InvalidSpec")
+    wait_pool_condition(lab, "pool", "Valid", "InvalidSpec")
     assert lab.addresses("a"), "who has an address keeps it"
     lab.api.patch(where, {"metadata": {"annotations": {"metallb.io/reserved-addresses": None}}})
     assert lab.wait_address("asks") == str(first)
-    counters(lab, "pool", assignedIPv4=3, availableIPv4=13, withheldIPv4=0)
+    wait_counters(lab, "pool", assignedIPv4=3, availableIPv4=13, withheldIPv4=0)
 
 
 def test_reuse_delay(lab: Lab, block: str) -> None:
-    controller_with(lab, "--reuse-delay=6s")
+    restart_controller(lab, "--reuse-delay=6s")
     first = block.split("-")[0]
     lab.pool("pool", f"{first}/32")
     lab.service("a")
     assert lab.wait_address("a") == first
     lab.delete_service("a")
     lab.service("b")
-    says(lab, "b", "the rest is withheld")
-    counters(lab, "pool", assignedIPv4=0, availableIPv4=0, withheldIPv4=1)
+    wait_service_condition(lab, "b", "the rest is withheld")
+    wait_counters(lab, "pool", assignedIPv4=0, availableIPv4=0, withheldIPv4=1)
     assert lab.wait_address("b") == first, "and then it is offered"
-    counters(lab, "pool", assignedIPv4=1, withheldIPv4=0)
-    controller_with(lab)
+    wait_counters(lab, "pool", assignedIPv4=1, withheldIPv4=0)
+    restart_controller(lab)
 
 
 # ---- pools and advertisements ----
 
-def test_a_typing_error_takes_nothing_off_the_lan(lab: Lab, block: str) -> None:
+def test_invalid_pool_edit_keeps_existing_ips_announced(lab: Lab, block: str) -> None:
     """The pool says what is wrong; who has an address keeps it, also when both programs start anew; nobody new comes;
     the other pool goes on."""
     lab.pool("pool", block)
-    counters(lab, "pool", availableIPv4=16)  # else the Service may meet the pool of the test before
+    wait_counters(lab, "pool", availableIPv4=16)  # else the Service may meet the pool of the test before
     lab.advertisement("all")
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
     lab.client.wait_owner(ip, tails=lab.tails)
-    where = f"{MINE}/ipaddresspools/pool"
+    where = f"{METALLB_NS}/ipaddresspools/pool"
     backwards = "-".join(reversed(block.split("-")))
     lab.api.patch(where, {"spec": {"addresses": [backwards]}})
-    assert backwards.split("-")[0] in pool_says(lab, "pool", "Valid", "InvalidSpec")["message"]
-    verdict(lab, "Invalid", 'pool "pool"')
+    assert backwards.split("-")[0] in wait_pool_condition(lab, "pool", "Valid", "InvalidSpec")["message"]
+    wait_config_state(lab, "Invalid", 'pool "pool"')
     lab.service("new")
-    says(lab, "new", "has an invalid configuration")
+    wait_service_condition(lab, "new", "has an invalid configuration")
     for p in lab.programs():
         p.restart()
     for p in lab.programs():
@@ -176,38 +176,38 @@ def test_a_typing_error_takes_nothing_off_the_lan(lab: Lab, block: str) -> None:
     assert len(events) == 1
     lab.api.patch(where, {"spec": {"addresses": [block]}})
     lab.wait_address("new")
-    pool_says(lab, "pool", "Valid", "Valid")
+    wait_pool_condition(lab, "pool", "Valid", "Valid")
     assert lab.addresses("web") == [ip]
-    verdict(lab, "Valid", "")
+    wait_config_state(lab, "Valid", "")
 
 
-def test_advertisements_say_what_is_in_vain(lab: Lab, block: str) -> None:
+def test_l2advertisement_conditions_explain_why_it_has_no_effect(lab: Lab, block: str) -> None:
     lab.pool("pool", block)
-    c = pool_says(lab, "pool", "Advertised", "NotAdvertised")
+    c = wait_pool_condition(lab, "pool", "Advertised", "NotAdvertised")
     assert c["status"] == "False" and "nobody answers" in c["message"]
     lab.advertisement("ad", ipAddressPools=["pool"], nodeSelectors=[{"matchLabels": {"rack": "7"}}])
-    assert "no node" in ad_says(lab, "ad", "NoNodes")["message"]
-    lab.wait_for("the pool names it", lambda: 'without a node: "ad"' in pool_says(
+    assert "no node" in wait_l2adv_condition(lab, "ad", "NoNodes")["message"]
+    lab.wait_for("the pool names it", lambda: 'without a node: "ad"' in wait_pool_condition(
         lab, "pool", "Advertised", "NotAdvertised")["message"])
     lab.api.patch(lab.nodes[1].path(), {"metadata": {"labels": {"rack": "7"}}})
-    assert ad_says(lab, "ad", "Effective")["status"] == "True"
-    assert '"ad"' in pool_says(lab, "pool", "Advertised", "Advertised")["message"]
+    assert wait_l2adv_condition(lab, "ad", "Effective")["status"] == "True"
+    assert '"ad"' in wait_pool_condition(lab, "pool", "Advertised", "Advertised")["message"]
     lab.api.patch(lab.nodes[1].path(), {"metadata": {"labels": {"rack": None}}})
-    ad_says(lab, "ad", "NoNodes")
-    lab.api.patch(f"{MINE}/l2advertisements/ad", {"spec": {"nodeSelectors": None, "ipAddressPools": ["pool", "nine"]}})
-    assert '"nine"' in ad_says(lab, "ad", "UnknownPools")["message"]
-    pool_says(lab, "pool", "Advertised", "Advertised")
+    wait_l2adv_condition(lab, "ad", "NoNodes")
+    lab.api.patch(f"{METALLB_NS}/l2advertisements/ad", {"spec": {"nodeSelectors": None, "ipAddressPools": ["pool", "nine"]}})
+    assert '"nine"' in wait_l2adv_condition(lab, "ad", "UnknownPools")["message"]
+    wait_pool_condition(lab, "pool", "Advertised", "Advertised")
     row = lab.kubectl("get", "l2advertisements", "-n", NAMESPACE, "--no-headers").split()
     assert row[-1] == "False", row
     since = lab.audit.mark()
     lab.pool("nine", "10.9.0.0/24")
-    ad_says(lab, "ad", "Effective")
-    pool_says(lab, "nine", "Advertised", "Advertised")
-    lab.api.patch(f"{MINE}/l2advertisements/ad", {"spec": {"interfaces": ["eth7"]}})
-    assert 'interface "eth7"' in ad_says(lab, "ad", "UnknownInterfaces")["message"]
-    pool_says(lab, "pool", "Advertised", "NotAdvertised")
-    lab.api.patch(f"{MINE}/l2advertisements/ad", {"spec": {"interfaces": None, "serviceSelectors": [{"matchLabels": {"a": "b"}}]}})
-    assert ad_says(lab, "ad", "Waiting")["status"] == "True"
+    wait_l2adv_condition(lab, "ad", "Effective")
+    wait_pool_condition(lab, "nine", "Advertised", "Advertised")
+    lab.api.patch(f"{METALLB_NS}/l2advertisements/ad", {"spec": {"interfaces": ["eth7"]}})
+    assert 'interface "eth7"' in wait_l2adv_condition(lab, "ad", "UnknownInterfaces")["message"]
+    wait_pool_condition(lab, "pool", "Advertised", "NotAdvertised")
+    lab.api.patch(f"{METALLB_NS}/l2advertisements/ad", {"spec": {"interfaces": None, "serviceSelectors": [{"matchLabels": {"a": "b"}}]}})
+    assert wait_l2adv_condition(lab, "ad", "Waiting")["status"] == "True"
     writers = {e.user for e in lab.audit.writes(since, resource=lambda r: r in (
         "ipaddresspools/status", "l2advertisements/status"))}
     assert writers == {"controller"}
@@ -215,7 +215,7 @@ def test_advertisements_say_what_is_in_vain(lab: Lab, block: str) -> None:
 
 # ---- Services ----
 
-def test_a_service_says_why(lab: Lab, block: str) -> None:
+def test_service_condition_explains_a_failed_allocation(lab: Lab, block: str) -> None:
     first = ipaddress.ip_address(block.split("-")[0])
     lab.pool("one", f"{first}/32")
     lab.pool("manual", f"{first + 1}/32", autoAssign=False)
@@ -223,35 +223,35 @@ def test_a_service_says_why(lab: Lab, block: str) -> None:
     lab.pool("team", f"{first + 2}/32", serviceAllocation={"namespaces": ["team"]})
     lab.service("a", annotations={KEY: "k"})
     assert lab.wait_address("a") == str(first)
-    says(lab, "a", 'from pool "one"', "True")
+    wait_service_condition(lab, "a", 'from pool "one"', "True")
     lab.service("b")
-    message = says(lab, "b", "no available IPs")
-    for words in ('pool "one" has no free IPv4 address', 'pool "manual" gives addresses only on request (autoAssign is false)',
-                  'pool "six" has no IPv4 range', 'pool "team" does not allow the namespace'):
-        assert words in message
+    message = wait_service_condition(lab, "b", "no available IPs")
+    for expected in ('pool "one" has no free IPv4 address', 'pool "manual" gives addresses only on request (autoAssign is false)',
+                     'pool "six" has no IPv4 range', 'pool "team" does not allow the namespace'):
+        assert expected in message
     lab.service("c", annotations={IPS: str(first)})
-    says(lab, "c", "is used by Service default/a")
+    wait_service_condition(lab, "c", "is used by Service default/a")
     lab.service("d", annotations={IPS: str(first), KEY: "other"})
-    says(lab, "d", "is used by Service default/a with another sharing key")
+    wait_service_condition(lab, "d", "is used by Service default/a with another sharing key")
     lab.service("e", annotations={IPS: str(first), KEY: "k"})
-    says(lab, "e", "has port TCP 80 in use by Service default/a")
+    wait_service_condition(lab, "e", "has port TCP 80 in use by Service default/a")
     lab.service("f", annotations={IPS: str(first - 1)})
-    says(lab, "f", 'the nearest is pool "one"')
+    wait_service_condition(lab, "f", 'the nearest is pool "one"')
     lab.service("g", annotations={IPS: str(first), KEY: "k"}, port=81, externalTrafficPolicy="Local", selector={"app": "g"})
-    says(lab, "g", "with another traffic policy or selector")
+    wait_service_condition(lab, "g", "with another traffic policy or selector")
     # Freed means offered, oldest first: b may have it, and so may c, who came later.
     lab.delete_service("a")
     assert lab.wait_address("b") == str(first)
-    says(lab, "c", "is used by Service default/b")
+    wait_service_condition(lab, "c", "is used by Service default/b")
 
 
-def test_a_service_says_who_announces_it(lab: Lab, pool: str) -> None:
+def test_announced_condition_names_the_node_or_the_reason(lab: Lab, pool: str) -> None:
     """The condition metallb.io/Announced: who, and when nobody does, why not, node by node."""
-    def announced(status: str, *words: str) -> str:
-        def said() -> str | Not:
+    def announced(status: str, *expected: str) -> str:
+        def matches() -> str | NotYet:
             c = condition_at(lab, service_path("web"), "metallb.io/Announced")
-            return c["message"] if c.get("status") == status and all(w in c["message"] for w in words) else Not(c)
-        return lab.wait_for(f"it says {words}", said)
+            return c["message"] if c.get("status") == status and all(w in c["message"] for w in expected) else NotYet(c)
+        return lab.wait_for(f"it says {expected}", matches)
 
     def writes(since: int) -> int:
         return len(lab.audit.writes(since, user="controller", resource="services/status"))
@@ -261,9 +261,9 @@ def test_a_service_says_who_announces_it(lab: Lab, pool: str) -> None:
     owner = lab.node_of_mac(lab.client.wait_owner(lab.wait_address("web"), tails=lab.tails))
     assert announced("True", owner.name) == f'announced by node "{owner.name}"'
     assert writes(since) <= 3  # the address, who announces it, and perhaps why nobody did before that
-    lab.delete_slices("web")
+    lab.delete_endpoint_slices("web")
     announced("False", "the Service has no endpoint")
-    lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", lab.slice_object("web", lab.web))
+    lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", lab.endpoint_slice_object("web", lab.web))
     announced("True", "announced by")
     label = "node.kubernetes.io/exclude-from-external-load-balancers"
     for node in lab.nodes:
@@ -279,32 +279,32 @@ def test_a_service_says_who_announces_it(lab: Lab, pool: str) -> None:
     lab.wait_for("the condition goes", lambda: not condition_at(lab, service_path("web"), "metallb.io/Announced"))
 
 
-def test_conditions_of_others_live_and_ours_goes(lab: Lab, pool: str) -> None:
+def test_type_change_removes_only_metallb_conditions(lab: Lab, pool: str) -> None:
     lab.service("web")
     lab.wait_address("web")
-    mine = {"type": "example.com/Mine", "status": "True", "reason": "R", "message": "m",
-            "lastTransitionTime": "2026-01-01T00:00:00Z"}
-    lab.api.patch(service_path("web") + "/status", {"status": {"conditions": [mine]}}, STRATEGIC)
+    foreign_condition = {"type": "example.com/Mine", "status": "True", "reason": "R", "message": "m",
+                         "lastTransitionTime": "2026-01-01T00:00:00Z"}
+    lab.api.patch(service_path("web") + "/status", {"status": {"conditions": [foreign_condition]}}, STRATEGIC)
     lab.api.patch(service_path("web"), {"metadata": {"annotations": {POOL: "nine"}}})
-    assert "keeps IP" in says(lab, "web", "does not exist")
+    assert "keeps IP" in wait_service_condition(lab, "web", "does not exist")
     assert condition_at(lab, service_path("web"), "example.com/Mine")
     lab.api.patch(service_path("web"), {"spec": {"type": "ClusterIP"}})
 
-    def cleared() -> bool | Not:
+    def cleared() -> bool | NotYet:
         o = lab.api.get(service_path("web"))
         types = [c["type"] for c in o["status"].get("conditions", [])]
         left = "metallb.io/ip-allocated-from-pool" in o["metadata"].get("annotations", {})
-        return types == ["example.com/Mine"] and not left and not o["status"]["loadBalancer"] or Not(o)
+        return types == ["example.com/Mine"] and not left and not o["status"]["loadBalancer"] or NotYet(o)
     lab.wait_for("all of ours is off, and nothing else", cleared)
-    counters(lab, pool, assignedIPv4=0)
+    wait_counters(lab, pool, assignedIPv4=0)
 
 
 # ---- metrics and health ----
 
 def scrape(lab: Lab, user: str | None, *args: str, url: str = "https://127.0.0.1:9120/metrics") -> tuple[int, str]:
     token = ["-H", f"Authorization: Bearer {lab.tokens[user]}"] if user else []
-    r = lab.box.run(["curl", "-sk", "--max-time", "10", "-w", "\n%{http_code}", *token, *args, url], netns=lab.cp.name,
-                    check=False)
+    r = lab.sandbox.run(["curl", "-sk", "--max-time", "10", "-w", "\n%{http_code}", *token, *args, url], netns=lab.cp.name,
+                        check=False)
     body, _, code = r.stdout.rpartition("\n")
     return int(code), body
 
@@ -335,7 +335,7 @@ def test_metrics(lab: Lab, pool: str) -> None:
     lab.service("b", annotations={KEY: "k"}, port=81)
     assert lab.wait_address("b") == ip, "beside its partner"
     lab.service("c", annotations={POOL: "nine"})
-    says(lab, "c", "does not exist")
+    wait_service_condition(lab, "c", "does not exist")
     assert scrape(lab, None)[0] == 401
     assert scrape(lab, "speaker")[0] == 403, "known, but not allowed"
     assert scrape(lab, "stranger", "--tls-max", "1.2")[0] == 0, "TLS 1.3 is the least"
@@ -359,35 +359,35 @@ def test_metrics(lab: Lab, pool: str) -> None:
 
 def test_plain_metrics_and_health(lab: Lab) -> None:
     assert lab.controller
-    controller_with(lab, "--metrics-plain-http", "--port=7472")
-    status, body = lab.http(lab.controller.place, 7472, "/metrics")
+    restart_controller(lab, "--metrics-plain-http", "--port=7472")
+    status, body = lab.http(lab.controller.host, 7472, "/metrics")
     assert status == 200 and "metallb_k8s_client_config_loaded_bool 1" in body
     for path in ("/healthz", "/readyz", "/healthz/healthz", "/readyz/readyz"):
-        assert lab.http(lab.controller.place, 17472, path) == (200, "ok"), path
+        assert lab.http(lab.controller.host, 17472, path) == (200, "ok"), path
     lab.apiserver.kill()
     try:
         lab.wait_for("it is not ready", lambda: not lab.program_ready(lab.controller), 30)
-        status, body = lab.http(lab.controller.place, 17472, "/readyz")
+        status, body = lab.http(lab.controller.host, 17472, "/readyz")
         assert status != 200 and body.strip() not in ("", "ok"), (status, body)
-        assert lab.http(lab.controller.place, 17472, "/healthz")[0] == 200, "it is alive all the same"
+        assert lab.http(lab.controller.host, 17472, "/healthz")[0] == 200, "it is alive all the same"
     finally:
         lab.apiserver.start()
         lab.wait_api()
     lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller), 40)
-    controller_with(lab)
+    restart_controller(lab)
 
 
 @pytest.mark.parametrize("family", ["IPv4", "IPv6"])
-def test_one_family_of_two(lab: Lab, block: str, family: str) -> None:
+def test_prefer_dual_stack_with_a_single_family_pool(lab: Lab, block: str, family: str) -> None:
     """PreferDualStack with a pool of one family: an address, and words about the other."""
     lab.pool("pool", block if family == "IPv4" else "fd00:78::/120")
     lab.service("web", ipFamilyPolicy="PreferDualStack")
     assert (":" in lab.wait_address("web")) == (family == "IPv6")
-    message = says(lab, "web", "without the second family", "True")
+    message = wait_service_condition(lab, "web", "without the second family", "True")
     assert f'has no {"IPv6" if family == "IPv4" else "IPv4"} range' in message
 
 
-def test_the_memberlist_secret_is_made_once(lab: Lab) -> None:
+def test_memberlist_secret_is_created_once(lab: Lab) -> None:
     """22 characters of base64, the Deployment's own; one that is there is left as it is, whatever it holds."""
     where = f"/api/v1/namespaces/{NAMESPACE}/secrets/memberlist"
     o = lab.wait_for("the Secret is made", lambda: lab.api.find(where))
@@ -398,17 +398,17 @@ def test_the_memberlist_secret_is_made_once(lab: Lab) -> None:
     assert (owner["kind"], owner["name"], owner["uid"]) == ("Deployment", "controller", deployment["metadata"]["uid"])
     lab.api.patch(where, {"data": {"secretkey": base64.b64encode(b"mine").decode()}})
     since = lab.audit.mark()
-    controller_with(lab)
+    restart_controller(lab)
     lab.wait_for("it has looked", lambda: [e for e in lab.audit.entries(since, user="controller", resource="secrets")])
     assert base64.b64decode(lab.api.get(where)["data"]["secretkey"]) == b"mine"
     lab.api.delete(where)
-    controller_with(lab)
+    restart_controller(lab)
     again = lab.wait_for("it is made again", lambda: lab.api.find(where))
     assert again["data"]["secretkey"] != o["data"]["secretkey"]
 
 
 @pytest.fixture
-def old_definitions(lab: Lab) -> Iterator[None]:
+def upstream_crds(lab: Lab) -> Iterator[None]:
     """The status of MetalLB's own CRDs: four counters, and nothing at all."""
     crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
     before = {}
@@ -426,32 +426,32 @@ def old_definitions(lab: Lab) -> Iterator[None]:
         lab.api.call("PUT", f"{crds}/{kind}.metallb.io", o)
 
 
-def test_metallbs_own_definitions(lab: Lab, block: str, old_definitions: None) -> None:
+def test_controller_works_with_upstream_crds(lab: Lab, block: str, upstream_crds: None) -> None:
     """Conditions have no place there: said once for each kind, counters go on, and nothing is written in vain."""
     lab.pool("pool", block)
     lab.advertisement("ad")
 
-    def pruned() -> bool | Not:
-        o = lab.api.patch(f"{MINE}/ipaddresspools/pool/status", {"status": {
+    def pruned() -> bool | NotYet:
+        o = lab.api.patch(f"{METALLB_NS}/ipaddresspools/pool/status", {"status": {
             "assignedIPv4": 0, "assignedIPv6": 0, "availableIPv4": 16, "availableIPv6": 0, "conditions": None,
             "withheldIPv4": 7}})
-        return "withheldIPv4" not in o["status"] and "conditions" not in o["status"] or Not(o["status"])
+        return "withheldIPv4" not in o["status"] and "conditions" not in o["status"] or NotYet(o["status"])
     assert lab.controller
     lab.controller.stop()
     lab.wait_for("the old definition counts", pruned)
-    begun = lab.audit.mark()
-    controller_with(lab)
+    mark = lab.audit.mark()
+    restart_controller(lab)
     lab.service("web")
     lab.wait_address("web")
-    counters(lab, "pool", assignedIPv4=1, availableIPv4=15)
+    wait_counters(lab, "pool", assignedIPv4=1, availableIPv4=15)
     lab.wait_for("its first write has shown it", lambda: lab.controller.lines(level="warn", resource="l2advertisements") and
-                 lab.audit.writes(begun, resource="l2advertisements/status"))
+                 lab.audit.writes(mark, resource="l2advertisements/status"))
     since = lab.audit.mark()
     for n in range(3):
-        lab.api.patch(f"{MINE}/l2advertisements/ad", {"spec": {"interfaces": [f"eth{n}"]}})
+        lab.api.patch(f"{METALLB_NS}/l2advertisements/ad", {"spec": {"interfaces": [f"eth{n}"]}})
         lab.service(f"web{n}")
         lab.wait_address(f"web{n}")
-    counters(lab, "pool", assignedIPv4=4, availableIPv4=12)
+    wait_counters(lab, "pool", assignedIPv4=4, availableIPv4=12)
     assert not lab.audit.writes(since, resource="l2advertisements/status")
     warnings = [x["resource"] for x in lab.controller.lines(level="warn", resource=lambda r: r in (
         "ipaddresspools", "l2advertisements"))]

@@ -18,13 +18,13 @@ from test.lab.lab import Lab
 VARIANT = "asan"
 LAB = {"nodes": 1}
 PROGRAMS = False
-ONE = "/api/v1/namespaces/default/services"
+SERVICES_PATH = "/api/v1/namespaces/default/services"
 N = 200
 POOL_ANNOTATION = "metallb.io/ip-allocated-from-pool"
 
 
 @pytest.fixture(autouse=True)
-def controller_alone(lab: Lab) -> None:
+def controller_only(lab: Lab) -> None:
     """The speakers' writes are not what is counted here."""
     if not lab.controller:
         lab.prepare_programs()
@@ -40,7 +40,7 @@ def writes(lab: Lab, since: int) -> Counter[tuple[str, str]]:
     return Counter((e.verb, e.resource) for e in found)
 
 
-def make(lab: Lab, names: list[str], **kw: Any) -> None:
+def create_services(lab: Lab, names: list[str], **kw: Any) -> None:
     items = [lab.service_object(n, allocateLoadBalancerNodePorts=False, **kw) for n in names]
     lab.apply([{**s, "metadata": {**s["metadata"], "namespace": "default"}} for s in items])
 
@@ -50,11 +50,11 @@ def assigned(lab: Lab) -> int:
                 if (s["status"].get("loadBalancer") or {}).get("ingress")])
 
 
-def test_one_write_for_each_and_none_after_a_restart(lab: Lab) -> None:
+def test_one_write_per_service_and_none_after_a_restart(lab: Lab) -> None:
     assert lab.controller
     lab.pool("pool", "10.99.0.0/24")
-    since, begun = lab.audit.mark(), time.monotonic()
-    make(lab, [f"s{i:03d}" for i in range(N)])
+    since, started = lab.audit.mark(), time.monotonic()
+    create_services(lab, [f"s{i:03d}" for i in range(N)])
     lab.wait_for("all have an address", lambda: assigned(lab) == N, 60, pause=0.3)
     lab.wait_for("the pool counts them", lambda: lab.pool_status("pool").get("assignedIPv4") == N, 20)
     lab.wait_for("all events are written", lambda: writes(lab, since)[("create", "events")] == N, 30, pause=0.3)
@@ -63,7 +63,7 @@ def test_one_write_for_each_and_none_after_a_restart(lab: Lab) -> None:
     for write in (("create", "configurationstates"), ("patch", "configurationstates/status")):
         assert found.pop(write, 0) <= 1  # it says so when it has seen its first pool
     assert found == {("patch", "services/status"): N, ("create", "events"): N}
-    assert 1 <= pools < max(10, time.monotonic() - begun)  # a slow machine takes longer: one a second then
+    assert 1 <= pools < max(10, time.monotonic() - started)  # a slow machine takes longer: one a second then
 
     for end in (lab.controller.stop, lab.controller.kill):
         end()
@@ -75,15 +75,15 @@ def test_one_write_for_each_and_none_after_a_restart(lab: Lab) -> None:
     assert assigned(lab) == N
 
 
-def test_a_pool_under_load_is_written_once_a_second_at_most(lab: Lab) -> None:
+def test_pool_status_is_written_at_most_once_a_second(lab: Lab) -> None:
     lab.pool("pool", "10.99.0.0/24")
-    since, begun = lab.audit.mark(), time.monotonic()
-    while time.monotonic() - begun < 4:
-        lab.api.create(ONE, lab.service_object("x", allocateLoadBalancerNodePorts=False))
+    since, started = lab.audit.mark(), time.monotonic()
+    while time.monotonic() - started < 4:
+        lab.api.create(SERVICES_PATH, lab.service_object("x", allocateLoadBalancerNodePorts=False))
         lab.wait_address("x")
-        lab.api.delete(f"{ONE}/x")
+        lab.api.delete(f"{SERVICES_PATH}/x")
     lab.wait_for("the pool counts none", lambda: lab.pool_status("pool").get("assignedIPv4") == 0, 20)
-    took = time.monotonic() - begun
+    took = time.monotonic() - started
     found = writes(lab, since)
     assert found[("patch", "services/status")] > 20
     assert found[("patch", "ipaddresspools/status")] <= took + 1
@@ -92,18 +92,18 @@ def test_a_pool_under_load_is_written_once_a_second_at_most(lab: Lab) -> None:
 # ---- somebody else writes, too ----
 
 
-class Rival(threading.Thread):
+class CompetingWriter(threading.Thread):
     """Changes one Service back as soon as it sees our write in it."""
 
-    def __init__(self, api: Api, name: str, spoils: Callable[[dict[str, Any], int], Any]) -> None:
+    def __init__(self, api: Api, name: str, make_patch: Callable[[dict[str, Any], int], Any]) -> None:
         super().__init__(name=f"rival of {name}", daemon=True)
-        self.api, self.path, self.spoils, self.done, self.ended = api, f"{ONE}/{name}", spoils, 0, False
+        self.api, self.path, self.make_patch, self.done, self.ended = api, f"{SERVICES_PATH}/{name}", make_patch, 0, False
         self.start()
 
     def run(self) -> None:
         while not self.ended:
             with contextlib.suppress(ApiError):
-                patch = self.spoils(self.api.get(self.path), self.done)
+                patch = self.make_patch(self.api.get(self.path), self.done)
                 if patch:
                     self.api.patch(self.path + "/status", patch, STRATEGIC)
                     self.done += 1
@@ -118,109 +118,110 @@ def has_ip(service: dict[str, Any]) -> bool:
     return bool((service["status"].get("loadBalancer") or {}).get("ingress"))
 
 
-def wipes(service: dict[str, Any], _: int) -> Any:
+def clear_status(service: dict[str, Any], _: int) -> Any:
     return {"status": {"loadBalancer": None}} if has_ip(service) else None
 
 
-def wipes_and_notes(service: dict[str, Any], n: int) -> Any:
+def clear_status_and_annotate(service: dict[str, Any], n: int) -> Any:
     """As a tool does that keeps its own bookkeeping in an annotation."""
-    return {"metadata": {"annotations": {"tool.example/seen": str(n)}}, **wipes(service, n)} if has_ip(service) else None
+    return {"metadata": {"annotations": {"tool.example/seen": str(n)}}, **clear_status(service, n)} if has_ip(service) else None
 
 
-def puts_its_own(service: dict[str, Any], _: int) -> Any:
-    ours = has_ip(service) and service["status"]["loadBalancer"]["ingress"][0]["ip"] != "192.0.2.1"
-    return {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}} if ours else None
+def set_other_ip(service: dict[str, Any], _: int) -> Any:
+    needs_change = has_ip(service) and service["status"]["loadBalancer"]["ingress"][0]["ip"] != "192.0.2.1"
+    return {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}} if needs_change else None
 
 
-def strips_annotation(service: dict[str, Any], _: int) -> Any:
+def remove_pool_annotation(service: dict[str, Any], _: int) -> Any:
     """As GitOps tools do."""
     return {"metadata": {"annotations": {POOL_ANNOTATION: None}}} if POOL_ANNOTATION in (
         service["metadata"].get("annotations") or {}) else None
 
 
-def asks_for_another(service: dict[str, Any], n: int) -> Any:
+def request_other_ip(service: dict[str, Any], n: int) -> Any:
     """Two owners who want different addresses: every single change is one that we are asked for."""
     return {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": f"10.99.0.{200 + n % 2}"}}} if has_ip(
         service) else None
 
 
-RIVALS = {"wiped": wipes, "noted": wipes_and_notes, "replaced": puts_its_own, "stripped": strips_annotation,
-          "torn": asks_for_another}
+COMPETING_WRITERS = {"wiped": clear_status, "noted": clear_status_and_annotate, "replaced": set_other_ip,
+                     "stripped": remove_pool_annotation,
+                     "torn": request_other_ip}
 
 
-def test_no_war_with_another_writer(lab: Lab) -> None:
+def test_controller_backs_off_from_a_competing_writer(lab: Lab) -> None:
     """Five rivals for 12 s, each of whom answers within 20 ms. Without an end to it that would be 500 writes each."""
     lab.pool("pool", "10.99.0.0/24")
-    for name in RIVALS:
-        lab.api.create(ONE, lab.service_object(name, allocateLoadBalancerNodePorts=False))
+    for name in COMPETING_WRITERS:
+        lab.api.create(SERVICES_PATH, lab.service_object(name, allocateLoadBalancerNodePorts=False))
         lab.wait_address(name)
     since = lab.audit.mark()
-    rivals = {name: Rival(lab.api, name, spoils) for name, spoils in RIVALS.items()}
+    writers = {name: CompetingWriter(lab.api, name, make_patch) for name, make_patch in COMPETING_WRITERS.items()}
     try:
         time.sleep(4)
-        early, middle = by_name(lab, since), lab.audit.mark()
+        early, middle = writes_by_service(lab, since), lab.audit.mark()
         time.sleep(8)
-        late = by_name(lab, middle)
+        late = writes_by_service(lab, middle)
     finally:
-        for r in rivals.values():
+        for r in writers.values():
             r.stop()
     print(f"in the first 4 s {dict(early)}, in the next 8 s {dict(late)}")
-    for name in RIVALS:
+    for name in COMPETING_WRITERS:
         assert early[name] >= 3, "a rewrite now and then is no war"
         assert early[name] + late[name] <= (45 if name == "torn" else 10)
-    for name in RIVALS:
-        lab.wait_for(f"{name} is as it should be", lambda name=name: as_it_should_be(lab, name), 60, pause=0.5)
-        told = [e for e in lab.events(name) if e["reason"] == "StatusConflict"]
-        assert len(told) == 1, "its owner is told, once"
+    for name in COMPETING_WRITERS:
+        lab.wait_for(f"{name} is as it should be", lambda name=name: is_reconciled(lab, name), 60, pause=0.5)
+        events = [e for e in lab.events(name) if e["reason"] == "StatusConflict"]
+        assert len(events) == 1, "its owner is told, once"
     since = lab.audit.mark()
     time.sleep(2)
     assert not writes(lab, since), "quiet afterwards"
 
 
-def by_name(lab: Lab, since: int) -> Counter[str]:
+def writes_by_service(lab: Lab, since: int) -> Counter[str]:
     return Counter(e.name for e in lab.audit.writes(since, user="controller", resource="services/status"))
 
 
-def as_it_should_be(lab: Lab, name: str) -> bool:
-    s = lab.api.get(f"{ONE}/{name}")
+def is_reconciled(lab: Lab, name: str) -> bool:
+    s = lab.api.get(f"{SERVICES_PATH}/{name}")
     ips = [i["ip"] for i in (s["status"].get("loadBalancer") or {}).get("ingress") or []]
-    wish = s["metadata"].get("annotations", {}).get("metallb.io/loadBalancerIPs")
-    return len(ips) == 1 and ips[0].startswith("10.99.0.") and (not wish or ips == [wish]) and (
+    requested = s["metadata"].get("annotations", {}).get("metallb.io/loadBalancerIPs")
+    return len(ips) == 1 and ips[0].startswith("10.99.0.") and (not requested or ips == [requested]) and (
         s["metadata"].get("annotations", {}).get(POOL_ANNOTATION) == "pool")
 
 
-def test_other_conditions_and_annotations_are_none_of_our_business(lab: Lab) -> None:
+def test_foreign_conditions_and_annotations_cause_no_write(lab: Lab) -> None:
     lab.pool("pool", "10.99.0.0/24")
-    lab.api.create(ONE, lab.service_object("x", allocateLoadBalancerNodePorts=False))
+    lab.api.create(SERVICES_PATH, lab.service_object("x", allocateLoadBalancerNodePorts=False))
     ip = lab.wait_address("x")
     lab.wait_for("the pool counts it", lambda: lab.pool_status("pool").get("assignedIPv4") == 1, 20)
     lab.wait_for("it is said", lambda: lab.events("x"))
     since = lab.audit.mark()
     for i in range(100):
-        lab.api.patch(f"{ONE}/x/status", {
+        lab.api.patch(f"{SERVICES_PATH}/x/status", {
             "metadata": {"annotations": {"other.example/n": str(i)}},
             "status": {"conditions": [{"type": "other.example/Ready", "status": "True", "reason": "Yes",
                                        "message": str(i), "lastTransitionTime": "2026-01-01T00:00:00Z"}]}}, STRATEGIC)
     time.sleep(1)
     assert not writes(lab, since)
     assert lab.addresses("x") == [ip]
-    types = {c["type"] for c in lab.api.get(f"{ONE}/x")["status"]["conditions"]}
+    types = {c["type"] for c in lab.api.get(f"{SERVICES_PATH}/x")["status"]["conditions"]}
     assert types == {"other.example/Ready", "metallb.io/IPAllocated"}
 
 
 @pytest.mark.parametrize("down_s", [5, 15])
-def test_soon_at_work_after_an_outage(lab: Lab, down_s: int) -> None:
+def test_allocation_resumes_soon_after_an_api_outage(lab: Lab, down_s: int) -> None:
     """The API server is gone for less and for more than a lease: what was made meanwhile is served as soon as it is back."""
     lab.pool("pool", "10.99.0.0/24")
-    lab.api.create(ONE, lab.service_object("before", allocateLoadBalancerNodePorts=False))
+    lab.api.create(SERVICES_PATH, lab.service_object("before", allocateLoadBalancerNodePorts=False))
     ip = lab.wait_address("before")
     lab.apiserver.kill()
     time.sleep(down_s)
     lab.apiserver.start()
     lab.wait_api()
-    begun = time.monotonic()
-    lab.api.create(ONE, lab.service_object("after", allocateLoadBalancerNodePorts=False))
+    started = time.monotonic()
+    lab.api.create(SERVICES_PATH, lab.service_object("after", allocateLoadBalancerNodePorts=False))
     lab.wait_address("after")
-    print(f"at work {time.monotonic() - begun:.2f} s after the API server")
-    assert time.monotonic() - begun < 10
+    print(f"at work {time.monotonic() - started:.2f} s after the API server")
+    assert time.monotonic() - started < 10
     assert lab.addresses("before") == [ip]

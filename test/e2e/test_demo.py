@@ -8,7 +8,7 @@ import sys
 import time
 
 from test.lab.process import wait_until
-from test.lab.sandbox import PREFIX, ROOT, runs_folder
+from test.lab.sandbox import PREFIX, ROOT, runs_dir
 
 
 def demo(*args: str) -> subprocess.CompletedProcess[str]:
@@ -16,24 +16,24 @@ def demo(*args: str) -> subprocess.CompletedProcess[str]:
                           timeout=300, stdin=subprocess.DEVNULL)
 
 
-def test_demo_tells_the_whole_story_and_keeps_what_it_is_told_to_keep() -> None:
-    begun = time.monotonic()
-    told = demo("--keep")
-    assert told.returncode == 0, told.stdout[-3000:] + told.stderr[-3000:]
-    seconds = time.monotonic() - begun
-    run_id = re.findall(r"--end (\w+)", told.stdout)[-1]
+def test_demo_runs_all_steps_and_keeps_the_cluster() -> None:
+    started = time.monotonic()
+    result = demo("--keep")
+    assert result.returncode == 0, result.stdout[-3000:] + result.stderr[-3000:]
+    seconds = time.monotonic() - started
+    run_id = re.findall(r"--end (\w+)", result.stdout)[-1]
     try:
         assert seconds < 120  # about 45 where nothing else runs
-        for words in ("<pending>", "has an address: 10.4.11.0", "One host answers, and only one", "announcing",
-                      "web-", "Received 0 response(s)", "1279", "http://[fd00:10:4:0:cafe", "lladdr 02:00:0a:04:00:0",
-                      "has seen it come", "The outage, as the clients felt it", "with a new speaker", "over its other link"):
-            assert words in told.stdout, words
-        assert told.stdout.count("without an outage:") == 3
+        for expected in ("<pending>", "has an address: 10.4.11.0", "One host answers, and only one", "announcing",
+                         "web-", "Received 0 response(s)", "1279", "http://[fd00:10:4:0:cafe", "lladdr 02:00:0a:04:00:0",
+                         "has seen it come", "The outage, as the clients felt it", "with a new speaker", "over its other link"):
+            assert expected in result.stdout, expected
+        assert result.stdout.count("without an outage:") == 3
         for family in ("IPv4", "IPv6"):  # each of the three goes and comes back
-            assert len(re.findall(rf"{family}: .* lost; .* is \d+ ms", told.stdout)) == 6
-            assert len(re.findall(rf"without an outage:\n(?:.*\n)?.*{family}: no connections lost", told.stdout)) == 3
-        run_dir = f"{runs_folder()}/{PREFIX}{run_id}"
-        commands = re.findall(rf"^\s+(?:kubectl|from the client) +({run_dir}/.*)$", told.stdout, re.M)
+            assert len(re.findall(rf"{family}: .* lost; .* is \d+ ms", result.stdout)) == 6
+            assert len(re.findall(rf"without an outage:\n(?:.*\n)?.*{family}: no connections lost", result.stdout)) == 3
+        run_dir = f"{runs_dir()}/{PREFIX}{run_id}"
+        commands = re.findall(rf"^\s+(?:kubectl|from the client) +({run_dir}/.*)$", result.stdout, re.M)
         assert len(commands) == 2
         listed = subprocess.run(commands[0], shell=True, capture_output=True, text=True)
         assert "LoadBalancer" in listed.stdout, listed
@@ -41,5 +41,5 @@ def test_demo_tells_the_whole_story_and_keeps_what_it_is_told_to_keep() -> None:
                    "the client of the kept cluster reaches the Service", 20)
     finally:
         ended = demo("--end", run_id)
-    assert ended.returncode == 0 and not (runs_folder() / (PREFIX + run_id)).exists()
+    assert ended.returncode == 0 and not (runs_dir() / (PREFIX + run_id)).exists()
     assert demo("--end", run_id).returncode == 1

@@ -16,7 +16,7 @@ from test.lab.sandbox import ROOT
 
 LAB = {"nodes": 1, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
 FENCE = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
-OTHERS = {"help", "reuse-values", "set", "tail", "take-ownership"}  # flags of helm and kubectl
+FOREIGN_FLAGS = {"help", "reuse-values", "set", "tail", "take-ownership"}  # flags of helm and kubectl
 HERE_DOC = re.compile(r"^kubectl apply -f - <<EOF\n(.*?)^EOF$", re.M | re.S)
 
 
@@ -34,7 +34,7 @@ EXAMPLES = dict(objects())
 
 
 @pytest.fixture(scope="module")
-def judged(shared_lab: Lab) -> Lab:
+def lab_with_webhooks(shared_lab: Lab) -> Lab:
     """Once the API server reaches the webhooks: its own proxy learns of the endpoints a moment later."""
     shared_lab.webhook_endpoints()
     pool = '{"apiVersion":"metallb.io/v1beta1","kind":"IPAddressPool","metadata":{"name":"x","namespace":"metallb-system"},' \
@@ -45,25 +45,25 @@ def judged(shared_lab: Lab) -> Lab:
 
 
 @pytest.mark.parametrize("where", EXAMPLES)
-def test_an_example_is_accepted(judged: Lab, where: str) -> None:
-    said = judged.kubectl("apply", "--dry-run=server", "-f", "-", input=EXAMPLES[where], check=False)
-    assert "error" not in said.lower() and "denied" not in said and "unknown field" not in said, said
-    for warning in re.findall(r"^Warning: (.*)$", said, re.M):
+def test_example_is_accepted(lab_with_webhooks: Lab, where: str) -> None:
+    output = lab_with_webhooks.kubectl("apply", "--dry-run=server", "-f", "-", input=EXAMPLES[where], check=False)
+    assert "error" not in output.lower() and "denied" not in output and "unknown field" not in output, output
+    for warning in re.findall(r"^Warning: (.*)$", output, re.M):
         # The examples stand alone: their pools and nodes are not there.
         assert re.search(r"nobody answers|does not do all", warning), warning
 
 
-def known(values: dict, chart: dict | None = None) -> bool:
+def chart_has_values(values: dict, chart: dict | None = None) -> bool:
     """To the chart?"""
     chart = yaml.safe_load((ROOT / "charts/metallb/values.yaml").read_text()) if chart is None else chart
-    return all(k in chart and (not isinstance(v, dict) or known(v, chart[k])) for k, v in values.items())
+    return all(k in chart and (not isinstance(v, dict) or chart_has_values(v, chart[k])) for k, v in values.items())
 
 
 def test_values_exist() -> None:
     """All that is YAML and no object, but for what a chart depends on."""
     blocks = [yaml.safe_load(body) for path in DOCS for kind, body in FENCE.findall(path.read_text())
               if kind == "yaml" and not body.startswith(("apiVersion:", "dependencies:"))]
-    assert len(blocks) >= 2 and all(map(known, blocks)), blocks
+    assert len(blocks) >= 2 and all(map(chart_has_values, blocks)), blocks
 
 
 def anchors(path: Path) -> set[str]:
@@ -73,7 +73,7 @@ def anchors(path: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("path", DOCS, ids=lambda p: p.name)
-def test_links_lead_somewhere(path: Path) -> None:
+def test_links_resolve(path: Path) -> None:
     for name, _, anchor in (link.partition("#") for link in re.findall(r"\]\(([^):]+)\)", path.read_text())):
         to = path.parent / name if name else path
         assert to.exists() and (not anchor or anchor in anchors(to)), f"{name}#{anchor}"
@@ -87,14 +87,14 @@ def test_gitops_examples() -> None:
     assert (ROOT / found["Application"]["source"]["path"] / "Chart.yaml").exists()
     release = found["HelmRelease"]
     assert (ROOT / release["chart"]["spec"]["chart"] / "Chart.yaml").exists()
-    assert known(release["values"])
+    assert chart_has_values(release["values"])
     assert release["chart"]["spec"]["sourceRef"]["name"] in [o["metadata"]["name"] for o in objects if o["kind"] == "GitRepository"]
 
 
 @pytest.mark.parametrize("path", DOCS, ids=lambda p: p.name)
-def test_flags_exist(judged: Lab, path: Path) -> None:
-    ran = [judged.box.run([str(judged.build / p), "--help"], check=False)
+def test_flags_exist(lab_with_webhooks: Lab, path: Path) -> None:
+    ran = [lab_with_webhooks.sandbox.run([str(lab_with_webhooks.build / p), "--help"], check=False)
            for p in ("controller", "speaker", "kubectl-metallb")]
     known = set(re.findall(r"-([a-z][a-z0-9-]+)", "".join(r.stdout + r.stderr for r in ran)))
-    named = set(re.findall(r"(?:controller|speaker|`) ?`?--([a-z][a-z0-9-]+)", path.read_text())) - OTHERS
+    named = set(re.findall(r"(?:controller|speaker|`) ?`?--([a-z][a-z0-9-]+)", path.read_text())) - FOREIGN_FLAGS
     assert named <= known, f"{path.name} names {named - known}"

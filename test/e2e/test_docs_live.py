@@ -12,37 +12,37 @@ from contextlib import contextmanager
 import pytest
 
 from test.lab.api import MERGE, METALLB
-from test.lab.doc_commands import commands, typed
+from test.lab.doc_commands import commands, run_doc_command
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.network import CLIENT
-from test.lab.process import Not
+from test.lab.process import NotYet
 
-LAB = {"nodes": 3, "apart": True}
+LAB = {"nodes": 3, "gossip_on_mgmt": True}
 SPEAKER_ARGS = ["--failback-delay=0", "--self-test-interval=1"]
 POOL, FIRST = "10.4.8.200-10.4.8.220", "10.4.8.200"
 EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
-ASKED = [c for c in commands() if c.asks]
-SHOWN = {name: [c for c in ASKED if c.kind == "console" and c.file == name] for name in dict.fromkeys(c.file for c in ASKED)}
-SAME = ((r"node\d+", "NODE"), (r"\b\d+[smh](\d+s)?\b", "AGE"), (r"\b0\.\d+\.\d+\b", "VERSION"),
-        (r"\bl2-\w{5}\b", "L2"), (r"speaker-x\d+", "POD"), (r"([0-9a-f]{2}:){5}[0-9a-f]{2}", "MAC"), (r"[ \t]+", " "))
+QUERIES = [c for c in commands() if c.is_query]
+CONSOLE_COMMANDS = {name: [c for c in QUERIES if c.kind == "console" and c.file == name] for name in dict.fromkeys(c.file for c in QUERIES)}
+VARIABLE_PARTS = ((r"node\d+", "NODE"), (r"\b\d+[smh](\d+s)?\b", "AGE"), (r"\b0\.\d+\.\d+\b", "VERSION"),
+                  (r"\bl2-\w{5}\b", "L2"), (r"speaker-x\d+", "POD"), (r"([0-9a-f]{2}:){5}[0-9a-f]{2}", "MAC"), (r"[ \t]+", " "))
 
 
-def plain(text: str) -> str:
-    for pattern, word in SAME:
-        text = re.sub(pattern, word, text)
+def normalize(text: str) -> str:
+    for pattern, placeholder in VARIABLE_PARTS:
+        text = re.sub(pattern, placeholder, text)
     return re.sub(r" *\n *", "\n", text.strip() + "\n")
 
 
-def shown(lab: Lab, command: str, output: str) -> bool | Not:
+def output_matches(lab: Lab, command: str, output: str) -> bool | NotYet:
     """Does the command answer so?"""
-    r = typed(lab, command, lab.dir)
-    want = "".join(r"(?:.*\n)*?" if line == "..." else re.escape(line) + r"\n" for line in plain(output).splitlines())
-    got = plain(r.stdout + r.stderr)
-    return bool(re.fullmatch(want, got)) or Not(f"{command}\n{got}\nwant\n{plain(output)}")
+    r = run_doc_command(lab, command, lab.dir)
+    want = "".join(r"(?:.*\n)*?" if line == "..." else re.escape(line) + r"\n" for line in normalize(output).splitlines())
+    got = normalize(r.stdout + r.stderr)
+    return bool(re.fullmatch(want, got)) or NotYet(f"{command}\n{got}\nwant\n{normalize(output)}")
 
 
 @pytest.fixture
-def home(lab: Lab) -> Lab:
+def example(lab: Lab) -> Lab:
     lab.pool("home", POOL)
     lab.advertisement("home", ipAddressPools=["home"])
     lab.service("web", lab.web)
@@ -54,17 +54,17 @@ def home(lab: Lab) -> Lab:
     return lab
 
 
-def test_what_is_shown(home: Lab) -> None:
+def test_documented_output_matches(example: Lab) -> None:
     """In operate.md, and wherever else no fault is needed and no other Service."""
-    assert len(SHOWN["operate.md"]) >= 13
-    for c in (c for name in SHOWN.keys() - {"README.md", "troubleshoot.md"} for c in SHOWN[name]):
-        home.wait_for(f"it is as shown: {c.text}", lambda c=c: shown(home, c.text, c.shown), 20, 0.5)
+    assert len(CONSOLE_COMMANDS["operate.md"]) >= 13
+    for c in (c for name in CONSOLE_COMMANDS.keys() - {"README.md", "troubleshoot.md"} for c in CONSOLE_COMMANDS[name]):
+        example.wait_for(f"it is as shown: {c.text}", lambda c=c: output_matches(example, c.text, c.expected_output), 20, 0.5)
 
 
 # ---- docs/troubleshoot.md: a way to plant each fault ----
 
 @contextmanager
-def full(lab: Lab) -> Iterator[None]:
+def pool_full(lab: Lab) -> Iterator[None]:
     lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools/home", {"spec": {"addresses": ["10.4.8.200-10.4.8.201"]}})
     for name in ("second", "third"):
         lab.service(name)
@@ -74,13 +74,13 @@ def full(lab: Lab) -> Iterator[None]:
 
 
 @contextmanager
-def uncovered(lab: Lab) -> Iterator[None]:
+def no_l2advertisement(lab: Lab) -> Iterator[None]:
     lab.remove("l2advertisements", "home")
     yield
 
 
 @contextmanager
-def excluded(lab: Lab) -> Iterator[None]:
+def all_nodes_excluded(lab: Lab) -> Iterator[None]:
     def label(value: str | None) -> None:
         for n in lab.nodes:
             lab.api.call("PATCH", n.path(), {"metadata": {"labels": {EXCLUDE: value}}}, MERGE)
@@ -93,7 +93,7 @@ def excluded(lab: Lab) -> Iterator[None]:
 
 @contextmanager
 def no_endpoint(lab: Lab) -> Iterator[None]:
-    lab.delete_slices("web")
+    lab.delete_endpoint_slices("web")
     yield
 
 
@@ -104,20 +104,20 @@ def link_down(lab: Lab) -> Iterator[None]:
 
 
 @contextmanager
-def foreign(lab: Lab) -> Iterator[None]:
+def ip_conflict(lab: Lab) -> Iterator[None]:
     address = ["ip", "addr", "add", "10.4.8.201/32", "dev", "eth0"]
-    lab.box.run(address, netns=CLIENT.name)
+    lab.sandbox.run(address, netns=CLIENT.name)
     lab.delete_service("web")
     lab.wait_for("it is gone", lambda: not lab.client.who_has(FIRST))
     lab.service("web", lab.web, annotations={"metallb.io/loadBalancerIPs": "10.4.8.201"})
     try:
         yield
     finally:
-        lab.box.run([*address[:2], "del", *address[3:]], netns=CLIENT.name)
+        lab.sandbox.run([*address[:2], "del", *address[3:]], netns=CLIENT.name)
 
 
 @contextmanager
-def loose_arp(lab: Lab) -> Iterator[None]:
+def ipvs_without_strict_arp(lab: Lab) -> Iterator[None]:
     """As kubeadm writes it for kube-proxy in IPVS mode."""
     proxy = {"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "mode": "ipvs"}
     lab.api.create("/api/v1/namespaces/kube-system/configmaps", {
@@ -129,7 +129,7 @@ def loose_arp(lab: Lab) -> Iterator[None]:
 
 
 @contextmanager
-def unheard(lab: Lab) -> Iterator[None]:
+def broadcasts_dropped(lab: Lab) -> Iterator[None]:
     """What the client sends to all goes nowhere, as from a Wi-Fi that isolates its clients."""
     lab.client.run("ip", "neigh", "flush", "all")
     lab.switch("nft", "add table bridge wifi; add chain bridge wifi f { type filter hook forward priority 0; }; "
@@ -158,46 +158,47 @@ def flapping(lab: Lab) -> Iterator[None]:
 
 
 FAULTS: dict[str, Callable] = {
-    "The pool is full": full, "No advertisement covers the pool": uncovered, "Every node is excluded": excluded,
-    "No endpoint": no_endpoint, "The link is down": link_down, "A foreign host has the address": foreign,
-    "Every node answers": loose_arp, "Broadcasts do not arrive: Wi-Fi, virtual switches": unheard,
+    "The pool is full": pool_full, "No advertisement covers the pool": no_l2advertisement, "Every node is excluded": all_nodes_excluded,
+    "No endpoint": no_endpoint, "The link is down": link_down, "A foreign host has the address": ip_conflict,
+    "Every node answers": ipvs_without_strict_arp, "Broadcasts do not arrive: Wi-Fi, virtual switches": broadcasts_dropped,
     "It moves too often": flapping}
 
 
-def test_every_block_is_tried() -> None:
-    assert list(dict.fromkeys(c.heading for c in SHOWN["troubleshoot.md"])) == list(FAULTS)
+def test_every_troubleshooting_section_has_a_fault() -> None:
+    assert list(dict.fromkeys(c.heading for c in CONSOLE_COMMANDS["troubleshoot.md"])) == list(FAULTS)
 
 
 @pytest.mark.parametrize("heading", FAULTS, ids=lambda h: h.replace(" ", "-"))
-def test_troubleshoot(home: Lab, heading: str) -> None:
-    with FAULTS[heading](home):
-        for c in (c for c in SHOWN["troubleshoot.md"] if c.heading == heading):
-            home.wait_for(f"it is as shown: {c.text}", lambda c=c: shown(home, c.text, c.shown), 60, 0.5)
+def test_troubleshoot(example: Lab, heading: str) -> None:
+    with FAULTS[heading](example):
+        for c in (c for c in CONSOLE_COMMANDS["troubleshoot.md"] if c.heading == heading):
+            example.wait_for(f"it is as shown: {c.text}", lambda c=c: output_matches(example, c.text, c.expected_output), 60, 0.5)
 
 
 # ---- the README, and commands without an answer ----
 
 def test_readme(lab: Lab) -> None:
-    def here(text: str) -> str:
+    def with_lab_ip(text: str) -> str:
         return text.replace("192.168.1.240", FIRST)
     if not lab.api.find("/api/v1/namespaces/shop"):
         lab.api.create("/api/v1/namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}})
     lab.pool("home", POOL)
     lab.service("web", lab.web, namespace="shop")
     (lab.dir / "pools.yaml").write_text(lab.kubectl("get", "-n", NAMESPACE, "-o", "yaml", "ipaddresspools"))
-    assert len(SHOWN["README.md"]) >= 5
-    for c in SHOWN["README.md"]:
-        lab.wait_for(f"it is as shown: {c.text}", lambda c=c: shown(lab, here(c.text), here(c.shown)), 20, 0.5)
-        assert typed(lab, here(c.text), lab.dir).returncode in (0, 2), c.text
+    assert len(CONSOLE_COMMANDS["README.md"]) >= 5
+    for c in CONSOLE_COMMANDS["README.md"]:
+        lab.wait_for(f"it is as shown: {c.text}", lambda c=c: output_matches(lab, with_lab_ip(c.text), with_lab_ip(c.expected_output)), 20,
+                     0.5)
+        assert run_doc_command(lab, with_lab_ip(c.text), lab.dir).returncode in (0, 2), c.text
 
 
-def test_the_other_commands_work(home: Lab) -> None:
+def test_commands_without_documented_output_succeed(example: Lab) -> None:
     """In their order, since one reads what another has written. Of BGP there is nothing to be found."""
-    def works(command: str) -> bool | Not:
-        r = typed(home, command, home.dir)
+    def works(command: str) -> bool | NotYet:
+        r = run_doc_command(example, command, example.dir)
         found = "No resources found" not in r.stderr or "bgp" in command
-        return r.returncode in (0, 2) and found and "error" not in r.stderr.lower() or Not(f"{r.returncode}: {r.stdout}{r.stderr}")
-    others = dict.fromkeys(c.text for c in ASKED if c.kind != "console")
+        return r.returncode in (0, 2) and found and "error" not in r.stderr.lower() or NotYet(f"{r.returncode}: {r.stdout}{r.stderr}")
+    others = dict.fromkeys(c.text for c in QUERIES if c.kind != "console")
     assert len(others) >= 18, others
     for command in others:
-        home.wait_for(f"it works: {command}", lambda c=command: works(c), 20, 0.5)
+        example.wait_for(f"it works: {command}", lambda c=command: works(c), 20, 0.5)

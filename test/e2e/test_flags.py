@@ -38,7 +38,7 @@ BGP = ["--bgp-debounce-timeout=100ms", "--frrk8s-namespace=frr"]
 
 @pytest.fixture(params=[("controller", k) for k in CONTROLLER] + [("speaker", k) for k in SPEAKER],
                 ids=lambda p: " ".join(p))
-def line(request: pytest.FixtureRequest) -> tuple[str, list[str]]:
+def command_line(request: pytest.FixtureRequest) -> tuple[str, list[str]]:
     program, key = request.param
     return program, (CONTROLLER if program == "controller" else SPEAKER)[key]
 
@@ -49,33 +49,33 @@ def prepared(lab: Lab, program: str):  # type: ignore[no-untyped-def]
     return lab.controller if program == "controller" else lab.speakers["node1"]
 
 
-def test_a_known_command_line_starts(lab: Lab, line: tuple[str, list[str]]) -> None:
-    p = prepared(lab, line[0])
-    p.start(args=line[1])
+def test_upstream_command_line_is_accepted(lab: Lab, command_line: tuple[str, list[str]]) -> None:
+    p = prepared(lab, command_line[0])
+    p.start(args=command_line[1])
     lab.wait_for(f"{p.name} is ready", lambda: lab.program_ready(p))
     assert p.stop() == 0
 
 
-def test_what_bgp_wants_is_said_to_do_nothing_once(lab: Lab) -> None:
+def test_bgp_flags_log_one_warning_each(lab: Lab) -> None:
     p = prepared(lab, "speaker")
     p.start(args=BGP, env={"METALLB_BGP_TYPE": "frr"})
     lab.wait_for("it is ready", lambda: lab.program_ready(p))
-    for word in ("bgp-debounce-timeout", "frrk8s-namespace"):
-        said = [x for x in p.lines(level="warn") if word in str(x)]
-        assert len(said) == 1, p.lines(level="warn")
+    for flag in ("bgp-debounce-timeout", "frrk8s-namespace"):
+        warnings = [x for x in p.lines(level="warn") if flag in str(x)]
+        assert len(warnings) == 1, p.lines(level="warn")
     p.stop()
 
 
 @pytest.mark.parametrize("program", ["controller", "speaker"])
 @pytest.mark.parametrize("args", [["--no-such-flag"], ["--port=many"], ["--port"], ["---port=1"]],
                          ids=lambda a: a[0])
-def test_anything_else_is_a_usage_error(lab: Lab, program: str, args: list[str]) -> None:
-    r = lab.box.run([str(lab.build / program), *args], check=False)
+def test_invalid_flags_are_a_usage_error(lab: Lab, program: str, args: list[str]) -> None:
+    r = lab.sandbox.run([str(lab.build / program), *args], check=False)
     assert r.returncode == 2
     assert "-log-level" in r.stdout + r.stderr, "the usage text names the flags"
 
 
 @pytest.mark.parametrize("program", ["controller", "speaker"])
-def test_help_is_no_error_in_words(lab: Lab, program: str) -> None:
-    r = lab.box.run([str(lab.build / program), "--help"], check=False)
+def test_help_prints_the_flags(lab: Lab, program: str) -> None:
+    r = lab.sandbox.run([str(lab.build / program), "--help"], check=False)
     assert r.returncode in (0, 2) and "-log-level" in r.stdout + r.stderr

@@ -12,12 +12,12 @@ import pytest
 
 from test.lab.api import METALLB, ApiError
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 VARIANT = "asan"
 LAB = {"nodes": 1}
 PROGRAMS = REVIVE = False
-MINE = f"{METALLB}/namespaces/{NAMESPACE}"
+METALLB_NS = f"{METALLB}/namespaces/{NAMESPACE}"
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 MAX = 9007199254740991  # what a JSON reader can count
 LIMITS = ("pattern", "enum", "minItems", "minimum", "maximum", "maxLength", "x-kubernetes-validations")
@@ -78,7 +78,7 @@ POOLS: dict[str, tuple[dict[str, Any], str | None]] = {  # spec, and words of th
     "ten-thousand": ({"addresses": [f"10.{40 + i // 4096}.{i // 16 % 256}.{i % 16 * 16}/29" for i in range(10000)],
                       "autoAssign": False}, None),
 }
-ADS: dict[str, tuple[dict[str, Any], str]] = {  # spec, and the reason of Effective
+L2ADVS: dict[str, tuple[dict[str, Any], str]] = {  # spec, and the reason of Effective
     "fine": ({"ipAddressPools": ["good"]}, "Effective"), "pool-twice": ({"ipAddressPools": ["good", "good"]}, "InvalidSpec"),
     "unknown": ({"ipAddressPools": ["good", "nine"]}, "UnknownPools"), "nothing": ({"ipAddressPools": ["nine"]}, "NoPools"),
     "no-node": ({"nodeSelectors": [{"matchLabels": {"no": "such"}}]}, "NoNodes"),
@@ -128,12 +128,12 @@ def stored(shared_lab: Lab) -> Iterator[Lab]:
     for name, (spec, _) in POOLS.items():
         lab.pool(name, *spec["addresses"], **{k: v for k, v in spec.items() if k != "addresses"})
     lab.pool("good", "10.20.50.0/24", "fd00:50::/120")
-    lab.api.patch(f"{MINE}/ipaddresspools/good/status", {"status": {
+    lab.api.patch(f"{METALLB_NS}/ipaddresspools/good/status", {"status": {
         "assignedIPv4": 9223372036854775807, "assignedIPv6": -1, "availableIPv4": 5, "availableIPv6": 5}})
-    for name, (spec, _) in ADS.items():
+    for name, (spec, _) in L2ADVS.items():
         lab.advertisement(name, **spec)
-    for name, (notes, spec, _) in SERVICES.items():
-        lab.service(name, annotations=notes, **spec)
+    for name, (annots, spec, _) in SERVICES.items():
+        lab.service(name, annotations=annots, **spec)
     for crd, spec in strict.items():
         replace_schema(lab, crd, spec)
     lab.prepare_programs()
@@ -151,53 +151,53 @@ def accepts_anything(lab: Lab) -> bool:
         return False
     finally:
         for kind in ("ipaddresspools", "l2advertisements"):
-            if lab.api.find(f"{MINE}/{kind}/probe"):
+            if lab.api.find(f"{METALLB_NS}/{kind}/probe"):
                 lab.remove(kind, "probe")
     return True
 
 
-def check_pool(lab: Lab, name: str, words: str | None, counts: tuple[int, int] | None = None) -> str:
+def check_pool(lab: Lab, name: str, expected: str | None, counts: tuple[int, int] | None = None) -> str:
     """What is not as it should be; "" when all is."""
-    o = lab.api.get(f"{MINE}/ipaddresspools/{name}")
+    o = lab.api.get(f"{METALLB_NS}/ipaddresspools/{name}")
     c, status = condition(o, "Valid"), o.get("status", {})
-    if c.get("status") != ("True" if words is None else "False"):
+    if c.get("status") != ("True" if expected is None else "False"):
         return f"{name} {o['spec']['addresses'][:1]!r:.60}: {c}"
-    if words is not None and (not c["message"] or words not in c["message"] or "nil" in c["message"]):
-        return f"{name}: {c['message']!r}, not {words!r}"
+    if expected is not None and (not c["message"] or expected not in c["message"] or "nil" in c["message"]):
+        return f"{name}: {c['message']!r}, not {expected!r}"
     if counts and (status["availableIPv4"], status["availableIPv6"]) != counts:
         return f"{name}: {status}, not {counts}"
     return ""
 
 
-def settled(lab: Lab, wrong: Callable[[], list[str]]) -> None:
-    lab.wait_for("everything is judged", lambda: Not(found) if (found := "; ".join(wrong())) else True, 40, 0.5)
+def wait_no_mismatch(lab: Lab, mismatches: Callable[[], list[str]]) -> None:
+    lab.wait_for("everything is judged", lambda: NotYet(found) if (found := "; ".join(mismatches())) else True, 40, 0.5)
 
 
-def test_every_range_is_judged(stored: Lab) -> None:
-    def wrong() -> list[str]:
+def test_every_range_is_validated(stored: Lab) -> None:
+    def mismatches() -> list[str]:
         rows = [check_pool(stored, f"range-{i:02}", want if isinstance(want, str) else None,
                            None if isinstance(want, str) else want) for i, (_, want) in enumerate(RANGES)]
         return [r for r in rows if r]
-    settled(stored, wrong)
+    wait_no_mismatch(stored, mismatches)
 
 
-def test_every_pool_is_judged(stored: Lab) -> None:
-    def wrong() -> list[str]:
-        return [r for r in (check_pool(stored, name, words) for name, (_, words) in POOLS.items()) if r]
-    settled(stored, wrong)
+def test_every_pool_is_validated(stored: Lab) -> None:
+    def mismatches() -> list[str]:
+        return [r for r in (check_pool(stored, name, expected) for name, (_, expected) in POOLS.items()) if r]
+    wait_no_mismatch(stored, mismatches)
     good = stored.pool_status("good")
     assert 0 < good["assignedIPv4"] < 20 and good["assignedIPv6"] >= 0, good
 
 
-def test_every_advertisement_is_judged(stored: Lab) -> None:
-    def wrong() -> list[str]:
-        found = {name: condition(stored.api.get(f"{MINE}/l2advertisements/{name}"), "Effective") for name in ADS}
-        return [f"{n}: {found[n]}" for n, (_, reason) in ADS.items() if found[n].get("reason") != reason]
-    settled(stored, wrong)
+def test_every_l2advertisement_is_validated(stored: Lab) -> None:
+    def mismatches() -> list[str]:
+        found = {name: condition(stored.api.get(f"{METALLB_NS}/l2advertisements/{name}"), "Effective") for name in L2ADVS}
+        return [f"{n}: {found[n]}" for n, (_, reason) in L2ADVS.items() if found[n].get("reason") != reason]
+    wait_no_mismatch(stored, mismatches)
 
 
-def test_every_service_has_an_answer(stored: Lab) -> None:
-    def wrong() -> list[str]:
+def test_every_service_gets_an_ip_or_a_reason(stored: Lab) -> None:
+    def mismatches() -> list[str]:
         rows = []
         for name, (_, _, want) in SERVICES.items():
             o = stored.api.get(f"/api/v1/namespaces/default/services/{name}")
@@ -209,7 +209,7 @@ def test_every_service_has_an_answer(stored: Lab) -> None:
             if not ok or len(c["message"]) > 1024 or "nil>" in c["message"] and name != "quotes":
                 rows.append(f"{name}: {ips} {c}")
         return rows
-    settled(stored, wrong)
+    wait_no_mismatch(stored, mismatches)
     for name, (_, _, want) in SERVICES.items():
         if not want.startswith("10.20.50."):
             events = stored.wait_for(f"an event on {name}", lambda name=name: [
@@ -218,20 +218,20 @@ def test_every_service_has_an_answer(stored: Lab) -> None:
                 (e["reason"], e["message"], e.get("count"), e["firstTimestamp"], e["lastTimestamp"]) for e in events]
 
 
-def test_and_then_it_is_quiet(stored: Lab) -> None:
+def test_writes_and_warnings_are_not_repeated(stored: Lab) -> None:
     """Nothing is written again and again, and the log does not repeat itself."""
     assert stored.controller
     last = [stored.audit.mark(), time.monotonic()]
 
-    def quiet() -> bool | Not:
+    def quiet() -> bool | NotYet:
         found = [e for e in stored.audit.writes(last[0], user="controller") if e.resource != "leases"]
         if found:
             last[0], last[1] = stored.audit.mark(), time.monotonic()
-            return Not(found[-1])
-        return time.monotonic() - last[1] > 6 or Not("waiting")
+            return NotYet(found[-1])
+        return time.monotonic() - last[1] > 6 or NotYet("waiting")
     stored.wait_for("six seconds without a write", quiet, 60, 0.5)
-    said = [(x["msg"], str(x.get("service", x.get("pool", x.get("advertisement"))))) for x in
-            stored.controller.lines(level=lambda v: v in ("warn", "error"))]
-    assert len(said) == len(set(said)), [x for x in said if said.count(x) > 1]
+    warnings = [(x["msg"], str(x.get("service", x.get("pool", x.get("advertisement"))))) for x in
+                stored.controller.lines(level=lambda v: v in ("warn", "error"))]
+    assert len(warnings) == len(set(warnings)), [x for x in warnings if warnings.count(x) > 1]
     stored.service("late")
     assert stored.wait_address("late").startswith("10.20.50.")

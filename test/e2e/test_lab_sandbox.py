@@ -25,11 +25,11 @@ with Lab(nodes=1, manifests=None) as lab:
 """
 EMPTY_CHILD = """
 import contextlib, time
-from test.lab.sandbox import Box
-with contextlib.closing(Box()) as box:
-    box.run(["ip", "netns", "add", "node1"])
-    sleepers = [box.popen(["sleep", "600"], netns="node1") for _ in range(4)]
-    print(box.run_id, flush=True)
+from test.lab.sandbox import Sandbox
+with contextlib.closing(Sandbox()) as sandbox:
+    sandbox.run(["ip", "netns", "add", "node1"])
+    sleepers = [sandbox.popen(["sleep", "600"], netns="node1") for _ in range(4)]
+    print(sandbox.run_id, flush=True)
     time.sleep(600)
 """
 
@@ -65,22 +65,22 @@ def start_child(program: str = CHILD) -> tuple[subprocess.Popen, str]:
 @pytest.mark.parametrize("program, number", [
     (CHILD, signal.SIGKILL), (EMPTY_CHILD, signal.SIGKILL), (EMPTY_CHILD, signal.SIGTERM), (EMPTY_CHILD, signal.SIGINT),
 ], ids=["kill -9 of a whole lab", "kill -9", "SIGTERM", "Ctrl-C"])
-def test_nothing_is_left_of_a_run(program: str, number: signal.Signals) -> None:
+def test_killed_run_leaves_nothing_behind(program: str, number: signal.Signals) -> None:
     links = subprocess.run(["ip", "-o", "link"], capture_output=True, text=True).stdout
     child, run_id = start_child(program)
     child.send_signal(number)
     child.wait(20)
     wait_until(lambda: not processes_of(run_id), "all processes of the run are gone", 20)
-    wait_until(lambda: not (sandbox.runs_folder() / (sandbox.PREFIX + run_id)).exists(), "its folder is gone", 20)
+    wait_until(lambda: not (sandbox.runs_dir() / (sandbox.PREFIX + run_id)).exists(), "its folder is gone", 20)
     assert subprocess.run(["ip", "-o", "link"], capture_output=True, text=True).stdout == links
     assert run_id not in Path("/proc/mounts").read_text()
 
 
-def test_killed_together_with_its_guard() -> None:
+def test_next_run_cleans_up_after_init_was_killed() -> None:
     """kill -9 of the test run and of the lab's process 1: the kernel takes the rest, the next run sweeps the folder."""
     child, run_id = start_child(EMPTY_CHILD)
-    run_dir = sandbox.runs_folder() / (sandbox.PREFIX + run_id)
-    init = sandbox.init_of(run_dir)
+    run_dir = sandbox.runs_dir() / (sandbox.PREFIX + run_id)
+    init = sandbox.init_pid_of(run_dir)
     assert init
     os.kill(child.pid, signal.SIGSTOP)
     os.kill(init, signal.SIGKILL)
@@ -89,35 +89,35 @@ def test_killed_together_with_its_guard() -> None:
     wait_until(lambda: not processes_of(run_id), "all processes of the run are gone", 20)
     assert run_dir.exists()
     os.utime(run_dir, (time.time() - 60,) * 2)
-    wait_until(lambda: [sandbox.sweep(), not run_dir.exists()][1], "the next run sweeps the folder", 20)
+    wait_until(lambda: [sandbox.remove_stale_runs(), not run_dir.exists()][1], "the next run sweeps the folder", 20)
 
 
-def test_a_living_run_is_not_swept_and_two_runs_do_not_meet() -> None:
+def test_concurrent_runs_are_isolated() -> None:
     child, run_id = start_child()
     try:
         with Lab(nodes=2, manifests=None) as lab:  # sweeps at its start, lays the same addresses
-            assert (sandbox.runs_folder() / (sandbox.PREFIX + run_id)).exists()
+            assert (sandbox.runs_dir() / (sandbox.PREFIX + run_id)).exists()
             assert len(processes_of(run_id)) >= 4
             assert lab.client.who_has("10.4.0.12") == [lab.nodes[1].mac]
             assert not lab.client.who_has("10.4.0.13")
             assert len(lab.api.items("/api/v1/nodes")) == 2
-            mine = lab.run_id
-        assert not processes_of(mine)
+            second_run = lab.run_id
+        assert not processes_of(second_run)
         assert len(processes_of(run_id)) >= 4, "ending one leaves the other"
     finally:
         child.kill()
         child.wait()
 
 
-def test_it_starts_in_time() -> None:
+def test_lab_starts_within_a_minute() -> None:
     """Six seconds on a machine with nothing else to do; the limit is for one that runs another lab as well."""
-    begun = time.monotonic()
+    started = time.monotonic()
     with Lab() as lab:
         assert lab.api_ready()
-        assert time.monotonic() - begun < 60
+        assert time.monotonic() - started < 60
 
 
-def test_a_failed_wait_says_what_and_shows_logs() -> None:
+def test_failed_wait_shows_its_description_and_logs() -> None:
     with Lab(nodes=1, manifests=None) as lab:
         with pytest.raises(AssertionError) as e:
             lab.wait_for("the moon is made of cheese", lambda: [], 0.2)

@@ -18,13 +18,13 @@ def announced(lab: Lab) -> tuple[str, Node]:
     return ip, lab.node_of_mac(lab.client.wait_owner(ip, tails=lab.tails))
 
 
-def back(lab: Lab, ip: str, node: Node, pid: int) -> None:
+def assert_announced_again(lab: Lab, ip: str, node: Node, pid: int) -> None:
     assert lab.client.wait_owner(ip, timeout=30, tails=lab.tails) == node.mac
     speaker = lab.speakers[node.name]
     assert speaker.alive and speaker.pid == pid, "no crash, no restart"
 
 
-def test_at_rest_nothing_is_written(lab: Lab, pool: str) -> None:
+def test_idle_cluster_causes_no_writes(lab: Lab, pool: str) -> None:
     announced(lab)
     time.sleep(40)  # the start is over when the node report has told the end of --failback-delay
     since = lab.audit.mark()
@@ -34,16 +34,16 @@ def test_at_rest_nothing_is_written(lab: Lab, pool: str) -> None:
 
 
 @pytest.mark.gate
-def test_a_link_goes_down_and_comes_back(lab: Lab, pool: str) -> None:
+def test_announces_again_after_link_down_and_up(lab: Lab, pool: str) -> None:
     ip, node = announced(lab)
     pid = lab.speakers[node.name].pid
     node.exec("ip", "link", "set", "eth0", "down")
     lab.client.wait_silence(ip, tails=lab.tails)
     node.exec("ip", "link", "set", "eth0", "up")
-    back(lab, ip, node, pid)
+    assert_announced_again(lab, ip, node, pid)
 
 
-def test_a_cable_is_pulled_and_plugged(lab: Lab, pool: str) -> None:
+def test_announces_again_after_carrier_loss(lab: Lab, pool: str) -> None:
     ip, node = announced(lab)
     speaker = lab.speakers[node.name]
     pid = speaker.pid
@@ -53,21 +53,21 @@ def test_a_cable_is_pulled_and_plugged(lab: Lab, pool: str) -> None:
     assert "no carrier" in line["reason"]
     lab.wait_for("also on the Service", lambda: any(e["reason"] == "announceFailed" for e in lab.events("web")))
     node.plug()
-    back(lab, ip, node, pid)
+    assert_announced_again(lab, ip, node, pid)
     lab.wait_for("it is said again to be announced",
                  lambda: len(speaker.lines(event="serviceAnnounced", ips=[ip])) == 2)
 
 
-def test_a_link_vanishes_and_is_made_again(lab: Lab, pool: str) -> None:
+def test_announces_again_after_the_interface_is_recreated(lab: Lab, pool: str) -> None:
     ip, node = announced(lab)
     pid = lab.speakers[node.name].pid
     node.remove_link()
     lab.client.wait_silence(ip, tails=lab.tails)
     node.add_link()
-    back(lab, ip, node, pid)
+    assert_announced_again(lab, ip, node, pid)
 
 
-def test_a_new_mac_is_the_one_that_answers(lab: Lab, pool: str) -> None:
+def test_replies_use_the_new_mac(lab: Lab, pool: str) -> None:
     ip, node = announced(lab)
     pid = lab.speakers[node.name].pid
     new = "02:00:0a:04:00:ee"
@@ -77,10 +77,10 @@ def test_a_new_mac_is_the_one_that_answers(lab: Lab, pool: str) -> None:
         assert lab.speakers[node.name].pid == pid
     finally:
         node.exec("ip", "link", "set", "eth0", "address", node.mac)
-    back(lab, ip, node, pid)
+    assert_announced_again(lab, ip, node, pid)
 
 
-def test_a_link_that_is_not_there_yet(lab: Lab, block: str) -> None:
+def test_announces_once_the_selected_interface_appears(lab: Lab, block: str) -> None:
     """An L2Advertisement for an interface that no node has; then one has it."""
     lab.pool("pool", block)
     lab.advertisement("later", interfaces=["lan9"])
@@ -101,7 +101,7 @@ def test_a_link_that_is_not_there_yet(lab: Lab, block: str) -> None:
     assert [s.pid for s in lab.speakers.values()] == pids and all(s.alive for s in lab.speakers.values())
 
 
-def test_started_without_the_link(lab: Lab, pool: str) -> None:
+def test_speaker_starts_without_its_interface(lab: Lab, pool: str) -> None:
     ip, node = announced(lab)
     speaker = lab.speakers[node.name]
     speaker.stop()
@@ -110,10 +110,10 @@ def test_started_without_the_link(lab: Lab, pool: str) -> None:
     lab.wait_for("the speaker is ready", lambda: lab.program_ready(speaker))
     assert not lab.client.who_has(ip)
     node.add_link()
-    back(lab, ip, node, speaker.pid)
+    assert_announced_again(lab, ip, node, speaker.pid)
 
 
-def test_without_net_raw_it_is_never_ready(lab: Lab) -> None:
+def test_speaker_is_not_ready_without_net_raw(lab: Lab) -> None:
     """Before there is anything to announce: a roll-out must stop at its first node."""
     speaker = lab.speakers["node1"]
     speaker.launcher = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all"]

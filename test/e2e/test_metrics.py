@@ -19,43 +19,44 @@ from test.chart.chart import CHART, Objects, render
 from test.chart.test_metrics_doc import documented
 from test.chart.test_users import cluster
 from test.lab import network
-from test.lab.frames import Raw, arp
+from test.lab.frames import RawSocket, arp
 from test.lab.lab import Lab, tool
-from test.lab.process import Not
+from test.lab.process import NotYet
 from test.lab.programs import Program
 from test.lab.prometheus import Prometheus, curl, endpoints, scrape_config, token
 
 NAMESPACE = "metallb-system"
-WHO = {"serviceAccount": "prometheus", "namespace": "monitoring"}
-NEW = {"prometheus": {**WHO, "serviceMonitor": {"enabled": True}, "prometheusRule": {"enabled": True}},
-       "tls": {"speakerMetricsTLSSecret": "speaker-metrics"}}
-OLD = {"prometheus": {**WHO, "metricsPort": 7472, "podMonitor": {"enabled": True}}}
+PROMETHEUS_ACCOUNT = {"serviceAccount": "prometheus", "namespace": "monitoring"}
+CURRENT_VALUES = {"prometheus": {**PROMETHEUS_ACCOUNT, "serviceMonitor": {"enabled": True}, "prometheusRule": {"enabled": True}},
+                  "tls": {"speakerMetricsTLSSecret": "speaker-metrics"}}
+VALUES_0_14 = {"prometheus": {**PROMETHEUS_ACCOUNT, "metricsPort": 7472, "podMonitor": {"enabled": True}}}
 CERTS = "/etc/metrics"
 
 # MetalLB's, with their labels. Promtool finds fault with some of these names, and with none of ours.
 GAUGE, COUNTER = "gauge", "counter"
-BOTH = {"metallb_k8s_client_updates_total": (COUNTER, []), "metallb_k8s_client_update_errors_total": (COUNTER, []),
-        "metallb_k8s_client_config_loaded_bool": (GAUGE, []), "metallb_k8s_client_config_stale_bool": (GAUGE, [])}
-CONTROLLER = {**BOTH, **{f"metallb_allocator_{n}_total": (GAUGE, ["pool"]) for n in (
+SHARED_METRICS = {"metallb_k8s_client_updates_total": (COUNTER, []), "metallb_k8s_client_update_errors_total": (COUNTER, []),
+                  "metallb_k8s_client_config_loaded_bool": (GAUGE, []), "metallb_k8s_client_config_stale_bool": (GAUGE, [])}
+CONTROLLER = {**SHARED_METRICS, **{f"metallb_allocator_{n}_total": (GAUGE, ["pool"]) for n in (
     "addresses", "addresses_in_use", "ipv4_addresses", "ipv6_addresses", "ipv4_addresses_in_use",
     "ipv6_addresses_in_use", "services_allocated")}}
-SPEAKER = {**BOTH, "metallb_speaker_announced": (GAUGE, ["ip", "node", "protocol", "service"]),
+SPEAKER = {**SHARED_METRICS, "metallb_speaker_announced": (GAUGE, ["ip", "node", "protocol", "service"]),
            **{f"metallb_layer2_{n}": (COUNTER, ["ip"]) for n in ("requests_received", "responses_sent", "gratuitous_sent")}}
 PROCESS = {"process_cpu_seconds_total", "process_open_fds", "process_max_fds", "process_resident_memory_bytes",
            "process_virtual_memory_bytes", "process_start_time_seconds"}
 
 
-def certificate(into: Path, name: str, host: str, days: int = 30) -> tuple[Path, Path]:
+def certificate(directory: Path, name: str, host: str, days: int = 30) -> tuple[Path, Path]:
     """A key and a certificate of it, signed by itself, for an address; days may be in the past."""
-    crt, key = into / f"{name}.crt", into / f"{name}.key"
+    crt, key = directory / f"{name}.crt", directory / f"{name}.key"
     if days < 0:  # `openssl req` of 3.0 knows no dates, `openssl ca` does
         subprocess.run(["openssl", "req", "-newkey", "rsa:2048", "-nodes", "-keyout", str(key), "-out", f"{crt}.csr",
                         "-subj", f"/CN={name}"], check=True, capture_output=True)
-        (into / "ca.cnf").write_text(f"[ca]\ndefault_ca=d\n[d]\ndatabase={into}/index\nnew_certs_dir={into}\nserial={into}/serial\n"
-                                     "default_md=sha256\npolicy=p\n[p]\ncommonName=supplied\n")
-        (into / "index").write_text("")
-        (into / "serial").write_text("01\n")
-        subprocess.run(["openssl", "ca", "-batch", "-selfsign", "-config", str(into / "ca.cnf"), "-keyfile", str(key),
+        (directory / "ca.cnf").write_text(
+            f"[ca]\ndefault_ca=d\n[d]\ndatabase={directory}/index\nnew_certs_dir={directory}\nserial={directory}/serial\n"
+                                          "default_md=sha256\npolicy=p\n[p]\ncommonName=supplied\n")
+        (directory / "index").write_text("")
+        (directory / "serial").write_text("01\n")
+        subprocess.run(["openssl", "ca", "-batch", "-selfsign", "-config", str(directory / "ca.cnf"), "-keyfile", str(key),
                         "-in", f"{crt}.csr", "-out", str(crt), "-notext", "-startdate", "20200101000000Z", "-enddate", "20200201000000Z"],
                        check=True, capture_output=True)
     else:
@@ -65,7 +66,7 @@ def certificate(into: Path, name: str, host: str, days: int = 30) -> tuple[Path,
     return crt, key
 
 
-class World:
+class MonitoredLab:
     """A cluster with a release in it, and a Prometheus that does what the release's monitors say."""
 
     def __init__(self, lab: Lab, found: Objects) -> None:
@@ -82,7 +83,7 @@ class World:
         self.prometheus = Prometheus(lab, [scrape_config(lab, found, m, self.account) for m in monitors], groups)
         lab.web = [lab.pod("web1", 1)]
 
-    def may_scrape(self) -> None:
+    def grant_scrape_permission(self) -> None:
         """What every installation of Prometheus has: get on /metrics of whatever it scrapes."""
         self.lab.apply([{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "scrape"},
                          "rules": [{"nonResourceURLs": ["/metrics"], "verbs": ["get"]}]},
@@ -103,43 +104,43 @@ class World:
         return self.lab.speakers[f"node{n}"]
 
 
-def applied(found: Objects) -> Objects:
+def without_monitoring_objects(found: Objects) -> Objects:
     """The Prometheus operator and its kinds are not here."""
     return Objects(o for o in found if not o["apiVersion"].startswith("monitoring.coreos.com/"))
 
 
 @contextmanager
-def scraped() -> Iterator[World]:
+def monitored_lab() -> Iterator[MonitoredLab]:
     """As the chart sets it up today."""
-    found = render(NEW)
+    found = render(CURRENT_VALUES)
     with tempfile.TemporaryDirectory() as certs:
         crt, key = certificate(Path(certs), "first", network.nodes(1)[0].ip)
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "speaker-metrics"},
                   "stringData": {"tls.crt": crt.read_text(), "tls.key": key.read_text()}}
-    with cluster(Objects([*applied(found), secret]), NAMESPACE) as lab:
-        w = World(lab, found)
-        w.may_scrape()
+    with cluster(Objects([*without_monitoring_objects(found), secret]), NAMESPACE) as lab:
+        w = MonitoredLab(lab, found)
+        w.grant_scrape_permission()
         w.prometheus.wait_up(3)
         yield w
 
 
 @pytest.fixture(scope="module")
-def world() -> Iterator[World]:
-    with scraped() as w:
+def monitored() -> Iterator[MonitoredLab]:
+    with monitored_lab() as w:
         yield w
 
 
 @pytest.fixture
-def web(world: World) -> Iterator[str]:
+def web(monitored: MonitoredLab) -> Iterator[str]:
     """An announced address."""
-    world.lab.pool("pool", "10.4.11.0/28")
-    world.lab.advertisement("ad")
-    world.lab.service("web", world.lab.web)
-    yield world.lab.wait_address("web")
-    if world.lab.addresses("web"):
-        world.lab.delete_service("web")
-    world.lab.remove("l2advertisements", "ad")
-    world.lab.remove("ipaddresspools", "pool")
+    monitored.lab.pool("pool", "10.4.11.0/28")
+    monitored.lab.advertisement("ad")
+    monitored.lab.service("web", monitored.lab.web)
+    yield monitored.lab.wait_address("web")
+    if monitored.lab.addresses("web"):
+        monitored.lab.delete_service("web")
+    monitored.lab.remove("l2advertisements", "ad")
+    monitored.lab.remove("ipaddresspools", "pool")
 
 
 def labels_of(page: str, name: str) -> list[list[str]]:
@@ -148,19 +149,19 @@ def labels_of(page: str, name: str) -> list[list[str]]:
             if re.match(name + r"(_bucket|_sum|_count)?[{ ]", line)]
 
 
-def test_names_types_and_labels(world: World, web: str) -> None:
-    world.lab.client.wait_owner(web)
+def test_names_types_and_labels(monitored: MonitoredLab, web: str) -> None:
+    monitored.lab.client.wait_owner(web)
     known = documented()
-    pages = {p.name: world.page(p) for p in world.lab.programs()}
+    pages = {p.name: monitored.page(p) for p in monitored.lab.programs()}
     for name, page in pages.items():
-        theirs = CONTROLLER if "controller" in name else SPEAKER
+        upstream_metrics = CONTROLLER if "controller" in name else SPEAKER
         kinds = dict(re.findall(r"^# TYPE (\S+) (\S+)$", page, re.M))
         helps = dict(re.findall(r"^# HELP (\S+) (.+)$", page, re.M))
         assert kinds.keys() == helps.keys() and kinds.keys() >= PROCESS
-        assert {n: kinds.get(n) for n in BOTH} == {n: k for n, (k, _) in BOTH.items()}
+        assert {n: kinds.get(n) for n in SHARED_METRICS} == {n: k for n, (k, _) in SHARED_METRICS.items()}
         for metric, kind in kinds.items():
             assert known[metric][0] == kind and all(found == known[metric][1] for found in labels_of(page, metric)), metric
-        assert all(known[metric] == said for metric, said in theirs.items())
+        assert all(known[metric] == definition for metric, definition in upstream_metrics.items())
         r = subprocess.run([tool("promtool"), "check", "metrics"], input=page, capture_output=True, text=True)
         complaints = [line for line in (r.stdout + r.stderr).split("\n") if line]
         assert all(line.split()[0] in {**CONTROLLER, **SPEAKER} for line in complaints), complaints
@@ -169,8 +170,8 @@ def test_names_types_and_labels(world: World, web: str) -> None:
         assert f"# TYPE {metric} {kind}\n" in together and labels in labels_of(together, metric), metric
 
 
-def test_values_after_what_was_done(world: World, web: str) -> None:
-    p, lab = world.prometheus, world.lab
+def test_metric_values_follow_the_cluster_state(monitored: MonitoredLab, web: str) -> None:
+    p, lab = monitored.prometheus, monitored.lab
     owner = lab.node_of_mac(lab.client.wait_owner(web))
     for name, n in (("addresses", 16), ("ipv4_addresses", 16), ("ipv6_addresses", 0), ("addresses_in_use", 1),
                     ("ipv4_addresses_in_use", 1), ("ipv6_addresses_in_use", 0), ("services_allocated", 1)):
@@ -194,8 +195,8 @@ def test_values_after_what_was_done(world: World, web: str) -> None:
     p.wait_value('metallb_allocator_addresses_in_use_total{pool="pool"}', 0)
 
 
-def test_alerts_fire_and_end(world: World) -> None:
-    p, lab = world.prometheus, world.lab
+def test_alerts_fire_and_resolve(monitored: MonitoredLab) -> None:
+    p, lab = monitored.prometheus, monitored.lab
     lab.pool("small", "10.4.12.0/32")
     lab.advertisement("ad")
     lab.service("one", lab.web)
@@ -207,7 +208,7 @@ def test_alerts_fire_and_end(world: World) -> None:
     p.wait_firing("MetalLBAddressNotAnnounced")
     lab.advertisement("ad")
     lab.client.wait_owner(ip)
-    with Raw(lab.box) as s:  # the client's host takes the address for its own
+    with RawSocket(lab.sandbox) as s:  # the client's host takes the address for its own
         for _ in range(3):
             s.send(arp(network.CLIENT.mac, ip, ip))
     p.wait_firing("MetalLBAddressConflict")
@@ -215,24 +216,24 @@ def test_alerts_fire_and_end(world: World) -> None:
     lab.remove("ipaddresspools", "small")
     lab.remove("l2advertisements", "ad")
     # What a pool's alert saw is gone at once; a conflict is remembered for ten minutes.
-    lab.wait_for("the alerts end", lambda: (f := p.firing()) <= {"MetalLBAddressConflict"} or Not(f), 30)
+    lab.wait_for("the alerts end", lambda: (f := p.firing()) <= {"MetalLBAddressConflict"} or NotYet(f), 30)
 
 
-def test_speakers_that_cannot_reach_each_other(world: World) -> None:
-    world.prometheus.wait_value('sum(metallb_memberlist_members{state="alive"})', 4)
-    node = world.lab.nodes[0]
+def test_alert_fires_when_speakers_cannot_reach_each_other(monitored: MonitoredLab) -> None:
+    monitored.prometheus.wait_value('sum(metallb_memberlist_members{state="alive"})', 4)
+    node = monitored.lab.nodes[0]
     rule = "table inet cut { chain c { type filter hook input priority -300; meta l4proto { tcp, udp } th dport 7946 drop; }; }"
     node.exec("nft", rule)
     try:
-        world.prometheus.wait_firing("MetalLBSpeakerWithoutPeers")
+        monitored.prometheus.wait_firing("MetalLBSpeakerWithoutPeers")
     finally:
         node.exec("nft", "delete", "table", "inet", "cut")
-    world.lab.wait_for("they meet again", lambda: "MetalLBSpeakerWithoutPeers" not in world.prometheus.firing(), 40)
+    monitored.lab.wait_for("they meet again", lambda: "MetalLBSpeakerWithoutPeers" not in monitored.prometheus.firing(), 40)
 
 
-def test_every_query_of_the_dashboard_finds_data(world: World, web: str) -> None:
-    world.lab.client.wait_owner(web)
-    world.prometheus.wait_value("count(metallb_speaker_announced)", 1)
+def test_every_query_of_the_dashboard_finds_data(monitored: MonitoredLab, web: str) -> None:
+    monitored.lab.client.wait_owner(web)
+    monitored.prometheus.wait_value("count(metallb_speaker_announced)", 1)
     found = render({"prometheus": {"grafanaDashboard": {"enabled": True}}}).get("ConfigMap", "metallb-dashboard")
     assert found["metadata"]["labels"]["grafana_dashboard"] == "1"
     dashboard = json.loads(found["data"]["metallb.json"])
@@ -241,70 +242,70 @@ def test_every_query_of_the_dashboard_finds_data(world: World, web: str) -> None
     assert len(queries) > 30
     for query in queries:
         query = query.replace("$__rate_interval", "1m")
-        world.lab.wait_for(f"there is data for {query}", lambda q=query: bool(world.prometheus.query(q)), 15)
+        monitored.lab.wait_for(f"there is data for {query}", lambda q=query: bool(monitored.prometheus.query(q)), 15)
 
 
-def test_who_may_scrape(world: World) -> None:
-    lab = world.lab
+def test_scraping_requires_authorization(monitored: MonitoredLab) -> None:
+    lab = monitored.lab
     nobody = token(lab, "monitoring", "nobody").read_text()
-    for program in (lab.controller, world.speaker(2)):
+    for program in (lab.controller, monitored.speaker(2)):
         assert program
         assert curl(program, lab.cp, "-k")[0] == 401
         assert curl(program, lab.cp, "-k", "-H", "Authorization: Bearer nonsense")[0] == 401
         assert curl(program, lab.cp, "-k", "-H", f"Authorization: Bearer {nobody}")[0] == 403
-        assert curl(program, lab.cp, "-k", "-H", world.bearer())[0] == 200
-        assert curl(program, lab.cp, "-k", "-H", world.bearer(), path="/")[0] == 404
-        assert curl(program, lab.cp, "-H", world.bearer(), scheme="http")[0] == 0
-        status, words = curl(program, lab.cp, "-k", "--tls-max", "1.2", "-H", world.bearer())
-        assert status == 0 and "alert protocol version" in words, words
+        assert curl(program, lab.cp, "-k", "-H", monitored.bearer())[0] == 200
+        assert curl(program, lab.cp, "-k", "-H", monitored.bearer(), path="/")[0] == 404
+        assert curl(program, lab.cp, "-H", monitored.bearer(), scheme="http")[0] == 0
+        status, error = curl(program, lab.cp, "-k", "--tls-max", "1.2", "-H", monitored.bearer())
+        assert status == 0 and "alert protocol version" in error, error
     # A PodMonitor takes its token from a Secret: that of an account which may do this and nothing else.
     reader = [o for o in render({"prometheus": {"podMonitor": {"enabled": True}, "rbacPrometheus": False}})
               if o["metadata"]["name"] == "metallb-metrics-reader"]
     lab.apply([{**o, "metadata": {**o["metadata"], "namespace": NAMESPACE}} if o["kind"] == "ServiceAccount" else o for o in reader])
     secret = token(lab, NAMESPACE, "metallb-metrics-reader").read_text()
-    assert curl(world.speaker(2), lab.cp, "-k", "-H", f"Authorization: Bearer {secret}")[0] == 200
-    assert lab.box.run(["curl", "-sk", "-H", f"Authorization: Bearer {secret}", f"https://{lab.cp.ip}:6443/api/v1/nodes"],
-                       netns=lab.cp.name).stdout.count("Forbidden") == 1
+    assert curl(monitored.speaker(2), lab.cp, "-k", "-H", f"Authorization: Bearer {secret}")[0] == 200
+    assert lab.sandbox.run(["curl", "-sk", "-H", f"Authorization: Bearer {secret}", f"https://{lab.cp.ip}:6443/api/v1/nodes"],
+                           netns=lab.cp.name).stdout.count("Forbidden") == 1
 
 
 def s_client(lab: Lab, program: Program, *args: str) -> str:
-    r = lab.box.run(["openssl", "s_client", "-connect", f"{program.ips[0]}:9120", *args], netns=lab.cp.name, input="",
-                    check=False)
+    r = lab.sandbox.run(["openssl", "s_client", "-connect", f"{program.ips[0]}:9120", *args], netns=lab.cp.name, input="",
+                        check=False)
     return r.stdout + r.stderr
 
 
-def put(program: Program, pair: tuple[Path, Path]) -> None:
+def install_certificate(program: Program, pair: tuple[Path, Path]) -> None:
     for name, path in zip(("tls.crt", "tls.key"), pair):
         program.file(f"{CERTS}/{name}").write_bytes(path.read_bytes())
 
 
-def test_own_certificates_are_read_again_without_a_restart(world: World, tmp_path: Path) -> None:
-    lab, program, p = world.lab, world.speaker(), world.prometheus
+def test_custom_certificates_are_reloaded_without_a_restart(monitored: MonitoredLab, tmp_path: Path) -> None:
+    lab, program, p = monitored.lab, monitored.speaker(), monitored.prometheus
     pid = program.pid
     first = tuple(program.file(f"{CERTS}/{n}").read_bytes() for n in ("tls.crt", "tls.key"))
     (tmp_path / "first").write_bytes(first[0])
-    good = ["-H", world.bearer()]
+    good = ["-H", monitored.bearer()]
     assert curl(program, lab.cp, "--cacert", str(tmp_path / "first"), *good)[0] == 200
     assert "CN = first" in s_client(lab, program) and "TLSv1.3" in s_client(lab, program)
 
     second = certificate(tmp_path, "second", program.ips[0], 3)
-    put(program, second)
+    install_certificate(program, second)
     lab.wait_for("the new one is shown", lambda: "CN = second" in s_client(lab, program))
     assert curl(program, lab.cp, "--cacert", str(second[0]), *good)[0] == 200
     assert curl(program, lab.cp, "--cacert", str(tmp_path / "first"), *good)[0] == 0
     p.wait_firing("MetalLBCertificateExpires")
-    assert lab.http(program.place, 17472, "/readyz") == (200, "ok")
+    assert lab.http(program.host, 17472, "/readyz") == (200, "ok")
 
     other = certificate(tmp_path, "other", program.ips[0])
     program.file(f"{CERTS}/tls.crt").write_bytes(other[0].read_bytes())  # and the second's key
     p.wait_value(f'metallb_tls_certificate_ok_bool{{pod="{program.pod_name}"}}', 0)
-    status, body = lab.http(program.place, 17472, "/readyz")
+    status, body = lab.http(program.host, 17472, "/readyz")
     assert status == 200 and "metrics certificate" in body and "cannot be used" in body, body
     assert program.lines(msg="certificate not loaded, trying again")
     assert "CN = second" in s_client(lab, program), "the last good one stays"
 
-    put(program, certificate(tmp_path, "expired", program.ips[0], -1))
-    lab.wait_for("it says that it has expired", lambda: "expired" in lab.http(program.place, 17472, "/readyz")[1])
+    install_certificate(program, certificate(tmp_path, "expired", program.ips[0], -1))
+    lab.wait_for("it says that it has expired", lambda: "expired" in lab.http(program.host, 17472, "/readyz")[1])
     assert program.lines(msg="the certificate in use is not valid")
     p.wait_value(f'metallb_tls_certificate_expiry_seconds{{pod="{program.pod_name}"}} < bool time()', 1)
 
@@ -314,26 +315,26 @@ def test_own_certificates_are_read_again_without_a_restart(world: World, tmp_pat
     assert program.alive and program.pid == pid
 
 
-def test_a_start_without_a_usable_certificate(world: World, tmp_path: Path) -> None:
+def test_speaker_is_not_ready_without_a_usable_certificate(monitored: MonitoredLab, tmp_path: Path) -> None:
     """The speaker does its work, is not ready, and says why."""
-    lab, program = world.lab, world.speaker(2)
+    lab, program = monitored.lab, monitored.speaker(2)
     own = lab.dir / "own"  # not where pytest keeps files, which only root may read
     own.mkdir()
     crt, key = certificate(tmp_path, "late", program.ips[0])
     program.restart(args=[f"--metrics-cert-dir={own}"])
-    lab.wait_for("it is not ready", lambda: "tls.crt: No such file" in lab.http(program.place, 17472, "/readyz")[1])
+    lab.wait_for("it is not ready", lambda: "tls.crt: No such file" in lab.http(program.host, 17472, "/readyz")[1])
     (own / "tls.key").write_bytes(program.file(f"{CERTS}/tls.key").read_bytes())
     (own / "tls.crt").write_bytes(crt.read_bytes())
-    lab.wait_for("it says that they differ", lambda: "private key" in lab.http(program.place, 17472, "/readyz")[1])
-    assert lab.http(program.place, 17472, "/readyz")[0] == 503 and curl(program, lab.cp, "-k")[0] == 0
+    lab.wait_for("it says that they differ", lambda: "private key" in lab.http(program.host, 17472, "/readyz")[1])
+    assert lab.http(program.host, 17472, "/readyz")[0] == 503 and curl(program, lab.cp, "-k")[0] == 0
     (own / "tls.key").write_bytes(key.read_bytes())
-    lab.wait_for("it is ready", lambda: lab.http(program.place, 17472, "/readyz") == (200, "ok"))
+    lab.wait_for("it is ready", lambda: lab.http(program.host, 17472, "/readyz") == (200, "ok"))
     program.restart()
-    world.prometheus.wait_up(3)
+    monitored.prometheus.wait_up(3)
 
 
-def test_tls_options(world: World) -> None:
-    lab, program = world.lab, world.speaker(2)
+def test_tls_options(monitored: MonitoredLab) -> None:
+    lab, program = monitored.lab, monitored.speaker(2)
     suite = "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
     program.restart(args=["--tls-min-version=VersionTLS12", f"--tls-cipher-suites={suite}", "--tls-curve-preferences=24"])
     lab.wait_for("it is ready", lambda: lab.program_ready(program))
@@ -343,13 +344,13 @@ def test_tls_options(world: World) -> None:
     assert "Cipher is (NONE)" in s_client(lab, program, "-tls1_3", "-groups", "X25519")
     assert "Cipher is (NONE)" in s_client(lab, program, "-tls1_1")
     program.restart()
-    world.prometheus.wait_up(3)
+    monitored.prometheus.wait_up(3)
 
 
-def test_clients_that_mean_no_good(world: World, web: str) -> None:
+def test_metrics_server_survives_idle_and_slow_clients(monitored: MonitoredLab, web: str) -> None:
     """A thousand connections that say nothing, a head byte by byte, readers that never read: Prometheus goes on, ARP is
     answered, and memory and descriptors stay where they were."""
-    lab = world.lab
+    lab = monitored.lab
     owner = lab.node_of_mac(lab.client.wait_owner(web))
     program = lab.speakers[owner.name]
     before = program.memory_kib()
@@ -358,31 +359,31 @@ def test_clients_that_mean_no_good(world: World, web: str) -> None:
     failed = f'sum(count_over_time((up{{pod="{program.pod_name}"}} == 0)[15s:1s])) or vector(0)'
     with ExitStack() as stack:
         for i in range(1000):
-            with lab.box.inside(network.CLIENT.name):
+            with lab.sandbox.in_netns(network.CLIENT.name):
                 s = socket.create_connection((program.ips[0], 9120), 5)
             stack.callback(s.close)
             if i % 20 == 0:
                 s.settimeout(5)
                 try:
                     s = stack.enter_context(tls.wrap_socket(s))
-                    ask = f"GET /metrics HTTP/1.1\r\nHost: x\r\n{world.bearer()}\r\n"
-                    s.sendall(ask.encode() + (b"\r\n" if i % 40 else b"X-"))  # never read, or never ended
+                    request = f"GET /metrics HTTP/1.1\r\nHost: x\r\n{monitored.bearer()}\r\n"
+                    s.sendall(request.encode() + (b"\r\n" if i % 40 else b"X-"))  # never read, or never ended
                 except OSError:
                     pass  # its place was given to a newcomer
             if i % 100 == 0:
                 assert lab.client.who_has(web) == [owner.mac]
-        world.prometheus.wait_up(3)
-        page = world.page(program)
+        monitored.prometheus.wait_up(3)
+        page = monitored.page(program)
         assert float(re.search(r"^process_open_fds (\S+)$", page, re.M)[1]) < 150  # type: ignore[index]
         assert program.memory_kib() < before + 8 * 1024
-        lab.wait_for("Prometheus got each page", lambda: world.prometheus.value(failed) == 0 or Not("not yet"), 40)
-    assert "metallb_http_dropped_total{reason=\"evicted\"}" in world.page(program)
+        lab.wait_for("Prometheus got each page", lambda: monitored.prometheus.value(failed) == 0 or NotYet("not yet"), 40)
+    assert "metallb_http_dropped_total{reason=\"evicted\"}" in monitored.page(program)
 
 
-def test_every_documented_metric_is_seen(world: World, web: str) -> None:
+def test_every_documented_metric_is_exported(monitored: MonitoredLab, web: str) -> None:
     """Prometheus has each of them, after what some wait for: a Service without an address, an address that is withdrawn, a self-test,
     and a start without the API server."""
-    lab = world.lab
+    lab = monitored.lab
     lab.service("waits", annotations={"metallb.io/address-pool": "none"})
     lab.client.wait_owner(web)
     lab.remove("l2advertisements", "ad")
@@ -391,7 +392,7 @@ def test_every_documented_metric_is_seen(world: World, web: str) -> None:
     owner = lab.speakers[lab.node_of_mac(lab.client.wait_owner(web)).name]
     (other,) = (s for s in lab.speakers.values() if s is not owner)
     other.restart(args=["--self-test-interval=1"])
-    world.prometheus.wait_value("count(metallb_layer2_selftests_total) > bool 0", 1, 40)
+    monitored.prometheus.wait_value("count(metallb_layer2_selftests_total) > bool 0", 1, 40)
     saved = owner.file("/var/lib/metallb/announced")
     lab.wait_for("the owner has it in its file", lambda: saved.exists() and f"\n{web} " in saved.read_text())
     lab.apiserver.kill()
@@ -403,31 +404,31 @@ def test_every_documented_metric_is_seen(world: World, web: str) -> None:
         lab.apiserver.start()
         lab.wait_api()
 
-    def seen() -> bool | Not:
-        names = world.prometheus.get("/api/v1/label/__name__/values")
+    def seen() -> bool | NotYet:
+        names = monitored.prometheus.get("/api/v1/label/__name__/values")
         missing = [n for n, (kind, _) in documented().items() if (f"{n}_count" if kind == "histogram" else n) not in names]
-        return not missing or Not(missing)
+        return not missing or NotYet(missing)
     try:
         lab.wait_for("Prometheus has seen all of them", seen, 60, 0.5)
     finally:
         lab.delete_service("waits")
         other.restart()
-    world.prometheus.wait_up(3)
+    monitored.prometheus.wait_up(3)
 
 
-def test_settings_of_0_14() -> None:
+def test_values_of_0_14_give_plain_http_metrics() -> None:
     """`prometheus.metricsPort: 7472`: plain HTTP, no token, the port named `monitoring`, scraped by PodMonitors."""
-    found = render(OLD)
-    with cluster(applied(found), NAMESPACE) as lab:
-        world = World(lab, found)
-        world.prometheus.wait_up(3)
+    found = render(VALUES_0_14)
+    with cluster(without_monitoring_objects(found), NAMESPACE) as lab:
+        monitored = MonitoredLab(lab, found)
+        monitored.prometheus.wait_up(3)
         lab.pool("pool", "10.4.11.0/28")
         lab.advertisement("ad")
         lab.service("web", lab.web)
         lab.client.wait_owner(lab.wait_address("web"))
-        world.prometheus.wait_value('metallb_allocator_addresses_in_use_total{pool="pool"}', 1)
-        world.prometheus.wait_value("count(metallb_speaker_announced)", 1)
+        monitored.prometheus.wait_value('metallb_allocator_addresses_in_use_total{pool="pool"}', 1)
+        monitored.prometheus.wait_value("count(metallb_speaker_announced)", 1)
         assert {t["scrapeUrl"].split("//")[1].split("/")[0].split(":")[1]
-                for t in world.prometheus.get("/api/v1/targets")["activeTargets"]} == {"7472"}
-        status, body = curl(world.speaker(), lab.cp, scheme="http", port=7472)
+                for t in monitored.prometheus.get("/api/v1/targets")["activeTargets"]} == {"7472"}
+        status, body = curl(monitored.speaker(), lab.cp, scheme="http", port=7472)
         assert status == 200 and "metallb_k8s_client_config_loaded_bool 1\n" in body

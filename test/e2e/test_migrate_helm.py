@@ -14,41 +14,42 @@ import pytest
 import yaml
 
 from test.chart import upstream
-from test.chart.chart import CHART, HERE, ROOT, render
+from test.chart.chart import CHART, CHART_TESTS, ROOT, render
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab, tool
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 LAB = {"nodes": 2, "manifests": None, "prefix": "metallb-", "api_args": ["--enable-aggregator-routing=true"]}
 PROGRAMS = False
 KEY = base64.b64encode(b"Qm9yaW5nIG9sZCBrZXkuLg").decode()
 # Not as we would have given them out, so that whoever begins anew is seen.
-HELD = {"a": "10.4.15.9", "b": "10.4.15.3", "c": "10.4.15.12"}
-ERAS = {"0.14.5": "metallb.universe.tf/ip-allocated-from-pool", "0.16.1": "metallb.io/ip-allocated-from-pool"}
+ASSIGNED_IPS = {"a": "10.4.15.9", "b": "10.4.15.3", "c": "10.4.15.12"}
+POOL_ANNOTATIONS = {"0.14.5": "metallb.universe.tf/ip-allocated-from-pool", "0.16.1": "metallb.io/ip-allocated-from-pool"}
 
 
 def helm(lab: Lab, *args: str) -> str:
-    home = lab.dir / "home"
-    env = {"KUBECONFIG": str(lab.kubeconfig), "HOME": str(home), **{f"HELM_{k}_HOME": str(home / k) for k in ("CACHE", "CONFIG", "DATA")}}
-    return lab.box.run([tool("helm"), *args, "-n", NAMESPACE], netns=lab.cp.name, env=env, timeout=120).stdout
+    home_dir = lab.dir / "home"
+    env = {"KUBECONFIG": str(lab.kubeconfig), "HOME": str(home_dir),
+           **{f"HELM_{k}_HOME": str(home_dir / k) for k in ("CACHE", "CONFIG", "DATA")}}
+    return lab.sandbox.run([tool("helm"), *args, "-n", NAMESPACE], netns=lab.cp.name, env=env, timeout=120).stdout
 
 
-def their_chart(lab: Lab, era: str, into: Path) -> Path:
+def upstream_chart(lab: Lab, version: str, directory: Path) -> Path:
     """As test/chart/upstream.py makes 0.14.5's; 0.16.1 has all nine kinds, and no caBundle in git."""
-    (into / "templates").mkdir(parents=True)
-    (into / "Chart.yaml").write_text(f"apiVersion: v2\nname: metallb\nversion: {era}\nappVersion: v{era}\n")
+    (directory / "templates").mkdir(parents=True)
+    (directory / "Chart.yaml").write_text(f"apiVersion: v2\nname: metallb\nversion: {version}\nappVersion: v{version}\n")
     found = copy.deepcopy(upstream.release(render(), lab.ca))
-    if era == "0.16.1":
+    if version == "0.16.1":
         kept = {o["metadata"]["name"] for o in found if o["kind"] == "CustomResourceDefinition"}
         found += [o for o in copy.deepcopy(render().of("CustomResourceDefinition")) if o["metadata"]["name"] not in kept]
         peers = next(o for o in found if o["metadata"]["name"] == "bgppeers.metallb.io")
         del peers["spec"]["conversion"]["webhook"]["clientConfig"]["caBundle"]
-    text = yaml.safe_dump_all(found).replace("0.14.5", era)
-    (into / "templates/all.yaml").write_text(text.replace("{{", "{{ `{{` }}"))
-    return into
+    text = yaml.safe_dump_all(found).replace("0.14.5", version)
+    (directory / "templates/all.yaml").write_text(text.replace("{{", "{{ `{{` }}"))
+    return directory
 
 
-def leave_behind(lab: Lab, era: str) -> None:
+def create_upstream_state(lab: Lab, version: str) -> None:
     """What their controller and speakers had written while they ran."""
     ns = f"/api/v1/namespaces/{NAMESPACE}"
     deployment = lab.api.get(f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/metallb-controller")
@@ -57,8 +58,8 @@ def leave_behind(lab: Lab, era: str) -> None:
         "data": {"secretkey": KEY}})
     lab.pool("pool", "10.4.15.0-10.4.15.15")
     lab.advertisement("all")
-    for name, ip in HELD.items():
-        lab.service(name, lab.web, annotations={ERAS[era]: "pool"})
+    for name, ip in ASSIGNED_IPS.items():
+        lab.service(name, lab.web, annotations={POOL_ANNOTATIONS[version]: "pool"})
         lab.api.patch(f"/api/v1/namespaces/default/services/{name}/status?fieldManager=controller", {
             "status": {"loadBalancer": {"ingress": [{"ip": ip, "ipMode": "VIP"}]}}})
         made = lab.api.create(f"{METALLB}/namespaces/{NAMESPACE}/servicel2statuses", {
@@ -72,14 +73,14 @@ def leave_behind(lab: Lab, era: str) -> None:
 def services(lab: Lab) -> dict[str, Any]:
     """What must not change of each."""
     found = {}
-    for name in HELD:
+    for name in ASSIGNED_IPS:
         o = lab.api.get(f"/api/v1/namespaces/default/services/{name}")
         found[name] = (o["metadata"]["uid"], o["spec"]["clusterIP"], [p.get("nodePort") for p in o["spec"]["ports"]],
                        [i["ip"] for i in o["status"]["loadBalancer"]["ingress"]])
     return found
 
 
-def endpoint(lab: Lab) -> None:
+def create_webhook_endpoint(lab: Lab) -> None:
     """Of the webhooks' Service, which kube-controller-manager would make."""
     where = f"/apis/discovery.k8s.io/v1/namespaces/{NAMESPACE}/endpointslices"
     if not lab.api.find(f"{where}/webhook"):
@@ -101,16 +102,16 @@ def namespace(shared_lab: Lab) -> Iterator[None]:
     yield
 
 
-@pytest.mark.parametrize("era", ERAS)
-def test_there_and_back(lab: Lab, namespace: None, era: str, tmp_path: Path) -> None:
-    helm(lab, "install", "metallb", str(their_chart(lab, era, tmp_path / "theirs")))
+@pytest.mark.parametrize("version", POOL_ANNOTATIONS)
+def test_helm_upgrade_and_rollback_keep_services_unchanged(lab: Lab, namespace: None, version: str, tmp_path: Path) -> None:
+    helm(lab, "install", "metallb", str(upstream_chart(lab, version, tmp_path / "theirs")))
     lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
-    leave_behind(lab, era)
+    create_upstream_state(lab, version)
     before = services(lab)
     since = lab.audit.mark()
 
-    helm(lab, "upgrade", "metallb", str(CHART), "-f", str(HERE / f"values/{era}.yaml"), "--set", "speaker.frr.enabled=false")
-    endpoint(lab)
+    helm(lab, "upgrade", "metallb", str(CHART), "-f", str(CHART_TESTS / f"values/{version}.yaml"), "--set", "speaker.frr.enabled=false")
+    create_webhook_endpoint(lab)
     if not lab.controller:
         lab.prepare_programs()
     for p in lab.programs():
@@ -118,14 +119,14 @@ def test_there_and_back(lab: Lab, namespace: None, era: str, tmp_path: Path) -> 
     lab.start_programs()
     statuses = f"{METALLB}/servicel2statuses"
 
-    def told() -> bool | Not:
+    def one_status_each() -> bool | NotYet:
         """One for each Service, on the node that answers: theirs are taken over or swept away."""
         now = {s["status"].get("serviceName"): s["status"].get("node") for s in lab.api.items(statuses) if "status" in s}
-        return len(lab.api.items(statuses)) == len(now) == len(HELD) or Not(lab.api.items(statuses))
+        return len(lab.api.items(statuses)) == len(now) == len(ASSIGNED_IPS) or NotYet(lab.api.items(statuses))
 
-    for ip in HELD.values():
+    for ip in ASSIGNED_IPS.values():
         lab.client.wait_owner(ip, tails=lab.tails)
-    lab.wait_for("each Service has one status", told, 40)
+    lab.wait_for("each Service has one status", one_status_each, 40)
     assert services(lab) == before
     assert lab.api.get(f"/api/v1/namespaces/{NAMESPACE}/secrets/metallb-memberlist")["data"]["secretkey"] == KEY
     assert not lab.audit.entries(since, user=lambda u: u.startswith("metallb-"), code=403)
@@ -134,11 +135,11 @@ def test_there_and_back(lab: Lab, namespace: None, era: str, tmp_path: Path) -> 
 
     for p in lab.programs():
         p.stop()
-    assert f"metallb-{era}" in helm(lab, "history", "metallb").split("\n")[1]
+    assert f"metallb-{version}" in helm(lab, "history", "metallb").split("\n")[1]
     helm(lab, "rollback", "metallb", "1")
     assert services(lab) == before
     assert lab.pool_status("pool") is not None and lab.addresses("new") == ["10.4.15.0"]
-    for name in (*HELD, "new"):
+    for name in (*ASSIGNED_IPS, "new"):
         lab.delete_service(name)
     lab.kubectl("delete", "ipaddresspools,l2advertisements,servicel2statuses", "--all", "-n", NAMESPACE)
     helm(lab, "uninstall", "metallb")
@@ -146,10 +147,10 @@ def test_there_and_back(lab: Lab, namespace: None, era: str, tmp_path: Path) -> 
     lab.wait_for("the kinds are gone", lambda: not lab.api.items("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"))
 
 
-def test_a_controller_of_metallbs_that_still_runs(lab: Lab, namespace: None) -> None:
+def test_leftover_upstream_controller_is_reported(lab: Lab, namespace: None) -> None:
     """Left over in another namespace, or by a migration that stopped half way: log, events and a gauge say so, and we go on."""
     helm(lab, "install", "metallb", str(CHART), "--set", "prometheus.plainHTTP=true")
-    endpoint(lab)
+    create_webhook_endpoint(lab)
     lab.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "old"}})
     lab.api.create("/api/v1/namespaces/old/pods", {
         "metadata": {"name": "controller-5f784ff8c7-x", "labels": {"app": "metallb", "component": "controller"}},
@@ -173,8 +174,8 @@ def test_a_controller_of_metallbs_that_still_runs(lab: Lab, namespace: None) -> 
     assert lab.wait_address("goes-on") == "10.4.15.0"
 
 
-def test_the_document_says_what_is_tested() -> None:
+def test_documented_helm_commands_are_the_tested_ones() -> None:
     """Each helm command of docs/migrate.md is one of those above."""
     text = (ROOT / "docs/migrate.md").read_text()
-    said = {re.sub(r" .*", "", m) for m in re.findall(r"^ *helm (\w+ metallb[^\n]*)", text, re.M)}
-    assert said == {"upgrade", "history", "rollback"}, said
+    subcommands = {re.sub(r" .*", "", m) for m in re.findall(r"^ *helm (\w+ metallb[^\n]*)", text, re.M)}
+    assert subcommands == {"upgrade", "history", "rollback"}, subcommands

@@ -7,7 +7,7 @@ from test.chart.chart import Objects, render
 from test.lab.api import METALLB
 from test.lab.client import Client
 from test.lab.lab import API_PORT, NAMESPACE, Lab
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 VARIANT = "asan"
 LAB = {"nodes": 2, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
@@ -17,7 +17,7 @@ KUBERNETES = ("10.96.0.1", 443)  # its Service, as Pods know it
 HOOKS = (("Ingress", "input", "iif"), ("Egress", "output", "oif"))
 
 
-def rules(found: Objects, kind: str) -> str:
+def nft_rules(found: Objects, kind: str) -> str:
     """What a network plugin makes of all policies for the Pods of a workload. Fields that ours do not use are an error, not left out:
     a rule names ports alone, so it is for everybody."""
     template = found.get(kind)["spec"]["template"]
@@ -39,7 +39,7 @@ def rules(found: Objects, kind: str) -> str:
     return f"table inet policies {{\n{chains}}}\n"
 
 
-def test_what_the_controller_needs_comes_through(lab: Lab) -> None:
+def test_policies_allow_only_what_the_controller_needs(lab: Lab) -> None:
     found = render({"networkpolicies": {"enabled": True, "defaultDeny": True}})
     assert found.get("DaemonSet")["spec"]["template"]["spec"]["hostNetwork"]
     lab.prepare_programs()
@@ -50,30 +50,30 @@ def test_what_the_controller_needs_comes_through(lab: Lab) -> None:
         "addressType": "IPv4", "metadata": {"name": "kubernetes", "labels": {"kubernetes.io/service-name": "kubernetes"}},
         "ports": [{"name": "https", "port": API_PORT, "protocol": "TCP"}],
         "endpoints": [{"addresses": [lab.cp.ip], "conditions": {"ready": True}}]})
-    ways = [(Client(lab.box, a.place), lab.pod(f"gossip{n}", n, GOSSIP).ip) for a, n in ((outside, 2), (pod, 1))]
+    paths = [(Client(lab.sandbox, a.host), lab.pod(f"gossip{n}", n, GOSSIP).ip) for a, n in ((outside, 2), (pod, 1))]
 
-    def strays() -> list[bytes | None]:
+    def gossip_port_replies() -> list[bytes | None]:
         """Of gossip, which is the speakers': into the Pod and out of it, by TCP and UDP."""
-        return [ask(ip, GOSSIP) for client, ip in ways for ask in (client.tcp, client.udp)]
+        return [send(ip, GOSSIP) for client, ip in paths for send in (client.tcp, client.udp)]
 
     def get(url: str) -> str:
         return outside.exec("curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}", "--max-time", "3", "-H",
                             f"Authorization: Bearer {lab.tokens['admin']}", url, check=False)
 
-    assert all(strays()), "without policies it comes through"
-    lab.box.run(["nft", "-f", "-"], netns=pod.name, input=rules(found, "Deployment"))
+    assert all(gossip_port_replies()), "without policies it comes through"
+    lab.sandbox.run(["nft", "-f", "-"], netns=pod.name, input=nft_rules(found, "Deployment"))
     controller.start(server=KUBERNETES)
-    lab.wait_for("a probe finds it ready", lambda: get(f"http://{pod.ip}:17472/readyz") == "200" or Not(controller.tail()), 30)
+    lab.wait_for("a probe finds it ready", lambda: get(f"http://{pod.ip}:17472/readyz") == "200" or NotYet(controller.tail()), 30)
     pool = {"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "bad"},
             "spec": {"addresses": ["10.5.0.9-10.5.0.1"]}}
 
-    def refused() -> bool | Not:
-        status, said = lab.api.exchange("POST", f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools", pool)
-        return status == 403 and "denied the request" in said["message"] or Not(said)
+    def refused() -> bool | NotYet:
+        status, body = lab.api.exchange("POST", f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools", pool)
+        return status == 403 and "denied the request" in body["message"] or NotYet(body)
 
     lab.wait_for("the API server asks the webhook", refused, 30, 0.5)
     assert get(f"https://{pod.ip}:9120/metrics") == "200", "Prometheus, whose token the API server is asked about"
     lab.pool("pool", "10.4.11.0/28")
     lab.service("web")
     lab.wait_address("web")
-    assert strays() == [None] * 4
+    assert gossip_port_replies() == [None] * 4

@@ -12,12 +12,12 @@ from typing import Any
 
 import pytest
 
-from test.e2e.test_cli import ask
+from test.e2e.test_cli import plugin_output
 from test.lab.allocation_checker import ips_of
 from test.lab.api import ApiError
-from test.lab.churn import ONE
+from test.lab.churn import SERVICES_PATH
 from test.lab.lab import Lab
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 VARIANT = "asan"
 LAB = {"nodes": 2}
@@ -25,25 +25,25 @@ PROGRAMS = False
 VIP, CLASS = "10.4.9.9", "kube-vip.io/kube-vip-class"
 
 
-class Rival(threading.Thread):
+class OtherLoadBalancer(threading.Thread):
     """Another load balancer: `sees` is called with each LoadBalancer Service, again and again."""
 
-    def __init__(self, lab: Lab, name: str, sees: Callable[[Rival, dict[str, Any]], None]) -> None:
+    def __init__(self, lab: Lab, name: str, reconcile: Callable[[OtherLoadBalancer, dict[str, Any]], None]) -> None:
         super().__init__(name=name, daemon=True)
-        self.lab, self.sees, self.writes, self.ended = lab, sees, 0, False
+        self.lab, self.reconcile, self.writes, self.ended = lab, reconcile, 0, False
         self.start()
 
     def run(self) -> None:
         while not self.ended:
-            for s in self.lab.api.items(ONE):
+            for s in self.lab.api.items(SERVICES_PATH):
                 if s["spec"]["type"] == "LoadBalancer":
                     with contextlib.suppress(ApiError):  # somebody was faster, or it is gone
-                        self.sees(self, s)
+                        self.reconcile(self, s)
             time.sleep(0.02)
 
     def write(self, s: dict[str, Any], part: str, **what: Any) -> None:
         what.setdefault("metadata", {})["resourceVersion"] = s["metadata"]["resourceVersion"]
-        self.lab.api.patch(f"{ONE}/{s['metadata']['name']}{part}?fieldManager={self.name}", what)
+        self.lab.api.patch(f"{SERVICES_PATH}/{s['metadata']['name']}{part}?fieldManager={self.name}", what)
         self.writes += 1
 
     def stop(self) -> None:
@@ -51,46 +51,46 @@ class Rival(threading.Thread):
         self.join(10)
 
 
-def service_lb(rival: Rival, s: dict[str, Any]) -> None:
+def service_lb(lb: OtherLoadBalancer, s: dict[str, Any]) -> None:
     """The addresses of all nodes, for every Service without a class. It has no class of its own."""
-    nodes = [n.ip for n in rival.lab.nodes]
+    nodes = [n.ip for n in lb.lab.nodes]
     if "loadBalancerClass" not in s["spec"] and ips_of(s) != nodes:
-        rival.write(s, "/status", status={"loadBalancer": {"ingress": [{"ip": ip} for ip in nodes]}})
+        lb.write(s, "/status", status={"loadBalancer": {"ingress": [{"ip": ip} for ip in nodes]}})
 
 
-def kube_vip(rival: Rival, s: dict[str, Any]) -> None:
+def kube_vip(lb: OtherLoadBalancer, s: dict[str, Any]) -> None:
     """Shows the address that its annotation names or, without one, whatever the status has, and notes the ports with it."""
-    notes = s["metadata"].get("annotations") or {}
-    ips = [notes["kube-vip.io/loadbalancerIPs"]] if "kube-vip.io/loadbalancerIPs" in notes else ips_of(s)
+    annotations = s["metadata"].get("annotations") or {}
+    ips = [annotations["kube-vip.io/loadbalancerIPs"]] if "kube-vip.io/loadbalancerIPs" in annotations else ips_of(s)
     ports = [{"port": p["port"], "protocol": p["protocol"]} for p in s["spec"]["ports"]]
     if s["spec"].get("loadBalancerClass", CLASS) != CLASS or not ips:
         return
-    if notes.get("kube-vip.io/vipHost") != "node1":
-        rival.write(s, "", metadata={"annotations": {"kube-vip.io/vipHost": "node1"}})
+    if annotations.get("kube-vip.io/vipHost") != "node1":
+        lb.write(s, "", metadata={"annotations": {"kube-vip.io/vipHost": "node1"}})
     elif [(i.get("ip"), i.get("ports")) for i in s["status"]["loadBalancer"].get("ingress", [])] != [(ip, ports) for ip in ips]:
-        rival.write(s, "/status", status={"loadBalancer": {"ingress": [{"ip": ip, "ports": ports} for ip in ips]}})
+        lb.write(s, "/status", status={"loadBalancer": {"ingress": [{"ip": ip, "ports": ports} for ip in ips]}})
 
 
-def kube_vip_with_provider(rival: Rival, s: dict[str, Any]) -> None:
+def kube_vip_with_provider(lb: OtherLoadBalancer, s: dict[str, Any]) -> None:
     """Its cloud provider chooses the address, and asks for it in the spec as well."""
     if (s["metadata"].get("labels") or {}).get("implementation") == "kube-vip":
-        kube_vip(rival, s)
+        kube_vip(lb, s)
     elif s["spec"].get("loadBalancerClass", CLASS) == CLASS:
-        rival.write(s, "", spec={"loadBalancerIP": VIP}, metadata={
+        lb.write(s, "", spec={"loadBalancerIP": VIP}, metadata={
             "labels": {"implementation": "kube-vip"}, "annotations": {"kube-vip.io/loadbalancerIPs": VIP}})
 
 
-BOTH = pytest.mark.parametrize("name, sees", [("k3s", service_lb), ("kube-vip", kube_vip_with_provider)], ids=["k3s", "kube-vip"])
+BOTH = pytest.mark.parametrize("name, reconcile", [("k3s", service_lb), ("kube-vip", kube_vip_with_provider)], ids=["k3s", "kube-vip"])
 
 
 @pytest.fixture
-def rival(lab: Lab) -> Iterator[Callable[..., Rival]]:
+def start_other_lb(lab: Lab) -> Iterator[Callable[..., OtherLoadBalancer]]:
     """Starts one, which ends with the test. Our controller is ready."""
-    begun: list[Rival] = []
+    running: list[OtherLoadBalancer] = []
 
-    def begin(name: str, sees: Callable[[Rival, dict[str, Any]], None]) -> Rival:
-        begun.append(Rival(lab, name, sees))
-        return begun[-1]
+    def start(name: str, reconcile: Callable[[OtherLoadBalancer, dict[str, Any]], None]) -> OtherLoadBalancer:
+        running.append(OtherLoadBalancer(lab, name, reconcile))
+        return running[-1]
 
     if not lab.controller:
         lab.prepare_programs()
@@ -98,13 +98,13 @@ def rival(lab: Lab) -> Iterator[Callable[..., Rival]]:
     if not lab.controller.alive:
         lab.controller.start()
     lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
-    yield begin
-    for r in begun:
+    yield start
+    for r in running:
         r.stop()
 
 
-def make(lab: Lab, name: str, **spec: Any) -> None:
-    lab.api.create(ONE, lab.service_object(name, allocateLoadBalancerNodePorts=False, **spec))
+def create_service(lab: Lab, name: str, **spec: Any) -> None:
+    lab.api.create(SERVICES_PATH, lab.service_object(name, allocateLoadBalancerNodePorts=False, **spec))
 
 
 def writes(lab: Lab, since: int) -> int:
@@ -112,73 +112,75 @@ def writes(lab: Lab, since: int) -> int:
     return len(lab.audit.writes(since, user="controller", resource=lambda r: r.startswith("services")))
 
 
-def told(lab: Lab, name: str, reason: str) -> str:
+def wait_event(lab: Lab, name: str, reason: str) -> str:
     return lab.wait_for(f"{name} is told {reason}", lambda: next(
-        (e["message"] for e in lab.events(name) if e["reason"] == reason), None) or Not([e["message"] for e in lab.events(name)]))
+        (e["message"] for e in lab.events(name) if e["reason"] == reason), None) or NotYet([e["message"] for e in lab.events(name)]))
 
 
-def theirs(name: str, lab: Lab) -> list[str]:
+def ips_of_other_lb(name: str, lab: Lab) -> list[str]:
     return [n.ip for n in lab.nodes] if name == "k3s" else [VIP]
 
 
 @BOTH
-def test_it_comes_to_a_service_of_ours(lab: Lab, pool: str, rival: Callable[..., Rival], name: str, sees: Any) -> None:
-    make(lab, "web")
+def test_controller_backs_off_when_another_lb_overwrites_its_service(lab: Lab, pool: str, start_other_lb: Callable[..., OtherLoadBalancer],
+                                                                     name: str, reconcile: Any) -> None:
+    create_service(lab, "web")
     ip, since = lab.wait_address("web"), lab.audit.mark()
-    other = rival(name, sees)
+    other = start_other_lb(name, reconcile)
     time.sleep(5)
     early, middle = writes(lab, since), lab.audit.mark()
     time.sleep(10)
     late = writes(lab, middle)
     print(f"{early} writes in 5 s, {late} in the next 10 s, {other.writes} by the other one")
     assert 3 <= early <= 8 and late <= 3, "less and less"
-    said = told(lab, "web", "StatusConflict")
-    assert all(x in said for x in theirs(name, lab)) and name in said, said
+    message = wait_event(lab, "web", "StatusConflict")
+    assert all(x in message for x in ips_of_other_lb(name, lab)) and name in message, message
     if name == "k3s":
         other.stop()
-        lab.wait_for("ours is back", lambda: lab.addresses("web") == [ip] or Not(lab.addresses("web")), 70, 0.5)
+        lab.wait_for("ours is back", lambda: lab.addresses("web") == [ip] or NotYet(lab.addresses("web")), 70, 0.5)
 
 
 @BOTH
-def test_a_pool_comes_to_a_service_of_theirs(lab: Lab, block: str, rival: Callable[..., Rival], name: str, sees: Any) -> None:
+def test_service_of_another_lb_is_ignored_until_a_pool_applies(lab: Lab, block: str, start_other_lb: Callable[..., OtherLoadBalancer],
+                                                               name: str, reconcile: Any) -> None:
     """While no pool serves, it is theirs, and nothing is said. Then ours takes over and says from whom; where the Service asks for the
     other's address, as kube-vip sees to it, it stays theirs."""
     lab.pool("asked", block, autoAssign=False)
-    other = rival(name, sees)
-    make(lab, "web")
-    lab.wait_for("it has their address", lambda: lab.addresses("web") == theirs(name, lab) or Not(lab.addresses("web")))
-    lab.wait_for("we say no more that it waits", lambda: "conditions" not in lab.api.get(f"{ONE}/web")["status"])
+    other = start_other_lb(name, reconcile)
+    create_service(lab, "web")
+    lab.wait_for("it has their address", lambda: lab.addresses("web") == ips_of_other_lb(name, lab) or NotYet(lab.addresses("web")))
+    lab.wait_for("we say no more that it waits", lambda: "conditions" not in lab.api.get(f"{SERVICES_PATH}/web")["status"])
     since = lab.audit.mark()
     time.sleep(3)
-    assert not writes(lab, since) and lab.addresses("web") == theirs(name, lab)
-    assert name in ask(lab, "why", "web")
+    assert not writes(lab, since) and lab.addresses("web") == ips_of_other_lb(name, lab)
+    assert name in plugin_output(lab, "why", "web")
     other.stop()
     lab.pool("all", "10.4.10.0/28")
     if name == "k3s":
         lab.wait_address("web")
-        said = told(lab, "web", "ClearAssignment")
-        assert all(x in said for x in theirs(name, lab)) and name in said, said
+        message = wait_event(lab, "web", "ClearAssignment")
+        assert all(x in message for x in ips_of_other_lb(name, lab)) and name in message, message
     else:
         time.sleep(3)
         assert not writes(lab, since) and lab.addresses("web") == [VIP]
 
 
-def test_their_class_is_theirs(lab: Lab, pool: str, rival: Callable[..., Rival]) -> None:
+def test_service_with_another_class_is_ignored(lab: Lab, pool: str, start_other_lb: Callable[..., OtherLoadBalancer]) -> None:
     since = lab.audit.mark()
-    rival("kube-vip", kube_vip_with_provider)
-    make(lab, "web", loadBalancerClass=CLASS)
+    start_other_lb("kube-vip", kube_vip_with_provider)
+    create_service(lab, "web", loadBalancerClass=CLASS)
     lab.wait_for("it has their address", lambda: lab.addresses("web") == [VIP])
     time.sleep(3)
     assert not writes(lab, since) and not lab.events("web")
 
 
-def test_kube_vip_alone_shows_our_address(lab: Lab, pool: str, rival: Callable[..., Rival]) -> None:
+def test_kube_vip_adding_ports_causes_no_write(lab: Lab, pool: str, start_other_lb: Callable[..., OtherLoadBalancer]) -> None:
     """It has no addresses to give without its cloud provider, but notes the ports beside ours: nobody minds."""
-    make(lab, "web")
+    create_service(lab, "web")
     ip = lab.wait_address("web")
     lab.wait_for("the pool counts it", lambda: lab.pool_status(pool).get("assignedIPv4") == 1)
     since = lab.audit.mark()
-    other = rival("kube-vip", kube_vip)
-    lab.wait_for("its ports are there", lambda: "ports" in lab.api.get(f"{ONE}/web")["status"]["loadBalancer"]["ingress"][0])
+    other = start_other_lb("kube-vip", kube_vip)
+    lab.wait_for("its ports are there", lambda: "ports" in lab.api.get(f"{SERVICES_PATH}/web")["status"]["loadBalancer"]["ingress"][0])
     time.sleep(3)
     assert not writes(lab, since) and other.writes == 2 and lab.addresses("web") == [ip]

@@ -30,8 +30,8 @@ def pool(name: str, *addresses: str, **spec: Any) -> dict[str, Any]:
 
 def kubectl(lab: Lab, *args: str, objects: list[dict[str, Any]]) -> None:
     for o in objects:
-        said = lab.kubectl(*args, "-f", "-", input=json.dumps(o), check=False)
-        assert "denied" not in said and "Error" not in said, said
+        output = lab.kubectl(*args, "-f", "-", input=json.dumps(o), check=False)
+        assert "denied" not in output and "Error" not in output, output
 
 
 def serve(lab: Lab, ip: str) -> None:
@@ -41,9 +41,9 @@ def serve(lab: Lab, ip: str) -> None:
     lab.client.wait_owner(ip, tails=lab.tails)
 
 
-def check_unharmed(lab: Lab, ip: str, watch: Observer, name: str) -> None:
-    account = watch.account()["targets"][ip]
-    assert account["longest_silence_ms"] < SILENCE_MS, account
+def assert_ip_kept(lab: Lab, ip: str, observer: Observer, name: str) -> None:
+    result = observer.result()["targets"][ip]
+    assert result["longest_silence_ms"] < SILENCE_MS, result
     assert lab.addresses("db") == [ip]
     meta = lab.api.get("/api/v1/namespaces/default/services/db")["metadata"]
     assert meta["annotations"][ANNOTATION] == name
@@ -52,7 +52,7 @@ def check_unharmed(lab: Lab, ip: str, watch: Observer, name: str) -> None:
 
 @pytest.mark.parametrize("new_first", [True, False], ids=["the new pool first", "the old pool first"])
 @pytest.mark.parametrize("pause", [0, 2], ids=["at once", "slowly"])
-def test_an_address_gets_a_pool_of_its_own(lab: Lab, new_first: bool, pause: int) -> None:
+def test_service_keeps_its_ip_when_its_pool_is_split(lab: Lab, new_first: bool, pause: int) -> None:
     lab.pool("lan", "10.4.12.0/28")
     lab.advertisement("all")
     serve(lab, "10.4.12.0")
@@ -60,42 +60,42 @@ def test_an_address_gets_a_pool_of_its_own(lab: Lab, new_first: bool, pause: int
     if not new_first:
         change.reverse()
     kubectl(lab, "apply", "--dry-run=server", objects=change)
-    watch = Observer(lab, 8, ["10.4.12.0"])
+    observer = Observer(lab, 8, ["10.4.12.0"])
     for o in change:
         kubectl(lab, "apply", objects=[o])
         time.sleep(pause)
-    check_unharmed(lab, "10.4.12.0", watch, "db")
+    assert_ip_kept(lab, "10.4.12.0", observer, "db")
     assert all(c["status"] == "True" for c in lab.pool_status("db")["conditions"])
 
 
-def test_everything_is_deleted_and_made_again(lab: Lab) -> None:
+def test_service_keeps_its_ip_when_pool_and_l2advertisement_are_recreated(lab: Lab) -> None:
     lab.pool("lan", "10.4.12.16/28")
     lab.advertisement("all")
     serve(lab, "10.4.12.17")
-    watch = Observer(lab, 8, ["10.4.12.17"])
-    ad = {"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": {"name": "all", "namespace": NAMESPACE}}
+    observer = Observer(lab, 8, ["10.4.12.17"])
+    l2adv = {"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": {"name": "all", "namespace": NAMESPACE}}
     lab.kubectl("replace", "--force", "-f", "-", input=json.dumps({"apiVersion": "v1", "kind": "List",
-                                                                   "items": [pool("lan", "10.4.12.16/28"), ad]}))
-    check_unharmed(lab, "10.4.12.17", watch, "lan")
+                                                                   "items": [pool("lan", "10.4.12.16/28"), l2adv]}))
+    assert_ip_kept(lab, "10.4.12.17", observer, "lan")
 
 
-def test_a_controller_that_starts_in_between(lab: Lab) -> None:
+def test_service_keeps_its_ip_when_the_controller_starts_while_the_pool_is_missing(lab: Lab) -> None:
     lab.pool("lan", "10.4.12.32/28")
     lab.advertisement("all")
     serve(lab, "10.4.12.33")
     assert lab.controller
     lab.controller.stop()
-    watch = Observer(lab, 8, ["10.4.12.33"])
+    observer = Observer(lab, 8, ["10.4.12.33"])
     lab.remove("ipaddresspools", "lan")
     lab.controller.start()
     lab.wait_for("it has begun", lambda: "configLoaded" in lab.controller.log(), 20)
     time.sleep(1)  # it would be silent for longer than SILENCE_MS
     lab.wait_for("the pool is accepted", lambda: "created" in lab.kubectl(
         "apply", "-f", "-", input=json.dumps(pool("lan", "10.4.12.32/28")), check=False), 20)
-    check_unharmed(lab, "10.4.12.33", watch, "lan")
+    assert_ip_kept(lab, "10.4.12.33", observer, "lan")
 
 
-def test_what_is_gone_for_good_is_given_up(lab: Lab) -> None:
+def test_ip_is_released_when_its_pool_stays_deleted(lab: Lab) -> None:
     lab.pool("lan", "10.4.12.48/28")
     lab.advertisement("all")
     serve(lab, "10.4.12.49")

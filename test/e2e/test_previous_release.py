@@ -14,7 +14,7 @@ import pytest
 
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.process import Not
+from test.lab.process import NotYet
 from test.lab.programs import Program
 from test.lab.sandbox import ROOT
 
@@ -28,7 +28,7 @@ SERVICES: dict[str, dict[str, Any]] = {
     "shares": {"annotations": SHARED}, "shares-too": {"annotations": SHARED, "port": 81}}
 
 
-def said(*argv: str | Path, cwd: Path = ROOT) -> str:
+def run(*argv: str | Path, cwd: Path = ROOT) -> str:
     r = subprocess.run(argv, cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
     assert r.returncode == 0, r.stdout[-3000:]
     return r.stdout
@@ -37,26 +37,26 @@ def said(*argv: str | Path, cwd: Path = ROOT) -> str:
 @pytest.fixture(scope="module")
 def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
     tree = tmp_path_factory.mktemp("release")
-    said("git", "archive", "-o", tree / "all.tar", RELEASE)
-    said("tar", "-xf", "all.tar", cwd=tree)
-    said("make", "-s", f"-j{os.cpu_count()}", "CFLAGS=-Wno-error", cwd=tree)  # compilers learn new warnings
+    run("git", "archive", "-o", tree / "all.tar", RELEASE)
+    run("tar", "-xf", "all.tar", cwd=tree)
+    run("make", "-s", f"-j{os.cpu_count()}", "CFLAGS=-Wno-error", cwd=tree)  # compilers learn new warnings
     return tree
 
 
 @pytest.mark.parametrize("program", ["controller", "speaker"])
-def test_flags_and_environment(release: Path, program: str) -> None:
-    then, now = (set(re.findall(r"^  --\S+(?: \w+)?$|\$METALLB_\w+", said(tree / "build" / program, "--help"), re.M))
+def test_no_flag_or_environment_variable_was_removed(release: Path, program: str) -> None:
+    then, now = (set(re.findall(r"^  --\S+(?: \w+)?$|\$METALLB_\w+", run(tree / "build" / program, "--help"), re.M))
                  for tree in (release, ROOT))
     assert len(then) > 20 and then - now == set()
 
 
-def test_make_targets(release: Path) -> None:
+def test_no_make_target_was_removed(release: Path) -> None:
     then, now = (set(re.findall(r"^([a-z-]+):(?!=)", (tree / "Makefile").read_text(), re.M)) for tree in (release, ROOT))
     assert len(then) > 10 and then - now == set()
 
 
 @pytest.mark.parametrize("program", ["controller", "speaker"])
-def test_names_of_metrics(release: Path, program: str) -> None:
+def test_no_metric_was_removed(release: Path, program: str) -> None:
     """Also those that show only after some trouble."""
     then, now = (set(re.findall(rb"(?<!\w)((?:metallb|process)_\w+)\0", (tree / "build" / program).read_bytes()))
                  for tree in (release, ROOT))
@@ -80,17 +80,17 @@ def running(release: Path) -> Iterator[Lab]:
             lab.service(name, lab.web, **more)
             lab.wait_address(name)
         lab.delete_service("gone")  # leaves a gap, which whoever begins anew would fill
-        answered(lab)
+        wait_all_announced(lab)
         yield lab
 
 
-def answered(lab: Lab) -> None:
+def wait_all_announced(lab: Lab) -> None:
     for name in SERVICES:
         for ip in lab.addresses(name):
             lab.client.wait_owner(ip, tails=lab.tails)
 
 
-def kept(lab: Lab) -> dict[str, Any]:
+def persistent_state(lab: Lab) -> dict[str, Any]:
     """What must not change."""
     services = [s for s in lab.api.items("/api/v1/namespaces/default/services") if s["metadata"]["name"] in SERVICES]
     return {"services": [(s["metadata"]["annotations"], s["status"]["loadBalancer"]) for s in services],
@@ -111,11 +111,11 @@ def series(lab: Lab, programs: list[Program]) -> set[tuple[str, ...]]:
 
 
 @pytest.mark.parametrize("how", ["images", "manifests"])
-def test_an_upgrade(running: Lab, how: str) -> None:
+def test_upgrade_keeps_ips_conditions_and_metrics(running: Lab, how: str) -> None:
     """One program after the other: with the release's roles, kinds and Pods, or with today's."""
     lab = running
-    before, said_before, counted = kept(lab), conditions(lab), series(lab, lab.programs())
-    assert len(before["services"]) == len(SERVICES) and said_before and len(before["lease"]) == 1
+    before, conditions_before, series_before = persistent_state(lab), conditions(lab), series(lab, lab.programs())
+    assert len(before["services"]) == len(SERVICES) and conditions_before and len(before["lease"]) == 1
     if how == "manifests":
         lab.kubectl("apply", "-f", str(ROOT / "manifests"))
     for p in lab.programs():
@@ -124,12 +124,12 @@ def test_an_upgrade(running: Lab, how: str) -> None:
         p.reload()
         p.start(args=PLAIN)
         lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 90)  # a missing right is certain within a minute
-        answered(lab)
+        wait_all_announced(lab)
     lab.service("new", lab.web)
     lab.client.wait_owner(lab.wait_address("new"), tails=lab.tails)
-    assert kept(lab) == before
-    assert said_before - conditions(lab) == set()
-    lab.wait_for("all that was counted still is", lambda: not (lost := counted - series(lab, lab.programs())) or Not(lost))
+    assert persistent_state(lab) == before
+    assert conditions_before - conditions(lab) == set()
+    lab.wait_for("all that was counted still is", lambda: not (lost := series_before - series(lab, lab.programs())) or NotYet(lost))
     lab.wait_for("each Service has one status", lambda: (names := sorted(
         s.get("status", {}).get("serviceName", "") for s in lab.api.items(f"{METALLB}/servicel2statuses"))) == sorted([*SERVICES, "new"])
-        or Not(names), 40)
+        or NotYet(names), 40)

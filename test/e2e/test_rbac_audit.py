@@ -22,7 +22,7 @@ from test.chart.test_seccomp import profile_of
 from test.lab.api import METALLB
 from test.lab.audit import Entry
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 LAB = {"nodes": 2, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
 PROGRAMS = REVIVE = False
@@ -35,7 +35,7 @@ BGP = [("bgppeers", "v1beta2", {"myASN": 64512, "peerASN": 64513, "peerAddress":
 
 
 @dataclass(frozen=True)
-class Right:
+class Permission:
     """One verb on one resource, perhaps of one name alone; everywhere, or in our namespace."""
 
     account: str
@@ -43,15 +43,15 @@ class Right:
     resource: str
     verb: str
     name: str
-    everywhere: bool
+    cluster_wide: bool
 
     def grants(self, e: Entry) -> bool:
         """As the API server judges; it takes the name of a list or watch from its field selector."""
         return (self.account, self.group, self.resource, self.verb) == (e.user, e.group, e.resource, e.verb) and (
-            self.everywhere or e.namespace == NAMESPACE) and self.name in ("", e.name)
+            self.cluster_wide or e.namespace == NAMESPACE) and self.name in ("", e.name)
 
 
-def rights_of(lab: Lab) -> set[Right]:
+def granted_permissions(lab: Lab) -> set[Permission]:
     found = set()
     for scope in ("Cluster", ""):
         where = RBAC if scope else f"{RBAC}/namespaces/{NAMESPACE}"
@@ -64,7 +64,7 @@ def rights_of(lab: Lab) -> set[Right]:
             for rule in lab.api.get(f"{where}/{kind}s/{binding['roleRef']['name']}")["rules"]:
                 for a, g, r, v, n in itertools.product(accounts, rule["apiGroups"], rule["resources"], rule["verbs"],
                                                        rule.get("resourceNames") or [""]):
-                    found.add(Right(a, g, r, v, n, bool(scope)))
+                    found.add(Permission(a, g, r, v, n, bool(scope)))
     return found
 
 
@@ -89,22 +89,22 @@ def confine(lab: Lab, component: str) -> list[str]:
         numbers[call] + condition(rule) for rule in profile["syscalls"] for call in rule["names"] if call in numbers)]
 
 
-def opened(lab: Lab) -> tuple[set[int], set[int]]:
+def controller_ports(lab: Lab) -> tuple[set[int], set[int]]:
     """Ports that the controller listens on, and those that it has connected to."""
-    listening = lab.box.run(["ss", "-Hltnp"], netns=lab.cp.name).stdout.splitlines()
-    connected = lab.box.run(["ss", "-Htnp", "state", "established"], netns=lab.cp.name).stdout.splitlines()
-    mine = {int(line.split()[3].rsplit(":", 1)[1]) for line in listening if '"controller"' in line}
+    listening = lab.sandbox.run(["ss", "-Hltnp"], netns=lab.cp.name).stdout.splitlines()
+    connected = lab.sandbox.run(["ss", "-Htnp", "state", "established"], netns=lab.cp.name).stdout.splitlines()
+    listen_ports = {int(line.split()[3].rsplit(":", 1)[1]) for line in listening if '"controller"' in line}
     dialled = [line.split() for line in connected if '"controller"' in line]
-    return mine, {int(w[3].rsplit(":", 1)[1]) for w in dialled if int(w[2].rsplit(":", 1)[1]) not in mine}
+    return listen_ports, {int(w[3].rsplit(":", 1)[1]) for w in dialled if int(w[2].rsplit(":", 1)[1]) not in listen_ports}
 
 
 def scrape(lab: Lab, node: Any) -> str:
-    return lab.box.run(["curl", "-sSk", "-o", "/dev/null", "-w", "%{http_code}", "-H",
-                        f"Authorization: Bearer {lab.tokens['admin']}", "https://127.0.0.1:9120/metrics"],
-                       netns=node.name).stdout
+    return lab.sandbox.run(["curl", "-sSk", "-o", "/dev/null", "-w", "%{http_code}", "-H",
+                            f"Authorization: Bearer {lab.tokens['admin']}", "https://127.0.0.1:9120/metrics"],
+                           netns=node.name).stdout
 
 
-def a_life(lab: Lab) -> None:
+def exercise_all_features(lab: Lab) -> None:
     """Everything once: the first start of two controllers, the webhooks, pools, Services, BGP objects, a scrape, a hand-over,
     events that come again, and the end."""
     lab.api.create(f"/apis/discovery.k8s.io/v1/namespaces/{NAMESPACE}/endpointslices", {
@@ -115,7 +115,7 @@ def a_life(lab: Lab) -> None:
     for p in lab.programs():
         p.launcher = confine(lab, p.binary.name)
     lab.start_programs()
-    lab.ports = opened(lab)  # type: ignore[attr-defined]
+    lab.ports = controller_ports(lab)  # type: ignore[attr-defined]
     peer = {"apiVersion": "metallb.io/v1beta2", "kind": "BGPPeer", "metadata": {"name": "bgp"}, "spec": BGP[0][2]}
     lab.wait_for("the webhooks answer", lambda: lab.api.exchange(
         "POST", f"/apis/metallb.io/v1beta2/namespaces/{NAMESPACE}/bgppeers", peer)[0] == 201, 30, 0.5)
@@ -131,9 +131,9 @@ def a_life(lab: Lab) -> None:
         lab.service(name, lab.web)
         lab.client.wait_owner(lab.wait_address(name), tails=lab.tails)
     statuses = f"{METALLB}/servicel2statuses"
-    lab.wait_for("both have a status", lambda: len(lab.api.items(statuses)) == 2 or Not(lab.api.items(statuses)))
-    for place in (lab.cp, lab.nodes[0]):
-        assert scrape(lab, place) == "200"
+    lab.wait_for("both have a status", lambda: len(lab.api.items(statuses)) == 2 or NotYet(lab.api.items(statuses)))
+    for host in (lab.cp, lab.nodes[0]):
+        assert scrape(lab, host) == "200"
     # What is said again is counted, a minute later.
     lab.service("full", lab.web, annotations={WANTED: "10.9.9.9"})
     for other in ("10.9.9.8", "10.9.9.9", "10.9.9.8"):
@@ -180,57 +180,57 @@ def a_life(lab: Lab) -> None:
 
 
 @pytest.fixture(scope="module")
-def lived(shared_lab: Lab) -> Iterator[tuple[set[Right], list[Entry]]]:
-    rights = rights_of(shared_lab)
-    a_life(shared_lab)
+def audited(shared_lab: Lab) -> Iterator[tuple[set[Permission], list[Entry]]]:
+    permissions = granted_permissions(shared_lab)
+    exercise_all_features(shared_lab)
     # A watch is in the account when it has ended.
     deadline = time.monotonic() + 20
     while time.monotonic() < deadline and not {("controller", "ipaddresspools"), ("speaker", "services")} <= {
             (e.user, e.resource) for e in requests(shared_lab) if e.verb == "watch"}:
         time.sleep(0.2)
-    yield rights, requests(shared_lab)
+    yield permissions, requests(shared_lab)
 
 
-def test_nothing_is_refused(lived: tuple[set[Right], list[Entry]]) -> None:
-    rights, asked = lived
-    assert not [e for e in asked if e.code == 403]
-    assert not [e for e in asked if not any(r.grants(e) for r in rights)], "this test judges as the API server does"
+def test_no_request_is_forbidden(audited: tuple[set[Permission], list[Entry]]) -> None:
+    permissions, api_requests = audited
+    assert not [e for e in api_requests if e.code == 403]
+    assert not [e for e in api_requests if not any(r.grants(e) for r in permissions)], "this test judges as the API server does"
 
 
-def test_each_right_would_be_missed(lived: tuple[set[Right], list[Entry]]) -> None:
-    rights, asked = lived
+def test_every_permission_is_needed(audited: tuple[set[Permission], list[Entry]]) -> None:
+    permissions, api_requests = audited
     # Speakers count by the same code, but what they say again within ten minutes is rare.
-    counts = Right("speaker", "", "events", "patch", "", True)
+    event_patch = Permission("speaker", "", "events", "patch", "", True)
     # MetalLB's controller writes so, and goes on under this role until ours is ready.
-    theirs = Right("controller", "", "services/status", "update", "", True)
-    spare = [right for right in rights - {counts, theirs}
-             if not any(right.grants(e) and not any(r.grants(e) for r in rights if r != right) for e in asked)]
-    assert not spare, "\n".join(sorted(map(str, spare)))
+    upstream_update = Permission("controller", "", "services/status", "update", "", True)
+    unused = [permission for permission in permissions - {event_patch, upstream_update}
+              if not any(permission.grants(e) and not any(r.grants(e) for r in permissions if r != permission) for e in api_requests)]
+    assert not unused, "\n".join(sorted(map(str, unused)))
 
 
-def test_a_right_too_many_is_noticed(lived: tuple[set[Right], list[Entry]]) -> None:
-    rights, asked = lived
-    more = Right("speaker", "", "secrets", "get", "", False)
-    assert more not in rights and not any(more.grants(e) for e in asked)
+def test_audit_would_detect_an_unused_permission(audited: tuple[set[Permission], list[Entry]]) -> None:
+    permissions, api_requests = audited
+    more = Permission("speaker", "", "secrets", "get", "", False)
+    assert more not in permissions and not any(more.grants(e) for e in api_requests)
 
 
-def test_the_key_of_gossip_is_not_the_speakers_to_read(lived: tuple[set[Right], list[Entry]]) -> None:
+def test_speaker_cannot_read_secrets(audited: tuple[set[Permission], list[Entry]]) -> None:
     """Nor any other Secret: it comes as a file. The controller may read two, by name."""
-    rights, _ = lived
-    secrets = {(r.account, r.verb, r.name) for r in rights if r.resource == "secrets"}
+    permissions, _ = audited
+    secrets = {(r.account, r.verb, r.name) for r in permissions if r.resource == "secrets"}
     assert {a for a, _, _ in secrets} == {"controller"}
     assert all(name or verb == "create" for _, verb, name in secrets), secrets
 
 
-def test_a_call_that_the_profile_does_not_allow(shared_lab: Lab) -> None:
+def test_seccomp_profile_kills_on_a_forbidden_syscall(shared_lab: Lab) -> None:
     for component in ("controller", "speaker"):
         launcher = confine(shared_lab, component)
-        assert shared_lab.box.run([*launcher, "/bin/true"], check=False).returncode == 0
-        killed = shared_lab.box.run([*launcher, "/usr/bin/unshare", "-n", "/bin/true"], check=False).returncode
+        assert shared_lab.sandbox.run([*launcher, "/bin/true"], check=False).returncode == 0
+        killed = shared_lab.sandbox.run([*launcher, "/usr/bin/unshare", "-n", "/bin/true"], check=False).returncode
         assert killed in (-31, 159), "SIGSYS"
 
 
-def test_the_policies_let_through_what_is_needed(lived: tuple[set[Right], list[Entry]], shared_lab: Lab) -> None:
+def test_network_policies_match_the_ports_in_use(audited: tuple[set[Permission], list[Entry]], shared_lab: Lab) -> None:
     """And nothing else: ports that the controller listens on come in, and the API server's goes out."""
     found = render({"networkpolicies": {"enabled": True, "defaultDeny": True}})
     spec = found.get("NetworkPolicy", "controller")["spec"]

@@ -6,54 +6,54 @@ from __future__ import annotations
 from test.e2e.test_rbac_upstream import LEADER, STATES
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.programs import Program
-from test.lab.upstream_rbac import grant_what_metallb_grants
+from test.lab.upstream_rbac import install_upstream_roles
 
 LAB = {"nodes": 1}
 PROGRAMS = REVIVE = False
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 ROLES = (f"{RBAC}/clusterroles/metallb-system:controller", f"{RBAC}/namespaces/{NAMESPACE}/roles/controller")
-BELIEVED_S = 60.0  # that a right is missing: half a minute, and time to start
+DENIAL_CONFIRMED_S = 60.0  # that a right is missing: half a minute, and time to start
 
 
-def leads(p: Program) -> bool:
-    told = p.lines(event="leader")
-    return bool(told) and "not leading" not in told[-1]["msg"]
+def is_leader(p: Program) -> bool:
+    log_lines = p.lines(event="leader")
+    return bool(log_lines) and "not leading" not in log_lines[-1]["msg"]
 
 
-def said(lab: Lab) -> str:
+def lock_annotation(lab: Lab) -> str:
     return lab.api.get(f"{STATES}/controller")["metadata"]["annotations"][LEADER]
 
 
-def test_one_leads_whatever_the_roles_are(lab: Lab) -> None:
-    ours = {path: lab.api.get(path)["rules"] for path in ROLES}
-    grant_what_metallb_grants(lab)
-    theirs = {path: lab.api.get(path)["rules"] for path in ROLES}
+def test_at_most_one_leader_while_roles_change(lab: Lab) -> None:
+    chart_rules = {path: lab.api.get(path)["rules"] for path in ROLES}
+    install_upstream_roles(lab)
+    upstream_rules = {path: lab.api.get(path)["rules"] for path in ROLES}
     lab.prepare_programs()
     a, b = lab.controller, lab.second_controller()
     assert a
     a.start()
-    lab.wait_for("the first one leads", lambda: leads(a), BELIEVED_S)
-    assert a.pod_name in said(lab)
+    lab.wait_for("the first one leads", lambda: is_leader(a), DENIAL_CONFIRMED_S)
+    assert a.pod_name in lock_annotation(lab)
     b.start()
     lab.wait_for("the second one is ready, as a standby", lambda: lab.program_ready(b), 20)
-    assert leads(a) and not leads(b)
+    assert is_leader(a) and not is_leader(b)
     assert a.stop() == 0
-    lab.wait_for("the second one leads", lambda: leads(b), 10)
+    lab.wait_for("the second one leads", lambda: is_leader(b), 10)
 
-    for path, rules in ours.items():
+    for path, rules in chart_rules.items():
         lab.api.patch(path, {"rules": rules})
     a.start()
     lab.wait_for("the new one is ready, as a standby", lambda: lab.program_ready(a), 20)
-    assert leads(b) and not leads(a)
+    assert is_leader(b) and not is_leader(a)
     assert b.stop() == 0
-    lab.wait_for("the new one leads", lambda: leads(a), 10)
-    assert said(lab) == "leases/metallb-controller"
+    lab.wait_for("the new one leads", lambda: is_leader(a), 10)
+    assert lock_annotation(lab) == "leases/metallb-controller"
 
-    for path, rules in theirs.items():
+    for path, rules in upstream_rules.items():
         lab.api.patch(path, {"rules": rules})
     b.start()
-    lab.wait_for("the old one cannot keep its Lease", lambda: not leads(a), 20)
-    assert not leads(b)
-    lab.wait_for("the new one leads", lambda: leads(b), BELIEVED_S)
-    assert not leads(a) and b.pod_name in said(lab)
+    lab.wait_for("the old one cannot keep its Lease", lambda: not is_leader(a), 20)
+    assert not is_leader(b)
+    lab.wait_for("the new one leads", lambda: is_leader(b), DENIAL_CONFIRMED_S)
+    assert not is_leader(a) and b.pod_name in lock_annotation(lab)
     assert b.stop() == 0

@@ -9,7 +9,7 @@ import pytest
 
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.upstream_rbac import grant_what_metallb_grants
+from test.lab.upstream_rbac import install_upstream_roles
 
 pytestmark = pytest.mark.gate
 
@@ -18,8 +18,8 @@ STATES = f"{METALLB}/namespaces/{NAMESPACE}/configurationstates"
 LEADER = "metallb.io/leader"
 
 
-def test_it_works_with_metallbs_own_roles(lab: Lab, block: str) -> None:
-    grant_what_metallb_grants(lab)
+def test_allocation_and_announcement_work_with_upstream_roles(lab: Lab, block: str) -> None:
+    install_upstream_roles(lab)
     lab.start_programs()
     lab.pool("pool", block)
     lab.advertisement("all")
@@ -43,25 +43,25 @@ def test_it_works_with_metallbs_own_roles(lab: Lab, block: str) -> None:
     assert len(refused) < 60, "what is refused is not asked for again and again"
 
 
-def test_one_warning_says_so(lab: Lab) -> None:
+def test_each_missing_permission_logs_one_warning(lab: Lab) -> None:
     assert lab.controller
     warnings = [line for line in lab.controller.lines(level="warn", resource="services")
                 if "patch" in line["msg"]]
     assert len(warnings) == 1, lab.controller.lines(level="warn")
     lab.advertisement("vain", ipAddressPools=["none"])  # which would be said in its status
     for what in ("may not write the status", "services get no condition metallb.io/Announced"):
-        def said() -> list[dict[str, Any]]:
+        def matching_lines() -> list[dict[str, Any]]:
             return [line for line in lab.controller.lines(level="warn") if what in line["msg"]]
-        lab.wait_for(f"a line: {what}", said, 60)  # a refusal is believed after half a minute
-        assert len(said()) <= 2, lab.controller.lines(level="warn")  # of pools, and of advertisements
+        lab.wait_for(f"a line: {what}", matching_lines, 60)  # a refusal is believed after half a minute
+        assert len(matching_lines()) <= 2, lab.controller.lines(level="warn")  # of pools, and of advertisements
 
 
-def test_an_annotation_is_its_lease_and_that_is_said_once(lab: Lab) -> None:
+def test_leader_lock_falls_back_to_an_annotation(lab: Lab) -> None:
     assert lab.controller
     assert not lab.api.items(f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases")
     warnings = [line for line in lab.controller.lines(level="warn") if "Lease" in line["msg"]]
     assert len(warnings) == 1, lab.controller.lines(level="warn")
     assert lab.controller.lines(event="leader", lease=LEADER)
-    said = lab.api.get(f"{STATES}/controller")["metadata"]["annotations"][LEADER]
-    assert json.loads(said)["holderIdentity"] == lab.controller.pod_name
+    lock = lab.api.get(f"{STATES}/controller")["metadata"]["annotations"][LEADER]
+    assert json.loads(lock)["holderIdentity"] == lab.controller.pod_name
     assert lab.program_ready(lab.controller)

@@ -17,7 +17,7 @@ def owner(lab: Lab, ip: str) -> str:
     return lab.node_of_mac(lab.client.wait_owner(ip, tails=lab.tails)).name
 
 
-def test_from_pending_to_answered_to_silent(lab: Lab, block: str) -> None:
+def test_service_is_allocated_announced_and_released(lab: Lab, block: str) -> None:
     lab.service("web", lab.web)
     lab.wait_for("the controller has seen the Service", lambda: lab.kubectl("get", "service", "web"))
     assert "<pending>" in lab.kubectl("get", "service", "web")
@@ -42,7 +42,7 @@ def test_from_pending_to_answered_to_silent(lab: Lab, block: str) -> None:
     lab.wait_for("the pool has it back", lambda: lab.pool_status("pool").get("assignedIPv4") == 0)
 
 
-def test_what_the_user_reads(lab: Lab, pool: str) -> None:
+def test_allocation_shows_in_annotation_event_and_pool_status(lab: Lab, pool: str) -> None:
     """Annotation, event, condition, and the columns of kubectl get."""
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
@@ -58,12 +58,12 @@ def test_what_the_user_reads(lab: Lab, pool: str) -> None:
     assert row[0] == pool and row[-4:-2] == ["1", "15"], "assigned and available"
 
 
-def test_the_users_pool_holds_1279(lab: Lab) -> None:
+def test_range_with_spaces_counts_1279_addresses(lab: Lab) -> None:
     lab.pool("primary", "10.4.11.0 - 10.4.15.254")
     lab.wait_for("the pool's counters", lambda: lab.pool_status("primary").get("availableIPv4") == 1279)
 
 
-def test_every_address_has_its_rightful_owner(lab: Lab, pool: str) -> None:
+def test_each_ip_is_announced_by_the_elected_node(lab: Lab, pool: str) -> None:
     """Twelve Services: each answered by one node, the one the rule names, so all nodes work."""
     names = [f"web{i}" for i in range(12)]
     for name in names:
@@ -75,20 +75,20 @@ def test_every_address_has_its_rightful_owner(lab: Lab, pool: str) -> None:
     assert len(set(owners.values())) == 3
 
 
-def test_no_endpoints_no_answer(lab: Lab, pool: str) -> None:
+def test_service_without_endpoints_is_not_announced(lab: Lab, pool: str) -> None:
     lab.service("web", [])
     lab.service("other", lab.web)
     ip = lab.wait_address("web")
     lab.client.wait_owner(lab.wait_address("other"), tails=lab.tails)  # so the speakers have seen both
     assert not lab.client.who_has(ip)
     where = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/web-v4"
-    lab.api.patch(where, lab.slice_object("web", lab.web))
+    lab.api.patch(where, lab.endpoint_slice_object("web", lab.web))
     lab.client.wait_owner(ip, tails=lab.tails)
-    lab.api.patch(where, lab.slice_object("web", lab.web, ready=False))
+    lab.api.patch(where, lab.endpoint_slice_object("web", lab.web, ready=False))
     lab.client.wait_silence(ip, tails=lab.tails)
 
 
-def test_a_pool_that_does_not_parse_hurts_only_itself(lab: Lab, block: str) -> None:
+def test_invalid_pool_does_not_affect_other_pools(lab: Lab, block: str) -> None:
     lab.pool("bad-1", "10.4.300.1-10.4.300.9")
     lab.pool("bad-2", "10.4.12.9-10.4.12.1")
     lab.pool("good", block)
@@ -109,7 +109,7 @@ def test_a_pool_that_does_not_parse_hurts_only_itself(lab: Lab, block: str) -> N
     assert lab.wait_address("web") == str(fixed), "a pool works as soon as it is mended"
 
 
-def test_one_write_and_one_event_a_service(lab: Lab, block: str) -> None:
+def test_writes_and_events_per_service_are_bounded(lab: Lab, block: str) -> None:
     """Forty Services, each with one status write for its address, one once it is announced, and one event of the controller; no
     other write to Services; then rest."""
     lab.pool("pool", "10.4.14.0/24")
@@ -126,7 +126,7 @@ def test_one_write_and_one_event_a_service(lab: Lab, block: str) -> None:
         since, user="controller", resource="events")) >= 40)
     lab.wait_for("the pool's counters", lambda: lab.pool_status("pool").get("assignedIPv4") == 41)
     lab.wait_announced()
-    calm = lab.audit.mark()
+    idle_mark = lab.audit.mark()
     writes = lab.audit.writes(since, user="controller", resource=lambda r: r.startswith("services"))
     assert {(e.verb, e.resource, e.code) for e in writes} == {("patch", "services/status", 200)}
     assert all(sum(e.name == name for e in writes) <= 2 for name in names), [e.name for e in writes]
@@ -138,10 +138,10 @@ def test_one_write_and_one_event_a_service(lab: Lab, block: str) -> None:
     # One more Service as the clock: when all is written for it, whatever else was on its way has been written, too.
     lab.service("last", lab.web)
     lab.client.wait_owner(lab.wait_address("last"), tails=lab.tails)
-    assert {e.name for e in lab.audit.writes(calm, resource="services/status")} == {"last"}
+    assert {e.name for e in lab.audit.writes(idle_mark, resource="services/status")} == {"last"}
 
 
-def test_nothing_is_refused(lab: Lab, pool: str) -> None:
+def test_no_request_is_forbidden(lab: Lab, pool: str) -> None:
     """The programs ask for nothing that manifests/metallb.yaml does not grant: a 403 is a bug of one or the other."""
     lab.service("web", lab.web)
     lab.client.wait_owner(lab.wait_address("web"), tails=lab.tails)
@@ -149,7 +149,7 @@ def test_nothing_is_refused(lab: Lab, pool: str) -> None:
     assert not refused, refused[:5]
 
 
-def test_nothing_moves_over_a_restart_of_the_programs(lab: Lab, pool: str) -> None:
+def test_services_keep_their_ips_when_the_programs_restart(lab: Lab, pool: str) -> None:
     names = ["a", "b", "c"]
     for name in names:
         lab.service(name, lab.web)
@@ -173,7 +173,7 @@ def test_nothing_moves_over_a_restart_of_the_programs(lab: Lab, pool: str) -> No
     lab.client.wait_owner(before["b"], tails=lab.tails)
 
 
-def test_programs_end_in_order_on_sigterm(lab: Lab, pool: str) -> None:
+def test_programs_exit_cleanly_on_sigterm(lab: Lab, pool: str) -> None:
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
     lab.client.wait_owner(ip, tails=lab.tails)

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from test.lab.capture import Capture, Seen
-from test.lab.frames import Question, Raw, mac_text, parse, question, reported_groups, solicited_group
+from test.lab.capture import Capture, DissectedFrame
+from test.lab.frames import RawSocket, Request, mac_text, parse_claim, parse_request, reported_groups, solicited_group
 from test.lab.lab import Lab, Node
 
 SPEAKER_ARGS = ["--failback-delay=0"]  # a node takes what is its own as soon as it can
@@ -19,19 +19,19 @@ POOL4, POOL6 = "10.4.12.0/27", "fd00:10:4:0:b::77:0/120"
 CYCLES = 3  # of reachability, watched
 
 
-def ours4(ip: str) -> bool:
+def in_pool4(ip: str) -> bool:
     return ip.startswith("10.4.12.")
 
 
-def ours6(ip: str) -> bool:
+def in_pool6(ip: str) -> bool:
     return ip.startswith("fd00:10:4:0:b")
 
 
-def sent_by_us(f: Seen) -> bool:
+def sent_by_speaker(f: DissectedFrame) -> bool:
     """By a node, and about an address that no kernel knows. Not what a kernel sends to say that it cannot forward a
     solicitation that was sent to the address itself, or that it did: a redirect, an error, with that one inside."""
     return bool(f.kind) and f.eth_src.startswith("02:00:0a:04:00:0") and (
-        ours4(f.arp_spa) or ours4(f.arp_tpa) or ours6(f.target))
+        in_pool4(f.arp_spa) or in_pool4(f.arp_tpa) or in_pool6(f.target))
 
 
 @pytest.fixture(scope="module")
@@ -65,9 +65,9 @@ def web(lab: Lab, capture: Capture) -> Web:
 
 
 def test_arping_and_ndisc6(lab: Lab, web: Web) -> None:
-    said = lab.client.arping(web.ip4)
-    assert said.lower().count(f"[{web.node.mac}]") == 3, said
-    assert "Received 3 response(s)" in said
+    output = lab.client.arping(web.ip4)
+    assert output.lower().count(f"[{web.node.mac}]") == 3, output
+    assert "Received 3 response(s)" in output
     taken = lab.client.run("/usr/bin/arping", "-D", "-c", "2", "-w", "2", "-I", "eth0", web.ip4, check=False)
     assert taken.returncode == 1 and web.node.mac in taken.stdout.lower(), "RFC 5227: a probe hears that it is taken"
     for extra in ([], ["-m"]):  # -m: listens on, so it would hear a second owner, and hears announcements
@@ -82,37 +82,37 @@ def sysctl(lab: Lab, **values: Any) -> None:
 
 
 @pytest.fixture
-def impatient(lab: Lab) -> Iterator[None]:
+def short_neighbour_timers(lab: Lab) -> Iterator[None]:
     """A client that doubts a neighbour within half a second and asks at once."""
     sysctl(lab, base_reachable_time_ms=300, delay_first_probe_time=0, retrans_time_ms=200)
     yield
     sysctl(lab, base_reachable_time_ms=30000, delay_first_probe_time=5, retrans_time_ms=1000)
 
 
-def test_the_clients_kernel_keeps_it_reachable(lab: Lab, web: Web, capture: Capture, impatient: None) -> None:
+def test_neighbour_unreachability_probes_are_answered(lab: Lab, web: Web, capture: Capture, short_neighbour_timers: None) -> None:
     """Neighbour unreachability detection (RFC 4861 7.3, and the same for ARP): unicast probes, each answered. Were one
     not, the kernel would fall back to multicast or broadcast after three."""
     for ip in web.both:
-        lab.client.forget(ip)
-    begun = len(capture.frames())
+        lab.client.flush_neighbour(ip)
+    first_frame = len(capture.frames())
 
-    def asked(ip: str) -> list[Question]:
-        found = (question(f) for f in capture.frames(begun))
-        return [q for q in found if q and q.source == lab.client.place.mac and q.ip == ip]
+    def requests_for(ip: str) -> list[Request]:
+        found = (parse_request(f) for f in capture.frames(first_frame))
+        return [q for q in found if q and q.source == lab.client.host.mac and q.ip == ip]
 
     def used() -> bool:
         for ip in web.both:
             assert lab.client.udp(ip, 80), "it is in use all the time"
             state = lab.client.run("ip", "neigh", "show", "to", ip, "dev", "eth0").stdout
             assert web.node.mac in state, state
-        return all(sum(q.dst == web.node.mac for q in asked(ip)) >= CYCLES for ip in web.both)
+        return all(sum(q.dst == web.node.mac for q in requests_for(ip)) >= CYCLES for ip in web.both)
 
     lab.wait_for(f"{CYCLES} cycles", used, 60, pause=0.2)
     for ip in web.both:
-        assert sum(q.dst != web.node.mac for q in asked(ip)) == 1, "resolved once, then confirmed by unicast"
+        assert sum(q.dst != web.node.mac for q in requests_for(ip)) == 1, "resolved once, then confirmed by unicast"
 
 
-def refused(lab: Lab, web: Web, capture: Capture) -> bool:
+def dad_fails(lab: Lab, web: Web, capture: Capture) -> bool:
     """The client's kernel tries the address and gives up. True: it had asked, and was told to all nodes, for it has no
     address yet; it may also have heard an announcement before it came to ask."""
     before = len(capture.frames())
@@ -122,42 +122,42 @@ def refused(lab: Lab, web: Web, capture: Capture) -> bool:
             "ip", "-6", "addr", "show", "dev", "eth0", "to", web.ip6).stdout)
     finally:
         lab.client.run("ip", "-6", "addr", "del", f"{web.ip6}/64", "dev", "eth0", check=False)
-    heard = capture.frames(before)
-    asked = any(q.probe and q.ip == web.ip6 for q in map(question, heard) if q)
-    return asked and any(a.unasked and a.ip == web.ip6 and a.mac == web.node.mac for a in map(parse, heard) if a)
+    captured = capture.frames(before)
+    probed = any(q.probe and q.ip == web.ip6 for q in map(parse_request, captured) if q)
+    return probed and any(a.unsolicited and a.ip == web.ip6 and a.mac == web.node.mac for a in map(parse_claim, captured) if a)
 
 
-def test_a_client_that_takes_the_address_is_told(lab: Lab, web: Web, capture: Capture) -> None:
+def test_duplicate_address_detection_fails_on_a_client(lab: Lab, web: Web, capture: Capture) -> None:
     """Duplicate address detection of a real kernel (RFC 4862 5.4)."""
     for name, value in (("accept_dad", "1"), ("dad_transmits", "2")):
         lab.client.run("sysctl", "-q", "-w", f"net.ipv6.conf.eth0.{name}={value}")
     try:
-        lab.wait_for("it asks, and hears that the address is taken", lambda: refused(lab, web, capture), 60)
+        lab.wait_for("it asks, and hears that the address is taken", lambda: dad_fails(lab, web, capture), 60)
     finally:
         for name in ("accept_dad", "dad_transmits"):
             lab.client.run("sysctl", "-q", "-w", f"net.ipv6.conf.eth0.{name}=0")
 
 
-def test_a_take_over_is_heard_without_asking(lab: Lab, web: Web) -> None:
+def test_takeover_updates_the_client_neighbour_table(lab: Lab, web: Web) -> None:
     """A client with an old entry in its table follows the announcement of the next owner (and asks nobody)."""
     lab.client.tcp(web.ip4)
     path = web.node.path()
-    with Raw(lab.box) as ear:
+    with RawSocket(lab.sandbox) as sniffer:
         lab.api.patch(path, {"metadata": {"labels": {"node.kubernetes.io/exclude-from-external-load-balancers": ""}}})
         try:
-            told = ear.told(20, web.both, lambda s: s.unasked and s.mac != web.node.mac)
-            assert set(told) == set(web.both), "both families"
-            new = told[web.ip4].mac
+            claims = sniffer.first_claims(20, web.both, lambda s: s.unsolicited and s.mac != web.node.mac)
+            assert set(claims) == set(web.both), "both families"
+            new = claims[web.ip4].mac
             for ip in web.both:
                 lab.wait_for("the table follows", lambda ip=ip: lab.client.neighbour(ip) == new, 5)
         finally:
             lab.api.patch(path, {"metadata": {"labels": {"node.kubernetes.io/exclude-from-external-load-balancers": None}}})
-        back = ear.told(20, web.both, lambda s: s.unasked and s.mac == web.node.mac)
+        back = sniffer.first_claims(20, web.both, lambda s: s.unsolicited and s.mac == web.node.mac)
         assert set(back) == set(web.both)
     assert lab.client.wait_owner(web.ip4, tails=lab.tails) == web.node.mac
 
 
-def test_snooping_switches_are_told(lab: Lab, web: Web, capture: Capture) -> None:
+def test_solicited_node_group_is_joined_and_left(lab: Lab, web: Web, capture: Capture) -> None:
     """The solicited-node group is joined on the interface, so that the kernel itself sends MLD reports, answers queries,
     and the card's filter lets solicitations in; it is left when the address goes."""
     group = solicited_group(web.ip6)
@@ -171,12 +171,12 @@ def test_snooping_switches_are_told(lab: Lab, web: Web, capture: Capture) -> Non
     lab.wait_for("it is left", lambda: not member())
 
 
-def test_zz_tshark_finds_no_fault(lab: Lab, capture: Capture) -> None:
+def test_zz_tshark_finds_no_malformed_frame(lab: Lab, capture: Capture) -> None:
     """Last: every frame that the speakers sent in this file."""
-    ours = capture.seen(sent_by_us)
-    kinds = {k: [f for f in ours if f.kind == k] for k in ("request", "reply", "advert", "solicit")}
+    sent = capture.dissect(sent_by_speaker)
+    kinds = {k: [f for f in sent if f.kind == k] for k in ("request", "reply", "advert", "solicit")}
     assert all(len(v) >= 8 for k, v in kinds.items() if k != "solicit"), {k: len(v) for k, v in kinds.items()}
-    for f in ours:
+    for f in sent:
         assert not f.malformed, f
         assert not [w for w in f.expert.split(",") if w and "uplicate IP" not in w and "requests" not in w], f
     for f in kinds["request"]:  # announcements, and probes (RFC 5227 2.1.1), which claim nothing
@@ -189,8 +189,8 @@ def test_zz_tshark_finds_no_fault(lab: Lab, capture: Capture) -> None:
         assert f.arp_sha == f.eth_src and f.len == "60", f
         assert f.eth_dst in ("ff:ff:ff:ff:ff:ff", f.arp_tha), f
     for f in kinds["advert"]:
-        asked = f.ip6_dst != "ff02::1"
+        solicited = f.ip6_dst != "ff02::1"
         flags = tuple(v in ("1", "True") for v in (f.r, f.s, f.o))
-        assert flags == (False, asked, True), f"router off, solicited if asked, override on: {f}"
+        assert flags == (False, solicited, True), f"router off, solicited if asked, override on: {f}"
         assert (f.hops, f.code, f.sum_status, f.lladdr) == ("255", "0", "1", f.eth_src), f
-        assert f.ip6_src == f.target and f.eth_dst == ("33:33:00:00:00:01" if not asked else lab.client.place.mac), f
+        assert f.ip6_src == f.target and f.eth_dst == ("33:33:00:00:00:01" if not solicited else lab.client.host.mac), f

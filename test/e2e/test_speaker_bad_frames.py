@@ -14,10 +14,10 @@ from collections.abc import Iterator
 import pytest
 
 from test.lab.capture import Capture
-from test.lab.frames import BROADCAST, Raw, advertisement, arp, ip, ipv6, mac, parse, solicitation, tagged
+from test.lab.frames import BROADCAST, RawSocket, advertisement, arp, ip, ipv6, mac, parse_claim, solicitation, tagged
 from test.lab.lab import Lab
 from test.lab.network import CONTROL_PLANE
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 LAB = {"nodes": 1}
 PROGRAMS = False
@@ -25,9 +25,9 @@ VIP4, VIP6 = "10.4.12.7", "fd00:10:4::12:7"
 OTHER4, OTHER6 = "10.4.12.8", "fd00:10:4::12:8"  # nobody's
 CLIENT4, CLIENT6, CLIENT = "10.4.0.100", "fd00:10:4::100", "02:00:0a:04:00:64"
 NODE4, NODE6, NODE = "10.4.0.11", "fd00:10:4::11", "02:00:0a:04:00:0b"
-ELSE = "02:00:0a:04:00:77"
+OTHER_MAC = "02:00:0a:04:00:77"
 MANY = int(os.environ.get("SPK_MANY", "150"))  # dual-stack Services in the test of the pacer
-RATE, HASTE = 500, 10  # frames a second; so many times more while there are addresses that nobody has heard of
+RATE, BURST_FACTOR = 500, 10  # frames a second; so many times more while there are addresses that nobody has heard of
 
 
 @pytest.fixture(scope="module")
@@ -53,20 +53,20 @@ def web(speaker: Lab) -> Iterator[Lab]:
     lab.service("web", [lab.pod("pod", 1)], ipFamilyPolicy="RequireDualStack", ipFamilies=["IPv4", "IPv6"],
                 annotations={"metallb.io/loadBalancerIPs": f"{VIP4},{VIP6}"})
     lab.client.wait_owner(VIP4, tails=lab.tails)
-    with Raw(lab.box) as s:
-        lab.wait_for("IPv6 is answered", lambda: heard(s, solicitation(CLIENT, CLIENT6, VIP6)))
+    with RawSocket(lab.sandbox) as s:
+        lab.wait_for("IPv6 is answered", lambda: replies_to(s, solicitation(CLIENT, CLIENT6, VIP6)))
     yield lab
     lab.delete_service("web")
     lab.remove("ipaddresspools", "pool")
     lab.client.wait_silence(VIP4, tails=lab.tails)
 
 
-def heard(s: Raw, *sent: bytes, window: float = 0.25) -> list[tuple[str, str]]:
+def replies_to(s: RawSocket, *sent: bytes, window: float = 0.25) -> list[tuple[str, str]]:
     """(address, MAC) of the answers to these frames; refreshes, which go on all the time, are none."""
     s.drain()
     for frame in sent:
         s.send(frame)
-    return [(a.ip, a.mac) for a in s.said(window, lambda a: not a.unasked)]
+    return [(a.ip, a.mac) for a in s.claims(window, lambda a: not a.unsolicited)]
 
 
 ARP_OK, ND_OK = arp(CLIENT, CLIENT4, VIP4), solicitation(CLIENT, CLIENT6, VIP6)
@@ -101,7 +101,7 @@ BAD_ARP = {
     "claiming it in a request": (arp(CLIENT, VIP4, VIP4), "conflict"),
     "claiming it in a reply": (arp(CLIENT, VIP4, CLIENT4, op=2), "conflict"),
     "claiming it and asking for it": (arp(CLIENT, VIP4, VIP4, tha=NODE), "conflict"),
-    "to another host": (arp(CLIENT, CLIENT4, VIP4, dst=ELSE), ""),
+    "to another host": (arp(CLIENT, CLIENT4, VIP4, dst=OTHER_MAC), ""),
     "to a group": (arp(CLIENT, CLIENT4, VIP4, dst="01:00:5e:00:00:01"), "destination"),
     "of a VLAN": (tagged(ARP_OK, 5), ""),
     "of a VLAN in a VLAN": (tagged(tagged(ARP_OK, 5), 7), ""),
@@ -111,7 +111,7 @@ BAD_ND = {
     "60 bytes": (ND_OK[:60], ""),
     "77 bytes": (ND_OK[:77], ""),
     "hop limit 254": (solicitation(CLIENT, CLIENT6, VIP6, hops=254), ""),
-    "wrong checksum": (solicitation(CLIENT, CLIENT6, VIP6, wrong_sum=True), "malformed"),
+    "wrong checksum": (solicitation(CLIENT, CLIENT6, VIP6, bad_checksum=True), "malformed"),
     "code 1": (solicitation(CLIENT, CLIENT6, VIP6, code=1), "malformed"),
     "an option of no length": (solicitation(CLIENT, CLIENT6, VIP6, options=b"\1\0" + bytes(6)), "malformed"),
     "an option past the end": (solicitation(CLIENT, CLIENT6, VIP6, options=b"\1\2" + bytes(6)), "malformed"),
@@ -126,7 +126,7 @@ BAD_ND = {
     "a hop-by-hop header": (solicitation(CLIENT, CLIENT6, VIP6, before=HOP_BY_HOP, next_header=0), ""),
     "for nobody's address": (solicitation(CLIENT, CLIENT6, OTHER6), ""),
     "for a group": (solicitation(CLIENT, CLIENT6, "ff02::1:ff12:7"), ""),
-    "to another host": (solicitation(CLIENT, CLIENT6, VIP6, eth_dst=ELSE), ""),
+    "to another host": (solicitation(CLIENT, CLIENT6, VIP6, eth_dst=OTHER_MAC), ""),
     "claiming it": (advertisement(CLIENT, CLIENT6, VIP6), "conflict"),
     "claiming it as sender": (solicitation(CLIENT, VIP6, VIP6), "conflict"),
     "claiming it, answered and to all": (advertisement(CLIENT, CLIENT6, VIP6, flags=0x60), "malformed"),
@@ -136,17 +136,17 @@ BAD_ND = {
 
 
 @pytest.mark.parametrize("protocol", ["arp", "ndp"])
-def test_no_answer_and_counted(web: Lab, protocol: str) -> None:
+def test_bad_frames_are_dropped_and_counted(web: Lab, protocol: str) -> None:
     """Each is followed by a proper question, so it is known that it was read and not only late."""
     good, bad = (ARP_OK, BAD_ARP) if protocol == "arp" else (ND_OK, BAD_ND)
-    right = [(VIP4 if protocol == "arp" else VIP6, NODE)]
+    expected = [(VIP4 if protocol == "arp" else VIP6, NODE)]
     wrong = []
-    with Raw(web.box) as s:
-        for name, (frame, why) in bad.items():
+    with RawSocket(web.sandbox) as s:
+        for name, (frame, reason) in bad.items():
             before = drops(web, protocol)
-            answers = heard(s, frame, good, window=0.03) or heard(s, good)[-1:]  # the late one to the first may come, too
+            answers = replies_to(s, frame, good, window=0.03) or replies_to(s, good)[-1:]  # the late one to the first may come, too
             counted = drops(web, protocol) - before
-            if answers != right or counted != Counter([why] if why else []):
+            if answers != expected or counted != Counter([reason] if reason else []):
                 wrong.append((name, answers, counted))
     assert not wrong
 
@@ -173,70 +173,70 @@ UNUSUAL = {
 
 
 @pytest.mark.parametrize("name", UNUSUAL)
-def test_unusual_and_answered(web: Lab, name: str) -> None:
-    frame, ip_asked = UNUSUAL[name]
-    with Raw(web.box) as s:
-        web.wait_for("the one answer", lambda: heard(s, frame) == [(ip_asked, NODE)] or name == "a probe" and any(
-            a.ip == ip_asked for a in s.said(0.3)))
+def test_unusual_valid_requests_are_answered(web: Lab, name: str) -> None:
+    frame, target = UNUSUAL[name]
+    with RawSocket(web.sandbox) as s:
+        web.wait_for("the one answer", lambda: replies_to(s, frame) == [(target, NODE)] or name == "a probe" and any(
+            a.ip == target for a in s.claims(0.3)))
 
 
-def test_the_nodes_own_addresses_are_the_kernels(web: Lab) -> None:
-    with Raw(web.box) as s:
-        assert heard(s, arp(CLIENT, CLIENT4, NODE4)) == [(NODE4, NODE)], "one answer: the kernel's"
-        assert heard(s, solicitation(CLIENT, CLIENT6, NODE6)) == [(NODE6, NODE)]
+def test_only_the_kernel_replies_for_node_ips(web: Lab) -> None:
+    with RawSocket(web.sandbox) as s:
+        assert replies_to(s, arp(CLIENT, CLIENT4, NODE4)) == [(NODE4, NODE)], "one answer: the kernel's"
+        assert replies_to(s, solicitation(CLIENT, CLIENT6, NODE6)) == [(NODE6, NODE)]
 
 
-def test_conflicts_are_told(web: Lab) -> None:
+def test_conflicts_are_counted_and_logged(web: Lab) -> None:
     """Somebody else says that the address is his: counted by address, one line in ten seconds at the most."""
     speaker = web.speakers["node1"]
     name = f'metallb_layer2_conflicts_total{{ip="{VIP4}"}}'
     before = web.metrics(speaker).get(name, 0)
-    with Raw(web.box) as s:
+    with RawSocket(web.sandbox) as s:
         for _ in range(50):
-            s.send(arp(ELSE, VIP4, VIP4, op=2))
+            s.send(arp(OTHER_MAC, VIP4, VIP4, op=2))
     web.wait_for("all are counted", lambda: web.metrics(speaker).get(name, 0) == before + 50)
     lines = web.wait_for("a line", lambda: speaker.lines(event="addressConflict", ip=VIP4))
     assert len(lines) <= 3, lines
 
 
-def test_it_is_announced_again_and_again(web: Lab) -> None:
+def test_announcements_are_refreshed(web: Lab) -> None:
     """--refresh-interval: beyond the five rounds of the burst."""
-    with Raw(web.box) as s:
-        said = s.said(60, lambda a: a.unasked and a.ip in (VIP4, VIP6), enough=6 * 3)
-    count = Counter(a.ip for a in said)
-    assert count[VIP4] >= 6 and count[VIP6] >= 4 and {a.mac for a in said} == {NODE}, count
+    with RawSocket(web.sandbox) as s:
+        claims = s.claims(60, lambda a: a.unsolicited and a.ip in (VIP4, VIP6), enough=6 * 3)
+    count = Counter(a.ip for a in claims)
+    assert count[VIP4] >= 6 and count[VIP6] >= 4 and {a.mac for a in claims} == {NODE}, count
 
 
 def load(lab: Lab, seconds: float, rate: int, *addresses: str) -> subprocess.Popen[str]:
     argv = [str(lab.build / "lab/probe"), "load", "eth0", str(seconds * 1000), str(rate), *addresses]
-    return lab.box.popen(argv, netns="client", stdout=subprocess.PIPE, text=True)
+    return lab.sandbox.popen(argv, netns="client", stdout=subprocess.PIPE, text=True)
 
 
 @pytest.mark.parametrize("address", [VIP4, VIP6])
-def test_a_flood_of_one_host_starves_nobody(web: Lab, address: str) -> None:
+def test_flood_from_one_host_does_not_starve_another(web: Lab, address: str) -> None:
     """Asked for 100,000 a second, of which the sender is granted 10,000; another host is answered as ever."""
-    seconds, begun, before, timed = 3, time.monotonic(), counts(web, address), latencies(web)
+    seconds, started, before, timed = 3, time.monotonic(), counts(web, address), latencies(web)
     flood = load(web, seconds, 100000, address)
-    asked = unanswered = 0
-    question = (arp(CONTROL_PLANE.mac, CONTROL_PLANE.ip, address) if address == VIP4 else
-                solicitation(CONTROL_PLANE.mac, CONTROL_PLANE.ip6, address))
-    with Raw(web.box, CONTROL_PLANE, mine=True) as s:
+    sent = unanswered = 0
+    request = (arp(CONTROL_PLANE.mac, CONTROL_PLANE.ip, address) if address == VIP4 else
+               solicitation(CONTROL_PLANE.mac, CONTROL_PLANE.ip6, address))
+    with RawSocket(web.sandbox, CONTROL_PLANE, unicast_only=True) as s:
         while flood.poll() is None:
-            asked += 1
+            sent += 1
             for _ in range(5):  # a host asks again, if its question or the answer was lost in the crowd
-                s.send(question)
-                if s.said(0.2, lambda a: not a.unasked and a.ip == address, enough=1):
+                s.send(request)
+                if s.claims(0.2, lambda a: not a.unsolicited and a.ip == address, enough=1):
                     break
             else:
                 unanswered += 1
         lost = s.lost()
-    account = json.loads(flood.communicate()[0])
-    took = time.monotonic() - begun
+    result = json.loads(flood.communicate()[0])
+    took = time.monotonic() - started
     received, answered, dropped = (x - y for x, y in zip(counts(web, address), before))
-    print(f"flood: {account['asked']} asked, {received:.0f} read, {answered:.0f} answered; the other: {asked} questions")
+    print(f"flood: {result['asked']} asked, {received:.0f} read, {answered:.0f} answered; the other: {sent} questions")
     # The other's socket is spared the flood, which is broadcast, so that no answer is lost there.
-    assert account["asked"] > 10000 and asked > 5 and lost == 0 and unanswered == 0
-    assert answered <= 10000 * (took + 1) + 5 * asked
+    assert result["asked"] > 10000 and sent > 5 and lost == 0 and unanswered == 0
+    assert answered <= 10000 * (took + 1) + 5 * sent
     assert received - answered == dropped
     assert latencies(web) - timed == answered
     assert web.speakers["node1"].alive
@@ -249,12 +249,12 @@ def latencies(lab: Lab) -> float:
 def counts(lab: Lab, address: str) -> tuple[float, float, float]:
     """Questions, answers, and questions dropped."""
     m = lab.metrics(lab.speakers["node1"])
-    why = drops(lab, "arp" if address == VIP4 else "ndp")
+    reason = drops(lab, "arp" if address == VIP4 else "ndp")
     return (m[f'metallb_layer2_requests_received{{ip="{address}"}}'],
-            m[f'metallb_layer2_responses_sent{{ip="{address}"}}'], why["rate"] + why["send"])
+            m[f'metallb_layer2_responses_sent{{ip="{address}"}}'], reason["rate"] + reason["send"])
 
 
-def test_a_thousand_things_to_say(lab: Lab) -> None:
+def test_many_announcements_are_paced_and_fair(lab: Lab) -> None:
     """Two families of many Services come at one moment: everything once before anything twice, and then a steady stream."""
     lab.pool("many", "10.4.8.0/22", "fd00:10:4::9:0/112")
     items = []
@@ -274,13 +274,13 @@ def test_a_thousand_things_to_say(lab: Lab) -> None:
 
     def rounds() -> list[str]:
         """Addresses in the order of their announcements; of ARP's two forms, which go together, the request."""
-        said = [(parse(f), f) for f in capture.frames()]
-        return [a.ip for a, f in said if a and a.unasked and a.mac == NODE and f[20:22] != b"\0\2" and
+        claims = [(parse_claim(f), f) for f in capture.frames()]
+        return [a.ip for a, f in claims if a and a.unsolicited and a.mac == NODE and f[20:22] != b"\0\2" and
                 a.ip not in (VIP4, VIP6)]
 
-    def twice() -> bool | Not:
+    def twice() -> bool | NotYet:
         count = Counter(rounds())
-        return len(count) == want and min(count.values()) >= 2 or Not(f"{len(count)}, {count.most_common(1)}")
+        return len(count) == want and min(count.values()) >= 2 or NotYet(f"{len(count)}, {count.most_common(1)}")
     lab.wait_for(f"{want} addresses are announced twice", twice, 60, pause=0.5)
     capture.stop()
     seen: Counter[str] = Counter()
@@ -291,10 +291,10 @@ def test_a_thousand_things_to_say(lab: Lab) -> None:
     assert len(seen) == want, f"one was announced again when {want - len(seen)} had not been at all"
     first: dict[tuple[str, bytes], float] = {}  # of each form
     later = []
-    for at, f in capture.timed():
-        if (a := parse(f)) and a.unasked and a.mac == NODE and first.setdefault((a.ip, f[20:22]), at) != at:
+    for at, f in capture.timed_frames():
+        if (a := parse_claim(f)) and a.unsolicited and a.mac == NODE and first.setdefault((a.ip, f[20:22]), at) != at:
             later.append(at)
-    for times, rate in ((list(first.values()), RATE * HASTE), (later, RATE)):
+    for times, rate in ((list(first.values()), RATE * BURST_FACTOR), (later, RATE)):
         for i, at in enumerate(times):
             last = next((k for k in range(i, len(times)) if times[k] > at + 1), None)
             if last is None:

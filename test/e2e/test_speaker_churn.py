@@ -9,7 +9,7 @@ import time
 from test.lab.client import Observer
 from test.lab.election import winner
 from test.lab.lab import Lab
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 SECONDS = float(os.environ.get("SPK_CHURN_S", "12"))
 LIMIT_MS = 5000  # for what takes milliseconds where the machine is not busy
@@ -19,39 +19,39 @@ ALL = ["node1", "node2", "node3"]
 EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
 BASE4, BASE6 = "10.4.14.", "fd00:10:4::14:"
 NAMES = [f"web{i}" for i in range(8)]
-STRANGERS = [BASE4 + "100", BASE4 + "101", "10.4.15.1", BASE6 + "100"]  # in the pool, or not: never given out
+UNASSIGNED_IPS = [BASE4 + "100", BASE4 + "101", "10.4.15.1", BASE6 + "100"]  # in the pool, or not: never given out
 
 
-def slice_path(name: str) -> str:
+def endpoint_slice_path(name: str) -> str:
     return f"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/{name}-v4"
 
 
 class Churn:
     def __init__(self, lab: Lab, seed: int) -> None:
         self.lab, self.random, self.done = lab, random.Random(seed), 0
-        self.there = set(NAMES)
+        self.existing = set(NAMES)
 
-    def make(self, name: str) -> None:
+    def create(self, name: str) -> None:
         n = NAMES.index(name)
         dual = {"ipFamilyPolicy": "RequireDualStack", "ipFamilies": ["IPv4", "IPv6"]} if n < 3 else {}
         ips = BASE4 + str(10 + n) + (f",{BASE6}{10 + n}" if dual else "")
         policy = {"externalTrafficPolicy": "Local"} if n % 4 == 3 else {}
         self.lab.service(name, self.lab.web, annotations={"metallb.io/loadBalancerIPs": ips}, **dual, **policy)
-        self.there.add(name)
+        self.existing.add(name)
 
     def services(self) -> None:
         name = self.random.choice(NAMES)
-        if name in self.there:
+        if name in self.existing:
             self.lab.delete_service(name)
-            self.there.discard(name)
+            self.existing.discard(name)
         else:
-            self.make(name)
+            self.create(name)
 
     def endpoints(self) -> None:
-        if self.there:
-            name = self.random.choice(sorted(self.there))
+        if self.existing:
+            name = self.random.choice(sorted(self.existing))
             pods = self.random.sample(self.lab.web, self.random.randint(0, 3))
-            self.lab.api.patch(slice_path(name), {"endpoints": self.lab.slice_object(name, pods)["endpoints"]})
+            self.lab.api.patch(endpoint_slice_path(name), {"endpoints": self.lab.endpoint_slice_object(name, pods)["endpoints"]})
 
     def labels(self) -> None:
         value = self.random.choice(["", None])
@@ -66,54 +66,54 @@ class Churn:
         self.random.choices([self.services, self.endpoints, self.labels, self.restart], [6, 6, 4, 1])[0]()
         self.done += 1
 
-    def end(self) -> None:
+    def restore_all(self) -> None:
         """Every Service is there with all endpoints, every node takes part."""
         for node in ALL:
             self.lab.api.patch(f"/api/v1/nodes/{node}", {"metadata": {"labels": {EXCLUDE: None}}})
         for name in NAMES:
-            if name not in self.there:
-                self.make(name)
-            self.lab.api.patch(slice_path(name), {"endpoints": self.lab.slice_object(name, self.lab.web)["endpoints"]})
+            if name not in self.existing:
+                self.create(name)
+            self.lab.api.patch(endpoint_slice_path(name), {"endpoints": self.lab.endpoint_slice_object(name, self.lab.web)["endpoints"]})
 
 
-def test_one_answer_through_all_changes(lab: Lab) -> None:
+def test_each_ip_has_one_owner_under_churn(lab: Lab) -> None:
     seed = int(os.environ.get("SPK_SEED", random.randrange(1 << 30)))
     print(f"SPK_SEED={seed}")
     lab.pool("pool", "10.4.14.0/24", "fd00:10:4::14:0/112")
     lab.advertisement("pool")
     churn = Churn(lab, seed)
     for name in NAMES:
-        churn.make(name)
+        churn.create(name)
     owned = {BASE4 + str(10 + n): BASE4 + str(10 + n) for n in range(len(NAMES))}
     owned |= {BASE6 + str(10 + n): BASE4 + str(10 + n) for n in range(3)}  # elected by the first address
     for ip in owned:
         lab.client.wait_owner(ip, tails=lab.tails)
 
-    watch = Observer(lab, SECONDS + 2, [*owned, *STRANGERS])
+    observer = Observer(lab, SECONDS + 2, [*owned, *UNASSIGNED_IPS])
     time.sleep(1)  # the first change may take a Service away for good
     until = time.monotonic() + SECONDS
     while time.monotonic() < until:
         churn.step()
-    churn.end()
-    account = watch.account()
+    churn.restore_all()
+    result = observer.result()
     print(f"{churn.done} changes")
-    assert account["rounds"] >= 50 * SECONDS, "the observer itself was starved"
-    for ip in STRANGERS:
-        t = account["targets"][ip]
+    assert result["rounds"] >= 50 * SECONDS, "the observer itself was starved"
+    for ip in UNASSIGNED_IPS:
+        t = result["targets"][ip]
         assert t["answered"] == t["unsolicited"] == 0, t
     macs = {n.mac for n in lab.nodes}
     for ip in owned:
-        t = account["targets"][ip]
+        t = result["targets"][ip]
         assert t["longest_double_ms"] < LIMIT_MS, t
         assert t["answered"] > 0 and {e["mac"] for e in t["events"]} <= macs, t
 
     # And ends so: exactly the rightful owner, asked two hundred times in a row.
-    right = {ip: next(n.mac for n in lab.nodes if n.name == winner(ALL, key)) for ip, key in owned.items()}
+    elected_mac = {ip: next(n.mac for n in lab.nodes if n.name == winner(ALL, key)) for ip, key in owned.items()}
 
-    def settled() -> bool | Not:
-        last = Observer(lab, 1, [*owned, *STRANGERS]).account()["targets"]
+    def settled() -> bool | NotYet:
+        last = Observer(lab, 1, [*owned, *UNASSIGNED_IPS]).result()["targets"]
         wrong = [t for ip, t in last.items() if ip in owned and (
-            t["doubled"] or t["answered"] < t["asked"] * 0.9 or {e["mac"] for e in t["events"]} != {right[ip]})]
-        return not wrong or Not(wrong[:2])
+            t["doubled"] or t["answered"] < t["asked"] * 0.9 or {e["mac"] for e in t["events"]} != {elected_mac[ip]})]
+        return not wrong or NotYet(wrong[:2])
     lab.wait_for("all is as the rule says", settled, 20)
     assert all(s.alive for s in lab.speakers.values())

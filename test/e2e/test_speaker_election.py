@@ -11,7 +11,7 @@ import pytest
 from test.lab.api import METALLB, STRATEGIC
 from test.lab.election import winner
 from test.lab.lab import NAMESPACE, Lab, Pod
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
 STATUSES = f"{METALLB}/namespaces/{NAMESPACE}/servicel2statuses"
@@ -24,15 +24,15 @@ def owner(lab: Lab, ip: str) -> str:
     return lab.node_of_mac(lab.client.wait_owner(ip, tails=lab.tails)).name
 
 
-def settles(lab: Lab, ip: str, name: str | None) -> None:
+def wait_sole_owner(lab: Lab, ip: str, name: str | None) -> None:
     """This node and no other answers; None: nobody does."""
     want = [n.mac for n in lab.nodes if n.name == name]
-    lab.wait_for(f"{name} answers for {ip}", lambda: (macs := lab.client.who_has(ip, 0.2)) == want or Not(macs))
+    lab.wait_for(f"{name} answers for {ip}", lambda: (macs := lab.client.who_has(ip, 0.2)) == want or NotYet(macs))
 
 
-def by_rule(lab: Lab, ip: str, nodes: Iterable[str], scores: dict[str, int] | None = None) -> str:
+def wait_elected(lab: Lab, ip: str, nodes: Iterable[str], scores: dict[str, int] | None = None) -> str:
     name = winner(nodes, ip, scores)
-    settles(lab, ip, name)
+    wait_sole_owner(lab, ip, name)
     return name
 
 
@@ -41,15 +41,15 @@ def label(lab: Lab, node: str, **labels: str | None) -> None:
 
 
 @pytest.fixture(autouse=True)
-def nodes_as_new(lab: Lab) -> Any:
+def reset_node_labels(lab: Lab) -> Any:
     yield
     for node in ALL:
         label(lab, node, **{EXCLUDE: None, "zone": None, "disk": None})
 
 
-def slices(lab: Lab, service: str, *pods: tuple[Pod, dict[str, bool | None]]) -> None:
+def set_endpoints(lab: Lab, service: str, *pods: tuple[Pod, dict[str, bool | None]]) -> None:
     """Replaces the endpoints; each with its conditions."""
-    made = lab.slice_object(service, [p for p, _ in pods])
+    made = lab.endpoint_slice_object(service, [p for p, _ in pods])
     for endpoint, (_, conditions) in zip(made["endpoints"], pods):
         endpoint["conditions"] = conditions
     path = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
@@ -60,7 +60,7 @@ def slices(lab: Lab, service: str, *pods: tuple[Pod, dict[str, bool | None]]) ->
 
 
 READY = {"ready": True, "serving": True, "terminating": False}
-GONE = {"ready": False, "serving": False, "terminating": True}
+TERMINATED = {"ready": False, "serving": False, "terminating": True}
 DRAINING = {"ready": False, "serving": True, "terminating": True}
 
 
@@ -68,10 +68,10 @@ def test_policy_local_follows_the_endpoints(lab: Lab, pool: str) -> None:
     web = {p.node.name: p for p in lab.web}
     lab.service("web", lab.web, externalTrafficPolicy="Local")
     ip = lab.wait_address("web")
-    by_rule(lab, ip, ALL)
+    wait_elected(lab, ip, ALL)
     for nodes in (["node1"], ["node2"], ["node3"], ["node1", "node3"], ["node2", "node3"]):
-        slices(lab, "web", *((web[n], READY) for n in nodes))
-        by_rule(lab, ip, nodes)
+        set_endpoints(lab, "web", *((web[n], READY) for n in nodes))
+        wait_elected(lab, ip, nodes)
         lab.wait_for("and it is served there", lambda: lab.client.tcp(ip))
 
 
@@ -86,59 +86,59 @@ def test_policy_local_follows_the_endpoints(lab: Lab, pool: str) -> None:
 def test_which_endpoints_count(lab: Lab, pool: str, conditions: dict[str, bool | None], usable: bool) -> None:
     lab.service("web", [])
     ip = lab.wait_address("web")
-    slices(lab, "web", (lab.web[0], conditions))
+    set_endpoints(lab, "web", (lab.web[0], conditions))
     if usable:
-        by_rule(lab, ip, ALL)
-        slices(lab, "web", (lab.web[0], GONE))
-        settles(lab, ip, None)
+        wait_elected(lab, ip, ALL)
+        set_endpoints(lab, "web", (lab.web[0], TERMINATED))
+        wait_sole_owner(lab, ip, None)
     else:
         lab.service("other", lab.web)
         owner(lab, lab.wait_address("other"))  # so the speakers have seen both
         assert not lab.client.who_has(ip)
 
 
-def test_a_rolling_update_moves_nothing(lab: Lab, pool: str) -> None:
+def test_rolling_update_moves_no_ip(lab: Lab, pool: str) -> None:
     """The last endpoint goes a moment before the next one comes."""
     lab.service("web", lab.web[:1])
     ip = lab.wait_address("web")
-    name = by_rule(lab, ip, ALL)
-    said = len(lab.speakers[name].lines(event="serviceWithdrawn"))
+    name = wait_elected(lab, ip, ALL)
+    logged = len(lab.speakers[name].lines(event="serviceWithdrawn"))
     for pod in (lab.web[1], lab.web[2], lab.web[0]):
-        slices(lab, "web")
-        slices(lab, "web", (pod, READY))
-    settles(lab, ip, name)
-    assert len(lab.speakers[name].lines(event="serviceWithdrawn")) == said
+        set_endpoints(lab, "web")
+        set_endpoints(lab, "web", (pod, READY))
+    wait_sole_owner(lab, ip, name)
+    assert len(lab.speakers[name].lines(event="serviceWithdrawn")) == logged
 
 
 def test_the_exclude_label_and_the_network_condition(lab: Lab, pool: str) -> None:
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
-    first = by_rule(lab, ip, ALL)
+    first = wait_elected(lab, ip, ALL)
     label(lab, first, **{EXCLUDE: "false"})  # its presence counts, not its value
-    second = by_rule(lab, ip, set(ALL) - {first})
+    second = wait_elected(lab, ip, set(ALL) - {first})
     condition = {"type": "NetworkUnavailable", "status": "True", "reason": "NoRoute"}
     lab.api.patch(f"/api/v1/nodes/{second}/status", {"status": {"conditions": [condition]}}, STRATEGIC)
-    by_rule(lab, ip, set(ALL) - {first, second})
+    wait_elected(lab, ip, set(ALL) - {first, second})
     condition["status"] = "False"
     lab.api.patch(f"/api/v1/nodes/{second}/status", {"status": {"conditions": [condition]}}, STRATEGIC)
-    settles(lab, ip, second)
+    wait_sole_owner(lab, ip, second)
     label(lab, first, **{EXCLUDE: None})
-    settles(lab, ip, first)
+    wait_sole_owner(lab, ip, first)
 
 
-def test_a_node_that_is_gone_is_no_candidate(lab: Lab, pool: str) -> None:
+def test_deleted_node_is_not_a_candidate(lab: Lab, pool: str) -> None:
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
-    first = by_rule(lab, ip, ALL)
+    first = wait_elected(lab, ip, ALL)
     node = next(n for n in lab.nodes if n.name == first)
     kept = lab.api.get(node.path())
     lab.api.delete(node.path())
     try:
-        by_rule(lab, ip, set(ALL) - {first})
+        wait_elected(lab, ip, set(ALL) - {first})
     finally:
         lab.api.create("/api/v1/nodes", lab._node_object(node))
     assert kept["metadata"]["name"] == first
-    settles(lab, ip, first)
+    wait_sole_owner(lab, ip, first)
 
 
 def test_node_selectors_and_several_advertisements(lab: Lab, block: str) -> None:
@@ -146,20 +146,20 @@ def test_node_selectors_and_several_advertisements(lab: Lab, block: str) -> None
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
     lab.advertisement("one", nodeSelectors=[{"matchLabels": {"zone": "a"}}])
-    settles(lab, ip, None)
+    wait_sole_owner(lab, ip, None)
     label(lab, "node1", zone="a")
-    by_rule(lab, ip, ["node1"])
+    wait_elected(lab, ip, ["node1"])
     lab.advertisement("two", nodeSelectors=[
         {"matchExpressions": [{"key": "zone", "operator": "In", "values": ["b", "c"]}]},
         {"matchExpressions": [{"key": "disk", "operator": "Exists"}]}])
     label(lab, "node2", zone="c")
-    by_rule(lab, ip, ["node1", "node2"])
+    wait_elected(lab, ip, ["node1", "node2"])
     label(lab, "node3", disk="")
-    by_rule(lab, ip, ALL)
+    wait_elected(lab, ip, ALL)
     label(lab, "node1", zone="z")
-    by_rule(lab, ip, ["node2", "node3"])
+    wait_elected(lab, ip, ["node2", "node3"])
     lab.remove("l2advertisements", "two")
-    settles(lab, ip, None)
+    wait_sole_owner(lab, ip, None)
 
 
 def test_pools_by_name_and_by_selector(lab: Lab, block: str) -> None:
@@ -171,13 +171,13 @@ def test_pools_by_name_and_by_selector(lab: Lab, block: str) -> None:
         lab.service(name, lab.web, annotations={"metallb.io/address-pool": name})
     assert [lab.wait_address(n) for n in ("gold", "iron")] == [first, last]
     lab.advertisement("some", ipAddressPoolSelectors=[{"matchLabels": {"tier": "gold"}}])
-    by_rule(lab, first, ALL)
+    wait_elected(lab, first, ALL)
     assert not lab.client.who_has(last)
     lab.advertisement("named", ipAddressPools=["iron", "no-such-pool"])
-    by_rule(lab, last, ALL)
+    wait_elected(lab, last, ALL)
     lab.remove("l2advertisements", "some")
-    settles(lab, first, None)
-    by_rule(lab, last, ALL)
+    wait_sole_owner(lab, first, None)
+    wait_elected(lab, last, ALL)
 
 
 def test_service_selectors(lab: Lab, block: str) -> None:
@@ -185,15 +185,15 @@ def test_service_selectors(lab: Lab, block: str) -> None:
     lab.advertisement("picky", serviceSelectors=[{"matchLabels": {"public": "yes"}}])
     lab.service("in", lab.web, labels={"public": "yes"})
     lab.service("out", lab.web)
-    by_rule(lab, lab.wait_address("in"), ALL)
+    wait_elected(lab, lab.wait_address("in"), ALL)
     out = lab.wait_address("out")
     assert not lab.client.who_has(out)
     lab.api.patch("/api/v1/namespaces/default/services/out", {"metadata": {"labels": {"public": "yes"}}})
-    by_rule(lab, out, ALL)
+    wait_elected(lab, out, ALL)
     # Sharing and such selectors exclude each other: the Services of one address could end on two nodes.
     lab.api.patch("/api/v1/namespaces/default/services/in", {"metadata": {"annotations": {
         "metallb.io/allow-shared-ip": "x"}}})
-    settles(lab, lab.wait_address("in"), None)
+    wait_sole_owner(lab, lab.wait_address("in"), None)
 
 
 def test_interfaces(lab: Lab, block: str) -> None:
@@ -206,11 +206,11 @@ def test_interfaces(lab: Lab, block: str) -> None:
     assert event["type"] == "Warning" and ip in event["message"]
     assert not lab.client.who_has(ip)
     lab.advertisement("right", interfaces=["eth0"])
-    name = by_rule(lab, ip, ALL)
+    name = wait_elected(lab, ip, ALL)
     lab.wait_for("the status lists them, sorted", lambda: [
         [i["name"] for i in s["status"].get("interfaces", [])] for s in statuses(lab, "web")] == [["bond0", "eth0", "eth7"]])
     lab.remove("l2advertisements", "right")
-    settles(lab, ip, None)
+    wait_sole_owner(lab, ip, None)
     assert lab.speakers[name].alive
 
 
@@ -227,14 +227,14 @@ def test_preferred_nodes(lab: Lab, block: str) -> None:
     last, middle = (n for n in ALL if n != winner(ALL, ip))
     zone = {node: "abc"[n] for n, node in enumerate(ALL)}
     lab.advertisement("a", preferredNodeSelectors=[weight(10, zone[last]), weight(5, zone[middle])])
-    by_rule(lab, ip, ALL, {last: 10, middle: 5})
+    wait_elected(lab, ip, ALL, {last: 10, middle: 5})
     lab.advertisement("b", preferredNodeSelectors=[weight(6, zone[middle])])
-    by_rule(lab, ip, ALL, {last: 10, middle: 11})
+    wait_elected(lab, ip, ALL, {last: 10, middle: 11})
     lab.advertisement("c", nodeSelectors=[{"matchLabels": {"zone": zone[middle]}}],
                       preferredNodeSelectors=[weight(100, zone[last]), weight(1, zone[middle])])
-    by_rule(lab, ip, ALL, {last: 10, middle: 12})
+    wait_elected(lab, ip, ALL, {last: 10, middle: 12})
     label(lab, middle, **{EXCLUDE: ""})
-    by_rule(lab, ip, set(ALL) - {middle}, {last: 10})
+    wait_elected(lab, ip, set(ALL) - {middle}, {last: 10})
 
 
 def test_services_that_share_an_address(lab: Lab, pool: str, block: str) -> None:
@@ -243,13 +243,13 @@ def test_services_that_share_an_address(lab: Lab, pool: str, block: str) -> None
     for n, name in enumerate(("a", "b")):
         lab.service(name, lab.web, port=80 + n, loadBalancerIP=ip, annotations={"metallb.io/allow-shared-ip": "x"})
     assert lab.wait_address("a") == lab.wait_address("b") == ip
-    name = by_rule(lab, ip, ALL)
+    name = wait_elected(lab, ip, ALL)
     lab.wait_for("one status each", lambda: [len(statuses(lab, s)) for s in ("a", "b")] == [1, 1])
     lab.delete_service("a")
     lab.wait_for("the status goes with it", lambda: not statuses(lab, "a"))
-    settles(lab, ip, name)
+    wait_sole_owner(lab, ip, name)
     lab.delete_service("b")
-    settles(lab, ip, None)
+    wait_sole_owner(lab, ip, None)
 
 
 # ---- what is told ----
@@ -259,10 +259,10 @@ def statuses(lab: Lab, service: str | None = None) -> list[dict[str, Any]]:
     return lab.api.items(STATUSES, labels=f"metallb.io/service-name={service}" if service else "")
 
 
-def the_status(lab: Lab, service: str, node: str) -> dict[str, Any]:
-    def only() -> dict[str, Any] | Not:
+def wait_status(lab: Lab, service: str, node: str) -> dict[str, Any]:
+    def only() -> dict[str, Any] | NotYet:
         found = statuses(lab, service)
-        return found[0] if [s.get("status", {}).get("node") for s in found] == [node] else Not(found)
+        return found[0] if [s.get("status", {}).get("node") for s in found] == [node] else NotYet(found)
     return lab.wait_for(f"one status of {service}, of {node}", only)
 
 
@@ -272,28 +272,28 @@ def assigned(lab: Lab, service: str) -> list[str]:
                   for _ in range(e.get("count") or 1))
 
 
-def test_status_event_and_line_once_for_a_change(lab: Lab, pool: str) -> None:
+def test_each_change_gives_one_status_event_and_log_line(lab: Lab, pool: str) -> None:
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
-    first = by_rule(lab, ip, ALL)
-    s = the_status(lab, "web", first)
+    first = wait_elected(lab, ip, ALL)
+    s = wait_status(lab, "web", first)
     assert s["status"] == {"node": first, "serviceName": "web", "serviceNamespace": "default"}
     assert s["metadata"]["labels"]["metallb.io/node"] == first
     [line] = lab.speakers[first].lines(event="serviceAnnounced", ip=ip)
     assert line["service"] == "default/web" and line["node"] == first and line["interfaces"] == ["*"]
-    says = 'announcing from node "{}" with protocol "layer2"'
-    lab.wait_for("the event", lambda: assigned(lab, "web") == [says.format(first)])
+    template = 'announcing from node "{}" with protocol "layer2"'
+    lab.wait_for("the event", lambda: assigned(lab, "web") == [template.format(first)])
 
     # At rest: what changes nothing is not told, not written, not announced again.
     since, lines = lab.audit.mark(), {n: len(p.log()) for n, p in lab.speakers.items()}
     for n in range(30):
-        slices(lab, "web", *((p, READY) for p in lab.web[:1 + n % 3]))
+        set_endpoints(lab, "web", *((p, READY) for p in lab.web[:1 + n % 3]))
         label(lab, "node1", disk=str(n))
     lab.advertisement("same", nodeSelectors=[{"matchLabels": {"zone": "none"}}])
-    spoken = {n: [x for x in p.log()[lines[n]:].strip().split("\n") if x] for n, p in lab.speakers.items()}
-    assert not any(spoken.values()), spoken
+    new_logs = {n: [x for x in p.log()[lines[n]:].strip().split("\n") if x] for n, p in lab.speakers.items()}
+    assert not any(new_logs.values()), new_logs
     lab.service("clock", lab.web)  # when all is written for it, whatever else was on its way has been written, too
-    the_status(lab, "clock", by_rule(lab, lab.wait_address("clock"), ALL))
+    wait_status(lab, "clock", wait_elected(lab, lab.wait_address("clock"), ALL))
     written = [(e.verb, e.resource) for e in lab.audit.writes(since, user="speaker")
                if e.resource.startswith("servicel2statuses")]
     assert sorted(written) == [("create", "servicel2statuses"), ("patch", "servicel2statuses/status")]
@@ -301,21 +301,21 @@ def test_status_event_and_line_once_for_a_change(lab: Lab, pool: str) -> None:
     lab.wait_for("the clock is gone", lambda: not statuses(lab, "clock"))
     lines = {n: len(p.log()) for n, p in lab.speakers.items()}
     label(lab, first, **{EXCLUDE: ""})
-    second = by_rule(lab, ip, set(ALL) - {first})
+    second = wait_elected(lab, ip, set(ALL) - {first})
     third = next(n for n in ALL if n not in (first, second))
     lab.wait_for("both have said so", lambda: lab.speakers[first].lines(event="serviceWithdrawn", ip=[ip]) and
                  lab.speakers[second].lines(event="serviceAnnounced", ip=ip))
     for n in ALL:
         # The next owner may be heard before the news that it is the owner: not what is looked at here.
-        said = [x for x in lab.speakers[n].log()[lines[n]:].strip().split("\n") if x and "addressConflict" not in x]
-        assert len(said) == (n != third), said
-    [gone] = lab.speakers[first].lines(event="serviceWithdrawn", ip=[ip])
-    assert gone["announcer"] == second and gone["service"] == "default/web"
-    the_status(lab, "web", second)
-    lab.wait_for("the second event", lambda: assigned(lab, "web") == sorted(map(says.format, (first, second))))
+        logged = [x for x in lab.speakers[n].log()[lines[n]:].strip().split("\n") if x and "addressConflict" not in x]
+        assert len(logged) == (n != third), logged
+    [withdrawn] = lab.speakers[first].lines(event="serviceWithdrawn", ip=[ip])
+    assert withdrawn["announcer"] == second and withdrawn["service"] == "default/web"
+    wait_status(lab, "web", second)
+    lab.wait_for("the second event", lambda: assigned(lab, "web") == sorted(map(template.format, (first, second))))
     # `kubectl logs -l component=speaker` shows ten lines of each pod.
     label(lab, first, **{EXCLUDE: None})
-    settles(lab, ip, first)
+    wait_sole_owner(lab, ip, first)
     ten = lab.speakers[first].log().rstrip().split("\n")[-10:]
     assert [x for x in ten if "announcing" in x and "default/web" in x and ip in x and '"service has IP' in x]
 
@@ -327,30 +327,30 @@ def only_node1(lab: Lab, block: str) -> str:
     return "node1"
 
 
-def test_a_restart_is_no_change(lab: Lab, block: str) -> None:
+def test_speaker_restart_rewrites_no_status(lab: Lab, block: str) -> None:
     first = only_node1(lab, block)
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
-    settles(lab, ip, first)
-    uid = the_status(lab, "web", first)["metadata"]["uid"]
+    wait_sole_owner(lab, ip, first)
+    uid = wait_status(lab, "web", first)["metadata"]["uid"]
     lab.wait_for("the event", lambda: assigned(lab, "web"))
     since = lab.audit.mark()
     lab.speakers[first].kill()
     lab.speakers[first].start()
-    settles(lab, ip, first)
+    wait_sole_owner(lab, ip, first)
     lab.wait_for("it is said", lambda: lab.speakers[first].lines(event="serviceAnnounced", ip=ip))
     lab.service("clock", lab.web)
-    the_status(lab, "clock", first)
-    assert the_status(lab, "web", first)["metadata"]["uid"] == uid
+    wait_status(lab, "clock", first)
+    assert wait_status(lab, "web", first)["metadata"]["uid"] == uid
     assert len(assigned(lab, "web")) == 1
     assert len([e for e in lab.audit.writes(since, user="speaker", resource="servicel2statuses")]) == 1, "the clock's"
 
 
-def test_statuses_that_nobody_answers_for_go(lab: Lab, block: str) -> None:
+def test_stale_statuses_are_deleted(lab: Lab, block: str) -> None:
     """Of a Service that went while the speaker was away, of one that never was, and second ones."""
     name = only_node1(lab, block)
     lab.service("web", lab.web)
-    stored = the_status(lab, "web", name)
+    stored = wait_status(lab, "web", name)
     lab.speakers[name].kill()
     lab.delete_service("web")
     assert len(statuses(lab, "web")) == 1
@@ -360,10 +360,10 @@ def test_statuses_that_nobody_answers_for_go(lab: Lab, block: str) -> None:
             "metadata": {"generateName": "l2-", "namespace": NAMESPACE, "labels": {
                 **stored["metadata"]["labels"], "metallb.io/node": node, "metallb.io/service-name": service}}})
     lab.speakers[name].start()
-    lab.wait_for("all are gone", lambda: not (left := statuses(lab)) or Not(json.dumps(left)), 30)
+    lab.wait_for("all are gone", lambda: not (left := statuses(lab)) or NotYet(json.dumps(left)), 30)
 
 
-def test_a_node_with_a_long_name(lab: Lab, block: str) -> None:
+def test_status_works_for_a_long_node_name(lab: Lab, block: str) -> None:
     """Longer than a label value may be: its status objects are written and found again all the same."""
     long = "node3." + "a-very-long-host-name." * 4 + "example"
     assert len(long) > 63
@@ -376,12 +376,12 @@ def test_a_node_with_a_long_name(lab: Lab, block: str) -> None:
     try:
         lab.service("web", lab.web)
         ip = lab.wait_address("web")
-        settles(lab, ip, "node3")
-        uid = the_status(lab, "web", long)["metadata"]["uid"]
+        wait_sole_owner(lab, ip, "node3")
+        uid = wait_status(lab, "web", long)["metadata"]["uid"]
         speaker.kill()
         speaker.start(env={"METALLB_NODE_NAME": long})
-        settles(lab, ip, "node3")
-        assert the_status(lab, "web", long)["metadata"]["uid"] == uid
+        wait_sole_owner(lab, ip, "node3")
+        assert wait_status(lab, "web", long)["metadata"]["uid"] == uid
         lab.delete_service("web")
         lab.wait_for("it is deleted", lambda: not statuses(lab, "web"))
     finally:

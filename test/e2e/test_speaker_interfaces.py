@@ -13,10 +13,10 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from test.lab import frames, linux
-from test.lab.frames import Raw, Said
+from test.lab.frames import Claim, RawSocket
 from test.lab.lab import Lab, Node
 from test.lab.network import CLIENT
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 LAB = {"nodes": 1, "mgmt": True}
 PROGRAMS = False
@@ -27,8 +27,8 @@ POOL4, POOL6 = "10.4.13.0/27", "fd00:10:4::13:0/120"
 class Web:
     """A dual-stack Service of one node, and an ear on the client's link."""
 
-    def __init__(self, lab: Lab, ear: Raw) -> None:
-        self.lab, self.ear = lab, ear
+    def __init__(self, lab: Lab, sniffer: RawSocket) -> None:
+        self.lab, self.sniffer = lab, sniffer
         self.node: Node = lab.nodes[0]
         self.speaker = lab.speakers[self.node.name]
         ips = lab.wait_for("two addresses", lambda: len(a := lab.addresses("web")) == 2 and a)
@@ -36,38 +36,38 @@ class Web:
 
     def answers(self) -> tuple[set[str], set[str]]:
         """MAC addresses that answer ARP, and solicitations to the group as a switch would deliver them."""
-        with Raw(self.lab.box) as s:
+        with RawSocket(self.lab.sandbox) as s:
             s.send(frames.arp(s.mac, s.ip, self.ip4))
             s.send(frames.solicitation(s.mac, s.ip6, self.ip6))
-            said = s.said(0.3, lambda a: not a.unasked and a.ip in (self.ip4, self.ip6))
-        return {a.mac for a in said if a.ip == self.ip4}, {a.mac for a in said if a.ip == self.ip6}
+            claims = s.claims(0.3, lambda a: not a.unsolicited and a.ip in (self.ip4, self.ip6))
+        return {a.mac for a in claims if a.ip == self.ip4}, {a.mac for a in claims if a.ip == self.ip6}
 
     def wait_answers(self, *macs: str, timeout: float = 30) -> None:
         """Exactly these, in both families (none: silence)."""
         self.lab.wait_for(f"{macs} answer, and only they", lambda: (a := self.answers()) == (set(macs), set(macs)) or
-                          Not(a), timeout)
+                          NotYet(a), timeout)
 
-    def calm(self) -> None:
+    def wait_bursts_over(self) -> None:
         """The last burst is over: the next announcement is a refresh, half a minute away, or has a reason."""
-        self.lab.wait_for("bursts are over", lambda: not self.ear.said(1.5, self._ours, enough=1), 30)
+        self.lab.wait_for("bursts are over", lambda: not self.sniffer.claims(1.5, self._is_announcement, enough=1), 30)
 
-    def _ours(self, s: Said) -> bool:
-        return s.unasked and s.ip in (self.ip4, self.ip6)
+    def _is_announcement(self, s: Claim) -> bool:
+        return s.unsolicited and s.ip in (self.ip4, self.ip6)
 
     def announced(self, event: Callable[[], None], mac: str) -> float:
         """Seconds from the end of the event to the first announcement; both families follow."""
-        self.ear.drain()
+        self.sniffer.drain()
         event()
-        begun = time.perf_counter()
-        said: list[Said] = []
-        while {s.ip for s in said} != {self.ip4, self.ip6}:
-            more = self.ear.said(LIMIT_S, lambda s: self._ours(s) and s.mac == mac == s.source, enough=1)
-            assert more, f"not announced from {mac} within {LIMIT_S} s: {said}"
-            said += more
-        assert said[0].at - begun < LIMIT_S
-        return max(0.0, said[0].at - begun)
+        started = time.perf_counter()
+        claims: list[Claim] = []
+        while {s.ip for s in claims} != {self.ip4, self.ip6}:
+            more = self.sniffer.claims(LIMIT_S, lambda s: self._is_announcement(s) and s.mac == mac == s.source, enough=1)
+            assert more, f"not announced from {mac} within {LIMIT_S} s: {claims}"
+            claims += more
+        assert claims[0].at - started < LIMIT_S
+        return max(0.0, claims[0].at - started)
 
-    def member(self, device: str = "eth0") -> bool:
+    def joined_group(self, device: str = "eth0") -> bool:
         group = ipaddress.ip_address(frames.solicited_group(self.ip6)).packed.hex()
         return any(device in line.split() and group in line
                    for line in self.node.exec("cat", "/proc/net/igmp6").split("\n"))
@@ -80,12 +80,12 @@ def web(shared_lab: Lab) -> Iterator[Web]:
     shared_lab.pool("pool", POOL4, POOL6)
     shared_lab.advertisement("pool")
     shared_lab.service("web", pods, ipFamilyPolicy="RequireDualStack", ipFamilies=["IPv4", "IPv6"])
-    with Raw(shared_lab.box) as ear:
-        yield Web(shared_lab, ear)
+    with RawSocket(shared_lab.sandbox) as sniffer:
+        yield Web(shared_lab, sniffer)
 
 
 @pytest.fixture(autouse=True)
-def as_new(web: Web) -> Iterator[None]:
+def reset_interfaces(web: Web) -> Iterator[None]:
     """Every test begins and ends with eth0 as the lab makes it and no link beside it; the speaker is the same process."""
     web.wait_answers(web.node.mac)
     pid = web.speaker.pid
@@ -101,54 +101,54 @@ def lab(shared_lab: Lab) -> Lab:
     return shared_lab
 
 
-def add_card(web: Web, device: str, mac: str, up: bool = True) -> None:
-    words = [f"ip link add {device}s netns switch type veth peer name {device} netns {web.node.name} address {mac}",
-             f"ip -n switch link set {device}s master br0 up"]
+def add_nic(web: Web, device: str, mac: str, up: bool = True) -> None:
+    commands = [f"ip link add {device}s netns switch type veth peer name {device} netns {web.node.name} address {mac}",
+                f"ip -n switch link set {device}s master br0 up"]
     if up:
-        words.append(f"ip -n {web.node.name} link set {device} up")
-    web.lab.box.run(["sh", "-s"], input="set -e\n" + "\n".join(words) + "\n")
+        commands.append(f"ip -n {web.node.name} link set {device} up")
+    web.lab.sandbox.run(["sh", "-s"], input="set -e\n" + "\n".join(commands) + "\n")
 
 
-def ip(web: Web, *words: str) -> Callable[[], None]:
-    return lambda: void(web.node.exec("ip", *words))
+def ip(web: Web, *args: str) -> Callable[[], None]:
+    return lambda: void(web.node.exec("ip", *args))
 
 
 def void(_: object) -> None:
     return None
 
 
-def test_carrier_comes_back(web: Web) -> None:
+def test_announces_when_the_carrier_returns(web: Web) -> None:
     """Announced at once, and not at the next refresh; IPv6 is not deaf afterwards."""
-    web.calm()
+    web.wait_bursts_over()
     web.node.unplug()
     web.lab.wait_for("the metric says so", lambda: web.lab.metrics(web.speaker)[
         'metallb_layer2_interface_up{interface="eth0"}'] == 0)
     web.announced(web.node.plug, web.node.mac)
     web.wait_answers(web.node.mac)
-    assert web.member()
+    assert web.joined_group()
 
 
-def test_down_and_up(web: Web) -> None:
+def test_rejoins_multicast_groups_after_link_down_and_up(web: Web) -> None:
     """A flap of no time, and one that lasts a second. The kernel forgets the groups each time."""
     web.node.exec("sh", "-c", "ip link set eth0 down; ip link set eth0 up")
     web.wait_answers(web.node.mac)
-    web.lab.wait_for("its group is joined again", web.member)
-    web.calm()
+    web.lab.wait_for("its group is joined again", web.joined_group)
+    web.wait_bursts_over()
     web.node.exec("ip", "link", "set", "eth0", "down")
     time.sleep(1)
     web.announced(ip(web, "link", "set", "eth0", "up"), web.node.mac)
     web.wait_answers(web.node.mac)
-    web.lab.wait_for("its group is joined again", web.member)
+    web.lab.wait_for("its group is joined again", web.joined_group)
 
 
-def test_another_mac(web: Web) -> None:
+def test_announces_after_a_mac_change(web: Web) -> None:
     new = "02:00:0a:04:00:ee"
-    web.calm()
+    web.wait_bursts_over()
     web.announced(ip(web, "link", "set", "eth0", "address", new), new)
     web.wait_answers(new)
 
 
-def test_another_name(web: Web) -> None:
+def test_announces_after_an_interface_rename(web: Web) -> None:
     """A rename needs the link down on older kernels; on newer ones it keeps answering all the time."""
     web.node.exec("sh", "-c", "ip link set eth0 name lan9 || { ip link set eth0 down; ip link set eth0 name lan9; }")
     web.announced(ip(web, "link", "set", "lan9", "up"), web.node.mac)
@@ -157,32 +157,32 @@ def test_another_name(web: Web) -> None:
     assert any('"lan9"' in k for k in names) and not any('"eth0"' in k for k in names)
 
 
-def test_another_mtu(web: Web) -> None:
+def test_replies_after_an_mtu_change(web: Web) -> None:
     for mtu in (9000, 576):
         web.node.exec("ip", "link", "set", "eth0", "mtu", str(mtu))
         assert web.answers()[0] == {web.node.mac}
     # Below 1280 the kernel has no IPv6 there, and forgets the groups.
     web.node.exec("ip", "link", "set", "eth0", "mtu", "1500")
-    web.lab.wait_for("its group is joined again", web.member)
+    web.lab.wait_for("its group is joined again", web.joined_group)
     web.wait_answers(web.node.mac)
 
 
-def test_a_new_interface(web: Web) -> None:
+def test_announces_on_a_new_interface(web: Web) -> None:
     """The only one is removed; one that appears late is announced on as soon as it is up."""
     web.node.remove_link()
     web.wait_answers()
     mac = "02:00:0a:04:00:e9"
-    add_card(web, "lan9", mac, up=False)
+    add_nic(web, "lan9", mac, up=False)
     web.announced(ip(web, "link", "set", "lan9", "up"), mac)
     web.wait_answers(mac)
-    assert web.member("lan9")
+    assert web.joined_group("lan9")
 
 
-def test_two_cards_on_one_segment(web: Web) -> None:
+def test_only_one_of_two_nics_on_a_segment_replies(web: Web) -> None:
     """The stated rule: the card with a subnet that holds the address speaks; the other takes over when that is gone, and
     nobody hears two answers once the node knows, which takes one announcement."""
     mac = "02:00:0a:04:00:e2"
-    add_card(web, "eth2", mac)
+    add_nic(web, "eth2", mac)
     shared = lambda: web.lab.metrics(web.speaker)["metallb_layer2_shared_interfaces"] == 2  # noqa: E731
     web.lab.wait_for("it is known that both hang on one LAN", shared)
     web.wait_answers(web.node.mac)
@@ -198,14 +198,14 @@ def test_two_cards_on_one_segment(web: Web) -> None:
     assert not [k for k, v in dropped.items() if k.startswith("metallb_layer2_conflicts_total") and v], "no conflict with itself"
 
 
-def test_a_macvlan_is_on_the_same_lan(web: Web) -> None:
+def test_macvlan_is_detected_as_the_same_segment(web: Web) -> None:
     web.node.exec("ip", "link", "add", "mv0", "link", "eth0", "address", "02:00:0a:04:00:e3", "type", "macvlan", "mode", "bridge")
     web.node.exec("ip", "link", "set", "mv0", "up")
     web.lab.wait_for("both are known", lambda: web.lab.metrics(web.speaker)["metallb_layer2_shared_interfaces"] == 2)
     web.wait_answers(web.node.mac)
 
 
-def test_a_bridge_inside_the_node(web: Web) -> None:
+def test_bridge_replies_instead_of_its_port(web: Web) -> None:
     """A port of a bridge is silent, the bridge speaks; and the other way round."""
     mac = "02:00:0a:04:00:eb"
     web.node.exec("sh", "-ec", f"ip link add br9 address {mac} type bridge stp_state 0 forward_delay 0 mcast_snooping 1; "
@@ -221,7 +221,7 @@ def snooping(web: Web, on: bool) -> None:
                    str(int(on)), "mcast_startup_query_interval", "100", "mcast_query_response_interval", "100")
 
 
-def test_a_snooping_switch(web: Web) -> None:
+def test_ndp_works_through_an_mld_snooping_switch(web: Web) -> None:
     """A switch that sends a group's frames only to those who reported that they are in it (RFC 4541)."""
     group = frames.solicited_group(web.ip6)
     snooping(web, True)
@@ -230,15 +230,15 @@ def test_a_snooping_switch(web: Web) -> None:
             rows = web.lab.switch("bridge", "mdb", "show", "dev", "br0").split("\n")
             return any(f"port {web.node.name} " in row and f"grp {group} " in row for row in rows)
         web.lab.wait_for("the switch knows the port as a member", listed, 30)
-        stranger = "fd00:10:4::aa:bbcc"  # nobody's, so that nobody is in its group
-        with Raw(web.lab.box, web.node.place) as there, Raw(web.lab.box) as s:
-            def deaf() -> bool:
-                there.drain()
-                s.send(frames.solicitation(s.mac, s.ip6, stranger))
+        unassigned_ip = "fd00:10:4::aa:bbcc"  # nobody's, so that nobody is in its group
+        with RawSocket(web.lab.sandbox, web.node.host) as on_node, RawSocket(web.lab.sandbox) as s:
+            def filters_multicast() -> bool:
+                on_node.drain()
+                s.send(frames.solicitation(s.mac, s.ip6, unassigned_ip))
                 s.send(frames.solicitation(s.mac, s.ip6, web.ip6))
-                heard = {q.ip for _, f in there.frames(0.2) if (q := frames.question(f)) and q.source == s.mac}
-                return heard == {web.ip6}
-            web.lab.wait_for("it does what it is there for", deaf, 30)
+                received = {q.ip for _, f in on_node.frames(0.2) if (q := frames.parse_request(f)) and q.source == s.mac}
+                return received == {web.ip6}
+            web.lab.wait_for("it does what it is there for", filters_multicast, 30)
         web.wait_answers(web.node.mac)
         web.node.exec("sh", "-c", "ip link set eth0 down; ip link set eth0 up")
         web.wait_answers(web.node.mac)
@@ -246,7 +246,7 @@ def test_a_snooping_switch(web: Web) -> None:
         snooping(web, False)
 
 
-def test_a_vxlan(web: Web) -> None:
+def test_replies_on_a_vxlan_interface(web: Web) -> None:
     """An overlay is a LAN like others: asked there, answered there, with its own address."""
     mac, peer = "02:00:0a:04:00:ec", "02:00:0a:04:00:ed"
     web.node.exec("ip", "link", "add", "vx0", "address", mac, "type", "vxlan", "id", "42", "dstport", "4789", "remote",
@@ -255,21 +255,21 @@ def test_a_vxlan(web: Web) -> None:
                        "remote", web.node.ip, "local", CLIENT.ip, "dev", "eth0")
     try:
         web.lab.client.run("ip", "link", "set", "vx0", "up")
-        with Raw(web.lab.box, CLIENT, "vx0") as ear:
+        with RawSocket(web.lab.sandbox, CLIENT, "vx0") as sniffer:
             web.node.exec("ip", "link", "set", "vx0", "up")
-            assert ear.said(LIMIT_S, lambda s: s.ip == web.ip4 and s.mac == mac, enough=1), "announced on it"
+            assert sniffer.claims(LIMIT_S, lambda s: s.ip == web.ip4 and s.mac == mac, enough=1), "announced on it"
 
-            def asked() -> bool:
-                ear.send(frames.arp(peer, CLIENT.ip, web.ip4))
-                ear.send(frames.solicitation(peer, CLIENT.ip6, web.ip6))
-                return {s.ip for s in ear.said(0.3, lambda s: not s.unasked and s.mac == mac)} == {web.ip4, web.ip6}
-            web.lab.wait_for("it answers on the overlay", asked)
+            def answered() -> bool:
+                sniffer.send(frames.arp(peer, CLIENT.ip, web.ip4))
+                sniffer.send(frames.solicitation(peer, CLIENT.ip6, web.ip6))
+                return {s.ip for s in sniffer.claims(0.3, lambda s: not s.unsolicited and s.mac == mac)} == {web.ip4, web.ip6}
+            web.lab.wait_for("it answers on the overlay", answered)
         web.wait_answers(web.node.mac)
     finally:
         web.lab.client.run("ip", "link", "del", "vx0", check=False)
 
 
-def test_a_link_of_many(web: Web) -> None:
+def test_replies_while_container_interfaces_come_and_go(web: Web) -> None:
     """Forty interfaces of containers come and go: the one that matters answers all the time."""
     web.node.exec("sh", "-ec", "for i in $(seq 40); do ip link add lxc$i type veth peer name veth$i; "
                   "ip link set lxc$i up; ip link set veth$i up; done")
@@ -278,7 +278,7 @@ def test_a_link_of_many(web: Web) -> None:
     assert web.answers() == ({web.node.mac}, {web.node.mac})
 
 
-def test_messages_of_the_kernel_are_lost(web: Web) -> None:
+def test_resyncs_after_a_netlink_overflow(web: Web) -> None:
     """More happens than a socket holds, while the speaker cannot read: it finds out and asks for everything again."""
     mac = "02:00:0a:04:00:e8"
     web.node.exec("ip", "link", "add", "lan0", "type", "veth", "peer", "name", "veth0")
@@ -286,9 +286,9 @@ def test_messages_of_the_kernel_are_lost(web: Web) -> None:
     web.speaker.pause()
     try:
         noise = "".join(f"link set lan0 mtu {1300 + n % 100}\n" for n in range(3000))
-        web.lab.box.run(["ip", "-n", web.node.name, "-batch", "-"], input=noise)
+        web.lab.sandbox.run(["ip", "-n", web.node.name, "-batch", "-"], input=noise)
         web.node.remove_link()
-        add_card(web, "lan9", mac)
+        add_nic(web, "lan9", mac)
     finally:
         web.speaker.resume()
     web.wait_answers(mac)
@@ -304,7 +304,7 @@ def exclude(web: Web, *patterns: str) -> None:
     new.rename(where / "excludel2.yaml")
 
 
-def test_the_exclusion_file_is_read_again(web: Web) -> None:
+def test_exclusion_file_is_reloaded(web: Web) -> None:
     exclude(web, "^lo$", "^eth[0-9]$")
     web.wait_answers()
     where = web.lab.dir / "pods" / web.speaker.pod_name / "metallb-excludel2/excludel2.yaml"
@@ -323,7 +323,7 @@ def packet_socket(pid: int, device: str, protocol: int) -> Iterator[socket.socke
         try:
             if not os.readlink(f"/proc/{pid}/fd/{name}").startswith("socket:"):
                 continue
-            s = socket.socket(fileno=linux.descriptor_of(pid, int(name)))
+            s = socket.socket(fileno=linux.copy_fd(pid, int(name)))
         except OSError:
             continue
         with s:
@@ -333,12 +333,12 @@ def packet_socket(pid: int, device: str, protocol: int) -> Iterator[socket.socke
     raise AssertionError(f"process {pid} has no such socket")
 
 
-def test_a_socket_that_dies_is_replaced(web: Web) -> None:
+def test_dead_packet_socket_is_reopened(web: Web) -> None:
     """Nothing but a kernel's mistake or a driver's reset does this; here we do it behind the speaker's back."""
     count = lambda: web.lab.metrics(web.speaker)["metallb_layer2_socket_reopened_total"]  # noqa: E731
     before, pid = count(), web.speaker.pid
     web.node.exec("ip", "link", "add", "lan0", "type", "veth", "peer", "name", "veth0")
-    with web.lab.box.inside(web.node.name), packet_socket(pid, "eth0", frames.ARP) as s:
+    with web.lab.sandbox.in_netns(web.node.name), packet_socket(pid, "eth0", frames.ARP) as s:
         s.bind(("lan0", frames.ARP))
     web.node.exec("ip", "link", "del", "lan0")
     web.lab.wait_for("it is opened again, and counted", lambda: count() == before + 1)

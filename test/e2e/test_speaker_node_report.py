@@ -7,7 +7,7 @@ from typing import Any
 
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab, Node
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 SPEAKER_ARGS = ["--failback-delay=0", "--self-test-interval=1", "--metrics-plain-http", "--port=9120"]
 STATES = f"{METALLB}/namespaces/{NAMESPACE}/configurationstates"
@@ -19,16 +19,16 @@ def report(lab: Lab, node: str) -> dict[str, Any]:
     return json.loads(found["metadata"].get("annotations", {}).get(KEY, "{}"))
 
 
-def wrong(lab: Lab, ip: str) -> list[dict[str, Any]]:
+def self_test_failures(lab: Lab, ip: str) -> list[dict[str, Any]]:
     """What any of the nodes reports of the address."""
     return [w for n in lab.nodes for w in report(lab, n.name).get("wrong", []) if w["ip"] == ip]
 
 
-def told(lab: Lab, service: str) -> list[str]:
+def self_test_events(lab: Lab, service: str) -> list[str]:
     return [e["message"] for e in lab.events(service) if e["reason"] == "selfTestFailed"]
 
 
-def counted(lab: Lab, result: str) -> float:
+def self_test_count(lab: Lab, result: str) -> float:
     return sum(lab.metrics(s).get(f'metallb_layer2_selftests_total{{result="{result}"}}', 0) for s in lab.speakers.values())
 
 
@@ -36,31 +36,31 @@ def owner(lab: Lab, ip: str) -> Node:
     return lab.node_of_mac(lab.client.wait_owner(ip, tails=lab.tails))
 
 
-def expect_wrong(lab: Lab, ip: str, what: str, node: str, mac: str | None = None) -> None:
+def wait_self_test_failure(lab: Lab, ip: str, what: str, node: str, mac: str | None = None) -> None:
     def found() -> Any:
-        got = wrong(lab, ip)
-        return [(w["s"], w["node"], w.get("mac")) for w in got] == [(what, node, mac)] or Not(got)
+        got = self_test_failures(lab, ip)
+        return [(w["s"], w["node"], w.get("mac")) for w in got] == [(what, node, mac)] or NotYet(got)
     lab.wait_for(f"a node reports {what} for {ip}", found, 60, pause=0.5)
 
 
-def expect_well(lab: Lab, ip: str) -> None:
-    lab.wait_for(f"nobody reports anything wrong of {ip}", lambda: not (got := wrong(lab, ip)) or Not(got), 60, pause=0.5)
+def wait_self_test_ok(lab: Lab, ip: str) -> None:
+    lab.wait_for(f"nobody reports anything wrong of {ip}", lambda: not (got := self_test_failures(lab, ip)) or NotYet(got), 60, pause=0.5)
 
 
 def client_mac(lab: Lab) -> str:
     return json.loads(lab.client.run("ip", "-json", "link", "show", "dev", "eth0").stdout)[0]["address"]
 
 
-def expect_condition(lab: Lab, reason: str, words: str = "") -> None:
+def expect_condition(lab: Lab, reason: str, expected: str = "") -> None:
     """metallb.io/Announced of the Service web."""
     def found() -> Any:
         conditions = lab.api.get("/api/v1/namespaces/default/services/web")["status"].get("conditions", [])
         got = next((c for c in conditions if c["type"] == "metallb.io/Announced"), {})
-        return got.get("reason") == reason and words in got["message"] or Not(got)
+        return got.get("reason") == reason and expected in got["message"] or NotYet(got)
     lab.wait_for(f"the Service says {reason}", found, 60, pause=0.5)
 
 
-def test_ring_and_links_are_reported(lab: Lab) -> None:
+def test_members_and_links_are_reported(lab: Lab) -> None:
     for node in lab.nodes:
         def complete() -> Any:
             got = report(lab, node.name)
@@ -68,62 +68,64 @@ def test_ring_and_links_are_reported(lab: Lab) -> None:
             links = {x["n"]: x for x in got.get("links", [])}
             return (members == {n.name: ("alive", True) for n in lab.nodes} and got["ring"]["joined"]
                     and "eth0" in links and links["eth0"].get("up") and links["eth0"]["mac"] == node.mac
-                    or Not(got))
+                    or NotYet(got))
         lab.wait_for(f"{node.name} reports", complete, 60, pause=0.5)
     speaker = lab.speakers["node2"]
     speaker.kill()
     lab.wait_for("node1 reports a dead member", lambda: [m["s"] for m in report(lab, "node1")["ring"]["members"]
-                                                        if m["n"] == "node2"] == ["dead"] or Not(report(lab, "node1")), 60)
+                                                        if m["n"] == "node2"] == ["dead"] or NotYet(report(lab, "node1")), 60)
     assert report(lab, "node1")["ring"]["dead"] == 1
     speaker.start()
     lab.wait_for("it is ready again", lambda: lab.program_ready(speaker))
 
 
-def test_a_second_machine_with_the_address_is_named(lab: Lab, pool: str) -> None:
+def test_self_test_reports_an_ipv4_conflict(lab: Lab, pool: str) -> None:
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
     node = owner(lab, ip)
-    lab.wait_for("the LAN was asked, and all was well", lambda: counted(lab, "ok") > 0, 60, pause=0.5)
-    assert not wrong(lab, ip)
+    lab.wait_for("the LAN was asked, and all was well", lambda: self_test_count(lab, "ok") > 0, 60, pause=0.5)
+    assert not self_test_failures(lab, ip)
     mac = client_mac(lab)
     lab.client.run("ip", "addr", "add", f"{ip}/32", "dev", "eth0")
     try:
-        expect_wrong(lab, ip, "more", node.name, mac)
-        lab.wait_for("an event names it", lambda: any(mac in m and ip in m for m in told(lab, "web")) or Not(told(lab, "web")))
+        wait_self_test_failure(lab, ip, "more", node.name, mac)
+        lab.wait_for("an event names it",
+                     lambda: any(mac in m and ip in m for m in self_test_events(lab, "web")) or NotYet(self_test_events(lab, "web")))
         expect_condition(lab, "AnotherAnswers", mac)
-        assert counted(lab, "more") >= 2
+        assert self_test_count(lab, "more") >= 2
     finally:
         lab.client.run("ip", "addr", "del", f"{ip}/32", "dev", "eth0")
-    expect_well(lab, ip)
+    wait_self_test_ok(lab, ip)
     expect_condition(lab, "Announced")
     assert owner(lab, ip).name == node.name
 
 
-def test_a_second_machine_with_an_ipv6_address(lab: Lab) -> None:
+def test_self_test_reports_an_ipv6_conflict(lab: Lab) -> None:
     lab.pool("six", "fd00:10:4:0:beef::/112")
     lab.advertisement("six")
     lab.service("web6", lab.web, ipFamilies=["IPv6"], ipFamilyPolicy="SingleStack")
     ip = lab.wait_address("web6")
     node = lab.node_of_mac(lab.wait_for("somebody answers", lambda: lab.client.solicit(ip))[0])
-    before = counted(lab, "ok")
-    lab.wait_for("the LAN was asked, and all was well", lambda: counted(lab, "ok") > before, 60, pause=0.5)
+    before = self_test_count(lab, "ok")
+    lab.wait_for("the LAN was asked, and all was well", lambda: self_test_count(lab, "ok") > before, 60, pause=0.5)
     lab.client.run("ip", "addr", "add", f"{ip}/128", "dev", "eth0", "nodad")
     try:
-        expect_wrong(lab, ip, "more", node.name, client_mac(lab))
+        wait_self_test_failure(lab, ip, "more", node.name, client_mac(lab))
     finally:
         lab.client.run("ip", "addr", "del", f"{ip}/128", "dev", "eth0")
-    expect_well(lab, ip)
+    wait_self_test_ok(lab, ip)
 
 
-def test_an_owner_that_nobody_hears_is_named(lab: Lab, pool: str) -> None:
+def test_self_test_reports_an_unreachable_owner(lab: Lab, pool: str) -> None:
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
     node = owner(lab, ip)
     lab.switch("nft", "add table bridge hush; add chain bridge hush f { type filter hook forward priority 0; }; "
                f"add rule bridge hush f arp saddr ip {ip} drop")
     try:
-        expect_wrong(lab, ip, "silent", node.name)
-        lab.wait_for("an event says so", lambda: any("nobody answered" in m for m in told(lab, "web")) or Not(told(lab, "web")))
+        wait_self_test_failure(lab, ip, "silent", node.name)
+        lab.wait_for("an event says so",
+                     lambda: any("nobody answered" in m for m in self_test_events(lab, "web")) or NotYet(self_test_events(lab, "web")))
     finally:
         lab.switch("nft", "delete table bridge hush")
-    expect_well(lab, ip)
+    wait_self_test_ok(lab, ip)

@@ -16,62 +16,62 @@ import pytest
 from test.e2e.test_speaker_arp_ndp import Web
 from test.lab.api import METALLB
 from test.lab.lab import Lab, Node
-from test.lab.process import Not
+from test.lab.process import NotYet
 from test.lab.programs import Program
 
 VARIANT = "asan"
 PROGRAMS = False
-ALONE = {"METALLB_ML_BIND_ADDR": ""}
+NO_MEMBERLIST = {"METALLB_ML_BIND_ADDR": ""}
 POOL4, POOL6 = "10.4.13.0/27", "fd00:10:4:0:c::77:0/120"
 
 
-def alone(lab: Lab) -> None:
+def start_without_memberlist(lab: Lab) -> None:
     """All programs run, and no speaker knows of another."""
     if not lab.controller:
-        lab.start_programs(env=ALONE)
+        lab.start_programs(env=NO_MEMBERLIST)
     for s in lab.speakers.values():
         if s.env.get("METALLB_ML_BIND_ADDR"):  # somebody revived it
-            s.restart(env=ALONE)
+            s.restart(env=NO_MEMBERLIST)
             lab.wait_for(f"{s.name} is ready", lambda s=s: lab.program_ready(s), 30)
 
 
 @pytest.fixture
 def web(lab: Lab) -> Web:
-    alone(lab)
+    start_without_memberlist(lab)
     lab.pool("pool", POOL4, POOL6)
     lab.advertisement("pool")
     return Web(lab)
 
 
-def saved(speaker: Program) -> str:
+def state_file_text(speaker: Program) -> str:
     file = speaker.file("/var/lib/metallb/announced")
     return file.read_text() if file.exists() else ""
 
 
-def has_saved(lab: Lab, web: Web) -> Program:
+def wait_state_saved(lab: Lab, web: Web) -> Program:
     """The speaker that announces; its file says so."""
     speaker = lab.speakers[web.node.name]
-    lab.wait_for("the file names both addresses", lambda: all(f"\n{ip} default/web" in saved(speaker) for ip in web.both))
+    lab.wait_for("the file names both addresses", lambda: all(f"\n{ip} default/web" in state_file_text(speaker) for ip in web.both))
     return speaker
 
 
 @pytest.fixture
-def api_gone(lab: Lab, web: Web) -> Iterator[Program]:
+def owner_without_api(lab: Lab, web: Web) -> Iterator[Program]:
     """The speaker that announces, when the API server has just died."""
-    speaker = has_saved(lab, web)
+    speaker = wait_state_saved(lab, web)
     lab.apiserver.kill()
     yield speaker
 
 
-def killed(speaker: Program, **kw: Any) -> None:
+def kill_and_restart(speaker: Program, **kw: Any) -> None:
     speaker.kill()
     speaker.start(**kw)
 
 
-def takes_both(lab: Lab, web: Web, node: Node, timeout: float = 20) -> None:
+def wait_owns_both_ips(lab: Lab, web: Web, node: Node, timeout: float = 20) -> None:
     """Others may have them for a while, since a speaker that has just started leaves addresses where they are."""
     lab.wait_for(f"{node.name} answers, and nobody else",
-                 lambda: set(m := lab.client.who_has(web.ip4)) == {node.mac} or Not(m), timeout)
+                 lambda: set(m := lab.client.who_has(web.ip4)) == {node.mac} or NotYet(m), timeout)
     lab.wait_for("IPv6 is answered", lambda: lab.client.solicit(web.ip6) == [node.mac], timeout)
 
 
@@ -80,95 +80,95 @@ class Observer:
 
     def __init__(self, lab: Lab, *ips: str) -> None:
         self.lab = lab
-        self.child = lab.box.popen([str(lab.build / "lab/probe"), "watch", "eth0", "600000", "5", *ips],
-                                   netns=lab.client.place.name, text=True, stdout=-1)
+        self.child = lab.sandbox.popen([str(lab.build / "lab/probe"), "watch", "eth0", "600000", "5", *ips],
+                                       netns=lab.client.host.name, text=True, stdout=-1)
 
-    def end(self) -> list[dict[str, Any]]:
+    def stop(self) -> list[dict[str, Any]]:
         self.child.terminate()  # it prints what it saw
         return json.loads(self.child.communicate(timeout=20)[0])["targets"]
 
 
-def test_goes_on_and_the_apis_return_is_not_seen(lab: Lab, web: Web, api_gone: Program) -> None:
-    killed(api_gone, env=ALONE)
-    takes_both(lab, web, web.node)
+def test_speaker_resumes_saved_ips_without_the_api_server(lab: Lab, web: Web, owner_without_api: Program) -> None:
+    kill_and_restart(owner_without_api, env=NO_MEMBERLIST)
+    wait_owns_both_ips(lab, web, web.node)
     assert lab.client.tcp(web.ip4) and lab.client.tcp(web.ip6)
-    line = api_gone.lines(event="serviceAnnounced", saved=True, ip=web.ip4)[0]
+    line = owner_without_api.lines(event="serviceAnnounced", saved=True, ip=web.ip4)[0]
     assert line["service"] == "default/web"
-    assert not lab.program_ready(api_gone)
+    assert not lab.program_ready(owner_without_api)
     observer = Observer(lab, *web.both)
     lab.apiserver.start()
     lab.wait_api()
-    lab.wait_for("the speaker is ready", lambda: lab.program_ready(api_gone), 40)
-    assert api_gone.lines(kept=2, withdrawn=0)
-    for seen in observer.end():
+    lab.wait_for("the speaker is ready", lambda: lab.program_ready(owner_without_api), 40)
+    assert owner_without_api.lines(kept=2, withdrawn=0)
+    for seen in observer.stop():
         assert seen["asked"] > 100 and not seen["doubled"], seen
         assert seen["longest_silence_ms"] < 500, seen  # a busy machine; nothing stopped
         assert {e["mac"] for e in seen["events"]} == {web.node.mac}
-    assert not api_gone.lines(event="serviceWithdrawn")
+    assert not owner_without_api.lines(event="serviceWithdrawn")
 
 
-def test_another_node_answers(lab: Lab, web: Web, api_gone: Program) -> None:
+def test_saved_ip_is_not_announced_while_another_host_answers(lab: Lab, web: Web, owner_without_api: Program) -> None:
     """It stays silent as long as somebody is there, and then it does not."""
     other = next(n for n in lab.nodes if n is not web.node)
-    api_gone.kill()
+    owner_without_api.kill()
     other.exec("ip", "addr", "add", f"{web.ip4}/32", "dev", "eth0")
     other.exec("ip", "-6", "addr", "add", f"{web.ip6}/128", "dev", "eth0", "nodad")
     try:
-        api_gone.start(env=ALONE)
+        owner_without_api.start(env=NO_MEMBERLIST)
         for ip in web.both:
-            lab.wait_for("it heard who is there", lambda ip=ip: api_gone.lines(event="savedElsewhere", ip=ip, mac=other.mac))
+            lab.wait_for("it heard who is there", lambda ip=ip: owner_without_api.lines(event="savedElsewhere", ip=ip, mac=other.mac))
         assert lab.client.who_has(web.ip4, 1) == [other.mac]
         assert lab.client.solicit(web.ip6) == [other.mac]
-        assert not api_gone.lines(event="serviceAnnounced")
+        assert not owner_without_api.lines(event="serviceAnnounced")
     finally:
         other.exec("ip", "addr", "del", f"{web.ip4}/32", "dev", "eth0")
         other.exec("ip", "-6", "addr", "del", f"{web.ip6}/128", "dev", "eth0")
-    takes_both(lab, web, web.node, 40)
+    wait_owns_both_ips(lab, web, web.node, 40)
 
 
-def test_what_went_meanwhile_is_withdrawn(lab: Lab, web: Web) -> None:
+def test_saved_ip_of_a_deleted_service_is_withdrawn_after_sync(lab: Lab, web: Web) -> None:
     """It was killed, the Service went, the API server died: the file is of a world that is no more."""
-    speaker = has_saved(lab, web)
+    speaker = wait_state_saved(lab, web)
     speaker.kill()
     lab.delete_service("web")
     lab.apiserver.kill()
-    speaker.start(env=ALONE)
-    takes_both(lab, web, web.node)
+    speaker.start(env=NO_MEMBERLIST)
+    wait_owns_both_ips(lab, web, web.node)
     lab.apiserver.start()
     lab.wait_api()
     lab.client.wait_silence(web.ip4, timeout=40, tails=lab.tails)
     assert speaker.lines(kept=0, withdrawn=2)
-    lab.wait_for("and forgotten", lambda: "\nend 0 " in saved(speaker) or Not(saved(speaker)))
+    lab.wait_for("and forgotten", lambda: "\nend 0 " in state_file_text(speaker) or NotYet(state_file_text(speaker)))
 
 
-def test_without_a_good_file_nothing_is_announced(lab: Lab, web: Web, api_gone: Program) -> None:
-    file: Path = api_gone.file("/var/lib/metallb/announced")
+def test_nothing_is_announced_without_a_valid_state_file(lab: Lab, web: Web, owner_without_api: Program) -> None:
+    file: Path = owner_without_api.file("/var/lib/metallb/announced")
     good = file.read_text()
     for why, text in (("off", good), ("damaged", good.replace("default/web", "default/wab")), ("no file", None)):
-        api_gone.kill()
+        owner_without_api.kill()
         file.unlink(missing_ok=True)
         if text:
             file.write_text(text)
             file.chmod(0o644)
-        api_gone.start(args=["--announced-file="] if why == "off" else [], env=ALONE)
-        lab.wait_for("the speaker says that the API is gone", lambda: api_gone.lines(server=lambda _: True))
+        owner_without_api.start(args=["--announced-file="] if why == "off" else [], env=NO_MEMBERLIST)
+        lab.wait_for("the speaker says that the API is gone", lambda: owner_without_api.lines(server=lambda _: True))
         assert not lab.client.who_has(web.ip4, 4), why  # twice as long as it waits for the API
-        assert not api_gone.lines(event="serviceAnnounced"), why
-        assert len(api_gone.lines(msg=lambda m: "is not used" in m)) == (1 if why == "damaged" else 0), why
+        assert not owner_without_api.lines(event="serviceAnnounced"), why
+        assert len(owner_without_api.lines(msg=lambda m: "is not used" in m)) == (1 if why == "damaged" else 0), why
     lab.apiserver.start()
     lab.wait_api()
-    takes_both(lab, web, web.node, 40)
+    wait_owns_both_ips(lab, web, web.node, 40)
 
 
-def test_a_whole_ring_without_the_api(lab: Lab, web: Web) -> None:
+def test_all_speakers_resume_their_own_ips_without_the_api_server(lab: Lab, web: Web) -> None:
     """A power failure, and the control plane is slow to come: each has its own again, and nobody anything else."""
     for s in lab.speakers.values():
         s.restart()  # now they form a ring
         lab.wait_for("the speaker is ready", lambda s=s: lab.program_ready(s), 40)
-    takes_both(lab, web, web.node, 40)
-    has_saved(lab, web)
+    wait_owns_both_ips(lab, web, web.node, 40)
+    wait_state_saved(lab, web)
     lab.wait_for("nobody else's file names them", lambda: all(
-        web.ip4 not in saved(s) or Not(saved(s)) for n, s in lab.speakers.items() if n != web.node.name))
+        web.ip4 not in state_file_text(s) or NotYet(state_file_text(s)) for n, s in lab.speakers.items() if n != web.node.name))
     lab.apiserver.kill()
     for s in lab.speakers.values():
         s.kill()
@@ -176,16 +176,16 @@ def test_a_whole_ring_without_the_api(lab: Lab, web: Web) -> None:
     observer = Observer(lab, *web.both)
     for s in lab.speakers.values():
         s.start()
-    takes_both(lab, web, web.node)
+    wait_owns_both_ips(lab, web, web.node)
     lab.apiserver.start()
     lab.wait_api()
     for s in lab.speakers.values():
         lab.wait_for("the speaker is ready", lambda s=s: lab.program_ready(s), 60)
-    takes_both(lab, web, web.node)
-    for seen in observer.end():
+    wait_owns_both_ips(lab, web, web.node)
+    for seen in observer.stop():
         assert seen["answered"] and not seen["doubled"], seen
         assert {e["mac"] for e in seen["events"]} == {web.node.mac}, seen
-    speaker = has_saved(lab, web)  # for the next time
+    speaker = wait_state_saved(lab, web)  # for the next time
     assert speaker.lines(msg="synced with the API server", announced=2)
     lab.wait_for("its status says so", lambda: [
         s["status"]["node"] for s in lab.api.items(f"{METALLB}/servicel2statuses")] == [web.node.name])

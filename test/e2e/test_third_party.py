@@ -10,11 +10,11 @@ from typing import Any
 
 from test.lab.lab import API_PORT, Lab, Node, tool
 from test.lab.pki import write_kubeconfig
-from test.lab.process import Not, Process
+from test.lab.process import NotYet, Process
 
 ZONE, HOSTNAME = "lab.example", "external-dns.alpha.kubernetes.io/hostname"
-THEIRS = {HOSTNAME: f"web.{ZONE}", "external-dns.alpha.kubernetes.io/ttl": "60",
-          "external-dns.alpha.kubernetes.io/access": "public"}
+DNS_ANNOTATIONS = {HOSTNAME: f"web.{ZONE}", "external-dns.alpha.kubernetes.io/ttl": "60",
+                   "external-dns.alpha.kubernetes.io/access": "public"}
 SERVICE = "/api/v1/namespaces/default/services/web"
 
 
@@ -41,21 +41,21 @@ def external_dns(lab: Lab) -> Process:
 
 
 def wait_record(lab: Lab, dns: Process, kind: str, targets: list[str] | None) -> None:
-    def there() -> bool | Not:
+    def record_matches() -> bool | NotYet:
         assert dns.alive, dns.tail(20)
         zones = [json.loads(line) for line in dns.log().split("\n") if line.startswith("{")]
         last: dict[str, list[str]] = zones[-1] if zones else {}
-        return last.get(f"web.{ZONE} {kind}") == targets or Not(last or dns.tail(5))
+        return last.get(f"web.{ZONE} {kind}") == targets or NotYet(last or dns.tail(5))
 
-    lab.wait_for(f"the record {kind} is {targets}", there, 30)
+    lab.wait_for(f"the record {kind} is {targets}", record_matches, 30)
 
 
-def test_external_dns_publishes_our_addresses(lab: Lab) -> None:
+def test_external_dns_publishes_allocated_ips(lab: Lab) -> None:
     lab.pool("pool", "10.4.11.0/28", "fd00:10:4:0:cafe::/124")
     lab.advertisement("ad")
     dns = external_dns(lab)
     try:
-        lab.service("web", lab.web, annotations=THEIRS, ipFamilyPolicy="PreferDualStack", ipFamilies=["IPv4", "IPv6"])
+        lab.service("web", lab.web, annotations=DNS_ANNOTATIONS, ipFamilyPolicy="PreferDualStack", ipFamilies=["IPv4", "IPv6"])
         lab.wait_address("web")
         four, six = sorted(lab.addresses("web"), key=len)
         wait_record(lab, dns, "A", [four])
@@ -66,10 +66,10 @@ def test_external_dns_publishes_our_addresses(lab: Lab) -> None:
         wait_record(lab, dns, "AAAA", ["fd00:10:4:0:cafe::9"])
         service = lab.api.get(SERVICE)
         annotations = service["metadata"]["annotations"]
-        assert {k: v for k, v in annotations.items() if not k.startswith("metallb.io/")} == THEIRS
+        assert {k: v for k, v in annotations.items() if not k.startswith("metallb.io/")} == DNS_ANNOTATIONS
         assert annotations["metallb.io/ip-allocated-from-pool"] == "pool"
-        ours = [json.dumps(f["fieldsV1"]) for f in service["metadata"]["managedFields"] if f["manager"] == "controller"]
-        assert ours and not any("external-dns" in fields for fields in ours), "we own none of its annotations"
+        managed_fields = [json.dumps(f["fieldsV1"]) for f in service["metadata"]["managedFields"] if f["manager"] == "controller"]
+        assert managed_fields and not any("external-dns" in fields for fields in managed_fields), "we own none of its annotations"
         # It takes its word back, and comes again: the address stays.
         lab.api.patch(SERVICE, {"metadata": {"annotations": {HOSTNAME: None}}})
         wait_record(lab, dns, "A", None)
@@ -106,7 +106,7 @@ backend metallb
 """
 
 
-class Asker:
+class ProxyClient:
     """A user of the proxy: one request after another, until end()."""
 
     def __init__(self, lab: Lab) -> None:
@@ -117,17 +117,17 @@ class Asker:
 
     def _run(self) -> None:
         while not self._ending.wait(0.02):
-            begun = time.monotonic()
-            said = self._lab.client.run("curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "--max-time", "30",
-                                        "http://127.0.0.1:8000/", check=False, timeout=40).stdout
-            self.rows.append((said, time.monotonic() - begun))
+            started = time.monotonic()
+            status = self._lab.client.run("curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "--max-time", "30",
+                                          "http://127.0.0.1:8000/", check=False, timeout=40).stdout
+            self.rows.append((status, time.monotonic() - started))
 
-    def end(self) -> None:
+    def stop(self) -> None:
         self._ending.set()
         self._thread.join()
 
 
-def away_from_its_pod(lab: Lab) -> tuple[str, Node]:
+def ip_announced_without_local_pod(lab: Lab) -> tuple[str, Node]:
     """An address of a Service whose only pod is on node1, announced by another node."""
     for n in range(16):
         lab.service(f"web{n}", lab.web[:1])
@@ -138,29 +138,29 @@ def away_from_its_pod(lab: Lab) -> tuple[str, Node]:
     raise AssertionError("sixteen addresses, and node1 has them all")
 
 
-def test_haproxy_rides_through_a_failover(lab: Lab, pool: str) -> None:
-    ip, owner = away_from_its_pod(lab)
+def test_haproxy_loses_no_request_during_a_failover(lab: Lab, pool: str) -> None:
+    ip, owner = ip_announced_without_local_pod(lab)
     config = lab.dir / "haproxy.cfg"
     config.write_text(CONFIG.format(dir=lab.dir, ip=ip))
-    proxy = lab.process("haproxy", [tool("haproxy"), "-db", "-f", str(config)], netns=lab.client.place.name)
+    proxy = lab.process("haproxy", [tool("haproxy"), "-db", "-f", str(config)], netns=lab.client.host.name)
     proxy.start()
     user = None
     try:
         lab.wait_for("the proxy serves", lambda: "web1" in lab.client.run(
-            "curl", "-s", "--max-time", "2", "http://127.0.0.1:8000/", check=False).stdout or Not(proxy.tail(5)))
-        user = Asker(lab)
+            "curl", "-s", "--max-time", "2", "http://127.0.0.1:8000/", check=False).stdout or NotYet(proxy.tail(5)))
+        user = ProxyClient(lab)
         lab.wait_for("some requests are done", lambda: len(user.rows) > 10)
         owner.power_off()
         lab.wait_for("another node answers", lambda: lab.client.who_has(ip) not in ([], [owner.mac]), 20)
         after = len(user.rows)
-        lab.wait_for("requests go on", lambda: len(user.rows) > after + 20 or Not(user.rows[-3:]), 30)
-        user.end()
+        lab.wait_for("requests go on", lambda: len(user.rows) > after + 20 or NotYet(user.rows[-3:]), 30)
+        user.stop()
         assert {status for status, _ in user.rows} == {"200"}, "no request was lost"
         assert max(seconds for _, seconds in user.rows) < 10
         assert "is DOWN" not in proxy.log(), "and its health check saw too little of it to give the address up"
     finally:
         if user:
-            user.end()
+            user.stop()
         proxy.kill()
         owner.power_on()
         lab.wait_for("the speaker is ready", lambda: lab.program_ready(lab.speakers[owner.name]))

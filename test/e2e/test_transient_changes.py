@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from test.e2e.test_speaker_warm_start import Observer, Web, killed
+from test.e2e.test_speaker_warm_start import Observer, Web, kill_and_restart
 from test.lab.lab import Lab
 
-HOLD = ["--api-hold-ms=20000"]  # as the default of one second, for a machine that may stand still for as long
+GRACE_ARGS = ["--api-hold-ms=20000"]  # as the default of one second, for a machine that may stand still for as long
 LAB = {"mgmt": True}
 PROGRAMS = False
 
@@ -21,66 +21,66 @@ def web(lab: Lab) -> Web:
     if not lab.controller:
         lab.start_programs()
         for s in lab.speakers.values():
-            s.restart(args=HOLD)
+            s.restart(args=GRACE_ARGS)
             lab.wait_for(f"{s.name} is ready", lambda s=s: lab.program_ready(s), 30)
     lab.pool("pool", "10.4.14.0/27", "fd00:10:4:0:d::77:0/120")
     lab.advertisement("pool")
     return Web(lab)
 
 
-def changes(lab: Lab) -> list[dict[str, Any]]:
+def ownership_logs(lab: Lab) -> list[dict[str, Any]]:
     return [line for s in lab.speakers.values()
             for event in ("serviceWithdrawn", "serviceAnnounced") for line in s.lines(event=event)]
 
 
-class Still:
+class AssertNoFailover:
     """Within it nobody announces or withdraws anything, and the client always gets the same answer."""
 
     def __init__(self, lab: Lab, web: Web) -> None:
         self.lab, self.web = lab, web
 
-    def __enter__(self) -> Still:
-        self.before = changes(self.lab)
+    def __enter__(self) -> AssertNoFailover:
+        self.before = ownership_logs(self.lab)
         self.observer = Observer(self.lab, *self.web.both)
         return self
 
     def __exit__(self, kind: Any, *_: object) -> None:
-        seen = self.observer.end()
+        seen = self.observer.stop()
         if kind:
             return
-        assert changes(self.lab) == self.before
+        assert ownership_logs(self.lab) == self.before
         for target in seen:
             assert target["answered"] > 20 and not target["doubled"], target
             assert {e["mac"] for e in target["events"]} == {self.web.node.mac}, target
             assert target["longest_silence_ms"] < 1000, target  # a busy machine; nothing stopped
 
 
-def slices(family: int) -> str:
+def endpoint_slice_path(family: int) -> str:
     return f"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/web-v{family}"
 
 
-def test_slices_are_empty_for_a_moment(lab: Lab, web: Web) -> None:
-    whole = {family: lab.slice_object("web", lab.web, family=family)["endpoints"] for family in (4, 6)}
-    with Still(lab, web):
+def test_briefly_empty_endpoint_slices_move_no_ip(lab: Lab, web: Web) -> None:
+    all_endpoints = {family: lab.endpoint_slice_object("web", lab.web, family=family)["endpoints"] for family in (4, 6)}
+    with AssertNoFailover(lab, web):
         for how in ("empty", "not ready", "gone"):
             for family in (4, 6):
                 if how == "gone":
-                    lab.api.delete(slices(family))
+                    lab.api.delete(endpoint_slice_path(family))
                 else:
-                    lab.api.patch(slices(family), {"endpoints": [] if how == "empty" else [
-                        {**e, "conditions": {"ready": False, "serving": False}} for e in whole[family]]})
+                    lab.api.patch(endpoint_slice_path(family), {"endpoints": [] if how == "empty" else [
+                        {**e, "conditions": {"ready": False, "serving": False}} for e in all_endpoints[family]]})
             time.sleep(0.3)  # long enough to be seen
             for family in (4, 6):
                 if how == "gone":
                     lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices",
-                                   lab.slice_object("web", lab.web, family=family))
+                                   lab.endpoint_slice_object("web", lab.web, family=family))
                 else:
-                    lab.api.patch(slices(family), {"endpoints": whole[family]})
+                    lab.api.patch(endpoint_slice_path(family), {"endpoints": all_endpoints[family]})
             time.sleep(0.3)
 
 
-def test_nodes_are_made_anew(lab: Lab, web: Web) -> None:
-    with Still(lab, web):
+def test_recreated_node_objects_move_no_ip(lab: Lab, web: Web) -> None:
+    with AssertNoFailover(lab, web):
         for node in lab.nodes:
             lab.api.delete(node.path())
             time.sleep(0.3)
@@ -88,8 +88,8 @@ def test_nodes_are_made_anew(lab: Lab, web: Web) -> None:
             time.sleep(0.3)
 
 
-def test_the_api_server_restarts(lab: Lab, web: Web) -> None:
-    with Still(lab, web):
+def test_api_server_restart_moves_no_ip(lab: Lab, web: Web) -> None:
+    with AssertNoFailover(lab, web):
         lab.apiserver.kill()
         lab.apiserver.start()
         lab.wait_api()
@@ -97,30 +97,30 @@ def test_the_api_server_restarts(lab: Lab, web: Web) -> None:
             lab.wait_for("the speaker is back", lambda s=s: s.lines(msg="the API server can be used again"), 60)
 
 
-def test_one_speaker_after_the_other_restarts(lab: Lab, web: Web) -> None:
+def test_ip_returns_to_its_owner_after_rolling_speaker_restarts(lab: Lab, web: Web) -> None:
     """Killed or ended, whoever had the address has it again when it has been back for a while; in between another may have
     it. Two answer only as long as a hand-over takes."""
-    args = [*HOLD, "--failback-delay=2"]
+    args = [*GRACE_ARGS, "--failback-delay=2"]
     observer = Observer(lab, *web.both)
     for s in lab.speakers.values():
-        killed(s, args=args)
+        kill_and_restart(s, args=args)
         lab.wait_for("the speaker is ready", lambda s=s: lab.program_ready(s), 40)
     for s in lab.speakers.values():
         s.restart(args=args)
         lab.wait_for("the speaker is ready", lambda s=s: lab.program_ready(s), 40)
     lab.wait_for("who had it has it again", lambda: lab.client.wait_owner(web.ip4, tails=lab.tails) == web.node.mac, 40)
-    for target in observer.end():
+    for target in observer.stop():
         assert target["answered"] and target["longest_double_ms"] < 900, target  # a busy machine; a hand-over takes one or two
 
 
-def test_all_speakers_start_at_once(lab: Lab, web: Web) -> None:
+def test_simultaneous_speaker_start_causes_no_split_brain(lab: Lab, web: Web) -> None:
     """Nothing is announced before all is known: at no time do two answer, and then the right one does."""
     observer = Observer(lab, *web.both)
     for s in lab.speakers.values():
         s.kill()
     for s in lab.speakers.values():
-        s.start(args=HOLD)
+        s.start(args=GRACE_ARGS)
     assert lab.client.wait_owner(web.ip4, timeout=40, tails=lab.tails) == web.node.mac
     lab.wait_for("IPv6 is answered", lambda: lab.client.solicit(web.ip6) == [web.node.mac], 40)
-    for target in observer.end():
+    for target in observer.stop():
         assert target["answered"] and not target["doubled"], target

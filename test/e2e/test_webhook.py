@@ -12,11 +12,11 @@ import pytest
 
 from test.lab.api import METALLB, ApiError
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 VARIANT = "asan"
 LAB = {"nodes": 1, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
-MINE = f"{METALLB}/namespaces/{NAMESPACE}"
+METALLB_NS = f"{METALLB}/namespaces/{NAMESPACE}"
 PEERS = f"/namespaces/{NAMESPACE}/bgppeers"
 HOOKS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/metallb-webhook-configuration"
 CRD = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/bgppeers.metallb.io"
@@ -57,33 +57,33 @@ def test_readiness_means_that_the_webhook_answers(lab: Lab) -> None:
     assert managers == {"MetalLB"}
 
 
-def test_openssl_and_curl_agree(lab: Lab) -> None:
+def test_openssl_and_curl_verify_the_certificate(lab: Lab) -> None:
     ca = lab.dir / "webhook-ca.crt"
     ca.write_bytes(base64.b64decode(lab.api.get(SECRET)["data"]["ca.crt"]))
-    seen = lab.box.run(["openssl", "s_client", "-connect", "127.0.0.1:9443", "-servername", DNS, "-verify_hostname", DNS,
-                        "-CAfile", str(ca), "-verify_return_error", "-alpn", "http/1.1"], netns=lab.cp.name,
-                       input="", check=False)
+    seen = lab.sandbox.run(["openssl", "s_client", "-connect", "127.0.0.1:9443", "-servername", DNS, "-verify_hostname", DNS,
+                            "-CAfile", str(ca), "-verify_return_error", "-alpn", "http/1.1"], netns=lab.cp.name,
+                           input="", check=False)
     assert "Verify return code: 0 (ok)" in seen.stdout and "TLSv1.3" in seen.stdout, seen.stdout + seen.stderr
-    got = lab.box.run(["curl", "-sS", "--cacert", str(ca), "--resolve", f"{DNS}:9443:127.0.0.1", "-d", "no review",
-                       "-w", " %{http_code}", f"https://{DNS}:9443/validate-metallb-io-v1beta1-ipaddresspool"],
-                      netns=lab.cp.name)
+    got = lab.sandbox.run(["curl", "-sS", "--cacert", str(ca), "--resolve", f"{DNS}:9443:127.0.0.1", "-d", "no review",
+                           "-w", " %{http_code}", f"https://{DNS}:9443/validate-metallb-io-v1beta1-ipaddresspool"],
+                          netns=lab.cp.name)
     assert got.stdout.endswith(" 400"), got.stdout
-    old = lab.box.run(["curl", "-sS", "--tls-max", "1.2", "--cacert", str(ca), "--resolve", f"{DNS}:9443:127.0.0.1",
-                       f"https://{DNS}:9443/"], netns=lab.cp.name, check=False)
+    old = lab.sandbox.run(["curl", "-sS", "--tls-max", "1.2", "--cacert", str(ca), "--resolve", f"{DNS}:9443:127.0.0.1",
+                           f"https://{DNS}:9443/"], netns=lab.cp.name, check=False)
     assert old.returncode == 35, "TLS 1.3 is the least, unless told otherwise"
 
 
 @pytest.mark.gate
-@pytest.mark.parametrize("spec, words", [
+@pytest.mark.parametrize("spec, expected", [
     ({"addresses": ["10.5.0.9-10.5.0.1"]}, "10.5.0.9-10.5.0.1"),
     ({"addresses": ["10.5.0.0/24", "10.5.0.0/25"]}, "overlaps"),
     ({"addresses": ["10.5.0.0/24"], "serviceAllocation": {"namespaces": ["a", "a"]}}, "duplicate"),
     ({"addresses": ["10.5.0.0/24"], "serviceAllocation": {"serviceSelectors": [
         {"matchExpressions": [{"key": "a", "operator": "In"}]}]}}, "serviceSelectors"),
 ], ids=["backwards", "overlap", "duplicate", "selector"])
-def test_a_pool_that_cannot_be_used_is_refused(lab: Lab, spec: dict[str, Any], words: str) -> None:
+def test_invalid_pool_is_rejected(lab: Lab, spec: dict[str, Any], expected: str) -> None:
     message = denied(lab, "ipaddresspools", obj("IPAddressPool", "bad", spec))
-    assert words in message
+    assert expected in message
     assert 'admission webhook "ipaddresspoolvalidationwebhook.metallb.io" denied the request: ' in message
 
 
@@ -91,20 +91,20 @@ def test_a_pool_that_cannot_be_used_is_refused(lab: Lab, spec: dict[str, Any], w
                                   {"addresses": ["10.5.0.0/24"], "serviceAllocation": {"serviceSelectors": [
                                       {"matchExpressions": [{"key": "a", "operator": "Is"}]}]}}],
                          ids=["none", "bare", "two in one", "operator"])
-def test_what_the_schema_can_say_it_says(lab: Lab, spec: dict[str, Any]) -> None:
+def test_schema_rejects_invalid_pools_without_the_webhook(lab: Lab, spec: dict[str, Any]) -> None:
     """So that it holds without webhooks."""
     with pytest.raises(ApiError) as e:
-        lab.api.create(f"{MINE}/ipaddresspools", obj("IPAddressPool", "bad", spec))
+        lab.api.create(f"{METALLB_NS}/ipaddresspools", obj("IPAddressPool", "bad", spec))
     assert e.value.status == 422, e.value
 
 
-def test_every_way_of_writing_a_range_passes(lab: Lab) -> None:
-    lab.api.create(f"{MINE}/ipaddresspools?dryRun=All", obj("IPAddressPool", "all", {"addresses": [
+def test_every_range_syntax_is_accepted(lab: Lab) -> None:
+    lab.api.create(f"{METALLB_NS}/ipaddresspools?dryRun=All", obj("IPAddressPool", "all", {"addresses": [
         "10.5.0.0/24", "10.5.1.7/024", "10.5.2.0-10.5.2.9", " 10.5.3.0 -\t10.5.3.9 ", "FC00::1/128", "fc01::1-fc01::4",
         "::ffff:10.5.4.0/120", "::ffff:10.5.5.4-10.5.5.7"]}))
 
 
-def test_an_object_counts_only_in_one_namespace(lab: Lab) -> None:
+def test_objects_in_other_namespaces_are_rejected(lab: Lab) -> None:
     for plural, o, version in (
             ("ipaddresspools", obj("IPAddressPool", "p", {"addresses": ["10.5.0.0/24"]}), "v1beta1"),
             ("l2advertisements", obj("L2Advertisement", "a", {}), "v1beta1"),
@@ -115,7 +115,7 @@ def test_an_object_counts_only_in_one_namespace(lab: Lab) -> None:
         assert f"resource must be created in {NAMESPACE} namespace" in denied(lab, plural, o, "default", version)
 
 
-def test_two_pools_in_a_row_that_overlap(lab: Lab) -> None:
+def test_overlap_with_a_just_created_pool_is_rejected(lab: Lab) -> None:
     """The second comes within milliseconds of the first."""
     for n in range(10):
         lab.pool(f"first{n}", f"10.6.{n}.0/24")
@@ -128,31 +128,31 @@ def test_warnings_reach_kubectl(lab: Lab) -> None:
     pool = obj("IPAddressPool", "gold", {"addresses": ["10.7.0.0/28"]})
     assert "Warning: IPAddressPool gold: nobody answers for its addresses" in apply(lab, pool)
     assert "there is no pool \"tin\"" in apply(lab, obj("L2Advertisement", "ad", {"ipAddressPools": ["gold", "tin"]}))
-    said = apply(lab, obj("IPAddressPool", "gold", {"addresses": ["10.7.0.0/28"], "autoAssign": False}))
-    assert "Warning" not in said, said
+    output = apply(lab, obj("IPAddressPool", "gold", {"addresses": ["10.7.0.0/28"], "autoAssign": False}))
+    assert "Warning" not in output, output
 
 
-def test_a_shrinking_pool_names_who_would_lose(lab: Lab) -> None:
+def test_shrinking_a_pool_warns_about_affected_services(lab: Lab) -> None:
     lab.pool("pool", "10.7.1.0/28")
     lab.advertisement("all")
     for name in ("a", "b"):
         lab.service(name)
         lab.wait_address(name)
     first = sorted(("a", "b"), key=lambda n: lab.addresses(n))[0]
-    said = apply(lab, obj("IPAddressPool", "pool", {"addresses": ["10.7.1.1-10.7.1.15"]}))
-    assert f"takes the address from Service default/{first}" in said
-    assert "configured" in said, "warned of, not refused"
+    output = apply(lab, obj("IPAddressPool", "pool", {"addresses": ["10.7.1.1-10.7.1.15"]}))
+    assert f"takes the address from Service default/{first}" in output
+    assert "configured" in output, "warned of, not refused"
     lab.wait_for("the other address", lambda: lab.addresses(first) not in ([], ["10.7.1.0"]))
 
 
-def test_a_pool_gets_another_name(lab: Lab) -> None:
+def test_renaming_a_pool_keeps_its_ips(lab: Lab) -> None:
     """As helm upgrade sends it: the new one first. Tools that try everything dry before may ask for it, too."""
     lab.pool("old", "10.7.2.0/28")
     lab.advertisement("all")
     lab.service("kept")
     address = lab.wait_address("kept")
     new = obj("IPAddressPool", "new", {"addresses": ["10.7.2.0/28"]})
-    lab.api.create(f"{MINE}/ipaddresspools?dryRun=All", new)
+    lab.api.create(f"{METALLB_NS}/ipaddresspools?dryRun=All", new)
     assert "Warning: IPAddressPool new gives out nothing until old no longer has its addresses" in apply(lab, new)
     lab.remove("ipaddresspools", "old")
 
@@ -160,40 +160,40 @@ def test_a_pool_gets_another_name(lab: Lab) -> None:
         metadata = lab.api.get("/api/v1/namespaces/default/services/kept")["metadata"]
         assert lab.addresses("kept") == [address]
         return str(metadata["annotations"]["metallb.io/ip-allocated-from-pool"])
-    lab.wait_for("the new pool has it", lambda: pool() == "new" or Not(pool()))
+    lab.wait_for("the new pool has it", lambda: pool() == "new" or NotYet(pool()))
 
 
-def test_a_bad_object_that_is_stored_stands_in_nobodys_way(lab: Lab) -> None:
+def test_stored_invalid_pool_blocks_no_other_change(lab: Lab) -> None:
     hooks = lab.api.get(HOOKS)
     lab.api.delete(HOOKS)
     lab.pool("older", "10.8.0.0/24")
     lab.pool("bad", "10.8.0.9/32", "10.8.1.9-10.8.1.1")
-    restore(lab, hooks)
+    restore_webhooks(lab, hooks)
     lab.pool("good", "10.8.1.0/28")
-    lab.api.patch(f"{MINE}/ipaddresspools/older", {"spec": {"autoAssign": False}})
-    lab.api.patch(f"{MINE}/ipaddresspools/bad", {"metadata": {"labels": {"a": "b"}, "finalizers": ["x.io/y"]}})
+    lab.api.patch(f"{METALLB_NS}/ipaddresspools/older", {"spec": {"autoAssign": False}})
+    lab.api.patch(f"{METALLB_NS}/ipaddresspools/bad", {"metadata": {"labels": {"a": "b"}, "finalizers": ["x.io/y"]}})
     with pytest.raises(ApiError):
-        lab.api.patch(f"{MINE}/ipaddresspools/bad", {"spec": {"autoAssign": False}})
+        lab.api.patch(f"{METALLB_NS}/ipaddresspools/bad", {"spec": {"autoAssign": False}})
     lab.remove("ipaddresspools", "bad")
-    lab.api.patch(f"{MINE}/ipaddresspools/bad", {"metadata": {"finalizers": None}})
-    assert lab.api.find(f"{MINE}/ipaddresspools/bad") is None
+    lab.api.patch(f"{METALLB_NS}/ipaddresspools/bad", {"metadata": {"finalizers": None}})
+    assert lab.api.find(f"{METALLB_NS}/ipaddresspools/bad") is None
 
 
-def restore(lab: Lab, hooks: dict[str, Any]) -> None:
+def restore_webhooks(lab: Lab, hooks: dict[str, Any]) -> None:
     """As a chart brings it: without a bundle."""
     for h in hooks["webhooks"]:
         h["clientConfig"].pop("caBundle", None)
     hooks["metadata"] = {"name": hooks["metadata"]["name"], "labels": hooks["metadata"].get("labels", {})}
     lab.api.create(HOOKS.rsplit("/", 1)[0], hooks)
     wait_bundle(lab)
-    lab.wait_for("the API server calls the webhook", lambda: calls(lab))
+    lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
 
 
-def calls(lab: Lab) -> bool | Not:
+def webhook_is_called(lab: Lab) -> bool | NotYet:
     """An object that only we would refuse is refused by us."""
-    status, body = lab.api.exchange("POST", f"{MINE}/ipaddresspools?dryRun=All",
+    status, body = lab.api.exchange("POST", f"{METALLB_NS}/ipaddresspools?dryRun=All",
                                     obj("IPAddressPool", "probe", {"addresses": ["10.5.0.9-10.5.0.1"]}))
-    return (status == 403 and "denied the request" in body["message"]) or Not(f"{status} {body}")
+    return (status == 403 and "denied the request" in body["message"]) or NotYet(f"{status} {body}")
 
 
 def wait_bundle(lab: Lab) -> str:
@@ -205,7 +205,7 @@ def wait_bundle(lab: Lab) -> str:
     return lab.wait_for("the bundle is everywhere", same)
 
 
-def test_no_other_field_is_touched(lab: Lab) -> None:
+def test_ca_bundle_injection_changes_no_other_field(lab: Lab) -> None:
     before = lab.api.get(HOOKS)
     patched = [{**h, "clientConfig": {k: v for k, v in h["clientConfig"].items() if k != "caBundle"},
                 "timeoutSeconds": 7} for h in before["webhooks"]]
@@ -215,34 +215,34 @@ def test_no_other_field_is_touched(lab: Lab) -> None:
     for h in after["webhooks"]:
         h["clientConfig"].pop("caBundle")
     assert after["webhooks"] == patched and after["metadata"]["annotations"]["mine"] == "yes"
-    lab.wait_for("the API server calls the webhook", lambda: calls(lab))
+    lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
 
 
-def test_bgp_kinds_are_kept_and_told_that_they_are_inert(lab: Lab) -> None:
-    said = apply(lab, obj("BFDProfile", "fast", {"receiveInterval": 50}))
-    assert "nothing acts on them" in said and "created" in said
+def test_bgp_objects_are_accepted_and_reported_as_unsupported(lab: Lab) -> None:
+    output = apply(lab, obj("BFDProfile", "fast", {"receiveInterval": 50}))
+    assert "nothing acts on them" in output and "created" in output
     apply(lab, obj("BGPPeer", "router", {"myASN": 64512, "peerASN": 64513, "peerAddress": "10.0.0.1",
                                          "bfdProfile": "fast"}, "v1beta2"))
-    said = lab.kubectl("-n", NAMESPACE, "delete", "bfdprofile", "fast", check=False)
-    assert 'BGPPeer "router" uses it' in said
+    output = lab.kubectl("-n", NAMESPACE, "delete", "bfdprofile", "fast", check=False)
+    assert 'BGPPeer "router" uses it' in output
     assert "no address" in denied(lab, "bgppeers", obj("BGPPeer", "x", {"myASN": 1, "peerASN": 2, "peerAddress": "x"},
                                                        "v1beta2"), version="v1beta2")
     assert "neither" in denied(lab, "communities", obj("Community", "x", {"communities": [
         {"name": "a", "value": "1:2:3"}]}))
     assert lab.controller
     lab.controller.restart()  # the next look is ten minutes away
-    lab.wait_for("each is told so once", lambda: told(lab) == {("BFDProfile", "fast"): 1, ("BGPPeer", "router"): 1}, 30)
+    lab.wait_for("each is told so once", lambda: not_supported_events(lab) == {("BFDProfile", "fast"): 1, ("BGPPeer", "router"): 1}, 30)
     lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
     lab.kubectl("-n", NAMESPACE, "delete", "bgppeer", "router")
     lab.kubectl("-n", NAMESPACE, "delete", "bfdprofile", "fast")
 
 
-def told(lab: Lab) -> dict[tuple[str, str], int]:
+def not_supported_events(lab: Lab) -> dict[tuple[str, str], int]:
     events = lab.api.items(f"/api/v1/namespaces/{NAMESPACE}/events", fields="reason=NotSupported,type=Warning")
     return {(e["involvedObject"]["kind"], e["involvedObject"]["name"]): e["count"] for e in events}
 
 
-def test_a_peer_survives_both_versions(lab: Lab) -> None:
+def test_bgp_peer_converts_between_api_versions(lab: Lab) -> None:
     path = {v: f"/apis/metallb.io/{v}/namespaces/{NAMESPACE}/bgppeers" for v in ("v1beta1", "v1beta2")}
     spec = {"myASN": 64512, "dynamicASN": "external", "interface": "eth0", "vrf": "red", "disableMP": True,
             "connectTime": "10s", "passwordSecret": {"name": "s"}, "enableGracefulRestart": True,
@@ -252,8 +252,8 @@ def test_a_peer_survives_both_versions(lab: Lab) -> None:
     old = lab.api.get(path["v1beta1"] + "/p")
     assert old["apiVersion"] == "metallb.io/v1beta1" and old["spec"]["holdTime"] == "90s" and "vrf" not in old["spec"]
     old["spec"].update(peerASN=64513, peerAddress="10.0.0.9", holdTime="30s")
-    status, answer = lab.api.exchange("PUT", path["v1beta1"] + "/p", old)
-    assert status == 200 or "exclude each other" in answer["message"], answer
+    status, response = lab.api.exchange("PUT", path["v1beta1"] + "/p", old)
+    assert status == 200 or "exclude each other" in response["message"], response
     old["spec"].pop("peerASN"), old["spec"].pop("peerAddress")
     back = lab.api.get(path["v1beta2"] + "/p")
     assert {k: back["spec"].get(k) for k in spec} == {k: made["spec"].get(k) for k in spec}
@@ -264,14 +264,14 @@ def test_a_peer_survives_both_versions(lab: Lab) -> None:
         lab.api.delete(path["v1beta2"] + "/" + name)
 
 
-def test_a_thousand_idle_connections(lab: Lab) -> None:
+def test_webhook_survives_1000_idle_connections(lab: Lab) -> None:
     import socket
     assert lab.controller
     idle, before = [], lab.controller.memory_kib()
-    with lab.box.inside(lab.cp.name):
+    with lab.sandbox.in_netns(lab.cp.name):
         for _ in range(1000):
             idle.append(socket.create_connection(("127.0.0.1", 9443), 5))
-    assert calls(lab), "the API server is served all the same"
+    assert webhook_is_called(lab), "the API server is served all the same"
     assert lab.controller.memory_kib() < before + 24 * 1024
     for s in idle:
         s.close()
@@ -279,43 +279,43 @@ def test_a_thousand_idle_connections(lab: Lab) -> None:
 
 # ---- certificates ----
 
-def leaf(lab: Lab) -> str:
+def served_certificate(lab: Lab) -> str:
     """What is served now."""
-    seen = lab.box.run(["openssl", "s_client", "-connect", "127.0.0.1:9443"], netns=lab.cp.name, input="", check=False)
+    seen = lab.sandbox.run(["openssl", "s_client", "-connect", "127.0.0.1:9443"], netns=lab.cp.name, input="", check=False)
     at = seen.stdout.find("-----BEGIN")
     return seen.stdout[at:seen.stdout.find("-----END")] if at >= 0 else ""
 
 
 def served_is_stored(lab: Lab) -> bool:
     stored = base64.b64decode(lab.api.get(SECRET)["data"]["tls.crt"]).decode()
-    return stored[stored.find("-----BEGIN"):stored.find("-----END")] == leaf(lab)
+    return stored[stored.find("-----BEGIN"):stored.find("-----END")] == served_certificate(lab)
 
 
 def test_an_emptied_secret_is_filled_again(lab: Lab) -> None:
     """kubectl replace of the manifests empties it."""
-    before = leaf(lab)
+    before = served_certificate(lab)
     lab.api.patch(SECRET, {"data": None})
-    lab.wait_for("another certificate is served", lambda: leaf(lab) not in ("", before))
+    lab.wait_for("another certificate is served", lambda: served_certificate(lab) not in ("", before))
     wait_bundle(lab)
-    lab.wait_for("the API server calls the webhook", lambda: calls(lab))
+    lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
 
 
-def test_mismatched_halves_are_replaced(lab: Lab) -> None:
+def test_mismatched_key_and_certificate_are_replaced(lab: Lab) -> None:
     wait_bundle(lab)
     data = lab.api.get(SECRET)["data"]
     lab.api.patch(SECRET, {"data": {"tls.key": data["ca.key"]}})
     lab.wait_for("a pair that fits", lambda: lab.api.get(SECRET)["data"]["tls.crt"] != data["tls.crt"])
     assert lab.api.get(SECRET)["data"]["ca.crt"] == data["ca.crt"], "the CA was good"
-    lab.wait_for("the API server calls the webhook", lambda: calls(lab))
+    lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
 
 
-def test_a_certificate_of_metallb_is_taken_over(lab: Lab) -> None:
+def test_upstream_certificate_is_reused(lab: Lab) -> None:
     """Made by openssl as MetalLB's rotator makes it: used as it is."""
     d = lab.dir / "theirs"
     d.mkdir()
 
     def openssl(*args: str) -> None:
-        lab.box.run(["openssl", *args], netns=lab.cp.name)
+        lab.sandbox.run(["openssl", *args], netns=lab.cp.name)
 
     openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", f"{d}/ca.key", "-out", f"{d}/ca.crt", "-days",
             "3650", "-subj", "/O=metallb/CN=cert", "-addext", "keyUsage=critical,digitalSignature,keyEncipherment,keyCertSign")
@@ -325,11 +325,11 @@ def test_a_certificate_of_metallb_is_taken_over(lab: Lab) -> None:
             "365", "-extfile", f"{d}/ext", "-out", f"{d}/tls.crt")
     data = {k: base64.b64encode((d / k).read_bytes()).decode() for k in ("ca.crt", "ca.key", "tls.crt", "tls.key")}
     lab.api.patch(SECRET, {"data": data})
-    theirs = (d / "tls.crt").read_text()
-    lab.wait_for("theirs is served", lambda: leaf(lab) and leaf(lab) in theirs)
+    upstream_cert = (d / "tls.crt").read_text()
+    lab.wait_for("theirs is served", lambda: served_certificate(lab) and served_certificate(lab) in upstream_cert)
     wait_bundle(lab)
     assert lab.api.get(SECRET)["data"] == data
-    lab.wait_for("the API server calls the webhook", lambda: calls(lab))
+    lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
 
 
 def test_renewal_and_two_controllers(lab: Lab) -> None:
@@ -339,7 +339,7 @@ def test_renewal_and_two_controllers(lab: Lab) -> None:
     life = ["--cert-life=16s"]
     lab.controller.restart(args=life)
     second = lab._program(lab.api.get(f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/controller"),
-                          f"controller-{lab.run_id}-x2", lab.nodes[0].place)
+                          f"controller-{lab.run_id}-x2", lab.nodes[0].host)
     second.create_pod()
     mark = lab.audit.mark()
     lab.api.patch(SECRET, {"data": None})
@@ -350,11 +350,11 @@ def test_renewal_and_two_controllers(lab: Lab) -> None:
             lab.wait_for(f"{p.pod_name} is ready", lambda p=p, port=port: lab.program_ready(p, port=port), 30)
         wait_bundle(lab)
         lab.wait_for("the new one is served", lambda: served_is_stored(lab))
-        lab.wait_for("the API server calls the webhook", lambda: calls(lab))
-        seen, begun, failures = set(), time.monotonic(), []
-        while len(seen) < 4 and time.monotonic() - begun < 60:
+        lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
+        seen, started, failures = set(), time.monotonic(), []
+        while len(seen) < 4 and time.monotonic() - started < 60:
             seen.add(lab.api.get(SECRET)["data"]["tls.crt"])
-            failures += [str(c) for c in [calls(lab)] if not c]
+            failures += [str(c) for c in [webhook_is_called(lab)] if not c]
             for p, port in both:
                 assert lab.program_ready(p, port=port)
             time.sleep(0.3)
@@ -369,26 +369,26 @@ def test_renewal_and_two_controllers(lab: Lab) -> None:
         second.delete_pod()
         lab.controller.restart()
         lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
-        short = leaf(lab)  # those who come next need one that lives longer
+        short = served_certificate(lab)  # those who come next need one that lives longer
         lab.api.patch(SECRET, {"data": None})
-        lab.wait_for("another certificate is served", lambda: leaf(lab) not in ("", short))
+        lab.wait_for("another certificate is served", lambda: served_certificate(lab) not in ("", short))
         wait_bundle(lab)
 
 
-def test_files_instead_of_rotation(lab: Lab) -> None:
+def test_certificate_files_are_used_when_rotation_is_disabled(lab: Lab) -> None:
     """--disable-cert-rotation: files of somebody else's, which may come late and change; nothing is written."""
     assert lab.controller
-    folder = lab.dir / "files"
-    folder.mkdir()
+    directory = lab.dir / "files"
+    directory.mkdir()
     data = {k: base64.b64decode(v) for k, v in lab.api.get(SECRET)["data"].items()}
     mark = lab.audit.mark()
-    lab.controller.restart(args=["--disable-cert-rotation", f"--cert-dir={folder}"])
+    lab.controller.restart(args=["--disable-cert-rotation", f"--cert-dir={directory}"])
     try:
         lab.wait_for("it says what is missing", lambda: "tls.crt: No such file" in lab.http(lab.cp, 17472, "/readyz")[1])
-        (folder / "tls.key").write_bytes(data["tls.key"])
-        (folder / "tls.crt").write_bytes(data["tls.crt"])
+        (directory / "tls.key").write_bytes(data["tls.key"])
+        (directory / "tls.crt").write_bytes(data["tls.crt"])
         lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
-        lab.wait_for("the API server calls the webhook", lambda: calls(lab))
+        lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
         assert not [e for e in lab.audit.writes(mark, user="controller") if e.resource in (
             "secrets", "validatingwebhookconfigurations", "customresourcedefinitions")]
     finally:
@@ -402,22 +402,22 @@ def test_webhook_modes(lab: Lab, mode: str) -> None:
     lab.controller.restart(args=[f"--webhook-mode={mode}"])
     try:
         lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
-        listens = "*:9443" in lab.box.run(["ss", "-Hltn"], netns=lab.cp.name).stdout
+        listens = "*:9443" in lab.sandbox.run(["ss", "-Hltn"], netns=lab.cp.name).stdout
         assert listens == (mode == "onlywebhook")
         if mode == "onlywebhook":  # nobody's caches to look into: what is needed is listed
-            lab.wait_for("the API server calls the webhook", lambda: calls(lab))
+            lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
             lab.pool("pool", "10.7.2.0/28")
             lab.service("s")
             lab.api.patch("/api/v1/namespaces/default/services/s/status",
                           {"status": {"loadBalancer": {"ingress": [{"ip": "10.7.2.0"}]}}})
-            said = apply(lab, obj("IPAddressPool", "pool", {"addresses": ["10.7.2.1-10.7.2.9"]}))
-            assert "takes the address from Service default/s" in said, said
+            output = apply(lab, obj("IPAddressPool", "pool", {"addresses": ["10.7.2.1-10.7.2.9"]}))
+            assert "takes the address from Service default/s" in output, output
     finally:
         lab.controller.restart()
         lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
 
 
-def test_without_the_right_to_read_the_secret(lab: Lab) -> None:
+def test_files_are_used_without_permission_to_read_the_secret(lab: Lab) -> None:
     """The words say what is wrong; files do, if there are any; readiness is the truth."""
     assert lab.controller
     role = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/roles/controller"
@@ -425,14 +425,14 @@ def test_without_the_right_to_read_the_secret(lab: Lab) -> None:
     lab.api.patch(role, {"rules": [r for r in rules if r.get("resourceNames") != ["metallb-webhook-cert"]]})
     try:
         lab.controller.restart(args=[f"--cert-dir={lab.dir}/nothing"])
-        said = "it is said, once it cannot be an API server that has just started"
-        lab.wait_for(said, lambda: lab.controller.lines(level="warn", secret="metallb-webhook-cert"), 90)
+        description = "it is said, once it cannot be an API server that has just started"
+        lab.wait_for(description, lambda: lab.controller.lines(level="warn", secret="metallb-webhook-cert"), 90)
         status, body = lab.http(lab.cp, 17472, "/readyz")
         assert status == 503 and "tls.crt: No such file" in body
         lab.controller.restart()  # the Secret's files are mounted
         lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller), 90)
         lab.controller.restart(args=[f"--cert-dir={lab.dir}/nothing"])
-        lab.wait_for(said, lambda: lab.controller.lines(level="warn", secret="metallb-webhook-cert"), 90)
+        lab.wait_for(description, lambda: lab.controller.lines(level="warn", secret="metallb-webhook-cert"), 90)
     finally:
         lab.api.patch(role, {"rules": rules})
     lab.wait_for("the right is used once it is there", lambda: lab.program_ready(lab.controller), 60)

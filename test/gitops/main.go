@@ -38,11 +38,11 @@ type engine struct {
 	client    dynamic.Interface
 	mapper    meta.RESTMapper
 	namespace string
-	ways      map[string][]diff.Option
-	end       func() // removes its files
+	modes     map[string][]diff.Option
+	cleanup   func() // removes its files
 }
 
-type verdict struct {
+type result struct {
 	Kind      string            `json:"kind"`
 	Name      string            `json:"name"`
 	Live      bool              `json:"live"`
@@ -70,18 +70,18 @@ func newEngine(config *rest.Config, namespace string) (*engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	apply, end, err := kube.ManageServerSideDiffDryRuns(config, schema, tracing.NopTracer{}, logr.Discard(), nil)
+	apply, cleanup, err := kube.ManageServerSideDiffDryRuns(config, schema, tracing.NopTracer{}, logr.Discard(), nil)
 	if err != nil {
 		return nil, err
 	}
-	usual := []diff.Option{diff.WithLogr(logr.Discard()), diff.WithManager(manager), diff.WithGVKParser(parser)}
-	with := func(more ...diff.Option) []diff.Option { return append(append([]diff.Option{}, usual...), more...) }
+	common := []diff.Option{diff.WithLogr(logr.Discard()), diff.WithManager(manager), diff.WithGVKParser(parser)}
+	with := func(more ...diff.Option) []diff.Option { return append(append([]diff.Option{}, common...), more...) }
 	return &engine{client, restmapper.NewDiscoveryRESTMapper(groups), namespace, map[string][]diff.Option{
 		"default":    with(),
 		"structured": with(diff.WithStructuredMergeDiff(true)),
 		"server": with(diff.WithServerSideDiff(true),
 			diff.WithServerSideDryRunner(diff.NewK8sServerSideDryRunner(apply))),
-	}, end}, nil
+	}, cleanup}, nil
 }
 
 func (e *engine) live(o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
@@ -104,20 +104,20 @@ func (e *engine) live(o *unstructured.Unstructured) (*unstructured.Unstructured,
 	return found, err
 }
 
-func (e *engine) judge(o *unstructured.Unstructured) (*verdict, error) {
-	v := &verdict{Kind: o.GetKind(), Name: o.GetName(), Wave: syncwaves.Wave(o), Different: map[string]string{}}
+func (e *engine) compare(o *unstructured.Unstructured) (*result, error) {
+	v := &result{Kind: o.GetKind(), Name: o.GetName(), Wave: syncwaves.Wave(o), Different: map[string]string{}}
 	live, err := e.live(o)
 	if err != nil || live == nil {
 		return v, err
 	}
 	v.Live = true
-	for way, options := range e.ways {
+	for mode, options := range e.modes {
 		r, err := diff.Diff(o.DeepCopy(), live.DeepCopy(), options...)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", way, err)
+			return nil, fmt.Errorf("%s: %w", mode, err)
 		}
 		if r.Modified {
-			v.Different[way] = fmt.Sprintf("is %s, would be %s", r.NormalizedLive, r.PredictedLive)
+			v.Different[mode] = fmt.Sprintf("is %s, would be %s", r.NormalizedLive, r.PredictedLive)
 		}
 	}
 	h, err := health.GetResourceHealth(live, nil)
@@ -137,7 +137,7 @@ func run(kubeconfig, namespace string) error {
 	if err != nil {
 		return err
 	}
-	defer e.end()
+	defer e.cleanup()
 	out := json.NewEncoder(os.Stdout)
 	for in := json.NewDecoder(os.Stdin); ; {
 		o := &unstructured.Unstructured{}
@@ -146,7 +146,7 @@ func run(kubeconfig, namespace string) error {
 		} else if err != nil {
 			return err
 		}
-		v, err := e.judge(o)
+		v, err := e.compare(o)
 		if err == nil {
 			err = out.Encode(v)
 		}

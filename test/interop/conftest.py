@@ -5,25 +5,25 @@ from collections.abc import Iterator
 
 import pytest
 
-from test.interop.memberlist import BUILD, Ring
+from test.interop.memberlist import BUILD, MemberlistCluster
 from test.lab.sandbox import ROOT
 
 
 @pytest.fixture(scope="session")
-def world() -> Iterator[Ring]:
-    r = Ring()
+def shared_cluster() -> Iterator[MemberlistCluster]:
+    r = MemberlistCluster()
     yield r
     r.close()
 
 
 @pytest.fixture
-def ring(world: Ring) -> Iterator[Ring]:
-    yield world
-    world.clear()
+def cluster(shared_cluster: MemberlistCluster) -> Iterator[MemberlistCluster]:
+    yield shared_cluster
+    shared_cluster.clear()
 
 
 @pytest.fixture(scope="session")
-def checked() -> str:
+def asan_member() -> str:
     """Our member, built with AddressSanitizer."""
     build = os.path.relpath(BUILD, ROOT)  # as make itself names it: under another name it knows no header of an object
     program = f"{build}/asan/interop/member"

@@ -18,13 +18,13 @@ from pathlib import Path
 from typing import Any
 
 from test.lab.lab import tool
-from test.lab.process import Late, Not, wait_until
-from test.lab.sandbox import ROOT, Box
+from test.lab.process import Late, NotYet, wait_until
+from test.lab.sandbox import ROOT, Sandbox
 
 BUILD = Path(os.environ.get("LAB_BUILD") or ROOT / "build")
-OURS = str(BUILD / "interop/member")
+C_MEMBER = str(BUILD / "interop/member")
 PORT = 7946
-NET = "ring"
+NETNS = "ring"
 WAIT = 30.0  # a safety limit: what is waited for takes about a second
 
 
@@ -36,25 +36,25 @@ def until(what: str, done: Callable[[], Any], timeout: float = WAIT) -> Any:
 class Member:
     """One process. kind: "c" or "go"."""
 
-    def __init__(self, ring: Any, kind: str, name: str, addr: str, netns: str = NET, program: str = "", **flags: str) -> None:
-        self.ring, self.kind, self.name, self.addr = ring, kind, name, addr
-        argv = [program or (OURS if kind == "c" else ring.theirs), f"--name={name}", f"--addr={addr}",
+    def __init__(self, cluster: Any, kind: str, name: str, addr: str, netns: str = NETNS, program: str = "", **flags: str) -> None:
+        self.cluster, self.kind, self.name, self.addr = cluster, kind, name, addr
+        argv = [program or (C_MEMBER if kind == "c" else cluster.go_binary), f"--name={name}", f"--addr={addr}",
                 *(f"--{k.replace('_', '-')}={v}" for k, v in flags.items())]
-        self.said: list[dict] = []
+        self.output: list[dict] = []
         self._lock = threading.Condition()
-        self.log_path = ring.box.dir / f"{name}-{next(ring.serial)}.log"
+        self.log_path = cluster.sandbox.dir / f"{name}-{next(cluster.serial)}.log"
         with self.log_path.open("ab") as log:
-            self.child = ring.box.popen(argv, netns=netns, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
+            self.child = cluster.sandbox.popen(argv, netns=netns, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
         threading.Thread(target=self._read, daemon=True).start()
         self.wait(lambda m: m.get("ready"))
 
     def _read(self) -> None:
         for line in self.child.stdout:
             with self._lock:
-                self.said.append(json.loads(line))
+                self.output.append(json.loads(line))
                 self._lock.notify_all()
         with self._lock:
-            self.said.append({"ended": True})
+            self.output.append({"ended": True})
             self._lock.notify_all()
 
     def wait(self, wanted: Callable[[dict], Any], since: int = 0, timeout: float = WAIT) -> dict:
@@ -62,13 +62,13 @@ class Member:
         end = time.monotonic() + timeout
         with self._lock:
             while True:
-                for m in self.said[since:]:
+                for m in self.output[since:]:
                     if wanted(m):
                         return m
-                assert not any(m.get("ended") for m in self.said), f"{self.name} ended:\n{self.log}"
+                assert not any(m.get("ended") for m in self.output), f"{self.name} ended:\n{self.log}"
                 left = end - time.monotonic()
                 if left <= 0:
-                    raise Late(f"not within {timeout:g} s: the word of {self.name}; it said {self.said[since:][-10:]}\n{self.log}")
+                    raise Late(f"not within {timeout:g} s: the word of {self.name}; it said {self.output[since:][-10:]}\n{self.log}")
                 self._lock.wait(left)
 
     @property
@@ -76,31 +76,31 @@ class Member:
         return self.log_path.read_text(errors="replace")[-4000:]
 
     @property
-    def at(self) -> str:
+    def endpoint(self) -> str:
         return f"[{self.addr}]:{PORT}" if ":" in self.addr else f"{self.addr}:{PORT}"
 
-    def order(self, *words: str) -> dict:
-        since = len(self.said)
-        self.child.stdin.write((" ".join(words) + "\n").encode())
+    def command(self, *args: str) -> dict:
+        since = len(self.output)
+        self.child.stdin.write((" ".join(args) + "\n").encode())
         self.child.stdin.flush()
-        return self.wait(lambda m: m.get("answer") == words[0], since)
+        return self.wait(lambda m: m.get("answer") == args[0], since)
 
     def join(self, *others: Member) -> dict:
-        return self.order("join", *(o.at for o in others))
+        return self.command("join", *(o.endpoint for o in others))
 
     def members(self) -> dict[str, dict]:
-        return {m["name"]: m for m in self.order("members")["members"]}
+        return {m["name"]: m for m in self.command("members")["members"]}
 
-    def sees(self, *names: str, timeout: float = WAIT) -> None:
+    def wait_members(self, *names: str, timeout: float = WAIT) -> None:
         """Waits until exactly these are members, itself included."""
-        wait_until(lambda: (now := sorted(self.members())) == sorted(names) or Not(now), f"{self.name} sees {names}", timeout,
+        wait_until(lambda: (now := sorted(self.members())) == sorted(names) or NotYet(now), f"{self.name} sees {names}", timeout,
                    tails=lambda: [self.log])
 
     def events(self, kind: str, name: str | None = None) -> list[dict]:
-        return [m for m in self.said if m.get("event") == kind and name in (None, m["name"])]
+        return [m for m in self.output if m.get("event") == kind and name in (None, m["name"])]
 
     def metric(self, series: str) -> float:
-        for line in self.order("metrics")["page"].split("\n"):
+        for line in self.command("metrics")["page"].split("\n"):
             if line.startswith(series + " "):
                 return float(line.split()[-1])
         return 0.0
@@ -123,19 +123,19 @@ class Member:
 class Serf:
     """An agent of Debian's serf."""
 
-    def __init__(self, ring: Ring, name: str, addr: str, key: str) -> None:
-        self.ring, self.name, self.at = ring, name, f"{addr}:{PORT}"
+    def __init__(self, cluster: MemberlistCluster, name: str, addr: str, key: str) -> None:
+        self.cluster, self.name, self.endpoint = cluster, name, f"{addr}:{PORT}"
         self._rpc = f"-rpc-addr={addr}:7373"
-        argv = [tool("serf"), "agent", f"-node={name}", f"-bind={self.at}", self._rpc]
+        argv = [tool("serf"), "agent", f"-node={name}", f"-bind={self.endpoint}", self._rpc]
         if key:
             argv.append("-encrypt=" + base64.b64encode(bytes.fromhex(key)).decode())
-        with (ring.box.dir / f"{name}.log").open("wb") as log:
-            self.child = ring.box.popen(argv, netns=NET, stdout=log, stderr=log)
+        with (cluster.sandbox.dir / f"{name}.log").open("wb") as log:
+            self.child = cluster.sandbox.popen(argv, netns=NETNS, stdout=log, stderr=log)
         until("serf answers", self.members)
 
     def members(self) -> dict[str, str]:
         """Name to status."""
-        r = self.ring.box.run([tool("serf"), "members", "-format=json", self._rpc], netns=NET, check=False)
+        r = self.cluster.sandbox.run([tool("serf"), "members", "-format=json", self._rpc], netns=NETNS, check=False)
         return {m["name"]: m["status"] for m in json.loads(r.stdout)["members"]} if r.returncode == 0 else {}
 
     def kill(self) -> None:
@@ -143,19 +143,19 @@ class Serf:
         self.child.wait()
 
 
-class Ring:
+class MemberlistCluster:
     """Where members live."""
 
     def __init__(self) -> None:
-        self.box, self.serial, self.theirs = Box(), itertools.count(), tool("memberlist-peer")
+        self.sandbox, self.serial, self.go_binary = Sandbox(), itertools.count(), tool("memberlist-peer")
         self._addr = itertools.count(1)
         self.members: list[Member | Serf] = []
-        self.run("ip", "netns", "add", NET, netns=None)
+        self.run("ip", "netns", "add", NETNS, netns=None)
         self.run("ip", "link", "set", "lo", "up")
         self.run("nft", "add table inet f; add chain inet f out { type filter hook output priority 0; }")
 
-    def run(self, *argv: str, netns: str | None = NET) -> None:
-        self.box.run(list(argv), netns=netns)
+    def run(self, *argv: str, netns: str | None = NETNS) -> None:
+        self.sandbox.run(list(argv), netns=netns)
 
     def address(self, family: int = 4) -> str:
         n = next(self._addr)
@@ -179,7 +179,7 @@ class Ring:
     def sniff(self) -> Iterator[list[int]]:
         """Bytes that each datagram carries meanwhile."""
         sizes: list[int] = []
-        with self.box.inside(NET):
+        with self.sandbox.in_netns(NETNS):
             s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x0800))
         s.settimeout(0.2)
         ended = threading.Event()
@@ -213,4 +213,4 @@ class Ring:
 
     def close(self) -> None:
         self.clear()
-        self.box.close()
+        self.sandbox.close()

@@ -19,12 +19,12 @@ from typing import Any
 
 from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 POOLS = f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools"
 SERVICES = "/api/v1/services"
-OURS = ("metallb.io/", "metallb.universe.tf/")
-WRITTEN = "metallb.io/ip-allocated-from-pool"
+METALLB_PREFIXES = ("metallb.io/", "metallb.universe.tf/")
+POOL_ANNOTATION = "metallb.io/ip-allocated-from-pool"
 LAG_S = 5.0  # a controller may act on what it saw so long ago; generous, for a busy machine
 
 
@@ -32,7 +32,7 @@ LAG_S = 5.0  # a controller may act on what it saw so long ago; generous, for a 
 class Version:
     rv: int
     at: float  # time.monotonic() when we saw it
-    gone: bool
+    deleted: bool
     object: dict[str, Any]
 
 
@@ -42,9 +42,9 @@ def ips_of(service: dict[str, Any]) -> list[str]:
 
 def inputs_of(service: dict[str, Any]) -> str:
     """Everything that its owner says and that an address may depend on."""
-    notes = service["metadata"].get("annotations") or {}
+    annotations = service["metadata"].get("annotations") or {}
     return json.dumps([service["spec"], service["metadata"].get("labels"),
-                       {k: v for k, v in notes.items() if k.startswith(OURS) and k != WRITTEN}], sort_keys=True)
+                       {k: v for k, v in annotations.items() if k.startswith(METALLB_PREFIXES) and k != POOL_ANNOTATION}], sort_keys=True)
 
 
 def sharing_key(service: dict[str, Any]) -> str:
@@ -67,7 +67,7 @@ def pool_covers(pool: dict[str, Any], ip: str) -> bool:
     return False
 
 
-def pool_size(pool: dict[str, Any]) -> set[str]:
+def pool_addresses(pool: dict[str, Any]) -> set[str]:
     found: set[str] = set()
     for entry in pool["spec"]["addresses"]:
         first, _, last = (x.strip() for x in entry.partition("-"))
@@ -91,10 +91,10 @@ class Watch(threading.Thread):
         self._rv = int(listed["metadata"]["resourceVersion"])
         now = time.monotonic()
         for o in sorted(listed["items"], key=lambda o: int(o["metadata"]["resourceVersion"])):
-            self._keep(Version(int(o["metadata"]["resourceVersion"]), now, False, o))
+            self._record(Version(int(o["metadata"]["resourceVersion"]), now, False, o))
         self.start()
 
-    def _keep(self, v: Version) -> None:
+    def _record(self, v: Version) -> None:
         v.object["metadata"].pop("managedFields", None)  # half of its bytes, and tens of thousands of versions are kept
         self.versions.append(v)
 
@@ -106,28 +106,28 @@ class Watch(threading.Thread):
     def run(self) -> None:
         while not self._stopped:
             try:
-                self._follow()
+                self._watch()
             except (OSError, ValueError) as e:
                 if not self._stopped:
                     self.failure = repr(e)
                     time.sleep(0.1)  # the API server may be the thing that a test kills
 
-    def _follow(self) -> None:
+    def _watch(self) -> None:
         c = self._api.connection(timeout=600)
         c.close()
         c.request("GET", f"{self._path}?watch=1&allowWatchBookmarks=true&resourceVersion={self._rv}",
                   headers=self._api.headers())
         self._socket = c.sock
-        answer = c.getresponse()
-        if answer.status != 200:
-            raise OSError(f"watch of {self._path}: {answer.status} {answer.read()!r}")
-        while not self._stopped and (line := answer.readline()):
+        response = c.getresponse()
+        if response.status != 200:
+            raise OSError(f"watch of {self._path}: {response.status} {response.read()!r}")
+        while not self._stopped and (line := response.readline()):
             event = json.loads(line)
             if event["type"] == "ERROR":
                 raise AssertionError(f"the judge lost its history: {event}")
             self._rv = int(event["object"]["metadata"]["resourceVersion"])
             if event["type"] != "BOOKMARK":
-                self._keep(Version(self._rv, time.monotonic(), event["type"] == "DELETED", event["object"]))
+                self._record(Version(self._rv, time.monotonic(), event["type"] == "DELETED", event["object"]))
 
     def stop(self) -> None:
         self._stopped = True
@@ -137,7 +137,7 @@ class Watch(threading.Thread):
         self.join(10)
 
 
-class Judge:
+class AllocationChecker:
     """with Judge(lab) as judge: ... ; then judge.twice() and judge.taken() are lists of accusations."""
 
     def __init__(self, lab: Lab) -> None:
@@ -145,7 +145,7 @@ class Judge:
         self._services, self._pools = Watch(lab, SERVICES), Watch(lab, POOLS)
         self._pools_before: list[dict[str, dict[str, Any]]] = [{}]  # by name, before each version of one
 
-    def __enter__(self) -> Judge:
+    def __enter__(self) -> AllocationChecker:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -165,44 +165,44 @@ class Judge:
     def history(self) -> list[Version]:
         return sorted([*self._services.versions, *self._pools.versions], key=lambda v: v.rv)
 
-    def wait_for_rest(self) -> None:
+    def wait_steady_state(self) -> None:
         """Until nobody waits in vain and all counters are right; nothing is watched from then on."""
-        def fair() -> bool | Not:
-            words = self.unfair()
-            return not words or Not("; ".join(words))
+        def is_steady() -> bool | NotYet:
+            errors = self.steady_state_errors()
+            return not errors or NotYet("; ".join(errors))
 
-        self.lab.wait_for("nobody waits in vain, and pools count right", fair, 30, pause=0.3)
+        self.lab.wait_for("nobody waits in vain, and pools count right", is_steady, 30, pause=0.3)
         self.catch_up()
         self.stop()
 
     # ---- one address, two Services ----
 
-    def twice(self) -> list[str]:
+    def duplicates(self) -> list[str]:
         """Each address that came to a Service while it still stood in the status of another one that may not share it.
         (Owners can make two that share unlike each other, also while the second one's write is under way; that is healed, and
         no case for here.)"""
         now: dict[str, dict[str, Any]] = {}  # by uid
-        lately: dict[str, list[Version]] = {}  # by uid: all versions
+        versions_of: dict[str, list[Version]] = {}  # by uid: all versions
         found: list[str] = []
         for v in sorted(self._services.versions, key=lambda v: v.rv):
             uid = v.object["metadata"]["uid"]
             before = now.pop(uid, None)
-            if v.gone:
+            if v.deleted:
                 continue
             now[uid] = v.object
-            lately.setdefault(uid, []).append(v)
+            versions_of.setdefault(uid, []).append(v)
             for ip in ips_of(v.object):
                 if before and ip in ips_of(before):
                     continue
-                for o in clashes(ip, v.object, list(now.values())):
-                    seen = [x.object for x in lately[o["metadata"]["uid"]] if x.at >= v.at - LAG_S and ip in ips_of(x.object)]
-                    if all(clashes(ip, v.object, [x]) for x in seen):
+                for o in conflicts_with(ip, v.object, list(now.values())):
+                    seen = [x.object for x in versions_of[o["metadata"]["uid"]] if x.at >= v.at - LAG_S and ip in ips_of(x.object)]
+                    if all(conflicts_with(ip, v.object, [x]) for x in seen):
                         found.append(f"rv {v.rv}: {ip} came to {describe(v.object)} and was {describe(o)}'s")
         return found
 
     # ---- an address that somebody lost ----
 
-    def taken(self, settled: set[str] | None = None) -> list[str]:
+    def unjustified_losses(self, settled: set[str] | None = None) -> list[str]:
         """Addresses that left a Service which had not changed, from pools that covered them all the time. For the
         settled ones there is no excuse at all."""
         last: dict[str, dict[str, Any]] = {}
@@ -210,7 +210,7 @@ class Judge:
         found: list[str] = []
         for v in sorted(self._services.versions, key=lambda v: v.rv):
             uid = v.object["metadata"]["uid"]
-            before, after = last.get(uid), None if v.gone else v.object
+            before, after = last.get(uid), None if v.deleted else v.object
             if after:
                 last[uid] = after
                 for ip in ips_of(after):
@@ -220,16 +220,16 @@ class Judge:
             for ip in ips_of(before):
                 if after and ip in ips_of(after):
                     continue
-                brought = since.pop((uid, ip))
+                assigned = since.pop((uid, ip))
                 if not after:
                     continue  # deleted
                 name = after["metadata"]["name"]
-                if (settled and name in settled) or not self._excused(brought, v, ip):
-                    found.append(f"rv {v.rv}: {name} had {ip} since rv {brought.rv}, now {ips_of(after)} "
-                                 f"({describe(after)})\n{self._story(ip, uid, v)}")
+                if (settled and name in settled) or not self._loss_is_justified(assigned, v, ip):
+                    found.append(f"rv {v.rv}: {name} had {ip} since rv {assigned.rv}, now {ips_of(after)} "
+                                 f"({describe(after)})\n{self._timeline(ip, uid, v)}")
         return found
 
-    def _story(self, ip: str, uid: str, v: Version) -> str:
+    def _timeline(self, ip: str, uid: str, v: Version) -> str:
         """What happened to the address, its last owner and the pools until then, and shortly after."""
         near = [x for x in self.history() if v.at - LAG_S <= x.at <= v.at + 1]
         lines, before = [], ""
@@ -241,24 +241,24 @@ class Judge:
                 now = describe(o)
             else:
                 continue
-            if now != before or x.gone:
-                lines.append(f"  rv {x.rv} {x.at - v.at:+.3f} s {'GONE ' if x.gone else ''}{now}")
+            if now != before or x.deleted:
+                lines.append(f"  rv {x.rv} {x.at - v.at:+.3f} s {'GONE ' if x.deleted else ''}{now}")
             before = now
         return "\n".join(lines)
 
-    def _excused(self, brought: Version, v: Version, ip: str) -> bool:
+    def _loss_is_justified(self, assigned: Version, v: Version, ip: str) -> bool:
         """Its owner, or that of one with whom it shared, changed it, or a pool stopped to cover it, not too long before."""
-        mine: dict[str, set[str]] = {v.object["metadata"]["uid"]: set()}
-        first, end = self._services.between(brought.at - LAG_S, v.rv)
+        inputs_by_uid: dict[str, set[str]] = {v.object["metadata"]["uid"]: set()}
+        first, end = self._services.between(assigned.at - LAG_S, v.rv)
         for x in self._services.versions[first:end]:
             if ip in ips_of(x.object):
-                mine.setdefault(x.object["metadata"]["uid"], set())
+                inputs_by_uid.setdefault(x.object["metadata"]["uid"], set())
         for x in self._services.versions[first:end]:
             uid = x.object["metadata"]["uid"]
-            if uid in mine:
-                mine[uid].add(inputs_of(x.object))
-        return (any(len(inputs) > 1 for inputs in mine.values()) or
-                any(not covered for covered in self._covered(ip, brought.at - LAG_S, v.rv)))
+            if uid in inputs_by_uid:
+                inputs_by_uid[uid].add(inputs_of(x.object))
+        return (any(len(inputs) > 1 for inputs in inputs_by_uid.values()) or
+                any(not covered for covered in self._covered(ip, assigned.at - LAG_S, v.rv)))
 
     def _covered(self, ip: str, from_s: float, to_rv: int) -> list[bool]:
         """Whether some pool had it, after each change of a pool in that time, and at its beginning."""
@@ -266,7 +266,7 @@ class Judge:
         for p in self._pools.versions[len(self._pools_before) - 1:]:
             now, name = dict(self._pools_before[-1]), p.object["metadata"]["name"]
             now.pop(name, None)
-            if not p.gone:
+            if not p.deleted:
                 now[name] = p.object
             self._pools_before.append(now)
         states = self._pools_before[first:end + 1] if first < end else []
@@ -274,35 +274,36 @@ class Judge:
 
     # ---- the end ----
 
-    def unfair(self) -> list[str]:
+    def steady_state_errors(self) -> list[str]:
         """At rest: two Services with one address, Services that wait although an address is free that any of them may
         have (plain Services, and pools without restrictions), and counters of pools that are wrong."""
         services = self.lab.api.get(SERVICES)["items"]
         pools = self.lab.api.get(POOLS)["items"]
-        held = {ip for s in services for ip in ips_of(s)}
-        free = set().union(*(pool_size(p) for p in pools if p["spec"].get("autoAssign", True))) - held
+        assigned_ips = {ip for s in services for ip in ips_of(s)}
+        free = set().union(*(pool_addresses(p) for p in pools if p["spec"].get("autoAssign", True))) - assigned_ips
         found = [f"{name_of(s)} waits although {sorted(free)[:3]} are free" for s in services
                  if s["spec"]["type"] == "LoadBalancer" and not ips_of(s) and free and is_plain(s)]
         found += [f"{ip} is {describe(s)}'s and {describe(o)}'s" for s in services for ip in ips_of(s)
-                  for o in clashes(ip, s, services)]
+                  for o in conflicts_with(ip, s, services)]
         for p in pools:
-            mine = len([ip for ip in held if pool_covers(p, ip)])
-            if p.get("status", {}).get("assignedIPv4", 0) != mine:
-                found.append(f"pool {p['metadata']['name']} says {p.get('status')}, and {mine} are in use")
+            in_use = len([ip for ip in assigned_ips if pool_covers(p, ip)])
+            if p.get("status", {}).get("assignedIPv4", 0) != in_use:
+                found.append(f"pool {p['metadata']['name']} says {p.get('status')}, and {in_use} are in use")
         return found
 
 
 def is_plain(service: dict[str, Any]) -> bool:
-    notes = service["metadata"].get("annotations") or {}
-    return not any(k.startswith(OURS) and k != WRITTEN for k in notes) and not service["spec"].get("loadBalancerIP")
+    annotations = service["metadata"].get("annotations") or {}
+    return not any(k.startswith(METALLB_PREFIXES) and k != POOL_ANNOTATION
+                   for k in annotations) and not service["spec"].get("loadBalancerIP")
 
 
 def may_share(a: dict[str, Any], b: dict[str, Any]) -> bool:
     return sharing_key(a) != "" and sharing_key(a) == sharing_key(b) and not ports_of(a) & ports_of(b)
 
 
-def clashes(ip: str, service: dict[str, Any], all_of_them: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    return [o for o in all_of_them if o is not service and ip in ips_of(o) and not may_share(service, o)]
+def conflicts_with(ip: str, service: dict[str, Any], services: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    return [o for o in services if o is not service and ip in ips_of(o) and not may_share(service, o)]
 
 
 def name_of(service: dict[str, Any]) -> str:
@@ -310,6 +311,6 @@ def name_of(service: dict[str, Any]) -> str:
 
 
 def describe(s: dict[str, Any]) -> str:
-    notes = {k: v for k, v in (s["metadata"].get("annotations") or {}).items() if k.startswith(OURS)}
+    annotations = {k: v for k, v in (s["metadata"].get("annotations") or {}).items() if k.startswith(METALLB_PREFIXES)}
     ports = sorted(p for _, p in ports_of(s))
-    return f"{name_of(s)} {s['spec']['type']} {s['spec'].get('loadBalancerIP', '')} {notes} {ports} {ips_of(s)}"
+    return f"{name_of(s)} {s['spec']['type']} {s['spec'].get('loadBalancerIP', '')} {annotations} {ports} {ips_of(s)}"

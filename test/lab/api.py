@@ -10,7 +10,7 @@ import threading
 from typing import Any
 from urllib.parse import quote
 
-from test.lab.sandbox import Box
+from test.lab.sandbox import Sandbox
 
 MERGE = "application/merge-patch+json"
 STRATEGIC = "application/strategic-merge-patch+json"
@@ -19,20 +19,20 @@ METALLB = "/apis/metallb.io/v1beta1"
 
 class ApiError(RuntimeError):
     def __init__(self, method: str, path: str, status: int, body: Any) -> None:
-        words = body.get("message", "") if isinstance(body, dict) else str(body)
-        super().__init__(f"{method} {path}: {status} {words}")
+        message = body.get("message", "") if isinstance(body, dict) else str(body)
+        super().__init__(f"{method} {path}: {status} {message}")
         self.status, self.body = status, body
 
 
 class _Connection(http.client.HTTPSConnection):
     """Opens its socket in a network namespace of the box."""
 
-    def __init__(self, box: Box, netns: str, host: str, port: int, context: ssl.SSLContext, timeout: float) -> None:
+    def __init__(self, sandbox: Sandbox, netns: str, host: str, port: int, context: ssl.SSLContext, timeout: float) -> None:
         super().__init__(host, port, context=context, timeout=timeout)
-        self._box, self._netns, self._tls = box, netns, context
+        self._sandbox, self._netns, self._tls = sandbox, netns, context
 
     def connect(self) -> None:
-        with self._box.inside(self._netns):
+        with self._sandbox.in_netns(self._netns):
             raw = socket.create_connection((self.host, self.port), self.timeout)
         raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.sock = self._tls.wrap_socket(raw, server_hostname=self.host)
@@ -41,8 +41,8 @@ class _Connection(http.client.HTTPSConnection):
 class Api:
     """One user's view of the API. Safe to use from several threads: each has its own connection."""
 
-    def __init__(self, box: Box, netns: str, host: str, port: int, ca_file: str, token: str) -> None:
-        self._where = (box, netns, host, port)
+    def __init__(self, sandbox: Sandbox, netns: str, host: str, port: int, ca_file: str, token: str) -> None:
+        self._target = (sandbox, netns, host, port)
         self._tls = ssl.create_default_context(cafile=ca_file)
         self._token = token
         self._local = threading.local()
@@ -53,7 +53,7 @@ class Api:
     def connection(self, timeout: float) -> _Connection:
         """This thread's own; for what exchange() cannot do."""
         if getattr(self._local, "c", None) is None:
-            self._local.c = _Connection(*self._where, self._tls, timeout)
+            self._local.c = _Connection(*self._target, self._tls, timeout)
         return self._local.c
 
     def exchange(self, method: str, path: str, body: Any = None, content_type: str = "application/json",
@@ -72,8 +72,8 @@ class Api:
                 c.sock.settimeout(timeout)
             try:
                 c.request(method, path, data, headers)
-                answer = c.getresponse()
-                raw = answer.read()
+                response = c.getresponse()
+                raw = response.read()
                 break
             except (OSError, http.client.HTTPException) as e:
                 c.close()
@@ -81,15 +81,15 @@ class Api:
                 if fresh or attempt == 2 or isinstance(e, TimeoutError):
                     raise OSError(f"{method} {path}: {e!r}") from e
         try:
-            return answer.status, json.loads(raw)
+            return response.status, json.loads(raw)
         except ValueError:
-            return answer.status, raw.decode(errors="replace")
+            return response.status, raw.decode(errors="replace")
 
     def call(self, method: str, path: str, body: Any = None, content_type: str = "application/json") -> Any:
-        status, answer = self.exchange(method, path, body, content_type)
+        status, response = self.exchange(method, path, body, content_type)
         if status >= 300:
-            raise ApiError(method, path, status, answer)
-        return answer
+            raise ApiError(method, path, status, response)
+        return response
 
     def get(self, path: str) -> Any:
         return self.call("GET", path)

@@ -59,8 +59,8 @@ class Audit:
             return 0
         with self._path.open("rb") as f:
             end = f.seek(0, 2)
-            begin = f.seek(max(0, end - LINE_MAX))
-            return begin + f.read(end - begin).rfind(b"\n") + 1
+            offset = f.seek(max(0, end - LINE_MAX))
+            return offset + f.read(end - offset).rfind(b"\n") + 1
 
     def entries(self, since: int = 0, **fields: Any) -> list[Entry]:
         """All entries whose fields have these values (a function is asked about the value)."""

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Seen:
+class DissectedFrame:
     """One frame; the text of tshark's fields, empty where a frame has none. Several values are joined by commas."""
 
     time: str
@@ -47,32 +47,32 @@ class Seen:
             "135": "solicit", "136": "advert"}.get(self.type, "")
 
 
-NAMES = {
+TSHARK_FIELDS = {
     "time": "frame.time_epoch", "len": "frame.len", "eth_src": "eth.src", "eth_dst": "eth.dst", "arp_op": "arp.opcode",
     "arp_sha": "arp.src.hw_mac", "arp_spa": "arp.src.proto_ipv4", "arp_tha": "arp.dst.hw_mac",
     "arp_tpa": "arp.dst.proto_ipv4", "ip6_src": "ipv6.src", "ip6_dst": "ipv6.dst", "hops": "ipv6.hlim",
     "type": "icmpv6.type", "code": "icmpv6.code", "sum_status": "icmpv6.checksum.status", "r": "icmpv6.nd.na.flag.r",
     "s": "icmpv6.nd.na.flag.s", "o": "icmpv6.nd.na.flag.o", "target": "", "lladdr": "icmpv6.opt.linkaddr",
     "malformed": "_ws.malformed", "expert": "_ws.expert.message"}
-TARGETS = ("icmpv6.nd.ns.target_address", "icmpv6.nd.na.target_address")
+TARGET_FIELDS = ("icmpv6.nd.ns.target_address", "icmpv6.nd.na.target_address")
 
 
 class Capture:
     """Runs from its creation until stop()."""
 
-    def __init__(self, lab: Lab, place: network.Place = network.CLIENT, device: str = "eth0", words: str = "arp or ip6") -> None:
+    def __init__(self, lab: Lab, host: network.Host = network.CLIENT, device: str = "eth0", bpf_filter: str = "arp or ip6") -> None:
         self.lab = lab
-        self.file = lab.dir / f"{place.name}-{device}.pcap"
-        self._tcpdump = lab.process(f"tcpdump-{place.name}-{device}", [
-            "tcpdump", "-i", device, "-w", str(self.file), "-U", "--immediate-mode", "-Z", "root", "-B", "8192", words],
-            netns=place.name)
+        self.file = lab.dir / f"{host.name}-{device}.pcap"
+        self._tcpdump = lab.process(f"tcpdump-{host.name}-{device}", [
+            "tcpdump", "-i", device, "-w", str(self.file), "-U", "--immediate-mode", "-Z", "root", "-B", "8192", bpf_filter],
+            netns=host.name)
         self._tcpdump.start()
         lab.wait_for("tcpdump listens", lambda: "listening on" in self._tcpdump.log())
 
     def stop(self) -> None:
         self._tcpdump.stop()
 
-    def timed(self) -> list[tuple[float, bytes]]:
+    def timed_frames(self) -> list[tuple[float, bytes]]:
         """When the kernel saw them, in seconds, and the bytes captured so far: quick, without tshark."""
         data, at, found = self.file.read_bytes(), 24, []
         while at + 16 <= len(data):
@@ -85,22 +85,22 @@ class Capture:
 
     def frames(self, since: int = 0) -> list[bytes]:
         """From frame number `since` on."""
-        return [frame for _, frame in self.timed()[since:]]
+        return [frame for _, frame in self.timed_frames()[since:]]
 
-    def seen(self, want: Callable[[Seen], bool] = lambda _: True) -> list[Seen]:
+    def dissect(self, want: Callable[[DissectedFrame], bool] = lambda _: True) -> list[DissectedFrame]:
         """What was captured so far and is wanted, in order."""
         argv = ["tshark", "-n", "-r", str(self.file), "-T", "fields", "-E", "separator=|", "-E", "aggregator=,"]
-        for name in NAMES.values():
-            for field in [name] if name else TARGETS:
+        for name in TSHARK_FIELDS.values():
+            for field in [name] if name else TARGET_FIELDS:
                 argv += ["-e", field]
         # A file that is still written to may end in the middle of a frame: tshark says so and goes on.
-        out = self.lab.box.run(argv, check=False, timeout=120).stdout
-        at = list(NAMES).index("target")
+        out = self.lab.sandbox.run(argv, check=False, timeout=120).stdout
+        at = list(TSHARK_FIELDS).index("target")
         found = []
         for line in out.split("\n"):
-            words = line.split("|", len(NAMES))
-            if len(words) == len(NAMES) + 1:
-                words[at:at + 2] = [words[at] or words[at + 1]]
-                found.append(Seen(*words))
-        assert len(NAMES) == len(fields(Seen))
+            values = line.split("|", len(TSHARK_FIELDS))
+            if len(values) == len(TSHARK_FIELDS) + 1:
+                values[at:at + 2] = [values[at] or values[at + 1]]
+                found.append(DissectedFrame(*values))
+        assert len(TSHARK_FIELDS) == len(fields(DissectedFrame))
         return [s for s in found if want(s)]

@@ -13,26 +13,26 @@ from test.lab.allocation_checker import POOLS
 from test.lab.api import ApiError
 from test.lab.lab import Lab
 
-ONE = "/api/v1/namespaces/default/services"
-SETTLED = [f"s{i}" for i in range(8)]
-WORDS = {404, 409, 422}  # what a user may meet who edits what another one edits
+SERVICES_PATH = "/api/v1/namespaces/default/services"
+STABLE_SERVICES = [f"s{i}" for i in range(8)]
+CONFLICT_CODES = {404, 409, 422}  # what a user may meet who edits what another one edits
 
 
 @contextlib.contextmanager
-def known_refusals() -> Iterator[None]:
+def ignore_conflicts() -> Iterator[None]:
     try:
         yield
     except ApiError as e:
-        if e.status not in WORDS:
+        if e.status not in CONFLICT_CODES:
             raise
 
 
-def settle(lab: Lab) -> dict[str, str]:
+def create_stable_services(lab: Lab) -> dict[str, str]:
     """Pools keep and small, and eight Services that nothing will touch: name to address. The controller must run."""
     lab.pool("keep", "10.99.0.0-10.99.0.7")
-    for name in SETTLED:
-        lab.api.create(ONE, lab.service_object(name, allocateLoadBalancerNodePorts=False))
-    before = {name: lab.wait_address(name) for name in SETTLED}
+    for name in STABLE_SERVICES:
+        lab.api.create(SERVICES_PATH, lab.service_object(name, allocateLoadBalancerNodePorts=False))
+    before = {name: lab.wait_address(name) for name in STABLE_SERVICES}
     lab.pool("small", "10.99.1.0-10.99.1.9")
     return before
 
@@ -50,9 +50,9 @@ class Churn(threading.Thread):
     def run(self) -> None:
         try:
             while not self._stop_now.is_set():
-                with known_refusals():
+                with ignore_conflicts():
                     self.rng.choices([self.create, self.delete, self.type_change, self.request, self.pool_size,
-                                      self.pool_come_and_go, self.keep_edit], [30, 18, 14, 14, 10, 4, 5])[0]()
+                                      self.toggle_pool, self.edit_stable_pool], [30, 18, 14, 14, 10, 4, 5])[0]()
                 self.ops += 1
                 time.sleep(self.rng.uniform(0, 0.03))
         except Exception as e:  # noqa: BLE001 - told by stop()
@@ -70,32 +70,32 @@ class Churn(threading.Thread):
         return f"10.99.1.{self.rng.randrange(16)}"
 
     def create(self) -> None:
-        notes: dict[str, str] = {}
+        annotations: dict[str, str] = {}
         spec: dict[str, Any] = {}
         kind = self.rng.randrange(10)
         if kind < 2:
-            notes["metallb.io/loadBalancerIPs"] = self.ip()
+            annotations["metallb.io/loadBalancerIPs"] = self.ip()
         elif kind == 2:
             spec["loadBalancerIP"] = self.ip()
         elif kind < 5:
-            notes["metallb.io/allow-shared-ip"] = self.rng.choice(["one", "two"])
+            annotations["metallb.io/allow-shared-ip"] = self.rng.choice(["one", "two"])
         elif kind == 5:
-            notes["metallb.io/address-pool"] = self.rng.choice(["small", "other"])
-        self.lab.api.create(ONE, self.lab.service_object(
-            self.name(), port=self.rng.choice([80, 443, 8080]), annotations=notes,
+            annotations["metallb.io/address-pool"] = self.rng.choice(["small", "other"])
+        self.lab.api.create(SERVICES_PATH, self.lab.service_object(
+            self.name(), port=self.rng.choice([80, 443, 8080]), annotations=annotations,
             allocateLoadBalancerNodePorts=False, **spec))
 
     def delete(self) -> None:
-        self.lab.api.delete(f"{ONE}/{self.name()}")
+        self.lab.api.delete(f"{SERVICES_PATH}/{self.name()}")
 
     def type_change(self) -> None:
         kind = self.rng.choice(["LoadBalancer", "LoadBalancer", "ClusterIP"])
-        self.lab.api.patch(f"{ONE}/{self.name()}", {"spec": {
+        self.lab.api.patch(f"{SERVICES_PATH}/{self.name()}", {"spec": {
             "type": kind, "allocateLoadBalancerNodePorts": False if kind == "LoadBalancer" else None}})
 
     def request(self) -> None:
         """Another address, no wish any more, another key, another port."""
-        self.lab.api.patch(f"{ONE}/{self.name()}", self.rng.choice([
+        self.lab.api.patch(f"{SERVICES_PATH}/{self.name()}", self.rng.choice([
             {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": self.ip()}}},
             {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": None}}},
             {"metadata": {"annotations": {"metallb.io/allow-shared-ip": self.rng.choice(["one", "two", None])}}},
@@ -105,13 +105,13 @@ class Churn(threading.Thread):
         last = self.rng.randrange(5, 16)
         self.lab.api.patch(f"{POOLS}/small", {"spec": {"addresses": [f"10.99.1.0-10.99.1.{last}"]}})
 
-    def pool_come_and_go(self) -> None:
+    def toggle_pool(self) -> None:
         if self.lab.api.find(f"{POOLS}/other"):
             self.lab.api.delete(f"{POOLS}/other")
         else:
             self.lab.pool("other", "10.99.2.0/30")
 
-    def keep_edit(self) -> None:
+    def edit_stable_pool(self) -> None:
         extra = self.rng.choice([[], ["10.99.0.8-10.99.0.9"], ["10.99.0.128/31"]])
         self.lab.api.patch(f"{POOLS}/keep", {"spec": {
             "addresses": ["10.99.0.0-10.99.0.7", *extra], "autoAssign": self.rng.random() < 0.8,

@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from test.lab import frames, network
-from test.lab.process import Not, Wrong, wait_until
-from test.lab.sandbox import Box
+from test.lab.process import NotYet, Violation, wait_until
+from test.lab.sandbox import Sandbox
 
 ETH_ARP = 0x0806
 SO_TIMESTAMPNS = 35  # socket(7); Python has no name for it
@@ -43,12 +43,12 @@ class ArpSocket:
     """A packet socket for ARP on the client's link."""
     KIND = ETH_ARP
 
-    def __init__(self, box: Box, place: network.Place = network.CLIENT, device: str = "eth0") -> None:
-        with box.inside(place.name):
+    def __init__(self, sandbox: Sandbox, host: network.Host = network.CLIENT, device: str = "eth0") -> None:
+        with sandbox.in_netns(host.name):
             self._s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(self.KIND))
             self._s.bind((device, self.KIND))
-        self.mac = bytes.fromhex(place.mac.replace(":", ""))
-        self.place = place
+        self.mac = bytes.fromhex(host.mac.replace(":", ""))
+        self.host = host
 
     def __enter__(self) -> ArpSocket:
         return self
@@ -57,22 +57,22 @@ class ArpSocket:
         self._s.close()
 
     def request(self, ip: str) -> bytes:
-        return arp_request(self.mac, self.place.ip, ip)
+        return arp_request(self.mac, self.host.ip, ip)
 
-    def answerer(self, frame: bytes, ip: bytes) -> bytes | None:
+    def reply_mac(self, frame: bytes, ip: bytes) -> bytes | None:
         """The MAC that the frame names, if it is an answer to us about that address."""
         return frame[22:28] if frame[20:22] == b"\0\2" and frame[28:32] == ip and frame[32:38] == self.mac else None
 
-    def announcer(self, frame: bytes, ip: bytes) -> bytes | None:
+    def announcement_mac(self, frame: bytes, ip: bytes) -> bytes | None:
         """The same of an announcement."""
         return frame[22:28] if frame[28:32] == frame[38:42] == ip else None
 
-    def ask(self, ip: str) -> float:
+    def send_request(self, ip: str) -> float:
         """When the request was given to the kernel: taken before, since a kernel may answer while we still send."""
         request = self.request(ip)
-        begun = time.perf_counter()
+        started = time.perf_counter()
         self._s.send(request)
-        return begun
+        return started
 
     def frames(self, until: float, done: Callable[[], bool] = lambda: False) -> Any:
         """(time, frame) of every frame seen until that perf_counter() time, or until done()."""
@@ -82,24 +82,24 @@ class ArpSocket:
 
     def replies(self, ip: str, window: float, first_only: bool = False) -> list[ArpReply]:
         """Asks once for ip and listens for the whole window: two answers mean two owners."""
-        sent = self.ask(ip)
+        sent = self.send_request(ip)
         found: list[ArpReply] = []
         wanted = frames.ip(ip)
         for at, frame in self.frames(sent + window, lambda: first_only and bool(found)):
-            if mac := self.answerer(frame, wanted):
+            if mac := self.reply_mac(frame, wanted):
                 found.append(ArpReply(mac_text(mac), mac_text(frame[6:12]), at - sent))
         return found
 
-    def arrival(self, ip: str, window: float) -> float | None:
+    def reply_latency(self, ip: str, window: float) -> float | None:
         """Asks once: the seconds until this host's kernel had the answer, however long this program then waited for its turn."""
         self._s.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
         request, until = self.request(ip), time.perf_counter() + window
-        begun = time.time_ns()
+        started = time.time_ns()
         self._s.send(request)
         while select.select([self._s], [], [], max(until - time.perf_counter(), 0))[0]:
-            frame, notes, _, _ = self._s.recvmsg(128, socket.CMSG_SPACE(16))
-            seconds, nanos = struct.unpack("ll", notes[0][2])
-            if self.answerer(frame, frames.ip(ip)) and (took := seconds * 10**9 + nanos - begun) > 0:
+            frame, ancillary, _, _ = self._s.recvmsg(128, socket.CMSG_SPACE(16))
+            seconds, nanos = struct.unpack("ll", ancillary[0][2])
+            if self.reply_mac(frame, frames.ip(ip)) and (took := seconds * 10**9 + nanos - started) > 0:
                 return took / 1e9
         return None
 
@@ -109,37 +109,37 @@ class NdpSocket(ArpSocket):
     KIND = frames.IPV6
 
     def request(self, ip: str) -> bytes:
-        return frames.solicitation(self.place.mac, self.place.ip6, ip)
+        return frames.solicitation(self.host.mac, self.host.ip6, ip)
 
     @staticmethod
     def _advertised(frame: bytes, ip: bytes, solicited: bool) -> bytes | None:
         is_one = frame[62:78] == ip and (frame[20], frame[54], bool(frame[58] & 0x40)) == (58, 136, solicited)
         return frame[80:86] if is_one else None
 
-    def answerer(self, frame: bytes, ip: bytes) -> bytes | None:
+    def reply_mac(self, frame: bytes, ip: bytes) -> bytes | None:
         return self._advertised(frame, ip, True)
 
-    def announcer(self, frame: bytes, ip: bytes) -> bytes | None:
+    def announcement_mac(self, frame: bytes, ip: bytes) -> bytes | None:
         return self._advertised(frame, ip, False)
 
 
-def socket_for(box: Box, ip: str, place: network.Place = network.CLIENT) -> ArpSocket:
-    return (NdpSocket if ":" in ip else ArpSocket)(box, place)
+def socket_for(sandbox: Sandbox, ip: str, host: network.Host = network.CLIENT) -> ArpSocket:
+    return (NdpSocket if ":" in ip else ArpSocket)(sandbox, host)
 
 
 class Client:
-    def __init__(self, box: Box, place: network.Place = network.CLIENT) -> None:
-        self.box, self.place = box, place
+    def __init__(self, sandbox: Sandbox, host: network.Host = network.CLIENT) -> None:
+        self.sandbox, self.host = sandbox, host
 
     def run(self, *argv: str, timeout: float = 30, check: bool = True) -> Any:
-        return self.box.run(list(argv), netns=self.place.name, timeout=timeout, check=check)
+        return self.sandbox.run(list(argv), netns=self.host.name, timeout=timeout, check=check)
 
     # ---- who owns an address ----
 
     def who_has(self, ip: str, window: float = 0.3) -> list[str]:
         """MAC addresses that answer a request or solicitation, in the order of their answers. Nobody answers: nobody did three
         times, since a busy machine may answer late."""
-        with socket_for(self.box, ip, self.place) as s:
+        with socket_for(self.sandbox, ip, self.host) as s:
             for _ in range(3):
                 if found := [r.mac for r in s.replies(ip, window)]:
                     return found
@@ -149,12 +149,13 @@ class Client:
         """The one MAC address that answers for ip."""
         return wait_until(lambda: self._only_owner(ip), f"one host answers ARP for {ip}", timeout, tails=tails)
 
-    def _only_owner(self, ip: str) -> str | Not:
+    def _only_owner(self, ip: str) -> str | NotYet:
         macs = set(self.who_has(ip))
-        return macs.pop() if len(macs) == 1 else Wrong(f"several answer: {macs}") if macs else Not("nobody answers")
+        return macs.pop() if len(macs) == 1 else Violation(f"several answer: {macs}") if macs else NotYet("nobody answers")
 
     def wait_silence(self, ip: str, timeout: float = 20, tails: Any = None) -> None:
-        wait_until(lambda: not (macs := self.who_has(ip)) or Wrong(f"{macs} answer"), f"nobody answers ARP for {ip}", timeout, tails=tails)
+        wait_until(lambda: not (macs := self.who_has(ip)) or Violation(f"{macs} answer"), f"nobody answers ARP for {ip}", timeout,
+                   tails=tails)
 
     def arping(self, ip: str, count: int = 3) -> str:
         """What the arping command says, as a user would see it."""
@@ -164,7 +165,7 @@ class Client:
         """Link-layer addresses that the kernel's own neighbour discovery finds. ndisc6 is not used: Debian's ignores
         advertisements that come from another address than the one asked for."""
         self.run("ip", "-6", "neigh", "flush", "to", ip6, "dev", "eth0")
-        with self.box.inside(self.place.name), socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as s:
+        with self.sandbox.in_netns(self.host.name), socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as s:
             s.sendto(b"x", (ip6, 9))
         deadline = time.monotonic() + timeout
         while time.monotonic() < deadline:
@@ -174,7 +175,7 @@ class Client:
             time.sleep(0.02)
         return []
 
-    def forget(self, ip: str) -> None:
+    def flush_neighbour(self, ip: str) -> None:
         """Drops what the kernel remembers about an address."""
         self.run("ip", "neigh", "flush", "to", ip, "dev", "eth0")
 
@@ -187,15 +188,15 @@ class Client:
 
     def curl(self, ip: str, port: int = 80, timeout: float = 3) -> str | None:
         """The body, or None when there is no answer."""
-        host = f"[{ip}]" if ":" in ip else ip
-        r = self.run("curl", "-sS", "--max-time", str(timeout), f"http://{host}:{port}/", check=False,
+        authority = f"[{ip}]" if ":" in ip else ip
+        r = self.run("curl", "-sS", "--max-time", str(timeout), f"http://{authority}:{port}/", check=False,
                      timeout=timeout + 5)
         return r.stdout if r.returncode == 0 else None
 
     def tcp(self, ip: str, port: int = 80, timeout: float = 1) -> bytes | None:
         """One HTTP exchange from inside this process: as curl(), ten times faster."""
         try:
-            with self.box.inside(self.place.name):
+            with self.sandbox.in_netns(self.host.name):
                 s = socket.create_connection((ip, port), timeout)
             with s:
                 s.sendall(b"GET / HTTP/1.1\r\nHost: lab\r\nConnection: close\r\n\r\n")
@@ -209,7 +210,7 @@ class Client:
     def udp(self, ip: str, port: int, payload: bytes = b"hello", timeout: float = 1) -> bytes | None:
         """What a UDP pod answers."""
         family = socket.AF_INET6 if ":" in ip else socket.AF_INET
-        with self.box.inside(self.place.name):
+        with self.sandbox.in_netns(self.host.name):
             s = socket.socket(family, socket.SOCK_DGRAM)
         with s:
             s.settimeout(timeout)
@@ -226,12 +227,12 @@ class Observer:
     def __init__(self, lab: Any, seconds: float, addresses: list[str]) -> None:
         argv = [str(lab.build / "lab/probe"), "watch", "eth0", str(seconds * 1000), "5", *addresses]
         self._seconds = seconds
-        self._child = lab.box.popen(argv, netns=lab.client.place.name, stdout=subprocess.PIPE, text=True)
+        self._child = lab.sandbox.popen(argv, netns=lab.client.host.name, stdout=subprocess.PIPE, text=True)
 
-    def account(self) -> dict[str, Any]:
+    def result(self) -> dict[str, Any]:
         out, _ = self._child.communicate(timeout=self._seconds + 60)
-        account = json.loads(out)
-        account["targets"] = {t["address"]: t for t in account["targets"]}
-        print(f"asked {account['rounds']} times for each of {len(account['targets'])} addresses, longest pause "
-              f"{account['longest_pause_ms']:.1f} ms")
-        return account
+        result = json.loads(out)
+        result["targets"] = {t["address"]: t for t in result["targets"]}
+        print(f"asked {result['rounds']} times for each of {len(result['targets'])} addresses, longest pause "
+              f"{result['longest_pause_ms']:.1f} ms")
+        return result

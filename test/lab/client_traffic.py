@@ -13,7 +13,7 @@ import time
 from dataclasses import dataclass
 
 from test.lab import network
-from test.lab.sandbox import Box
+from test.lab.sandbox import Sandbox
 
 
 def longest_gap(times: list[float], since: float = 0, until: float = float("inf")) -> float:
@@ -26,19 +26,19 @@ def longest_gap(times: list[float], since: float = 0, until: float = float("inf"
 PORTS = itertools.cycle(range(1024, 32768))
 
 
-def own_port(s: socket.socket) -> None:
+def bind_unused_port(s: socket.socket) -> None:
     while True:
         with contextlib.suppress(OSError):  # taken, or not free yet
             return s.bind(("", next(PORTS)))
 
 
-class Knocks:
+class TcpProber:
     """A new TCP connection every 20 ms until end(): what a user of an address feels."""
 
-    EVERY, PATIENCE = 0.02, 0.95  # seconds; less than the kernel waits before it sends a lost SYN again
+    INTERVAL, TIMEOUT = 0.02, 0.95  # seconds; less than the kernel waits before it sends a lost SYN again
 
-    def __init__(self, box: Box, ip: str, port: int = 80, place: network.Place = network.CLIENT) -> None:
-        self._box, self._place, self._to, self._ended = box, place, (ip, port), threading.Event()
+    def __init__(self, sandbox: Sandbox, ip: str, port: int = 80, host: network.Host = network.CLIENT) -> None:
+        self._sandbox, self._host, self._to, self._ended = sandbox, host, (ip, port), threading.Event()
         self.good: list[float] = []  # when it was begun, of each connection that was made
         self.failed: list[float] = []
         self.cut = 0  # of the good ones: a conversation that was told to end as it began
@@ -46,25 +46,25 @@ class Knocks:
         self._thread.start()
 
     def _run(self) -> None:
-        with self._box.inside(self._place.name), selectors.DefaultSelector() as waiting:
+        with self._sandbox.in_netns(self._host.name), selectors.DefaultSelector() as waiting:
             due = time.perf_counter()
             while waiting.get_map() or not self._ended.is_set():
                 if not self._ended.is_set() and time.perf_counter() >= due:
                     self._begin(waiting)
-                    due = max(due + self.EVERY, time.perf_counter())
-                left = due - time.perf_counter() if not self._ended.is_set() else self.EVERY
+                    due = max(due + self.INTERVAL, time.perf_counter())
+                left = due - time.perf_counter() if not self._ended.is_set() else self.INTERVAL
                 ready = [key for key, _ in waiting.select(max(left, 0))]
                 for key in list(waiting.get_map().values()):
-                    if key in ready or time.perf_counter() - key.data > self.PATIENCE:
+                    if key in ready or time.perf_counter() - key.data > self.TIMEOUT:
                         self._finish(waiting, key, key in ready)
 
     def _begin(self, waiting: selectors.BaseSelector) -> None:
         s = socket.socket(socket.AF_INET6 if ":" in self._to[0] else socket.AF_INET)
         s.setblocking(False)
-        own_port(s)
-        begun = time.perf_counter()
+        bind_unused_port(s)
+        started = time.perf_counter()
         s.connect_ex(self._to)
-        waiting.register(s, selectors.EVENT_WRITE, begun)
+        waiting.register(s, selectors.EVENT_WRITE, started)
 
     def _finish(self, waiting: selectors.BaseSelector, key: selectors.SelectorKey, ready: bool) -> None:
         s = key.fileobj
@@ -81,21 +81,21 @@ class Knocks:
         """Seconds: the longest time between two connections that were made."""
         return longest_gap(self.good, since, until)
 
-    def end(self) -> None:
+    def stop(self) -> None:
         self._ended.set()
         self._thread.join()
 
 
-class Stream:
+class UdpStream:
     """A datagram every 5 ms until end(), of one flow, which the pod behind the address sends back."""
 
-    EVERY, PATIENCE = 0.005, 1.5  # seconds; late is not lost
+    INTERVAL, TIMEOUT = 0.005, 1.5  # seconds; late is not lost
 
-    def __init__(self, box: Box, ip: str, port: int = 80, place: network.Place = network.CLIENT) -> None:
+    def __init__(self, sandbox: Sandbox, ip: str, port: int = 80, host: network.Host = network.CLIENT) -> None:
         self._ended = threading.Event()
         self.sent: list[float] = []  # when, by number
-        self._back: set[int] = set()
-        with box.inside(place.name):
+        self._echoed: set[int] = set()
+        with sandbox.in_netns(host.name):
             self._s = socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_DGRAM)
         self._s.setblocking(False)
         self._s.connect((ip, port))
@@ -104,77 +104,77 @@ class Stream:
 
     def _run(self) -> None:
         due = last = time.perf_counter()
-        while not self._ended.is_set() or (len(self._back) < len(self.sent) and time.perf_counter() < last + self.PATIENCE):
+        while not self._ended.is_set() or (len(self._echoed) < len(self.sent) and time.perf_counter() < last + self.TIMEOUT):
             now = time.perf_counter()
             if not self._ended.is_set() and now >= due:
-                due, last = max(due + self.EVERY, now), now
+                due, last = max(due + self.INTERVAL, now), now
                 self.sent.append(now)
                 with contextlib.suppress(OSError):  # it counts as lost
                     self._s.send(b"%d" % (len(self.sent) - 1))
             if select.select([self._s], [], [], max(due - time.perf_counter(), 0) if not self._ended.is_set() else 0.05)[0]:
                 with contextlib.suppress(OSError):
-                    self._back.add(int(self._s.recv(2048).rsplit(b" ", 1)[1]))
+                    self._echoed.add(int(self._s.recv(2048).rsplit(b" ", 1)[1]))
         self._s.close()
 
-    def end(self) -> None:
+    def stop(self) -> None:
         self._ended.set()
         self._thread.join()
 
     @property
     def lost(self) -> int:
-        return len(self.sent) - len(self._back)
+        return len(self.sent) - len(self._echoed)
 
     def outage(self) -> float:
         """Seconds: the longest time between two datagrams that came back."""
-        return longest_gap([self.sent[i] for i in self._back])
+        return longest_gap([self.sent[i] for i in self._echoed])
 
 
-class Talk:
+class LongConnection:
     """One connection over which a question is asked every 50 ms: who takes over an address knows nothing of it, so it has to
     be told to end, by a reset, and not left to wait. Told is who sends: a question that was acknowledged, and whose answer was
     lost with the node, is never sent again, so after a second without an answer the next one is asked."""
 
-    EVERY, AGAIN, PATIENCE, LONG = 0.05, 1.0, 20.0, 60.0  # seconds
+    INTERVAL, RETRY, TIMEOUT, MAX_WAIT = 0.05, 1.0, 20.0, 60.0  # seconds
 
-    def __init__(self, box: Box, ip: str, port: int = 80, place: network.Place = network.CLIENT) -> None:
+    def __init__(self, sandbox: Sandbox, ip: str, port: int = 80, host: network.Host = network.CLIENT) -> None:
         self._ended = threading.Event()
         self.reset_after: float | None = None  # seconds, since the last answer
         self.hung = False
-        with box.inside(place.name):
+        with sandbox.in_netns(host.name):
             self._s = socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET)
         self._s.settimeout(5)
-        own_port(self._s)
+        bind_unused_port(self._s)
         self._s.connect((ip, port))
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
     def _run(self) -> None:
-        self._s.settimeout(self.AGAIN)
+        self._s.settimeout(self.RETRY)
         answered = time.perf_counter()
         try:
-            while not self.hung and not self._ended.wait(self.EVERY):
+            while not self.hung and not self._ended.wait(self.INTERVAL):
                 self._s.sendall(b"GET / HTTP/1.1\r\nHost: lab\r\n\r\n")
                 try:
                     if not self._s.recv(4096):
                         raise ConnectionResetError
                     answered = time.perf_counter()
                 except TimeoutError:
-                    self.hung = time.perf_counter() - answered > self.PATIENCE
+                    self.hung = time.perf_counter() - answered > self.TIMEOUT
         except OSError:
             self.reset_after = time.perf_counter() - answered
         self._s.close()
 
     def wait(self) -> None:
         """Until it is told, or has waited in vain; not for one that goes on."""
-        self._thread.join(self.LONG)
+        self._thread.join(self.MAX_WAIT)
 
-    def end(self) -> None:
+    def stop(self) -> None:
         self._ended.set()
         self._thread.join()
 
 
 @dataclass(frozen=True)
-class Felt:
+class ClientImpact:
     """Times in milliseconds."""
 
     outage: float  # between two connections that were made
@@ -186,28 +186,29 @@ class Felt:
     hung: bool  # it was not told
 
     def __str__(self) -> str:
-        told = "told nothing" if self.hung else "went on" if self.reset_after is None else f"reset in {self.reset_after:.0f} ms"
+        state = "told nothing" if self.hung else "went on" if self.reset_after is None else f"reset in {self.reset_after:.0f} ms"
         return (f"connections out for {self.outage:.0f} ms ({self.refused} lost, {self.cut} cut), "
-                f"stream for {self.stream_outage:.0f} ms ({self.lost} lost), conversation {told}")
+                f"stream for {self.stream_outage:.0f} ms ({self.lost} lost), conversation {state}")
 
 
-class User:
+class ClientTraffic:
     """All of that, over some addresses at once, until end()."""
 
-    def __init__(self, box: Box, *ips: str) -> None:
-        self._of = {ip: (Knocks(box, ip), Stream(box, ip), Talk(box, ip)) for ip in ips}
+    def __init__(self, sandbox: Sandbox, *ips: str) -> None:
+        self._flows = {ip: (TcpProber(sandbox, ip), UdpStream(sandbox, ip), LongConnection(sandbox, ip)) for ip in ips}
 
-    def wait_told(self) -> None:
-        for _, _, talk in self._of.values():
-            talk.wait()
+    def wait_reset(self) -> None:
+        for _, _, connection in self._flows.values():
+            connection.wait()
 
-    def end(self) -> dict[str, Felt]:
-        felt = {}
-        for ip, all_of in self._of.items():
-            for one in all_of:
-                one.end()
-            knocks, stream, talk = all_of
-            reset = None if talk.reset_after is None else talk.reset_after * 1000
-            felt[ip] = Felt(knocks.outage() * 1000, len(knocks.failed), knocks.cut, stream.outage() * 1000, stream.lost, reset,
-                            talk.hung)
-        return felt
+    def stop(self) -> dict[str, ClientImpact]:
+        impact = {}
+        for ip, flows in self._flows.items():
+            for flow in flows:
+                flow.stop()
+            tcp_prober, stream, connection = flows
+            reset = None if connection.reset_after is None else connection.reset_after * 1000
+            impact[ip] = ClientImpact(tcp_prober.outage() * 1000, len(tcp_prober.failed), tcp_prober.cut, stream.outage() * 1000,
+                                      stream.lost, reset,
+                                      connection.hung)
+        return impact

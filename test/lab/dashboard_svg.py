@@ -30,8 +30,8 @@ def amount(value: float, unit: str) -> str:
     return f"{value:.3g}" + {"reqps": "/s", "pps": "/s", "wps": "/s", "d": " d"}.get(unit, "")
 
 
-def text(x: float, y: float, words: str, size: int = 11, colour: str = INK, more: str = "") -> str:
-    return f'<text x="{x:.0f}" y="{y:.0f}" font-size="{size}" fill="{colour}" {more}>{escape(words)}</text>'
+def text(x: float, y: float, content: str, size: int = 11, colour: str = INK, more: str = "") -> str:
+    return f'<text x="{x:.0f}" y="{y:.0f}" font-size="{size}" fill="{colour}" {more}>{escape(content)}</text>'
 
 
 def ticks(top: float) -> list[float]:
@@ -42,7 +42,7 @@ def ticks(top: float) -> list[float]:
     return [i * step for i in range(math.ceil(top / step - 1e-9) + 1)] if top else [0, 1]
 
 
-class Box:
+class PanelArea:
     """Where a panel draws."""
 
     def __init__(self, grid: dict[str, int]) -> None:
@@ -50,21 +50,21 @@ class Box:
         self.w, self.h = grid["w"] * COLUMN - 2 * GAP, grid["h"] * ROW - 2 * GAP
 
 
-def lines(b: Box, unit: str, series: Series, begun: float, ended: float) -> list[str]:
+def lines(b: PanelArea, unit: str, series: Series, start: float, end: float) -> list[str]:
     out, left, bottom = [], b.x + 52, b.y + b.h - 38
     marks = ticks(max((v for points in series.values() for _, v in points), default=0))
     wide, high = b.x + b.w - 12 - left, bottom - b.y - 32
 
     def at(t: float, v: float) -> str:
-        return f"{left + (t - begun) / (ended - begun) * wide:.1f},{bottom - v / marks[-1] * high:.1f}"
+        return f"{left + (t - start) / (end - start) * wide:.1f},{bottom - v / marks[-1] * high:.1f}"
 
     for v in marks:
         y = bottom - v / marks[-1] * high
         out.append(f'<path d="M{left} {y:.1f}h{wide:.0f}" stroke="#e4e7ea"/>')
         out.append(text(left - 6, y + 4, amount(v, unit), 10, PALE, 'text-anchor="end"'))
-    minute = math.ceil(begun / 60) * 60
-    for t in range(minute, int(ended) + 1, 60 * math.ceil((ended - begun) / 60 / (wide / 60))):
-        out.append(text(left + (t - begun) / (ended - begun) * wide, bottom + 13, time.strftime("%H:%M", time.gmtime(t)), 10, PALE,
+    minute = math.ceil(start / 60) * 60
+    for t in range(minute, int(end) + 1, 60 * math.ceil((end - start) / 60 / (wide / 60))):
+        out.append(text(left + (t - start) / (end - start) * wide, bottom + 13, time.strftime("%H:%M", time.gmtime(t)), 10, PALE,
                         'text-anchor="middle"'))
     x = b.x + 10.0
     for i, (name, points) in enumerate(series.items()):
@@ -82,7 +82,7 @@ def lines(b: Box, unit: str, series: Series, begun: float, ended: float) -> list
     return out
 
 
-def number(b: Box, panel: dict[str, Any], unit: str, series: Series) -> list[str]:
+def number(b: PanelArea, panel: dict[str, Any], unit: str, series: Series) -> list[str]:
     value = next((points[-1][1] for points in series.values()), math.nan)
     steps = panel["fieldConfig"]["defaults"]["thresholds"]["steps"]
     colour = {"red": BAD}.get([s["color"] for s in steps if s["value"] is None or value >= s["value"]][-1], GOOD)
@@ -90,7 +90,7 @@ def number(b: Box, panel: dict[str, Any], unit: str, series: Series) -> list[str
                  INK if panel["options"]["colorMode"] == "none" else colour, 'text-anchor="middle"')]
 
 
-def bars(b: Box, unit: str, series: Series) -> list[str]:
+def bars(b: PanelArea, unit: str, series: Series) -> list[str]:
     out, high = [], (b.h - 34) / max(len(series), 1)
     for i, (name, points) in enumerate(series.items()):
         y, value = b.y + 30 + i * high, points[-1][1]
@@ -101,34 +101,34 @@ def bars(b: Box, unit: str, series: Series) -> list[str]:
     return out
 
 
-def table(b: Box, panel: dict[str, Any], rows: Labels) -> list[str]:
+def table(b: PanelArea, panel: dict[str, Any], rows: Labels) -> list[str]:
     order = panel["transformations"][0]["options"]["indexByName"]
-    names, room = sorted(order, key=order.__getitem__), (b.h - 60) // 19
+    names, max_rows = sorted(order, key=order.__getitem__), (b.h - 60) // 19
     out = []
-    for i, row in enumerate([{n: n for n in names}, *sorted(rows, key=lambda r: [r[n] for n in names])[:room]]):
+    for i, row in enumerate([{n: n for n in names}, *sorted(rows, key=lambda r: [r[n] for n in names])[:max_rows]]):
         out += [text(b.x + 12 + j * (b.w - 24) / len(names), b.y + 44 + i * 19, row[n], 11, INK if i else PALE)
                 for j, n in enumerate(names)]
-    if len(rows) > room:
-        out.append(text(b.x + 12, b.y + b.h - 8, f"and {len(rows) - room} more", 10, PALE))
+    if len(rows) > max_rows:
+        out.append(text(b.x + 12, b.y + b.h - 8, f"and {len(rows) - max_rows} more", 10, PALE))
     return out
 
 
-def shown(dashboard: dict[str, Any]) -> list[dict[str, Any]]:
+def visible_panels(dashboard: dict[str, Any]) -> list[dict[str, Any]]:
     return [p for p in dashboard["panels"] if p["gridPos"]["y"] < HEIGHT]
 
 
 def heading(panel: dict[str, Any]) -> list[str]:
-    b = Box(panel["gridPos"])
-    return [text(b.x + 10, b.y + 18 + 15 * i, words, 12, INK, 'font-weight="bold"')
-            for i, words in enumerate(textwrap.wrap(panel["title"], int(b.w / 7.6)))]
+    b = PanelArea(panel["gridPos"])
+    return [text(b.x + 10, b.y + 18 + 15 * i, content, 12, INK, 'font-weight="bold"')
+            for i, content in enumerate(textwrap.wrap(panel["title"], int(b.w / 7.6)))]
 
 
-def draw(dashboard: dict[str, Any], ask: Callable[[dict[str, Any]], Series], ask_table: Callable[[dict[str, Any]], Labels],
-         begun: float, ended: float) -> str:
+def draw(dashboard: dict[str, Any], query_series: Callable[[dict[str, Any]], Series], query_table: Callable[[dict[str, Any]], Labels],
+         start: float, end: float) -> str:
     """ask() has the answer to a target of a panel."""
     out = []
-    for panel in shown(dashboard):
-        b = Box(panel["gridPos"])
+    for panel in visible_panels(dashboard):
+        b = PanelArea(panel["gridPos"])
         if panel["type"] == "row":
             out.append(text(b.x + 2, b.y + 17, panel["title"], 14, INK, 'font-weight="bold"'))
             continue
@@ -136,11 +136,11 @@ def draw(dashboard: dict[str, Any], ask: Callable[[dict[str, Any]], Series], ask
         out += heading(panel)
         unit = panel["fieldConfig"]["defaults"]["unit"]
         if panel["type"] == "table":
-            out += table(b, panel, ask_table(panel["targets"][0]))
+            out += table(b, panel, query_table(panel["targets"][0]))
             continue
-        series = {name: points for target in panel["targets"] for name, points in ask(target).items()}
+        series = {name: points for target in panel["targets"] for name, points in query_series(target).items()}
         if panel["type"] == "timeseries":
-            out += lines(b, unit, series, begun, ended)
+            out += lines(b, unit, series, start, end)
         else:
             out += number(b, panel, unit, series) if panel["type"] == "stat" else bars(b, unit, series)
     body = "\n".join(out)

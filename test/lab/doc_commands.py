@@ -14,10 +14,11 @@ from test.lab.lab import Lab, tools_dir
 from test.lab.sandbox import ROOT
 
 DOCS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
-PART = re.compile(r"^#+ (?P<heading>[^\n]*)$|^```(?P<kind>\w*)\n(?P<body>.*?)^```$|`(?P<spoken>(?:kubectl|helm) [^`]+)`", re.M | re.S)
-LINE = re.compile(r"^(?:kubectl|helm) (?:[^\n]*<<EOF\n.*?^EOF|[^\n]*)$", re.M | re.S)
-ASKS = re.compile(r"kubectl (get|describe|explain|label node|metallb)\b")
-NAMES = {"SERVICE": "web", "NODE": "node1", "REVISION": "1"}  # what a reader puts there
+MARKDOWN_PART = re.compile(r"^#+ (?P<heading>[^\n]*)$|^```(?P<kind>\w*)\n(?P<body>.*?)^```$|`(?P<spoken>(?:kubectl|helm) [^`]+)`",
+                           re.M | re.S)
+COMMAND_LINE = re.compile(r"^(?:kubectl|helm) (?:[^\n]*<<EOF\n.*?^EOF|[^\n]*)$", re.M | re.S)
+QUERY = re.compile(r"kubectl (get|describe|explain|label node|metallb)\b")
+PLACEHOLDERS = {"SERVICE": "web", "NODE": "node1", "REVISION": "1"}  # what a reader puts there
 
 
 class Command(NamedTuple):
@@ -25,15 +26,15 @@ class Command(NamedTuple):
     heading: str
     kind: str  # of its block: console or sh; "" in running text
     text: str
-    shown: str = ""  # below it, in a console
+    expected_output: str = ""  # below it, in a console
 
     @property
-    def installs(self) -> bool:
+    def is_install(self) -> bool:
         return self.file == "install.md" and self.kind == "sh" or self.heading == "Install it" and self.kind == "console"
 
     @property
-    def asks(self) -> bool:
-        return not self.installs and bool(ASKS.match(self.text))
+    def is_query(self) -> bool:
+        return not self.is_install and bool(QUERY.match(self.text))
 
 
 def commands() -> list[Command]:
@@ -41,20 +42,20 @@ def commands() -> list[Command]:
     found = []
     for path in DOCS:
         heading = ""
-        for part in PART.finditer(path.read_text()):
+        for part in MARKDOWN_PART.finditer(path.read_text()):
             heading = part["heading"] or heading
-            spoken = " ".join((part["spoken"] or "").split())
+            inline = " ".join((part["spoken"] or "").split())
             if part["kind"] == "console":
                 found += [Command(path.name, heading, "console", *c.split("\n", 1)) for c in re.split(r"(?m)^\$ ", part["body"]) if c]
             elif part["kind"] in ("", "sh"):
-                found += [Command(path.name, heading, "sh", line) for line in LINE.findall(part["body"])]
-            elif any(not word.startswith("-") for word in spoken.split()[2:]):
-                found.append(Command(path.name, heading, "", spoken))
+                found += [Command(path.name, heading, "sh", line) for line in COMMAND_LINE.findall(part["body"])]
+            elif any(not arg.startswith("-") for arg in inline.split()[2:]):
+                found.append(Command(path.name, heading, "", inline))
     return found
 
 
-def typed(lab: Lab, command: str, folder: Path, timeout: float = 60) -> subprocess.CompletedProcess[str]:
+def run_doc_command(lab: Lab, command: str, directory: Path, timeout: float = 60) -> subprocess.CompletedProcess[str]:
     """As a reader types it, in a folder that has the files it names."""
-    text = re.sub(r"\b[A-Z]+\b", lambda m: NAMES.get(m[0], m[0]), command)
-    return lab.box.run(["sh", "-c", f"cd {folder} && {text}"], netns=lab.cp.name, check=False, timeout=timeout, env={
+    text = re.sub(r"\b[A-Z]+\b", lambda m: PLACEHOLDERS.get(m[0], m[0]), command)
+    return lab.sandbox.run(["sh", "-c", f"cd {directory} && {text}"], netns=lab.cp.name, check=False, timeout=timeout, env={
         "KUBECONFIG": str(lab.kubeconfig), "PATH": f"{lab.build}:{tools_dir()}:{os.environ['PATH']}"})

@@ -11,129 +11,129 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from test.lab.client_traffic import Felt, User
+from test.lab.client_traffic import ClientImpact, ClientTraffic
 from test.lab.election import winner
 from test.lab.lab import API_PORT, Lab, Node, Pod
-from test.lab.process import Not
+from test.lab.process import NotYet
 
 FAILBACK_S = 2
-ARGS = [f"--failback-delay={FAILBACK_S}", "--metrics-plain-http", "--port=9120"]
-EVERY_MS = 5
+SPEAKER_ARGS = [f"--failback-delay={FAILBACK_S}", "--metrics-plain-http", "--port=9120"]
+PROBE_INTERVAL_MS = 5
 EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
-Mend = Callable[[], Any]
+Restore = Callable[[], Any]
 
 
 @dataclass(frozen=True)
-class Account:
+class Observation:
     """Of some addresses over some time, in milliseconds."""
 
     lan: dict[str, dict[str, Any]]  # the observer's
-    user: dict[str, Felt]
+    clients: dict[str, ClientImpact]
 
-    def worst(self, what: str) -> float:
-        return max(a[what] for a in self.lan.values())
+    def worst(self, key: str) -> float:
+        return max(a[key] for a in self.lan.values())
 
     @property
     def macs(self) -> set[str]:
         return {e["mac"] for a in self.lan.values() for e in a["events"]}
 
-    def felt(self, what: str) -> float:
-        return max(getattr(f, what) for f in self.user.values())
+    def worst_impact(self, key: str) -> float:
+        return max(getattr(f, key) for f in self.clients.values())
 
     def __str__(self) -> str:
         return "; ".join([f"{ip}: silent {a['longest_silence_ms']:.0f} ms, two answer {a['longest_double_ms']:.0f} ms"
-                          for ip, a in self.lan.items()] + [f"{ip}: {f}" for ip, f in self.user.items()])
+                          for ip, a in self.lan.items()] + [f"{ip}: {f}" for ip, f in self.clients.items()])
 
 
 class Observer:
     """test/lab/probe.c on the client, until end() gives its account."""
 
     def __init__(self, lab: Lab, *addresses: str, ms: float = 600000) -> None:
-        argv = [str(lab.build / "lab/probe"), "watch", "eth0", f"{ms:g}", str(EVERY_MS), *addresses]
-        self._child = lab.box.popen(argv, netns=lab.client.place.name, stdout=subprocess.PIPE, text=True)
+        argv = [str(lab.build / "lab/probe"), "watch", "eth0", f"{ms:g}", str(PROBE_INTERVAL_MS), *addresses]
+        self._child = lab.sandbox.popen(argv, netns=lab.client.host.name, stdout=subprocess.PIPE, text=True)
 
-    def end(self, now: bool = True) -> dict[str, Any]:
+    def stop(self, now: bool = True) -> dict[str, Any]:
         if now:
             self._child.terminate()
         out, _ = self._child.communicate(timeout=60)
         return {t["address"]: t for t in json.loads(out)["targets"]}
 
 
-def begin(lab: Lab) -> None:
+def start_programs(lab: Lab) -> None:
     """The programs, with ARGS; until every speaker knows all others."""
-    lab.start_programs(ARGS)
+    lab.start_programs(SPEAKER_ARGS)
     for s in lab.speakers.values():
-        lab.wait_for("all members are known", lambda s=s: members(lab, s) == len(lab.nodes) or Not(members(lab, s)), 30)
+        lab.wait_for("all members are known", lambda s=s: members(lab, s) == len(lab.nodes) or NotYet(members(lab, s)), 30)
 
 
 def members(lab: Lab, speaker: Any) -> float:
     return lab.metrics(speaker).get('metallb_memberlist_members{state="alive"}', 0)
 
 
-def service(lab: Lab, name: str, pods: list[Pod], block4: str, block6: str) -> tuple[Node, list[str]]:
+def create_service(lab: Lab, name: str, pods: list[Pod], block4: str, block6: str) -> tuple[Node, list[str]]:
     """A Service of both families whose addresses (of these sixteen each, named by their first) are one node's of which it has
     no pod: whom kube-proxy sends to a dead node's pods is not told here. That node, and the addresses."""
     free = {n.name for n in lab.nodes} - {p.node.name for p in pods}
     for n in range(1, 16):
         ips = [str(ipaddress.ip_address(block) + n) for block in (block4, block6)]
-        if (name_of := winner((x.name for x in lab.nodes), ips[0])) in free:
+        if (winner_name := winner((x.name for x in lab.nodes), ips[0])) in free:
             break
-    first = next(x for x in lab.nodes if x.name == name_of)
+    primary = next(x for x in lab.nodes if x.name == winner_name)
     lab.service(name, pods, annotations={"metallb.io/loadBalancerIPs": ",".join(ips)}, ipFamilyPolicy="RequireDualStack")
     for ip in ips:
-        wait_owner(lab, ip, first)
+        wait_owner(lab, ip, primary)
         lab.wait_for(f"{ip} leads to a pod", lambda ip=ip: lab.client.tcp(ip))
-    return first, ips
+    return primary, ips
 
 
-def answering(lab: Lab, ip: str) -> list[str]:
+def responders(lab: Lab, ip: str) -> list[str]:
     """The MACs that answer for an address now."""
     if ":" not in ip:
         return sorted(set(lab.client.who_has(ip)))
-    account = Observer(lab, ip, ms=200).end(now=False)[ip]
-    return sorted({e["mac"] for e in account["events"] if not e["unsolicited"]})
+    result = Observer(lab, ip, ms=200).stop(now=False)[ip]
+    return sorted({e["mac"] for e in result["events"] if not e["unsolicited"]})
 
 
 def owner(lab: Lab, ip: str) -> Node:
-    macs = lab.wait_for(f"one node answers for {ip}", lambda: len(m := answering(lab, ip)) == 1 and m or Not(m), 30)
+    macs = lab.wait_for(f"one node answers for {ip}", lambda: len(m := responders(lab, ip)) == 1 and m or NotYet(m), 30)
     return lab.node_of_mac(macs[0])
 
 
 def wait_owner(lab: Lab, ip: str, node: Node, timeout: float = 90) -> None:
     lab.wait_for(f"{node.name} answers for {ip}, and nobody else",
-                 lambda: (m := answering(lab, ip)) == [node.mac] or Not(m), timeout)
+                 lambda: (m := responders(lab, ip)) == [node.mac] or NotYet(m), timeout)
 
 
-def wait_moved(lab: Lab, ip: str, first: Node) -> None:
-    lab.wait_for(f"another node than {first.name} answers",
-                 lambda: len(m := answering(lab, ip)) == 1 and m[0] != first.mac or Not(m), 30)
+def wait_moved(lab: Lab, ip: str, primary: Node) -> None:
+    lab.wait_for(f"another node than {primary.name} answers",
+                 lambda: len(m := responders(lab, ip)) == 1 and m[0] != primary.mac or NotYet(m), 30)
 
 
 # ---- faults: each returns what mends it ----
 
-def power_off(lab: Lab, node: Node) -> Mend:
+def power_off(lab: Lab, node: Node) -> Restore:
     node.power_off()
     return node.power_on
 
 
-def power_off_without_api(lab: Lab, node: Node) -> Mend:
+def power_off_without_api(lab: Lab, node: Node) -> Restore:
     lab.apiserver.pause()
     node.power_off()
 
-    def mend() -> None:
+    def restore() -> None:
         lab.apiserver.resume()
         lab.wait_api()
         node.power_on()
-    return mend
+    return restore
 
 
-def link_pulled(lab: Lab, node: Node) -> Mend:
+def link_pulled(lab: Lab, node: Node) -> Restore:
     """Of the Services' LAN; the node lives and can tell the others."""
     node.unplug()
     return node.plug
 
 
-def split(lab: Lab, node: Node) -> Mend:
+def split(lab: Lab, node: Node) -> Restore:
     """The switch passes nothing on, on both LANs, and no link loses its carrier: there are two halves, each with an owner."""
     def ports(state: int) -> None:
         for port in (node.name, f"{node.name}-m"):
@@ -142,22 +142,22 @@ def split(lab: Lab, node: Node) -> Mend:
     return lambda: ports(3)
 
 
-def killed(lab: Lab, node: Node) -> Mend:
+def killed(lab: Lab, node: Node) -> Restore:
     lab.speakers[node.name].kill()
     return lab.speakers[node.name].start
 
 
-def stopped(lab: Lab, node: Node) -> Mend:
+def stopped(lab: Lab, node: Node) -> Restore:
     lab.speakers[node.name].pause()
     return lab.speakers[node.name].resume
 
 
-def ended(lab: Lab, node: Node) -> Mend:
+def ended(lab: Lab, node: Node) -> Restore:
     lab.speakers[node.name].stop()
     return lab.speakers[node.name].start
 
 
-def drained(lab: Lab, node: Node) -> Mend:
+def drained(lab: Lab, node: Node) -> Restore:
     lab.api.patch(node.path(), {"metadata": {"labels": {EXCLUDE: ""}}})
     return lambda: lab.api.patch(node.path(), {"metadata": {"labels": {EXCLUDE: None}}})
 
@@ -165,7 +165,7 @@ def drained(lab: Lab, node: Node) -> Mend:
 FAULTS = (power_off, power_off_without_api, link_pulled, split, killed, stopped, ended, drained)
 
 
-def cut_gossip(node: Node, *hooks: str) -> Mend:
+def cut_gossip(node: Node, *hooks: str) -> Restore:
     """hooks: in, out."""
     node.exec("nft", "add", "table", "inet", "cut")
     for hook in hooks:
@@ -176,7 +176,7 @@ def cut_gossip(node: Node, *hooks: str) -> Mend:
     return lambda: node.exec("nft", "delete", "table", "inet", "cut")
 
 
-def not_told(node: Node) -> Mend:
+def block_api_responses(node: Node) -> Restore:
     """What the API server sends does not come in. It is sent again, later and later."""
     node.exec("nft", "add", "table", "inet", "deaf")
     node.exec("nft", "add", "chain", "inet", "deaf", "in", "{ type filter hook input priority 0; }")
@@ -184,33 +184,33 @@ def not_told(node: Node) -> Mend:
     return lambda: node.exec("nft", "delete", "table", "inet", "deaf")
 
 
-def watched(lab: Lab, ips: list[str], during: Callable[[User], Any]) -> Account:
+def observe(lab: Lab, ips: list[str], during: Callable[[ClientTraffic], Any]) -> Observation:
     """What is seen and felt while that is done; three tenths of a second before it, and half of one after it, too."""
-    watch, user = Observer(lab, *ips), User(lab.box, *ips)
+    observer, traffic = Observer(lab, *ips), ClientTraffic(lab.sandbox, *ips)
     time.sleep(0.3)
-    during(user)
+    during(traffic)
     time.sleep(0.5)
-    return Account(watch.end(), user.end())
+    return Observation(observer.stop(), traffic.stop())
 
 
-def fail_and_return(lab: Lab, ips: list[str], first: Node, fault: Callable[[Lab, Node], Mend]) -> tuple[Account, Account]:
+def fail_and_return(lab: Lab, ips: list[str], primary: Node, fault: Callable[[Lab, Node], Restore]) -> tuple[Observation, Observation]:
     """Of the fault, and of what comes after it was mended, until the first node has the addresses again. A node from which a
     conversation moved away never hears of its end, and remembers it for days: in many rounds its port comes again."""
     for node in lab.nodes:
         node.exec("conntrack", "-F")
-    mend: Mend = lab.wait_api
+    restore: Restore = lab.wait_api
 
-    def fail(user: User) -> None:
-        nonlocal mend
-        mend = fault(lab, first)
+    def fail(traffic: ClientTraffic) -> None:
+        nonlocal restore
+        restore = fault(lab, primary)
         for ip in ips:
-            wait_moved(lab, ip, first)
-        user.wait_told()
+            wait_moved(lab, ip, primary)
+        traffic.wait_reset()
 
-    def come_back(user: User) -> None:
-        mend()
+    def come_back(traffic: ClientTraffic) -> None:
+        restore()
         for ip in ips:
-            wait_owner(lab, ip, first)
-        user.wait_told()
+            wait_owner(lab, ip, primary)
+        traffic.wait_reset()
 
-    return watched(lab, ips, fail), watched(lab, ips, come_back)
+    return observe(lab, ips, fail), observe(lab, ips, come_back)

@@ -51,10 +51,10 @@ class FaultProxy:
             s.settimeout(10)
             s.connect(self._path)
             s.sendall(json.dumps(command).encode() + b"\n")
-            answer = json.loads(s.makefile().readline())
-        if "error" in answer:
-            raise ValueError(answer["error"])
-        return answer["ok"]
+            response = json.loads(s.makefile().readline())
+        if "error" in response:
+            raise ValueError(response["error"])
+        return response["ok"]
 
     def rule(self, *, method: str = ".*", path: str = ".*", skip: int = 0, count: int | None = None,
              **action: Any) -> int:
@@ -121,7 +121,7 @@ class Rule:
     action: dict[str, Any]
     hits: int = 0
 
-    def takes(self, method: str, path: str) -> bool:
+    def matches(self, method: str, path: str) -> bool:
         if not self.method.fullmatch(method) or not self.path.search(path):
             return False
         if self.skip > 0:
@@ -133,7 +133,7 @@ class Rule:
         return True
 
 
-class Cut(Exception):
+class ConnectionCut(Exception):
     """This connection ends now."""
 
 
@@ -174,7 +174,7 @@ async def body_pieces(reader: asyncio.StreamReader, head: Head, no_body: bool) -
         while left > 0:
             piece = await reader.read(min(left, 65536))
             if not piece:
-                raise Cut
+                raise ConnectionCut
             left -= len(piece)
             yield piece
     else:
@@ -202,18 +202,18 @@ class Proxy:
     flow: asyncio.Event = field(default_factory=asyncio.Event)
     size: int = 0
     every: float = 0.0
-    doors: list[asyncio.Server] = field(default_factory=list)
+    listeners: list[asyncio.Server] = field(default_factory=list)
     held: list[bytes] = field(default_factory=list)
 
-    async def open_doors(self) -> None:
+    async def open_listeners(self) -> None:
         for handler, port, tls in ((self.http, HTTP_PORT, self.tls_in), (self.raw, RAW_PORT, None)):
-            self.doors.append(await asyncio.start_server(handler, "0.0.0.0", port, ssl=tls, limit=MAX_HEAD,
-                                                         backlog=256))
+            self.listeners.append(await asyncio.start_server(handler, "0.0.0.0", port, ssl=tls, limit=MAX_HEAD,
+                                                             backlog=256))
 
-    def _enter(self, *writers: asyncio.StreamWriter) -> None:
+    def _track(self, *writers: asyncio.StreamWriter) -> None:
         self.open.update(writers)
 
-    def _leave(self, *writers: asyncio.StreamWriter) -> None:
+    def _close(self, *writers: asyncio.StreamWriter) -> None:
         for w in writers:
             self.open.discard(w)
             w.transport.abort() if w.transport.is_closing() else w.close()
@@ -222,11 +222,11 @@ class Proxy:
 
     async def raw(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.accepted += 1
-        self._enter(writer)
+        self._track(writer)
         up_writer = None
         try:
             up_reader, up_writer = await asyncio.open_connection("127.0.0.1", self.server)
-            self._enter(up_writer)
+            self._track(up_writer)
             pumps = [asyncio.create_task(self._pump(reader, up_writer)),
                      asyncio.create_task(self._pump(up_reader, writer))]
             await asyncio.wait(pumps, return_when=asyncio.FIRST_COMPLETED)
@@ -236,7 +236,7 @@ class Proxy:
         except OSError:
             pass
         finally:
-            self._leave(writer, *([up_writer] if up_writer else []))
+            self._close(writer, *([up_writer] if up_writer else []))
 
     async def _pump(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while data := await reader.read(65536):
@@ -252,9 +252,9 @@ class Proxy:
 
     async def http(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.accepted += 1
-        self._enter(writer)
+        self._track(writer)
         up: list[Any] = []
-        with contextlib.suppress(OSError, Cut, asyncio.IncompleteReadError, ssl.SSLError):
+        with contextlib.suppress(OSError, ConnectionCut, asyncio.IncompleteReadError, ssl.SSLError):
             while (request := await read_head(reader)) is not None:
                 await self.flow.wait()
                 body = b"".join([p async for p in body_pieces(reader, request, not (
@@ -262,39 +262,39 @@ class Proxy:
                 entry = {"method": request.first[0], "path": request.first[1], "status": 0}
                 self.seen.append(entry)
                 action = next((r.action for r in self.rules.values()
-                               if r.takes(entry["method"], entry["path"])), {})
+                               if r.matches(entry["method"], entry["path"])), {})
                 if not await self._exchange(reader, writer, up, request, body, action, entry):
                     break
-        self._leave(writer, *up[1:])
+        self._close(writer, *up[1:])
 
     async def _exchange(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, up: list[Any], request: Head,
                         body: bytes, action: dict[str, Any], entry: dict[str, Any]) -> bool:
         """True: the connection may carry another request."""
         if action.get("cut") == "request":
             abort(writer, True)
-            raise Cut
+            raise ConnectionCut
         if "hold" in action:
             self.held.append(self._upstream(request, body))
             while not reader.at_eof():
                 await asyncio.sleep(0.05)
-            raise Cut
+            raise ConnectionCut
         if "status" in action:
-            self._answer(writer, action)
+            self._send_status(writer, action)
             entry["status"] = action["status"]
             await writer.drain()
             return True
         if not up:
             up += await asyncio.open_connection("127.0.0.1", self.server, ssl=self.tls_out, limit=MAX_HEAD,
                                                 server_hostname="localhost")
-            self._enter(up[1])
+            self._track(up[1])
         up[1].write(self._upstream(request, body))
         watcher = asyncio.create_task(self._follow_client(reader, up[1]))
         try:
             await up[1].drain()
-            answer = await read_head(up[0])
-            if answer is None:
-                raise Cut
-            return await self._relay(up[0], writer, request, answer, action, entry)
+            response = await read_head(up[0])
+            if response is None:
+                raise ConnectionCut
+            return await self._relay(up[0], writer, request, response, action, entry)
         finally:
             watcher.cancel()
 
@@ -306,16 +306,16 @@ class Proxy:
         return Head(request.first, headers).encode() + body
 
     async def _release(self) -> list[int]:
-        answers = []
+        statuses = []
         for request in self.held:
             reader, writer = await asyncio.open_connection("127.0.0.1", self.server, ssl=self.tls_out, limit=MAX_HEAD,
                                                            server_hostname="localhost")
             writer.write(request)
-            answer = await read_head(reader)
-            answers.append(int(answer.first[1]) if answer else 0)
+            response = await read_head(reader)
+            statuses.append(int(response.first[1]) if response else 0)
             writer.transport.abort()
         self.held.clear()
-        return answers
+        return statuses
 
     async def _follow_client(self, reader: asyncio.StreamReader, up: asyncio.StreamWriter) -> None:
         """A client that goes away in the middle of a watch ends the watch at the server, too."""
@@ -323,7 +323,7 @@ class Proxy:
             await asyncio.sleep(0.1)
         up.transport.abort()
 
-    def _answer(self, writer: asyncio.StreamWriter, action: dict[str, Any]) -> None:
+    def _send_status(self, writer: asyncio.StreamWriter, action: dict[str, Any]) -> None:
         body = action.get("body", json.dumps({
             "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "code": action["status"],
             "message": "injected by the fault proxy"})).encode()
@@ -332,19 +332,19 @@ class Proxy:
             *action.get("headers", {}).items()])
         writer.write(head.encode() + body)
 
-    async def _relay(self, up: asyncio.StreamReader, writer: asyncio.StreamWriter, request: Head, answer: Head,
+    async def _relay(self, up: asyncio.StreamReader, writer: asyncio.StreamWriter, request: Head, response: Head,
                      action: dict[str, Any], entry: dict[str, Any]) -> bool:
-        status = int(answer.first[1])
+        status = int(response.first[1])
         no_body = request.first[0] == "HEAD" or status in (204, 304)
-        pieces = body_pieces(up, answer, no_body)
+        pieces = body_pieces(up, response, no_body)
         if action.get("cut") == "reply":
             async for _ in pieces:
                 pass
             abort(writer, True)
-            raise Cut
-        chunked = "chunked" in answer.get("transfer-encoding").lower()
+            raise ConnectionCut
+        chunked = "chunked" in response.get("transfer-encoding").lower()
         await self.flow.wait()
-        writer.write(answer.encode())
+        writer.write(response.encode())
         entry["status"] = status
         if "event" in action:
             line = action["event"].encode() + b"\n"
@@ -355,8 +355,8 @@ class Proxy:
         if chunked and not no_body:
             writer.write(b"0\r\n\r\n")
         await writer.drain()
-        return "close" not in answer.get("connection").lower() and (
-            chunked or no_body or bool(answer.get("content-length")))
+        return "close" not in response.get("connection").lower() and (
+            chunked or no_body or bool(response.get("content-length")))
 
     async def _send_body(self, pieces: AsyncIterator[bytes], writer: asyncio.StreamWriter, chunked: bool,
                          action: dict[str, Any]) -> None:
@@ -378,7 +378,7 @@ class Proxy:
                     await asyncio.Event().wait()  # until the client gives up
                 if last:
                     writer.close()
-                    raise Cut
+                    raise ConnectionCut
                 if step:
                     await asyncio.sleep(action.get("every", 0.01))
 
@@ -387,14 +387,14 @@ class Proxy:
     async def control(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         command = json.loads(await reader.readline())
         try:
-            answer = {"ok": await self.obey(command)}
+            response = {"ok": await self.execute(command)}
         except (KeyError, ValueError, re.error) as e:
-            answer = {"error": repr(e)}
-        writer.write(json.dumps(answer).encode() + b"\n")
+            response = {"error": repr(e)}
+        writer.write(json.dumps(response).encode() + b"\n")
         await writer.drain()
         writer.close()
 
-    async def obey(self, c: dict[str, Any]) -> Any:
+    async def execute(self, c: dict[str, Any]) -> Any:
         match c["do"]:
             case "rule":
                 number = len(self.rules) + 1
@@ -433,12 +433,12 @@ class Proxy:
         raise ValueError(f"no such command: {c['do']}")
 
     async def _refuse(self, on: bool) -> bool:
-        if on and self.doors:
-            for door in self.doors:
-                door.close()
-            self.doors.clear()
-        elif not on and not self.doors:
-            await self.open_doors()
+        if on and self.listeners:
+            for listener in self.listeners:
+                listener.close()
+            self.listeners.clear()
+        elif not on and not self.listeners:
+            await self.open_listeners()
         return True
 
 
@@ -455,7 +455,7 @@ async def serve() -> None:
     tls_out.set_alpn_protocols(["http/1.1"])
     proxy = Proxy(a.server, tls_in, tls_out)
     proxy.flow.set()
-    await proxy.open_doors()
+    await proxy.open_listeners()
     await asyncio.start_unix_server(proxy.control, a.control)
     await asyncio.Event().wait()
 

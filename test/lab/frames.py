@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from test.lab import network
-from test.lab.sandbox import Box
+from test.lab.sandbox import Sandbox
 
 ARP, IPV6, VLAN = 0x0806, 0x86DD, 0x8100
 BROADCAST = "ff:ff:ff:ff:ff:ff"
@@ -21,7 +21,7 @@ ALL_NODES = "ff02::1"
 SO_ATTACH_FILTER, SO_RCVBUFFORCE = 26, 33  # Linux: asm-generic/socket.h, linux/if_packet.h
 SOL_PACKET, PACKET_STATISTICS = 263, 6
 # Classic BPF: the packet's type (SKF_AD_OFF + SKF_AD_PKTTYPE) is PACKET_HOST.
-TO_US = [(0x20, 0, 0, 0xFFFFF004), (0x15, 0, 1, 0), (0x06, 0, 0, 0xFFFF), (0x06, 0, 0, 0)]
+UNICAST_FILTER = [(0x20, 0, 0, 0xFFFFF004), (0x15, 0, 1, 0), (0x06, 0, 0, 0xFFFF), (0x06, 0, 0, 0)]
 
 
 def mac(text: str) -> bytes:
@@ -63,10 +63,10 @@ def checksum(src: bytes, dst: bytes, icmp: bytes) -> int:
     return ~total & 0xFFFF
 
 
-def ipv6(eth_src: str, eth_dst: str, src: str, dst: str, icmp: bytes, *, hops: int = 255, wrong_sum: bool = False,
+def ipv6(eth_src: str, eth_dst: str, src: str, dst: str, icmp: bytes, *, hops: int = 255, bad_checksum: bool = False,
          before: bytes = b"", next_header: int = 58) -> bytes:
     """`before`: extension headers, of which the first is `next_header`."""
-    value = checksum(ip(src), ip(dst), icmp) ^ (0x5555 if wrong_sum else 0)
+    value = checksum(ip(src), ip(dst), icmp) ^ (0x5555 if bad_checksum else 0)
     icmp = icmp[:2] + struct.pack("!H", value) + icmp[4:]
     head = struct.pack("!IHBB", 6 << 28, len(before) + len(icmp), next_header, hops) + ip(src) + ip(dst)
     return ethernet(eth_dst, eth_src, IPV6, head + before + icmp)
@@ -95,29 +95,29 @@ def tagged(frame: bytes, vlan: int) -> bytes:
 
 
 @dataclass(frozen=True)
-class Said:
+class Claim:
     """A frame that says where an address is: an ARP frame's sender, or an advertisement's target."""
 
     at: float  # perf_counter()
     ip: str
     mac: str
     source: str  # Ethernet
-    unasked: bool  # an announcement: not an answer to somebody
+    unsolicited: bool  # an announcement: not an answer to somebody
 
 
-def parse(frame: bytes, at: float = 0) -> Said | None:
+def parse_claim(frame: bytes, at: float = 0) -> Claim | None:
     kind = struct.unpack("!H", frame[12:14])[0]
     if kind == ARP and len(frame) >= 42:
         sender, target = frame[28:32], frame[38:42]
-        return Said(at, socket.inet_ntoa(sender), mac_text(frame[22:28]), mac_text(frame[6:12]), sender == target)
+        return Claim(at, socket.inet_ntoa(sender), mac_text(frame[22:28]), mac_text(frame[6:12]), sender == target)
     if kind == IPV6 and len(frame) >= 78 and frame[20] == 58 and frame[54] == 136:
-        return Said(at, str(ipaddress.IPv6Address(frame[62:78])), mac_text(frame[80:86]), mac_text(frame[6:12]),
-                    not frame[58] & 0x40)
+        return Claim(at, str(ipaddress.IPv6Address(frame[62:78])), mac_text(frame[80:86]), mac_text(frame[6:12]),
+                     not frame[58] & 0x40)
     return None
 
 
 @dataclass(frozen=True)
-class Question:
+class Request:
     """An ARP request or a neighbour solicitation."""
 
     ip: str
@@ -126,14 +126,14 @@ class Question:
     probe: bool  # the sender has no address yet
 
 
-def question(frame: bytes) -> Question | None:
+def parse_request(frame: bytes) -> Request | None:
     kind = struct.unpack("!H", frame[12:14])[0]
     if kind == ARP and frame[20:22] == b"\0\1" and frame[28:32] != frame[38:42]:
-        return Question(socket.inet_ntoa(frame[38:42]), mac_text(frame[6:12]), mac_text(frame[:6]),
-                        frame[28:32] == bytes(4))
+        return Request(socket.inet_ntoa(frame[38:42]), mac_text(frame[6:12]), mac_text(frame[:6]),
+                       frame[28:32] == bytes(4))
     if kind == IPV6 and len(frame) >= 78 and frame[20] == 58 and frame[54] == 135:
-        return Question(str(ipaddress.IPv6Address(frame[62:78])), mac_text(frame[6:12]), mac_text(frame[:6]),
-                        frame[22:38] == bytes(16))
+        return Request(str(ipaddress.IPv6Address(frame[62:78])), mac_text(frame[6:12]), mac_text(frame[:6]),
+                       frame[22:38] == bytes(16))
     return None
 
 
@@ -150,22 +150,22 @@ def reported_groups(frame: bytes) -> list[str]:
     return found
 
 
-class Raw:
+class RawSocket:
     """A packet socket on a place's link. It sees every frame that arrives there, and none that leaves; `mine`: only those to
     the place's own MAC, so that a flood of broadcasts does not fill it."""
 
-    def __init__(self, box: Box, place: network.Place = network.CLIENT, device: str = "eth0", mine: bool = False) -> None:
-        with box.inside(place.name):
+    def __init__(self, sandbox: Sandbox, host: network.Host = network.CLIENT, device: str = "eth0", unicast_only: bool = False) -> None:
+        with sandbox.in_netns(host.name):
             self.s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
             self.s.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)
-            if mine:
-                program = b"".join(struct.pack("HBBI", *i) for i in TO_US)
-                kept = ctypes.create_string_buffer(program)  # the kernel copies it
-                self.s.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(TO_US), ctypes.addressof(kept)))
+            if unicast_only:
+                program = b"".join(struct.pack("HBBI", *i) for i in UNICAST_FILTER)
+                buffer = ctypes.create_string_buffer(program)  # the kernel copies it
+                self.s.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(UNICAST_FILTER), ctypes.addressof(buffer)))
             self.s.bind((device, 3))
-        self.mac, self.ip, self.ip6 = place.mac, place.ip, place.ip6
+        self.mac, self.ip, self.ip6 = host.mac, host.ip, host.ip6
 
-    def __enter__(self) -> Raw:
+    def __enter__(self) -> RawSocket:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -187,23 +187,23 @@ class Raw:
                 if address[2] != socket.PACKET_OUTGOING:  # type: ignore[attr-defined]
                     yield time.perf_counter(), frame
 
-    def said(self, seconds: float, want: Callable[[Said], bool] = lambda _: True, enough: int = 0) -> list[Said]:
+    def claims(self, seconds: float, want: Callable[[Claim], bool] = lambda _: True, enough: int = 0) -> list[Claim]:
         """What was said that is wanted; ends early at `enough`."""
-        found: list[Said] = []
+        found: list[Claim] = []
         for at, frame in self.frames(seconds):
-            s = parse(frame, at)
+            s = parse_claim(frame, at)
             if s and want(s):
                 found.append(s)
                 if enough and len(found) >= enough:
                     break
         return found
 
-    def told(self, seconds: float, addresses: Iterable[str], want: Callable[[Said], bool]) -> dict[str, Said]:
+    def first_claims(self, seconds: float, addresses: Iterable[str], want: Callable[[Claim], bool]) -> dict[str, Claim]:
         """The first wanted word of each address; ends early when all have been heard."""
-        found: dict[str, Said] = {}
+        found: dict[str, Claim] = {}
         missing = set(addresses)
         for at, frame in self.frames(seconds):
-            s = parse(frame, at)
+            s = parse_claim(frame, at)
             if s and s.ip in missing and want(s):
                 found[s.ip] = s
                 missing.remove(s.ip)

@@ -25,7 +25,7 @@ def mount(*args: str) -> None:
     subprocess.run(["mount", *args], check=True)
 
 
-def own_etc() -> None:
+def overlay_etc() -> None:
     """/etc as it is, plus folders of our own: the places where pods find their ConfigMaps and Secrets."""
     real = Path("/run/etc")
     real.mkdir()
@@ -33,9 +33,9 @@ def own_etc() -> None:
     mount("-t", "tmpfs", "-o", "mode=755", "tmpfs", "/etc")
     for entry in real.iterdir():
         os.symlink(entry, Path("/etc", entry.name))
-    for folder in ("metallb", "ml_secret_key"):
-        if not Path("/etc", folder).exists():
-            Path("/etc", folder).mkdir()
+    for directory in ("metallb", "ml_secret_key"):
+        if not Path("/etc", directory).exists():
+            Path("/etc", directory).mkdir()
 
 
 def become_init(run_dir: Path, hostname: str) -> None:
@@ -45,9 +45,9 @@ def become_init(run_dir: Path, hostname: str) -> None:
     mount("--make-rprivate", "/")
     mount("-t", "proc", "proc", "/proc")
     mount("-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
-    for folder in ("netns", "lock", "secrets/kubernetes.io/serviceaccount"):
-        Path("/run", folder).mkdir(parents=True)
-    own_etc()
+    for directory in ("netns", "lock", "secrets/kubernetes.io/serviceaccount"):
+        Path("/run", directory).mkdir(parents=True)
+    overlay_etc()
     (run_dir / "etcd").mkdir()
     mount("-t", "tmpfs", "-o", "mode=700", "tmpfs", str(run_dir / "etcd"))
     socket.sethostname(hostname)
@@ -75,7 +75,7 @@ def wait_for_owner() -> None:
             signal.pause()
 
 
-def end(run_dir: Path) -> None:
+def clean_up(run_dir: Path) -> None:
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     with contextlib.suppress(ProcessLookupError):
         os.kill(-1, signal.SIGKILL)
@@ -98,7 +98,7 @@ def main() -> None:
         os.close(1)
         wait_for_owner()
     finally:
-        end(run_dir)
+        clean_up(run_dir)
 
 
 if __name__ == "__main__":

@@ -21,9 +21,9 @@ from test.lab import audit, network, pki
 from test.lab.api import METALLB, Api
 from test.lab.client import Client
 from test.lab.faultproxy import FaultProxy
-from test.lab.process import Not, Process, wait_until
+from test.lab.process import NotYet, Process, wait_until
 from test.lab.programs import Program
-from test.lab.sandbox import ROOT, Box
+from test.lab.sandbox import ROOT, Sandbox
 
 API_PORT = 6443
 NAMESPACE = "metallb-system"
@@ -44,14 +44,14 @@ def tool(name: str) -> str:
 
 
 class Node:
-    def __init__(self, lab: Lab, place: network.Place) -> None:
-        self.lab, self.place, self.name = lab, place, place.name
-        self.ip, self.ip6, self.mac = place.ip, place.ip6, place.mac
+    def __init__(self, lab: Lab, host: network.Host) -> None:
+        self.lab, self.host, self.name = lab, host, host.name
+        self.ip, self.ip6, self.mac = host.ip, host.ip6, host.mac
         self.kube_proxy: Process | None = None
         self.pods = 0
 
     def exec(self, *argv: str, check: bool = True, timeout: float = 30) -> str:
-        return self.lab.box.run(list(argv), netns=self.name, check=check, timeout=timeout).stdout
+        return self.lab.sandbox.run(list(argv), netns=self.name, check=check, timeout=timeout).stdout
 
     def unplug(self) -> None:
         """As when the machine loses power, for everybody on the LAN; the management LAN, if any, stays."""
@@ -72,8 +72,8 @@ class Node:
 
     def _links(self, state: str) -> None:
         ports = [self.name] + [f"{self.name}-m"] * self.lab.mgmt
-        self.lab.box.run(["ip", "-n", network.SWITCH, "-batch", "-"],
-                         input="".join(f"link set {port} {state}\n" for port in ports))
+        self.lab.sandbox.run(["ip", "-n", network.SWITCH, "-batch", "-"],
+                             input="".join(f"link set {port} {state}\n" for port in ports))
 
     def remove_link(self, device: str = "eth0") -> None:
         """The network card is pulled out."""
@@ -81,14 +81,14 @@ class Node:
 
     def add_link(self, device: str = "eth0") -> None:
         """A network card with the old MAC address is put in, under this name."""
-        commands = network.lan_link(self.place, self.lab.places, device)
-        self.lab.box.run(["sh", "-s"], input="set -e\n" + "\n".join(commands) + "\n")
+        commands = network.lan_link(self.host, self.lab.hosts, device)
+        self.lab.sandbox.run(["sh", "-s"], input="set -e\n" + "\n".join(commands) + "\n")
 
     def path(self) -> str:
         return f"/api/v1/nodes/{self.name}"
 
 
-def within(ip: str, addresses: str) -> bool:
+def range_contains(ip: str, addresses: str) -> bool:
     """Is it in an entry of a pool's addresses, a range or a prefix? Not in one that is wrong."""
     try:
         a, (first, _, last) = ipaddress.ip_address(ip), addresses.partition("-")
@@ -114,14 +114,14 @@ class Lab:
     programs are (default: build/, or $LAB_BUILD); namespace and prefix say where a chart will put them, and with which
     names."""
 
-    more_users: dict[str, tuple[str, list[str]]] = {}  # of the API server: token name, user, groups
+    extra_users: dict[str, tuple[str, list[str]]] = {}  # of the API server: token name, user, groups
 
-    def __init__(self, nodes: int = 3, *, mgmt: bool = False, apart: bool = False, cp_proxy: bool = False,
+    def __init__(self, nodes: int = 3, *, mgmt: bool = False, gossip_on_mgmt: bool = False, cp_proxy: bool = False,
                  webhooks: bool = False, api_args: list[str] | None = None, build: Path | str | None = None,
                  manifests: Path | None = ROOT / "manifests/metallb.yaml", namespace: str = NAMESPACE,
                  prefix: str = "") -> None:
         self.namespace, self.prefix = namespace, prefix
-        self.mgmt, self.apart, self.cp_proxy = mgmt or apart, apart, cp_proxy
+        self.mgmt, self.gossip_on_mgmt, self.cp_proxy = mgmt or gossip_on_mgmt, gossip_on_mgmt, cp_proxy
         self.api_args, self.manifests = api_args or [], manifests
         self.webhooks = webhooks
         self.build = Path(build or os.environ.get("LAB_BUILD") or ROOT / "build")
@@ -133,12 +133,12 @@ class Lab:
         self.faults: FaultProxy | None = None
         self.web: list[Pod] = []  # for tests: one pod on each node
         self.blocks = itertools.count()  # for tests: ranges of addresses already used
-        self.box = Box()
+        self.sandbox = Sandbox()
         try:
-            self.dir, self.run_id = self.box.dir, self.box.run_id
+            self.dir, self.run_id = self.sandbox.dir, self.sandbox.run_id
             self.cp = network.CONTROL_PLANE
-            self.nodes = [Node(self, place) for place in network.nodes(nodes)]
-            self.client = Client(self.box)
+            self.nodes = [Node(self, host) for host in network.nodes(nodes)]
+            self.client = Client(self.sandbox)
             self._start()
         except BaseException:
             self.close()
@@ -151,25 +151,25 @@ class Lab:
         self.close()
 
     def close(self) -> None:
-        self.box.close()
+        self.sandbox.close()
 
     def keep(self) -> str:
         """The lab outlives this process. Returns how to use it and how to end it, for a person to read."""
         as_root = "U=''; [ $(id -u) = 0 ] || U='-U --preserve-credentials'\n"
-        into = f"exec nsenter $U -t {self.box.init_pid} -m -u -i -p -n -r -w -- ip netns exec"
-        places = " ".join(p.name for p in self.places)
+        nsenter = f"exec nsenter $U -t {self.sandbox.init_pid} -m -u -i -p -n -r -w -- ip netns exec"
+        hosts = " ".join(p.name for p in self.hosts)
         for name, text in (
                 ("kubectl", f"export KUBECONFIG={self.kubeconfig} HOME={self.dir}/home\n"
-                            f'{into} {self.cp.name} {tool("kubectl")} "$@"\n'),
-                ("on", f"# usage: on PLACE COMMAND...   PLACE: {places}\n"
-                       f'place=$1; shift; [ $# -gt 0 ] || set -- sh\n{into} "$place" "$@"\n')):
+                            f'{nsenter} {self.cp.name} {tool("kubectl")} "$@"\n'),
+                ("on", f"# usage: on PLACE COMMAND...   PLACE: {hosts}\n"
+                       f'place=$1; shift; [ $# -gt 0 ] || set -- sh\n{nsenter} "$place" "$@"\n')):
             (self.dir / name).write_text("#!/bin/sh\n" + as_root + text)
             (self.dir / name).chmod(0o755)
-        self.box.keep()
+        self.sandbox.keep()
         return f"""\
   kubectl             {self.dir}/kubectl get services -A
   from the client     {self.dir}/on client curl http://ADDRESS/
-  a shell on a node   {self.dir}/on node1          (or one of: {places})
+  a shell on a node   {self.dir}/on node1          (or one of: {hosts})
   the logs            {self.dir}/logs/
                       (pods have no kubelet behind them here, so `kubectl logs` has nobody to ask)
   end it              python3 -m test.lab.demo --end {self.run_id}
@@ -178,10 +178,10 @@ class Lab:
     # ---- setting up ----
 
     def _start(self) -> None:
-        begun = time.monotonic()
+        started = time.monotonic()
         self._write_files()
-        self.places = [self.cp, network.CLIENT, *(n.place for n in self.nodes)]
-        self.box.run(["sh", "-s"], input=network.script(self.places, self.mgmt))
+        self.hosts = [self.cp, network.CLIENT, *(n.host for n in self.nodes)]
+        self.sandbox.run(["sh", "-s"], input=network.script(self.hosts, self.mgmt))
         self.etcd = self.process("etcd", [
             tool("etcd"), "--data-dir", f"{self.dir}/etcd/data", "--listen-client-urls", "http://127.0.0.1:2379",
             "--advertise-client-urls", "http://127.0.0.1:2379", "--listen-peer-urls", "http://127.0.0.1:2380",
@@ -190,7 +190,7 @@ class Lab:
         self.apiserver = self.process("kube-apiserver", self._apiserver_argv(), netns=self.cp.name)
         self.apiserver.start()
         self.wait_api()
-        self.seconds["control plane"] = time.monotonic() - begun
+        self.seconds["control plane"] = time.monotonic() - started
         with ThreadPoolExecutor(2) as pool:
             install = pool.submit(self._install)
             for node in self.nodes:
@@ -200,23 +200,23 @@ class Lab:
             if self.cp_proxy:  # its own name must be a node's, else kube-proxy waits for one
                 self._start_kube_proxy(self.cp.name, self.nodes[0].name)
             install.result()
-        self.seconds["all"] = time.monotonic() - begun
+        self.seconds["all"] = time.monotonic() - started
 
     def _write_files(self) -> None:
         (self.dir / "home").mkdir()
-        mine = ["127.0.0.1", "::1", "10.96.0.1", "fd96::1", self.cp.ip, self.cp.ip6, self.cp.mgmt_ip]
-        pki.make_certificates(self.dir / "pki", mine)
+        api_ips = ["127.0.0.1", "::1", "10.96.0.1", "fd96::1", self.cp.ip, self.cp.ip6, self.cp.mgmt_ip]
+        pki.make_certificates(self.dir / "pki", api_ips)
         self.ca = self.dir / "pki/ca.crt"
-        self.tokens = pki.Tokens(self.dir / "tokens.csv", self.namespace, self.prefix, self.more_users)
+        self.tokens = pki.Tokens(self.dir / "tokens.csv", self.namespace, self.prefix, self.extra_users)
         (self.dir / "audit-policy.json").write_text(json.dumps(audit.POLICY))
         self.audit = audit.Audit(self.dir / "audit.log")
         self.kubeconfig = self.dir / "kubeconfig"
         pki.write_kubeconfig(self.kubeconfig, f"https://127.0.0.1:{API_PORT}", self.ca, self.tokens["admin"])
         self.api = self.api_as("admin")
 
-    def api_as(self, user: str, host: str = "127.0.0.1", port: int = API_PORT) -> Api:
+    def api_as(self, user: str, address: str = "127.0.0.1", port: int = API_PORT) -> Api:
         """admin, controller, speaker, stranger (a service account without any role) or kube-proxy."""
-        return Api(self.box, self.cp.name, host, port, str(self.ca), self.tokens[user])
+        return Api(self.sandbox, self.cp.name, address, port, str(self.ca), self.tokens[user])
 
     def _apiserver_argv(self) -> list[str]:
         pki_dir = f"{self.dir}/pki"
@@ -237,8 +237,8 @@ class Lab:
         return {
             "metadata": {"name": node.name,
                          "labels": {"kubernetes.io/hostname": node.name, "kubernetes.io/os": "linux"}},
-            "spec": {"podCIDRs": [f"{node.place.pod_ip(0)}/24", f"{node.place.pod_ip6(0)}/64"],
-                     "podCIDR": f"{node.place.pod_ip(0)}/24"},
+            "spec": {"podCIDRs": [f"{node.host.pod_ip(0)}/24", f"{node.host.pod_ip6(0)}/64"],
+                     "podCIDR": f"{node.host.pod_ip(0)}/24"},
             "status": {
                 "addresses": [{"type": "InternalIP", "address": node.ip}, {"type": "InternalIP", "address": node.ip6},
                               {"type": "Hostname", "address": node.name}],
@@ -274,26 +274,26 @@ class Lab:
 
     def process(self, name: str, argv: list[str], **kw: Any) -> Process:
         """A process whose log is shown when a wait fails, and that ends with the lab."""
-        p = Process(self.box, name, argv, **kw)
+        p = Process(self.sandbox, name, argv, **kw)
         self.processes.append(p)
         return p
 
-    def api_ready(self) -> bool | Not:
+    def api_ready(self) -> bool | NotYet:
         if not self.apiserver.alive or not self.etcd.alive:
             tails = "\n".join(p.tail() for p in (self.etcd, self.apiserver))
             raise AssertionError("the control plane ended:\n" + tails)
         try:
             status, body = self.api.exchange("GET", "/readyz", timeout=2)
-            return status == 200 or Not(body)
+            return status == 200 or NotYet(body)
         except OSError as e:
-            return Not(e)
+            return NotYet(e)
 
     def wait_api(self, timeout: float = 60) -> None:
         self.wait_for("the API server is ready", self.api_ready, timeout)
 
     def kubectl(self, *args: str, input: str | None = None, check: bool = True, timeout: float = 60) -> str:
-        r = self.box.run([tool("kubectl"), *args], netns=self.cp.name, env={"KUBECONFIG": str(self.kubeconfig)},
-                         input=input, check=check, timeout=timeout)
+        r = self.sandbox.run([tool("kubectl"), *args], netns=self.cp.name, env={"KUBECONFIG": str(self.kubeconfig)},
+                             input=input, check=check, timeout=timeout)
         return r.stdout if check else r.stdout + r.stderr
 
     def apply(self, what: str | dict[str, Any] | list[dict[str, Any]]) -> str:
@@ -313,18 +313,18 @@ class Lab:
 
     def switch(self, *argv: str) -> str:
         """A command on the switch: its ports bear the names of the places."""
-        return self.box.run(list(argv), netns=network.SWITCH).stdout
+        return self.sandbox.run(list(argv), netns=network.SWITCH).stdout
 
     # ---- the programs under test ----
 
-    def server_for(self, place: network.Place) -> tuple[str, int]:
+    def server_for(self, host: network.Host) -> tuple[str, int]:
         return (self.cp.mgmt_ip if self.mgmt else self.cp.ip), API_PORT
 
-    def _program(self, workload: dict[str, Any], pod_name: str, place: network.Place) -> Program:
+    def _program(self, workload: dict[str, Any], pod_name: str, host: network.Host) -> Program:
         spec = workload["spec"]["template"]["spec"]
         account = spec.get("serviceAccountName", "default").removeprefix(self.prefix)
-        return Program(self.box, self.api, self.build / spec["containers"][0]["name"], self.tokens[account], self.ca,
-                       self.server_for(place), workload, pod_name, place, [place.mgmt_ip] if self.apart else None)
+        return Program(self.sandbox, self.api, self.build / spec["containers"][0]["name"], self.tokens[account], self.ca,
+                       self.server_for(host), workload, pod_name, host, [host.mgmt_ip] if self.gossip_on_mgmt else None)
 
     def prepare_programs(self) -> None:
         """Pods of the installed Deployment and DaemonSet, nothing started."""
@@ -332,14 +332,14 @@ class Lab:
         deployment = self.api.get(f"{apps}/deployments/{self.prefix}controller")
         daemonset = self.api.get(f"{apps}/daemonsets/{self.prefix}speaker")
         self.controller = self._program(deployment, f"controller-{self.run_id}-x1", self.cp)
-        self.speakers = {n.name: self._program(daemonset, f"speaker-x{n.place.number}", n.place) for n in self.nodes}
+        self.speakers = {n.name: self._program(daemonset, f"speaker-x{n.host.number}", n.host) for n in self.nodes}
         for p in self.programs():
             p.create_pod()
 
     def second_controller(self, node: int = 1) -> Program:
         """Another Pod of the Deployment, on a node; not started. It is not among programs()."""
         deployment = self.api.get(f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/controller")
-        p = self._program(deployment, f"controller-{self.run_id}-x2", self.nodes[node - 1].place)
+        p = self._program(deployment, f"controller-{self.run_id}-x2", self.nodes[node - 1].host)
         p.create_pod()
         self.processes.append(p)
         return p
@@ -353,7 +353,7 @@ class Lab:
         if not self.controller:
             self.prepare_programs()
         for s in self.speakers.values():
-            s.more_args = speaker_args or []
+            s.extra_args = speaker_args or []
         for p in self.programs():
             self.wait_for(f"{p.name} can be mounted", p.secrets_exist, 30)
             p.start(**kw)
@@ -367,24 +367,24 @@ class Lab:
             "ports": [{"name": "", "port": 9443, "protocol": "TCP"}],
             "endpoints": [{"addresses": [ip or self.cp.ip], "conditions": {"ready": True}}]})
 
-    def program_ready(self, program: Program, path: str = "/readyz", port: int = 17472) -> bool | Not:
+    def program_ready(self, program: Program, path: str = "/readyz", port: int = 17472) -> bool | NotYet:
         """What the kubelet's readiness probe would find."""
         if not program.alive:
             raise AssertionError(f"{program.name} ended\n" + program.tail(40))
-        status, body = self.http(program.place, port, path)
-        return status == 200 or Not(f"{status} {body}")
+        status, body = self.http(program.host, port, path)
+        return status == 200 or NotYet(f"{status} {body}")
 
-    def http(self, place: network.Place, port: int, path: str, timeout: float = 2) -> tuple[int, str]:
+    def http(self, host: network.Host, port: int, path: str, timeout: float = 2) -> tuple[int, str]:
         """Plain HTTP to a place's own loopback: (status, body), (0, why) without an answer."""
         import http.client
         import socket
         c = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout)
         try:
-            with self.box.inside(place.name):
+            with self.sandbox.in_netns(host.name):
                 c.sock = socket.create_connection(("127.0.0.1", port), timeout)
             c.request("GET", path)
-            answer = c.getresponse()
-            return answer.status, answer.read().decode(errors="replace")
+            response = c.getresponse()
+            return response.status, response.read().decode(errors="replace")
         except (OSError, http.client.HTTPException) as e:
             return 0, str(e)
         finally:
@@ -392,7 +392,7 @@ class Lab:
 
     def metrics(self, program: Program, port: int = 9120) -> dict[str, float]:
         """What a program started with --metrics-plain-http counts: name and labels, as Prometheus writes them."""
-        status, body = self.http(program.place, port, "/metrics")
+        status, body = self.http(program.host, port, "/metrics")
         assert status == 200, f"{program.name}: {status} {body}"
         rows = (line.rsplit(" ", 1) for line in body.split("\n") if line and line[0] != "#")
         return {name: float(value) for name, value in rows}
@@ -408,7 +408,7 @@ class Lab:
         """A server on node number `node` (from 1), at an address of that node's pod range."""
         n = self.nodes[node - 1]
         n.pods += 1
-        ip, ip6 = n.place.pod_ip(9 + n.pods), n.place.pod_ip6(9 + n.pods)
+        ip, ip6 = n.host.pod_ip(9 + n.pods), n.host.pod_ip6(9 + n.pods)
         n.exec("ip", "addr", "add", f"{ip}/32", "dev", "lo")
         n.exec("ip", "-6", "addr", "add", f"{ip6}/128", "dev", "lo", "nodad")
         server = str(ROOT / "test/lab/podserver.py")
@@ -419,8 +419,8 @@ class Lab:
         return self.pods[-1]
 
     @staticmethod
-    def slice_object(service: str, pods: list[Pod], *, family: int = 4, namespace: str = "default",
-                     ready: bool = True, port_name: str = "main") -> dict[str, Any]:
+    def endpoint_slice_object(service: str, pods: list[Pod], *, family: int = 4, namespace: str = "default",
+                              ready: bool = True, port_name: str = "main") -> dict[str, Any]:
         return {
             "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": f"IPv{family}",
             "metadata": {"name": f"{service}-v{family}", "namespace": namespace,
@@ -448,13 +448,13 @@ class Lab:
                                   self.service_object(name, namespace=namespace, **kw))
         for family in created["spec"].get("ipFamilies", ["IPv4"]):
             self.api.create(f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices",
-                            self.slice_object(name, pods or [], family=int(family[-1]), namespace=namespace))
+                            self.endpoint_slice_object(name, pods or [], family=int(family[-1]), namespace=namespace))
 
     def delete_service(self, name: str, namespace: str = "default") -> None:
         self.api.delete(f"/api/v1/namespaces/{namespace}/services/{name}")
-        self.delete_slices(name, namespace)
+        self.delete_endpoint_slices(name, namespace)
 
-    def delete_slices(self, name: str, namespace: str = "default") -> None:
+    def delete_endpoint_slices(self, name: str, namespace: str = "default") -> None:
         """Which, in a whole cluster, is the work of kube-controller-manager."""
         for s in self.api.items(f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices",
                                 labels=f"kubernetes.io/service-name={name}"):
@@ -467,20 +467,20 @@ class Lab:
 
     def wait_address(self, name: str, namespace: str = "default", timeout: float = 20) -> str:
         """One of a pool that is there: the controller may hear of a Service before it hears what became of the pools."""
-        def has() -> list[str] | Not:
+        def allocated() -> list[str] | NotYet:
             found = self.addresses(name, namespace)
             ranges = [r for p in self.api.items(f"{METALLB}/ipaddresspools")
                       for r in p["spec"]["addresses"]]
-            return found if found and any(within(found[0], r) for r in ranges) else Not(f"{found} of {ranges}")
-        return self.wait_for(f"Service {namespace}/{name} has an address", has, timeout)[0]
+            return found if found and any(range_contains(found[0], r) for r in ranges) else NotYet(f"{found} of {ranges}")
+        return self.wait_for(f"Service {namespace}/{name} has an address", allocated, timeout)[0]
 
     def wait_announced(self, timeout: float = 20) -> None:
         """Until every Service says that it is announced: then nothing more is to be written of any."""
-        def said() -> bool:
+        def all_announced() -> bool:
             services = [s for s in self.api.items("/api/v1/services") if s["spec"]["type"] == "LoadBalancer"]
             return all(any(c["type"] == "metallb.io/Announced" and c["status"] == "True" for c in s["status"].get("conditions", []))
                        for s in services)
-        self.wait_for("every Service says that it is announced", said, timeout)
+        self.wait_for("every Service says that it is announced", all_announced, timeout)
 
     def pool(self, name: str, *addresses: str, **spec: Any) -> None:
         self.api.create(f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools", {

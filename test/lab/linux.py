@@ -32,7 +32,7 @@ def unshare(kinds: int) -> None:
     _check(_libc.unshare(kinds), "unshare")
 
 
-def descriptor_of(pid: int, fd: int) -> int:
+def copy_fd(pid: int, fd: int) -> int:
     """Another process' open file as one of ours (pidfd_getfd, which has no name in Python)."""
     handle = os.pidfd_open(pid)
     try:
@@ -46,7 +46,7 @@ def descriptor_of(pid: int, fd: int) -> int:
 
 def children(pid: int) -> list[int]:
     try:
-        return [int(word) for word in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+        return [int(field) for field in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
     except OSError:
         return []
 
@@ -54,7 +54,7 @@ def children(pid: int) -> list[int]:
 def pids_of(pid: int) -> list[int]:
     """Its numbers in our PID namespace and in each further inside, down to its own."""
     lines = Path(f"/proc/{pid}/status").read_text().split("\n")
-    return [int(word) for line in lines if line.startswith("NSpid:") for word in line.split()[1:]]
+    return [int(field) for line in lines if line.startswith("NSpid:") for field in line.split()[1:]]
 
 
 def start_time(pid: int) -> int | None:
@@ -72,20 +72,20 @@ def cgroup_roots() -> list[Path]:
     """The top of each hierarchy that is mounted, of either version."""
     found = []
     for line in Path("/proc/self/mounts").read_text().split("\n"):
-        words = line.split(" ")
-        if len(words) > 2 and words[2] in ("cgroup", "cgroup2"):
-            found.append(Path(words[1]))
+        fields = line.split(" ")
+        if len(fields) > 2 and fields[2] in ("cgroup", "cgroup2"):
+            found.append(Path(fields[1]))
     return found
 
 
-def remove_cgroups(name: str, patience_s: float = 5) -> None:
+def remove_cgroups(name: str, timeout_s: float = 5) -> None:
     """The groups of this name with all below them, as soon as nothing runs there any more."""
-    deadline = time.monotonic() + patience_s
+    deadline = time.monotonic() + timeout_s
     while left := [top / name for top in cgroup_roots() if (top / name).is_dir()]:
         for top in left:
-            for folder, _, _ in os.walk(top, topdown=False):
+            for directory, _, _ in os.walk(top, topdown=False):
                 with contextlib.suppress(OSError):
-                    os.rmdir(folder)
+                    os.rmdir(directory)
         if time.monotonic() > deadline:
             return
         time.sleep(0.01)

@@ -19,7 +19,7 @@ SWITCH = "switch"
 
 
 @dataclass(frozen=True)
-class Place:
+class Host:
     """A namespace with a link into the LAN; its name is also the name of its port on the bridge."""
 
     name: str
@@ -49,12 +49,12 @@ class Place:
         return f"fd00:10:244:{self.number - 10}::{n or ''}"
 
 
-CONTROL_PLANE = Place("cp", 2)
-CLIENT = Place("client", 100)
+CONTROL_PLANE = Host("cp", 2)
+CLIENT = Host("client", 100)
 
 
-def nodes(count: int) -> list[Place]:
-    return [Place(f"node{n}", 10 + n, True) for n in range(1, count + 1)]
+def nodes(count: int) -> list[Host]:
+    return [Host(f"node{n}", 10 + n, True) for n in range(1, count + 1)]
 
 
 # Set before any link exists, so that new links inherit them: an address is usable at once (no duplicate address
@@ -74,48 +74,48 @@ echo 1 >/proc/sys/net/ipv6/conf/all/forwarding
 """
 
 
-def _link(place: Place, device: str, bridge: str, port: str, mac: str) -> list[str]:
+def _link(host: Host, device: str, bridge: str, port: str, mac: str) -> list[str]:
     return [
-        f"ip link add {port} netns {SWITCH} mtu 1500 type veth peer name {device} netns {place.name} address {mac}",
+        f"ip link add {port} netns {SWITCH} mtu 1500 type veth peer name {device} netns {host.name} address {mac}",
         f"ip -n {SWITCH} link set {port} master {bridge} up",
-        f"ip -n {place.name} link set {device} up",
+        f"ip -n {host.name} link set {device} up",
     ]
 
 
-def lan_link(place: Place, places: list[Place], device: str = "eth0") -> list[str]:
+def lan_link(host: Host, hosts: list[Host], device: str = "eth0") -> list[str]:
     """Commands that give a place its link into the LAN, with addresses and routes."""
-    n = place.name
-    words = [*_link(place, device, "br0", n, place.mac), f"ip -n {n} addr add {place.ip}/20 dev {device}",
-             f"ip -n {n} addr add {place.ip6}/64 dev {device} nodad"]
-    if place == CLIENT:
-        return words
+    n = host.name
+    commands = [*_link(host, device, "br0", n, host.mac), f"ip -n {n} addr add {host.ip}/20 dev {device}",
+                f"ip -n {n} addr add {host.ip6}/64 dev {device} nodad"]
+    if host == CLIENT:
+        return commands
     # Packets to a ClusterIP need some route before kube-proxy rewrites them.
-    via = f"via {CONTROL_PLANE.ip} " if place != CONTROL_PLANE else ""
-    via6 = f"via {CONTROL_PLANE.ip6} " if place != CONTROL_PLANE else ""
-    words += [f"ip -n {n} route add default {via}dev {device}", f"ip -n {n} -6 route add default {via6}dev {device}"]
-    for other in places:
-        if other.is_node and other != place:
-            words += [f"ip -n {n} route add {other.pod_ip(0)}/24 via {other.ip}",
-                      f"ip -n {n} -6 route add {other.pod_ip6(0)}/64 via {other.ip6}"]
-    return words
+    via = f"via {CONTROL_PLANE.ip} " if host != CONTROL_PLANE else ""
+    via6 = f"via {CONTROL_PLANE.ip6} " if host != CONTROL_PLANE else ""
+    commands += [f"ip -n {n} route add default {via}dev {device}", f"ip -n {n} -6 route add default {via6}dev {device}"]
+    for other in hosts:
+        if other.is_node and other != host:
+            commands += [f"ip -n {n} route add {other.pod_ip(0)}/24 via {other.ip}",
+                         f"ip -n {n} -6 route add {other.pod_ip6(0)}/64 via {other.ip6}"]
+    return commands
 
 
-def _place(place: Place, places: list[Place], mgmt: bool) -> list[str]:
-    n = place.name
-    words = [f"ip netns add {n}", f"ip netns exec {n} sh -e <<'EOF'", SYSCTLS + (FORWARD if place.is_node else ""),
-             "EOF", f"ip -n {n} link set lo up", *lan_link(place, places)]
-    if mgmt and place != CLIENT:
-        words += [*_link(place, "eth1", "br1", f"{n}-m", place.mac.replace("02:00:0a", "02:01:0a")),
-                  f"ip -n {n} addr add {place.mgmt_ip}/24 dev eth1"]
-    return words
+def _host_commands(host: Host, hosts: list[Host], mgmt: bool) -> list[str]:
+    n = host.name
+    commands = [f"ip netns add {n}", f"ip netns exec {n} sh -e <<'EOF'", SYSCTLS + (FORWARD if host.is_node else ""),
+                "EOF", f"ip -n {n} link set lo up", *lan_link(host, hosts)]
+    if mgmt and host != CLIENT:
+        commands += [*_link(host, "eth1", "br1", f"{n}-m", host.mac.replace("02:00:0a", "02:01:0a")),
+                     f"ip -n {n} addr add {host.mgmt_ip}/24 dev eth1"]
+    return commands
 
 
-def script(places: list[Place], mgmt: bool) -> str:
+def script(hosts: list[Host], mgmt: bool) -> str:
     """A shell script that lays all wires; to be run inside the box."""
-    words = ["set -e", f"ip netns add {SWITCH}", f"ip netns exec {SWITCH} sh -e <<'EOF'", SYSCTLS, "EOF"]
+    commands = ["set -e", f"ip netns add {SWITCH}", f"ip netns exec {SWITCH} sh -e <<'EOF'", SYSCTLS, "EOF"]
     for bridge in ("br0", "br1") if mgmt else ("br0",):
-        words += [f"ip -n {SWITCH} link add {bridge} type bridge stp_state 0 mcast_snooping 0 forward_delay 0",
-                  f"ip -n {SWITCH} link set {bridge} up"]
-    for place in places:
-        words += _place(place, places, mgmt)
-    return "\n".join(words) + "\n"
+        commands += [f"ip -n {SWITCH} link add {bridge} type bridge stp_state 0 mcast_snooping 0 forward_delay 0",
+                     f"ip -n {SWITCH} link set {bridge} up"]
+    for host in hosts:
+        commands += _host_commands(host, hosts, mgmt)
+    return "\n".join(commands) + "\n"

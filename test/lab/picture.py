@@ -11,13 +11,13 @@ from typing import Any
 from urllib.parse import quote
 
 from test.chart.chart import CHART
-from test.e2e.test_metrics import scraped
+from test.e2e.test_metrics import monitored_lab
 from test.lab import root
 from test.lab.dashboard_svg import Labels, Series, draw
 from test.lab.lab import Lab
 from test.lab.prometheus import Prometheus
 
-INTO = CHART.parents[1] / "docs/dashboard.svg"
+OUTPUT = CHART.parents[1] / "docs/dashboard.svg"
 STEP_S = 2
 NAMES = ("shop/web", "shop/api", "shop/search", "mail/smtp", "mail/imap", "git/ssh", "git/web", "dns/resolver", "data/postgres",
          "data/redis", "media/stream", "home/hub")
@@ -32,7 +32,7 @@ def clients(lab: Lab, ended: threading.Event) -> None:
                 lab.client.who_has(ip, 0.05)
 
 
-def live(lab: Lab) -> None:
+def run_scenario(lab: Lab) -> None:
     lab.pool("home", "10.4.11.0/28")
     lab.pool("office", "10.4.12.0-10.4.12.7", autoAssign=False)
     lab.advertisement("all")
@@ -55,30 +55,30 @@ def legend(target: dict[str, Any], labels: dict[str, str]) -> str:
     return re.sub(r"{{(\w+)}}", lambda m: labels.get(m[1], ""), target.get("legendFormat") or "")
 
 
-def picture(p: Prometheus, begun: float, ended: float) -> str:
+def picture(p: Prometheus, started: float, ended: float) -> str:
     def expression(target: dict[str, Any]) -> str:
         return quote(target["expr"].replace("$__rate_interval", "20s"))
 
-    def ask(target: dict[str, Any]) -> Series:
-        found = p.get(f"/api/v1/query_range?query={expression(target)}&start={begun}&end={ended}&step={STEP_S}")["result"]
+    def query_series(target: dict[str, Any]) -> Series:
+        found = p.get(f"/api/v1/query_range?query={expression(target)}&start={started}&end={ended}&step={STEP_S}")["result"]
         return {legend(target, s["metric"]): [(float(t), float(v)) for t, v in s["values"] if v != "NaN"] for s in found}
 
-    def ask_table(target: dict[str, Any]) -> Labels:
+    def query_table(target: dict[str, Any]) -> Labels:
         return [labels for labels, _ in p.query(target["expr"])]
 
-    return draw(json.loads((CHART / "dashboards/metallb.json").read_text()), ask, ask_table, begun, ended)
+    return draw(json.loads((CHART / "dashboards/metallb.json").read_text()), query_series, query_table, started, ended)
 
 
 def main() -> None:
     root.ensure("test.lab.picture")
-    with scraped() as world:
-        over, begun = threading.Event(), time.time()
-        asking = threading.Thread(target=clients, args=(world.lab, over), daemon=True)
-        asking.start()
-        live(world.lab)
-        over.set()
-        asking.join()
-        INTO.write_text(picture(world.prometheus, begun, time.time()))
+    with monitored_lab() as monitored:
+        done, started = threading.Event(), time.time()
+        client_thread = threading.Thread(target=clients, args=(monitored.lab, done), daemon=True)
+        client_thread.start()
+        run_scenario(monitored.lab)
+        done.set()
+        client_thread.join()
+        OUTPUT.write_text(picture(monitored.prometheus, started, time.time()))
 
 
 if __name__ == "__main__":

@@ -16,14 +16,14 @@ def _openssl(*args: str) -> None:
         raise RuntimeError(f"openssl {args[0]}: {r.stderr.strip()}")
 
 
-def make_certificates(folder: Path, addresses: list[str]) -> None:
+def make_certificates(directory: Path, addresses: list[str]) -> None:
     """ca.crt; server.crt and server.key for all these addresses; sa.key, which signs service account tokens."""
-    folder.mkdir()
+    directory.mkdir()
     names = ["localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"]
     san = ",".join([f"DNS:{n}" for n in names] + [f"IP:{a}" for a in addresses])
-    (folder / "san").write_text(f"subjectAltName={san}\nextendedKeyUsage=serverAuth\nkeyUsage=digitalSignature\n"
-                                "basicConstraints=CA:FALSE\nsubjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid\n")
-    f = str(folder) + "/"
+    (directory / "san").write_text(f"subjectAltName={san}\nextendedKeyUsage=serverAuth\nkeyUsage=digitalSignature\n"
+                                   "basicConstraints=CA:FALSE\nsubjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid\n")
+    f = str(directory) + "/"
     _openssl("req", "-x509", *KEY, "-keyout", f + "ca.key", "-out", f + "ca.crt", "-subj", "/CN=lab-ca", "-days", "30",
              "-addext", "keyUsage=critical,keyCertSign,cRLSign")
     _openssl("req", *KEY, "-keyout", f + "server.key", "-out", f + "server.csr", "-subj", "/CN=kube-apiserver")

@@ -9,14 +9,14 @@ import time
 from pathlib import Path
 from typing import Any
 
-from test.lab.sandbox import Box
+from test.lab.sandbox import Sandbox
 
 
 class Process:
-    def __init__(self, box: Box, name: str, argv: list[str], *, netns: str | None = None,
+    def __init__(self, sandbox: Sandbox, name: str, argv: list[str], *, netns: str | None = None,
                  env: dict[str, str] | None = None) -> None:
-        self.box, self.name, self.argv, self.netns, self.env = box, name, argv, netns, env or {}
-        self.log_path: Path = box.dir / "logs" / f"{name}.log"
+        self.sandbox, self.name, self.argv, self.netns, self.env = sandbox, name, argv, netns, env or {}
+        self.log_path: Path = sandbox.dir / "logs" / f"{name}.log"
         self.log_path.parent.mkdir(exist_ok=True)
         self.child: subprocess.Popen | None = None
         self._mark = 0
@@ -27,7 +27,7 @@ class Process:
         assert not self.alive, f"{self.name} runs already"
         self._mark = self.log_path.stat().st_size if self.log_path.exists() else 0
         with self.log_path.open("ab") as log:
-            self.child = self.box.popen(self.argv, netns=self.netns, env=self.env, stdout=log, stderr=log)
+            self.child = self.sandbox.popen(self.argv, netns=self.netns, env=self.env, stdout=log, stderr=log)
 
     @property
     def alive(self) -> bool:
@@ -112,14 +112,14 @@ class Process:
         return f"--- {self.name} ({state}), last lines of its log:\n{text}"
 
 
-class Not(str):
+class NotYet(str):
     """What a condition may return instead of False: the words why, which a failed wait shows."""
 
     def __bool__(self) -> bool:
         return False
 
 
-class Wrong(Not):
+class Violation(NotYet):
     """The same, for what must not be seen at the deadline, however long one waits: such a failure is not one of time."""
 
 
@@ -138,6 +138,6 @@ def wait_until(condition: Any, what: str, timeout: float, pause: float = 0.05, t
             return value
         if time.monotonic() > deadline:
             logs = "\n".join(tails()) if tails else ""
-            kind = AssertionError if isinstance(value, Wrong) else Late
+            kind = AssertionError if isinstance(value, Violation) else Late
             raise kind(f"not within {timeout:g} s: {what} (last seen: {value!r:.500})\n{logs}".rstrip())
         time.sleep(pause)

@@ -16,7 +16,7 @@ from typing import Any
 from test.lab import network
 from test.lab.api import Api
 from test.lab.process import Process
-from test.lab.sandbox import Box
+from test.lab.sandbox import Sandbox
 
 SA_DIR = "/run/secrets/kubernetes.io/serviceaccount"
 CORE = "/api/v1/namespaces"
@@ -44,22 +44,22 @@ place() {
 class Program(Process):
     """One container of a workload in one place of the network."""
 
-    def __init__(self, box: Box, api: Api, binary: Path, token: str, ca: Path, server: tuple[str, int],
-                 workload: dict[str, Any], pod_name: str, place: network.Place, ips: list[str] | None = None) -> None:
-        super().__init__(box, f"{workload['metadata']['name']}-{place.name}" if place.is_node
-                         else workload["metadata"]["name"], [], netns=place.name)
-        self.api, self.binary, self.place, self.pod_name, self.server = api, binary, place, pod_name, server
-        self.ips = ips or [place.ip, place.ip6]  # the Pod's, the first one before all
+    def __init__(self, sandbox: Sandbox, api: Api, binary: Path, token: str, ca: Path, server: tuple[str, int],
+                 workload: dict[str, Any], pod_name: str, host: network.Host, ips: list[str] | None = None) -> None:
+        super().__init__(sandbox, f"{workload['metadata']['name']}-{host.name}" if host.is_node
+                         else workload["metadata"]["name"], [], netns=host.name)
+        self.api, self.binary, self.host, self.pod_name, self.server = api, binary, host, pod_name, server
+        self.ips = ips or [host.ip, host.ip6]  # the Pod's, the first one before all
         self.namespace: str = workload["metadata"]["namespace"]
         self._workload = workload["metadata"]["name"]
         self._template = workload["spec"]["template"]
         self._pod_spec = self._template["spec"]
         self._container = self._pod_spec["containers"][0]
-        self._home = box.dir / "pods" / pod_name
-        self.more_args: list[str] = []  # of every start that does not say other ones
-        self.flaps = False  # a start remembers those before; else each is a new Pod's, however often a test does it
+        self._pod_dir = sandbox.dir / "pods" / pod_name
+        self.extra_args: list[str] = []  # of every start that does not say other ones
+        self.keep_restart_count = False  # a start remembers those before; else each is a new Pod's, however often a test does it
         self.launcher: list[str] = []  # a command that runs the program, with its user and capabilities
-        account = self._home / "sa"
+        account = self._pod_dir / "sa"
         account.mkdir(parents=True)
         self.token_file = account / "token"
         self.token_file.write_text(token)
@@ -68,7 +68,7 @@ class Program(Process):
 
     def reload(self) -> None:
         """From the workload as it is now, after an upgrade; the Pod object stays."""
-        kind, name = ("daemonsets" if self.place.is_node else "deployments"), self._workload
+        kind, name = ("daemonsets" if self.host.is_node else "deployments"), self._workload
         found = self.api.get(f"/apis/apps/v1/namespaces/{self.namespace}/{kind}/{name}")
         self._template = found["spec"]["template"]
         self._pod_spec = self._template["spec"]
@@ -79,7 +79,7 @@ class Program(Process):
         ips = [{"ip": ip} for ip in self.ips]
         self.api.create(f"{CORE}/{self.namespace}/pods", {
             "metadata": {"name": self.pod_name, "labels": self._template["metadata"].get("labels", {})},
-            "spec": {"nodeName": self.place.name, "hostNetwork": self._pod_spec.get("hostNetwork", False),
+            "spec": {"nodeName": self.host.name, "hostNetwork": self._pod_spec.get("hostNetwork", False),
                      "serviceAccountName": self._pod_spec.get("serviceAccountName", "default"),
                      "automountServiceAccountToken": False,
                      "containers": [{"name": self._container["name"], "image": self._container["image"]}]}})
@@ -94,7 +94,7 @@ class Program(Process):
 
     def _field(self, path: str) -> str:
         """The downward API."""
-        return {"metadata.name": self.pod_name, "metadata.namespace": self.namespace, "spec.nodeName": self.place.name,
+        return {"metadata.name": self.pod_name, "metadata.namespace": self.namespace, "spec.nodeName": self.host.name,
                 "status.podIP": self.ips[0], "status.hostIP": self.ips[0]}[path]
 
     def _environment(self) -> dict[str, str]:
@@ -118,54 +118,54 @@ class Program(Process):
         return all(self.api.find(f"{where}/{v['secret']['secretName']}") is not None
                    for v in self._pod_spec.get("volumes", []) if "secret" in v and not v["secret"].get("optional"))
 
-    def _places(self) -> list[tuple[Path, str]]:
+    def _mount_points(self) -> list[tuple[Path, str]]:
         """(folder, where the container sees it), outer ones first."""
-        return [(self._home / m["name"], m["mountPath"]) for m in
+        return [(self._pod_dir / m["name"], m["mountPath"]) for m in
                 sorted(self._container.get("volumeMounts", []), key=lambda m: m["mountPath"])]
 
     def _mounts(self) -> list[tuple[Path, str]]:
         """The same, filled. Without an API server the files stay as they were, as in a kubelet's folders."""
         volumes = {v["name"]: v for v in self._pod_spec.get("volumes", [])}
-        mounts = [(self._home / "sa", SA_DIR)]
-        for folder, where in self._places():
-            folder.mkdir(exist_ok=True)
-            if "emptyDir" in volumes[folder.name]:
-                folder.chmod(0o777)
+        mounts = [(self._pod_dir / "sa", SA_DIR)]
+        for directory, where in self._mount_points():
+            directory.mkdir(exist_ok=True)
+            if "emptyDir" in volumes[directory.name]:
+                directory.chmod(0o777)
             with contextlib.suppress(OSError):
-                for name, content in self._files_of(volumes[folder.name]).items():
-                    (folder / name).write_bytes(content)
+                for name, content in self._files_of(volumes[directory.name]).items():
+                    (directory / name).write_bytes(content)
             for outer, path in mounts:  # as the kubelet does it: the place of a mount within a mount
                 if where.startswith(path + "/"):
                     (outer / where[len(path) + 1:]).mkdir(parents=True, exist_ok=True)
-            mounts.append((folder, where))
+            mounts.append((directory, where))
         return mounts
 
     def file(self, path: str) -> Path:
         """Where a file of the container's is for us."""
-        folder, mount = next((a, b) for a, b in reversed(self._places()) if path.startswith(b + "/"))
-        return folder / path[len(mount) + 1:]
+        directory, mount = next((a, b) for a, b in reversed(self._mount_points()) if path.startswith(b + "/"))
+        return directory / path[len(mount) + 1:]
 
     def _privileges(self) -> list[str]:
         """User and capabilities of the container's securityContext. A file capability of the image and an ambient one
         leave the program in the same state."""
-        own = self._container.get("securityContext", {})
-        user = own.get("runAsUser", self._pod_spec.get("securityContext", {}).get("runAsUser", 0))
-        caps = own.get("capabilities", {}).get("add", [])
+        context = self._container.get("securityContext", {})
+        user = context.get("runAsUser", self._pod_spec.get("securityContext", {}).get("runAsUser", 0))
+        caps = context.get("capabilities", {}).get("add", [])
         keep = ",".join(["-all"] + [f"+{c.lower().removeprefix('cap_')}" for c in caps])
-        words = ["setpriv", "--no-new-privs", f"--bounding-set={keep}"]
+        argv = ["setpriv", "--no-new-privs", f"--bounding-set={keep}"]
         if user and Path("/proc/self/uid_map").read_text().split()[2] != "1":  # 1: a user namespace with root alone
-            return words + [f"--reuid={user}", f"--regid={user}", "--clear-groups", f"--inh-caps={keep}",
-                            f"--ambient-caps={keep}"]
-        return words + ["--inh-caps=-all"]
+            return argv + [f"--reuid={user}", f"--regid={user}", "--clear-groups", f"--inh-caps={keep}",
+                           f"--ambient-caps={keep}"]
+        return argv + ["--inh-caps=-all"]
 
     def start(self, *, args: list[str] | None = None, env: dict[str, str] | None = None,
               server: tuple[str, int] | None = None) -> None:
         """args come after those of the manifest; server is another way to the API (a fault proxy)."""
         if server:
             self.server = server
-        if not self.flaps:
-            (self._home / "state/announced.starts").unlink(missing_ok=True)
-        program = self._home / self.binary.name
+        if not self.keep_restart_count:
+            (self._pod_dir / "state/announced.starts").unlink(missing_ok=True)
+        program = self._pod_dir / self.binary.name
         if not self.alive:
             program.unlink(missing_ok=True)  # a copy: the build may change while we run
             shutil.copy(self.binary, program)
@@ -173,7 +173,7 @@ class Program(Process):
         script = MOUNT + "".join(f"place '{b}'\nmount --bind '{a}' '{b}'\n" for a, b in self._mounts())
         script += "mount -o remount,bind,ro /\n"
         self.argv = ["sh", "-ec", script + 'exec "$@"', "sh", *self._privileges(), *self.launcher, str(program),
-                     *self._container.get("args", []), *(self.more_args if args is None else args)]
+                     *self._container.get("args", []), *(self.extra_args if args is None else args)]
         self.env = {**self._environment(), **(env or {})}
         super().start()
 

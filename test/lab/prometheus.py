@@ -15,7 +15,7 @@ from test.chart.chart import Objects
 from test.lab import network
 from test.lab.api import Api
 from test.lab.lab import API_PORT, Lab, tool
-from test.lab.process import Not, Process
+from test.lab.process import NotYet, Process
 from test.lab.programs import Program
 
 PORT = 9090
@@ -39,7 +39,7 @@ def endpoints(lab: Lab, found: Objects) -> None:
         lab.api.create(f"/api/v1/namespaces/{lab.namespace}/endpoints", {
             "metadata": {"name": service["metadata"]["name"], "labels": service["metadata"]["labels"]},
             "subsets": [{"ports": [{"name": port["name"], "port": port["targetPort"]}], "addresses": [
-                {"ip": p.ips[0], "nodeName": p.place.name,
+                {"ip": p.ips[0], "nodeName": p.host.name,
                  "targetRef": {"kind": "Pod", "name": p.pod_name, "namespace": lab.namespace}} for p in pods]}]})
 
 
@@ -49,28 +49,28 @@ def _meta(label: str) -> str:
 
 def _relabel(monitor: dict[str, Any], endpoint: dict[str, Any]) -> list[dict[str, Any]]:
     """The operator's, as far as they concern who is scraped and under which labels."""
-    of = "service" if monitor["kind"] == "ServiceMonitor" else "pod"
-    port = "endpoint_port_name" if of == "service" else "pod_container_port_name"
+    role = "service" if monitor["kind"] == "ServiceMonitor" else "pod"
+    port = "endpoint_port_name" if role == "service" else "pod_container_port_name"
     labels = monitor["spec"]["selector"]["matchLabels"]
-    rules = [{"action": "keep", "source_labels": [f"__meta_kubernetes_{of}_label_{_meta(k)}"], "regex": v}
+    rules = [{"action": "keep", "source_labels": [f"__meta_kubernetes_{role}_label_{_meta(k)}"], "regex": v}
              for k, v in labels.items()]
     rules.append({"action": "keep", "source_labels": [f"__meta_kubernetes_{port}"], "regex": endpoint["port"]})
     copies = {"namespace": "namespace", "service": "service_name", "pod": "pod_name", "container": "pod_container_name"}
     rules += [{"source_labels": [f"__meta_kubernetes_{v}"], "target_label": k} for k, v in copies.items()]
-    rules.append({"source_labels": ["__meta_kubernetes_service_name"], "target_label": "job"} if of == "service" else
-                 {"target_label": "job", "replacement": f"{lab_name(monitor)}"})
-    rules.append({"source_labels": [f"__meta_kubernetes_{of}_label_{_meta(monitor['spec']['jobLabel'])}"],
+    rules.append({"source_labels": ["__meta_kubernetes_service_name"], "target_label": "job"} if role == "service" else
+                 {"target_label": "job", "replacement": f"{job_name(monitor)}"})
+    rules.append({"source_labels": [f"__meta_kubernetes_{role}_label_{_meta(monitor['spec']['jobLabel'])}"],
                   "target_label": "job", "regex": "(.+)", "replacement": "${1}"})
     return rules
 
 
-def lab_name(monitor: dict[str, Any]) -> str:
+def job_name(monitor: dict[str, Any]) -> str:
     return f"{monitor['metadata']['namespace']}/{monitor['metadata']['name']}"
 
 
 def _targets(lab: Lab, found: Objects, monitor: dict[str, Any], account: Path) -> list[dict[str, Any]]:
     """What discovery finds in the namespaces of the monitor, before any relabeling, with the rights of Prometheus."""
-    api = Api(lab.box, lab.cp.name, "127.0.0.1", API_PORT, str(lab.ca), account.read_text())
+    api = Api(lab.sandbox, lab.cp.name, "127.0.0.1", API_PORT, str(lab.ca), account.read_text())
     (namespace,) = monitor["spec"]["namespaceSelector"]["matchNames"]
     pods = {p["metadata"]["name"]: p for p in api.items(f"/api/v1/namespaces/{namespace}/pods")}
     rows: list[tuple[dict[str, Any], str, dict[str, str]]] = []  # labels' owner, address, meta labels
@@ -87,12 +87,12 @@ def _targets(lab: Lab, found: Objects, monitor: dict[str, Any], account: Path) -
             rows += [(pod, f"{pod['status']['podIP']}:{port['containerPort']}",
                       {"pod_name": name, "pod_container_port_name": port["name"]}) for name, pod in pods.items()
                      if pod["spec"]["containers"][0]["name"] == container["name"] for port in container["ports"]]
-    of = "service" if monitor["kind"] == "ServiceMonitor" else "pod"
+    role = "service" if monitor["kind"] == "ServiceMonitor" else "pod"
     return [{"targets": [address], "labels": {
         "__meta_kubernetes_namespace": namespace,
         "__meta_kubernetes_pod_container_name": pods[meta["pod_name"]]["spec"]["containers"][0]["name"],
         **{f"__meta_kubernetes_{k}": v for k, v in meta.items()},
-        **{f"__meta_kubernetes_{of}_label_{_meta(k)}": v for k, v in owner["metadata"].get("labels", {}).items()}}}
+        **{f"__meta_kubernetes_{role}_label_{_meta(k)}": v for k, v in owner["metadata"].get("labels", {}).items()}}}
         for owner, address, meta in rows]
 
 
@@ -101,7 +101,7 @@ def scrape_config(lab: Lab, found: Objects, monitor: dict[str, Any], account: Pa
     """account is the token of Prometheus itself, secret the one of the PodMonitor's Secret."""
     (endpoint,) = monitor["spec"]["podMetricsEndpoints" if monitor["kind"] == "PodMonitor" else "endpoints"]
     config: dict[str, Any] = {
-        "job_name": lab_name(monitor), "honor_labels": endpoint.get("honorLabels", False),
+        "job_name": job_name(monitor), "honor_labels": endpoint.get("honorLabels", False),
         "scheme": endpoint.get("scheme", "http"), "metrics_path": endpoint.get("path", "/metrics"),
         "relabel_configs": _relabel(monitor, endpoint), "static_configs": _targets(lab, found, monitor, account)}
     if "tlsConfig" in endpoint:
@@ -118,14 +118,14 @@ def scrape_config(lab: Lab, found: Objects, monitor: dict[str, Any], account: Pa
 class Prometheus:
     def __init__(self, lab: Lab, scrape: list[dict[str, Any]], groups: list[dict[str, Any]] | None = None) -> None:
         self.lab = lab
-        home = lab.dir / "prometheus"
-        home.mkdir()
-        (home / "rules.json").write_text(json.dumps({"groups": groups or []}))
-        (home / "config.json").write_text(json.dumps({
+        data_dir = lab.dir / "prometheus"
+        data_dir.mkdir()
+        (data_dir / "rules.json").write_text(json.dumps({"groups": groups or []}))
+        (data_dir / "config.json").write_text(json.dumps({
             "global": {"scrape_interval": "1s", "scrape_timeout": "1s", "evaluation_interval": "1s"},
-            "rule_files": [str(home / "rules.json")], "scrape_configs": scrape}))
+            "rule_files": [str(data_dir / "rules.json")], "scrape_configs": scrape}))
         self.process: Process = lab.process("prometheus", [
-            tool("prometheus"), f"--config.file={home}/config.json", f"--storage.tsdb.path={home}/data",
+            tool("prometheus"), f"--config.file={data_dir}/config.json", f"--storage.tsdb.path={data_dir}/data",
             f"--web.listen-address=127.0.0.1:{PORT}", "--log.level=warn"], netns=lab.cp.name)
         self.process.start()
         lab.wait_for("Prometheus is ready", self._ready, 30)
@@ -150,17 +150,17 @@ class Prometheus:
         return found[0][1]
 
     def wait_value(self, expression: str, value: float, timeout: float = 20) -> None:
-        def reached() -> bool | Not:
+        def reached() -> bool | NotYet:
             found = self.query(expression)
-            return [v for _, v in found] == [value] or Not(found)
+            return [v for _, v in found] == [value] or NotYet(found)
 
         self.lab.wait_for(f"{expression} == {value}", reached, timeout)
 
     def wait_up(self, n: int) -> None:
-        def scraped() -> bool | Not:
+        def scraped() -> bool | NotYet:
             targets = self.get("/api/v1/targets")["activeTargets"]
-            said = [(t["scrapeUrl"], t["lastError"]) for t in targets]
-            return (len(targets) == n and [v for _, v in self.query("sum(up)")] == [n]) or Not(said)
+            errors = [(t["scrapeUrl"], t["lastError"]) for t in targets]
+            return (len(targets) == n and [v for _, v in self.query("sum(up)")] == [n]) or NotYet(errors)
 
         self.lab.wait_for(f"{n} targets are scraped", scraped, 30)
 
@@ -168,14 +168,14 @@ class Prometheus:
         return {a["labels"]["alertname"] for a in self.get("/api/v1/alerts")["alerts"] if a["state"] == "firing"}
 
     def wait_firing(self, name: str, timeout: float = 40) -> None:
-        self.lab.wait_for(f"{name} fires", lambda: name in (f := self.firing()) or Not(f), timeout)
+        self.lab.wait_for(f"{name} fires", lambda: name in (f := self.firing()) or NotYet(f), timeout)
 
 
-def curl(program: Program, place: network.Place, *args: str, path: str = "/metrics", scheme: str = "https",
+def curl(program: Program, host: network.Host, *args: str, path: str = "/metrics", scheme: str = "https",
          port: int = 9120) -> tuple[int, str]:
     """(status, body) as curl sees it from a place; 0 and its words without an answer."""
-    host = program.ips[0]
-    r = program.box.run(["curl", "-sS", "--max-time", "10", "-w", "\n%{http_code}", *args,
-                         f"{scheme}://{host}:{port}{path}"], netns=place.name, check=False)
+    address = program.ips[0]
+    r = program.sandbox.run(["curl", "-sS", "--max-time", "10", "-w", "\n%{http_code}", *args,
+                             f"{scheme}://{address}:{port}{path}"], netns=host.name, check=False)
     body, _, status = r.stdout.rpartition("\n")
     return (int(status), body) if r.returncode == 0 else (0, r.stderr)

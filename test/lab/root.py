@@ -13,9 +13,9 @@ def prefix() -> list[str]:
     if os.geteuid() == 0:
         return []
     # The network namespace too: one can only return to a namespace that belongs to the own user namespace.
-    alone = ["unshare", "--user", "--map-root-user", "--net"]
-    if subprocess.run([*alone, "true"], stderr=subprocess.DEVNULL, check=False).returncode == 0:
-        return alone
+    unshare = ["unshare", "--user", "--map-root-user", "--net"]
+    if subprocess.run([*unshare, "true"], stderr=subprocess.DEVNULL, check=False).returncode == 0:
+        return unshare
     if shutil.which("sudo"):
         cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
         return ["sudo", "env", f"XDG_CACHE_HOME={cache}"]
@@ -24,7 +24,7 @@ def prefix() -> list[str]:
 
 def ensure(module: str) -> None:
     """Starts this run of `python3 -m module` again as root, if it is not."""
-    words = prefix()
-    if words:
+    argv = prefix()
+    if argv:
         sys.stdout.flush()
-        os.execvp(words[0], [*words, sys.executable, "-m", module, *sys.argv[1:]])
+        os.execvp(argv[0], [*argv, sys.executable, "-m", module, *sys.argv[1:]])

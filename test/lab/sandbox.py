@@ -33,66 +33,66 @@ ROOT = Path(__file__).resolve().parents[2]
 PREFIX = "metallb-lab-"
 
 
-class BoxError(RuntimeError):
+class SandboxError(RuntimeError):
     """The machine does not let us build a box."""
 
 
-def runs_folder() -> Path:
+def runs_dir() -> Path:
     return Path(tempfile.gettempdir())
 
 
-def init_of(run_dir: Path) -> int | None:
+def init_pid_of(run_dir: Path) -> int | None:
     """Pid of the run's living process 1."""
     try:
-        pid, begun = (int(word) for word in (run_dir / "init").read_text().split())
+        pid, start_ticks = (int(field) for field in (run_dir / "init").read_text().split())
     except (OSError, ValueError):
         return None
-    return pid if linux.start_time(pid) == begun else None
+    return pid if linux.start_time(pid) == start_ticks else None
 
 
-def owner_lives(run_dir: Path) -> bool:
+def owner_is_alive(run_dir: Path) -> bool:
     """For a run that is just being set up and has no process 1 yet."""
     try:
-        pid, begun = (int(word) for word in (run_dir / "owner").read_text().split())
+        pid, start_ticks = (int(field) for field in (run_dir / "owner").read_text().split())
     except (OSError, ValueError):
         return False
-    return linux.start_time(pid) == begun
+    return linux.start_time(pid) == start_ticks
 
 
-def sweep() -> list[Path]:
+def remove_stale_runs() -> list[Path]:
     """Removes the folders of runs of which nothing lives any more."""
-    gone = []
-    for run_dir in runs_folder().glob(PREFIX + "*"):
+    removed = []
+    for run_dir in runs_dir().glob(PREFIX + "*"):
         try:
-            young = time.time() - run_dir.stat().st_mtime < 5  # its owner is not written yet
+            is_new = time.time() - run_dir.stat().st_mtime < 5  # its owner is not written yet
         except OSError:
             continue
-        if not young and init_of(run_dir) is None and not owner_lives(run_dir):
+        if not is_new and init_pid_of(run_dir) is None and not owner_is_alive(run_dir):
             linux.remove_cgroups(run_dir.name, 0)
             shutil.rmtree(run_dir, ignore_errors=True)
-            gone.append(run_dir)
-    return gone
+            removed.append(run_dir)
+    return removed
 
 
 def end_run(run_dir: Path, timeout: float = 20) -> bool:
     """Ends a run that somebody else started (`demo --keep`). False when there is none."""
-    pid = init_of(run_dir)
+    pid = init_pid_of(run_dir)
     if pid is not None:
         os.kill(pid, signal.SIGTERM)
         deadline = time.monotonic() + timeout
-        while init_of(run_dir) is not None and time.monotonic() < deadline:
+        while init_pid_of(run_dir) is not None and time.monotonic() < deadline:
             time.sleep(0.05)
     shutil.rmtree(run_dir, ignore_errors=True)
     return pid is not None
 
 
-class Box:
+class Sandbox:
     def __init__(self) -> None:
         if os.geteuid() != 0:
-            raise BoxError("the lab needs root: it makes network namespaces (try sudo)")
-        sweep()
+            raise SandboxError("the lab needs root: it makes network namespaces (try sudo)")
+        remove_stale_runs()
         self.run_id = secrets.token_hex(3)
-        self.dir = runs_folder() / (PREFIX + self.run_id)
+        self.dir = runs_dir() / (PREFIX + self.run_id)
         self.dir.mkdir(mode=0o755)
         (self.dir / "owner").write_text(f"{os.getpid()} {linux.start_time(os.getpid())}\n")
         self.kept = False
@@ -110,15 +110,15 @@ class Box:
         first, second = starter.stdout.readline(), starter.stdout.readline()
         if second != b"ready\n":
             starter.stdin.close()
-            words = starter.stderr.read().decode(errors="replace").strip().split("\n")[-1]
+            reason = starter.stderr.read().decode(errors="replace").strip().split("\n")[-1]
             starter.wait()
             shutil.rmtree(self.dir, ignore_errors=True)
-            raise BoxError(f"cannot make namespaces here ({words}); the lab needs root with CAP_SYS_ADMIN")
+            raise SandboxError(f"cannot make namespaces here ({reason}); the lab needs root with CAP_SYS_ADMIN")
         starter.wait()
         starter.stdout.close()
         starter.stderr.close()
         self.init_pid = int(first)
-        self._leash = starter.stdin  # init ends when this closes, so also when we die in whatever way
+        self._init_stdin = starter.stdin  # init ends when this closes, so also when we die in whatever way
         (self.dir / "init").write_text(f"{self.init_pid} {linux.start_time(self.init_pid)}\n")
 
     def env(self, **more: str) -> dict[str, str]:
@@ -140,15 +140,15 @@ class Box:
             except BaseException as e:  # noqa: BLE001 - the caller gets it
                 future.set_exception(e)
 
-    def enter(self, netns: str | None = None) -> list[str]:
+    def enter_argv(self, netns: str | None = None) -> list[str]:
         """The words before a command that make it run in the box, and in a network namespace of it."""
-        into = ["nsenter", f"--target={self.init_pid}", "--mount", "--uts", "--ipc", "--net", "--root", "--wd"]
-        return into + (["ip", "netns", "exec", netns] if netns else [])
+        nsenter = ["nsenter", f"--target={self.init_pid}", "--mount", "--uts", "--ipc", "--net", "--root", "--wd"]
+        return nsenter + (["ip", "netns", "exec", netns] if netns else [])
 
     def popen(self, argv: list[str], *, netns: str | None = None, env: dict[str, str] | None = None,
               **kw: Any) -> subprocess.Popen:
         kw.setdefault("stdin", subprocess.DEVNULL)
-        full = self.enter(netns) + argv
+        full = self.enter_argv(netns) + argv
         future: Future = Future()
         self._work.put((lambda: subprocess.Popen(full, env=self.env(**(env or {})), start_new_session=True, **kw),
                         future))
@@ -174,26 +174,26 @@ class Box:
     # ---- network namespaces ----
 
     @contextlib.contextmanager
-    def inside(self, netns: str) -> Iterator[None]:
+    def in_netns(self, netns: str) -> Iterator[None]:
         """Sockets that this thread opens here belong to the namespace, and stay there afterwards."""
-        home = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
-        there = os.open(f"/proc/{self.init_pid}/root/run/netns/{netns}", os.O_RDONLY | os.O_CLOEXEC)
+        original = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+        target = os.open(f"/proc/{self.init_pid}/root/run/netns/{netns}", os.O_RDONLY | os.O_CLOEXEC)
         try:
-            linux.setns(there, linux.CLONE_NEWNET)
+            linux.setns(target, linux.CLONE_NEWNET)
             try:
                 yield
             finally:
-                linux.setns(home, linux.CLONE_NEWNET)
+                linux.setns(original, linux.CLONE_NEWNET)
         finally:
-            os.close(there)
-            os.close(home)
+            os.close(target)
+            os.close(original)
 
     # ---- the end ----
 
     def keep(self) -> None:
         """The box outlives us, until end_run()."""
-        self._leash.write(b"keep\n")
-        self._leash.close()
+        self._init_stdin.write(b"keep\n")
+        self._init_stdin.close()
         self._work.put(None)
         self.kept = True
 
@@ -201,8 +201,8 @@ class Box:
         """Everything in the box is gone when this returns, unless it is to be kept."""
         if self.kept:
             return
-        if not self._leash.closed:
-            self._leash.close()
+        if not self._init_stdin.closed:
+            self._init_stdin.close()
         self._work.put(None)
         deadline = time.monotonic() + 20
         while True:

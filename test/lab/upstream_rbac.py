@@ -38,7 +38,7 @@ POD_LISTER = [
     rule("metallb.io", ["servicebgpstatuses", "servicebgpstatuses/status"], ["*"])]
 
 
-def grant_what_metallb_grants(lab: Lab) -> None:
+def install_upstream_roles(lab: Lab) -> None:
     """Replaces our roles by MetalLB's."""
     rbac = "/apis/rbac.authorization.k8s.io/v1"
     for kind in ("clusterroles", "clusterrolebindings", f"namespaces/{NAMESPACE}/roles",

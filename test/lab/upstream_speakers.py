@@ -9,45 +9,45 @@ import itertools
 
 from test.interop.memberlist import Member
 from test.lab.election import winner
-from test.lab.failover import answering
+from test.lab.failover import responders
 from test.lab.lab import Lab, Node, tool
-from test.lab.process import Not
+from test.lab.process import NotYet
 
-NAMES = [f"s{n}" for n in range(6)]  # Services, of which each of three nodes announces some
+SERVICE_NAMES = [f"s{n}" for n in range(6)]  # Services, of which each of three nodes announces some
 
 
-class Ring:
+class UpstreamSpeakers:
     """Where their speakers find each other: the ring of the lab's nodes, under the key that is in the Secret."""
 
     def __init__(self, lab: Lab, secret: str, ips: list[str]) -> None:
-        self.lab, self.box, self.serial, self.ips = lab, lab.box, itertools.count(), ips
-        self.theirs = tool("memberlist-peer")
+        self.lab, self.sandbox, self.serial, self.ips = lab, lab.sandbox, itertools.count(), ips
+        self.go_binary = tool("memberlist-peer")
         found = lab.api.get(f"/api/v1/namespaces/{lab.namespace}/secrets/{secret}")["data"]["secretkey"]
         self.secret = base64.b64decode(found)
-        self.made: list[Member] = []
+        self.started: list[Member] = []
 
-    def speaker(self, node: Node, joins: list[Node], before: bool = False) -> Member:
+    def speaker(self, node: Node, peers: list[Node], legacy_key: bool = False) -> Member:
         """MetalLB's on a node. It announces once it has joined. before: of a release before 0.16.2, which makes another key of the
         secret."""
-        key = (key_before if before else key_of)(self.secret)
+        key = (legacy_key_of if legacy_key else key_of)(self.secret)
         m = Member(self, "go", node.name, node.ip, netns=node.name, key=key, **{"usual-timing": "true"})
-        self.made.append(m)
-        if joins:
-            answer = m.order("join", *(f"{n.ip}:7946" for n in joins))
-            assert "error" not in answer, answer
-        answer = m.order("speak", "eth0", *self.ips)
-        assert "error" not in answer, answer
+        self.started.append(m)
+        if peers:
+            reply = m.command("join", *(f"{n.ip}:7946" for n in peers))
+            assert "error" not in reply, reply
+        reply = m.command("speak", "eth0", *self.ips)
+        assert "error" not in reply, reply
         return m
 
     @staticmethod
-    def end(m: Member) -> None:
+    def stop(m: Member) -> None:
         """As on SIGTERM: it leaves, answers until that is done, and ends."""
-        m.order("leave")
+        m.command("leave")
         m.kill()
 
     def clear(self) -> None:
         """Their ports are free again, whatever became of a test."""
-        for m in self.made:
+        for m in self.started:
             m.kill()
 
 
@@ -55,40 +55,40 @@ def key_of(secret: bytes) -> str:
     return hashlib.sha256(secret).hexdigest()
 
 
-def key_before(secret: bytes) -> str:
+def legacy_key_of(secret: bytes) -> str:
     """Up to 0.16.1 MetalLB meant to hash the secret, and appended the hash of nothing instead."""
     return (secret + hashlib.sha256(b"").digest())[:32].hex()
 
 
-def serve(lab: Lab) -> list[str]:
+def create_services(lab: Lab) -> list[str]:
     """Our controller and Services with addresses; no speakers yet."""
     lab.prepare_programs()
     for speaker in lab.speakers.values():
-        speaker.more_args = ["--failback-delay=2", "--metrics-plain-http", "--port=9120", "--ml-key-delay=8"]
+        speaker.extra_args = ["--failback-delay=2", "--metrics-plain-http", "--port=9120", "--ml-key-delay=8"]
     assert lab.controller
     lab.controller.start()
     lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
     lab.pool("pool", "10.4.15.0-10.4.15.15")
     lab.advertisement("all")
-    for name in NAMES:
+    for name in SERVICE_NAMES:
         lab.service(name, lab.web)
-    return [lab.wait_address(name) for name in NAMES]
+    return [lab.wait_address(name) for name in SERVICE_NAMES]
 
 
-def expected(lab: Lab, ip: str) -> Node:
+def elected_node(lab: Lab, ip: str) -> Node:
     return next(n for n in lab.nodes if n.name == winner([n.name for n in lab.nodes], ip))
 
 
-def settled(lab: Lab, ips: list[str]) -> None:
+def wait_elected_owners(lab: Lab, ips: list[str]) -> None:
     """Everybody answers for what the rule says is his, and nobody else."""
-    def all_right() -> bool | Not:
-        wrong = {ip: (macs, expected(lab, ip).mac) for ip in ips if (macs := answering(lab, ip)) != [expected(lab, ip).mac]}
-        return not wrong or Not(wrong)
+    def all_elected() -> bool | NotYet:
+        wrong = {ip: (macs, elected_node(lab, ip).mac) for ip in ips if (macs := responders(lab, ip)) != [elected_node(lab, ip).mac]}
+        return not wrong or NotYet(wrong)
 
-    lab.wait_for("both kinds agree who announces", all_right, 60)
+    lab.wait_for("both kinds agree who announces", all_elected, 60)
 
 
-def start_ours(lab: Lab, node: Node) -> None:
+def start_c_speaker(lab: Lab, node: Node) -> None:
     speaker = lab.speakers[node.name]
     speaker.start()
     lab.wait_for(f"our speaker on {node.name} is ready", lambda: lab.program_ready(speaker), 30)

@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 @dataclass(frozen=True)
-class Board:
+class Platform:
     name: str
     qemu: str
     debian: str
@@ -27,46 +27,46 @@ class Board:
             [tool(f"qemu-{self.qemu}-static"), *command]
 
 
-BOARDS = [
-    Board("amd64", "x86_64", "amd64", ("amd64", ""), (2, 62)),
-    Board("arm64", "aarch64", "arm64", ("arm64", "v8"), (2, 183)),
-    Board("armv7", "arm", "armhf", ("arm", "v7"), (1, 40)),
+PLATFORMS = [
+    Platform("amd64", "x86_64", "amd64", ("amd64", ""), (2, 62)),
+    Platform("arm64", "aarch64", "arm64", ("arm64", "v8"), (2, 183)),
+    Platform("armv7", "arm", "armhf", ("arm", "v7"), (1, 40)),
 ]
 
 
-def foreign() -> list[Board]:
-    return [b for b in BOARDS if b.run("") != [""]]
+def foreign() -> list[Platform]:
+    return [b for b in PLATFORMS if b.run("") != [""]]
 
 
 # What qemu's user mode cannot give: whole files, or tests of a file.
-PACKETS = "libpcap asks SIOCETHTOOL before it opens a packet socket, which qemu answers with ENOSYS"
+NO_PACKET_SOCKETS = "libpcap asks SIOCETHTOOL before it opens a packet socket, which qemu answers with ENOSYS"
 NOT_UNDER_QEMU: dict[str, str] = {
-    "check_relist": PACKETS,
-    "check_wire": PACKETS,
-    "check_wire_ask": PACKETS,
-    "check_wire_links": PACKETS,
-    "check_wire_many": PACKETS,
-    "check_wire_ndp": PACKETS,
+    "check_relist": NO_PACKET_SOCKETS,
+    "check_wire": NO_PACKET_SOCKETS,
+    "check_wire_ask": NO_PACKET_SOCKETS,
+    "check_wire_links": NO_PACKET_SOCKETS,
+    "check_wire_many": NO_PACKET_SOCKETS,
+    "check_wire_ndp": NO_PACKET_SOCKETS,
     "check_ringneigh": "qemu knows no RTM_GETNEIGH and answers EOPNOTSUPP",
     "check_execcred:what_cannot_be_run_is_said": "qemu's vfork copies memory: posix_spawn() does not learn that exec failed",
 }
 
 
 @cache
-def cached() -> Path:
+def tools_dir() -> Path:
     return Path(subprocess.run([ROOT / "test/deps", "--dir"], capture_output=True, text=True, check=True).stdout.strip())
 
 
 def tool(name: str) -> str:
     """A program that test/deps put into the cache, or that is installed."""
-    kept = cached() / name
-    return str(kept) if kept.exists() else shutil.which(name) or name
+    built = tools_dir() / name
+    return str(built) if built.exists() else shutil.which(name) or name
 
 
-def every() -> list[str]:
+def unit_tests() -> list[str]:
     return sorted(p.stem for p in (ROOT / "test/unit").glob("check_*.c") if p.stem not in NOT_UNDER_QEMU)
 
 
-def cannot(row: str) -> bool:
+def is_unsupported(row: str) -> bool:
     """Whether a row of results is of a test that qemu cannot run."""
     return any(f":{test}:" in row for file, _, test in (n.partition(":") for n in NOT_UNDER_QEMU) if test and row.startswith(file + ":"))

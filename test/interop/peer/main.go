@@ -25,16 +25,16 @@ import (
 )
 
 var (
-	out  sync.Mutex
-	meta []byte
-	told []*rumour
-	size int // of the state that goes with every push/pull
-	lock sync.Mutex
+	out        sync.Mutex
+	meta       []byte
+	broadcasts []*userMessage
+	size       int // of the state that goes with every push/pull
+	lock       sync.Mutex
 
-	speaks *speaker // nil: a member and nothing else
+	activeSpeaker *speaker // nil: a member and nothing else
 )
 
-func say(v map[string]any) {
+func emit(v map[string]any) {
 	b, err := json.Marshal(v)
 	if err != nil {
 		log.Fatal(err)
@@ -45,7 +45,7 @@ func say(v map[string]any) {
 }
 
 // rumour is a message of our own that is gossiped a few times more.
-type rumour struct {
+type userMessage struct {
 	text []byte
 	left int
 }
@@ -53,22 +53,22 @@ type rumour struct {
 type events struct{}
 
 // changed is called with the list of members locked: whoever elects does it elsewhere.
-func changed(event, name string) {
-	say(map[string]any{"event": event, "name": name})
+func notifyChange(event, name string) {
+	emit(map[string]any{"event": event, "name": name})
 	lock.Lock()
 	defer lock.Unlock()
-	if speaks != nil {
-		go speaks.elect()
+	if activeSpeaker != nil {
+		go activeSpeaker.elect()
 	}
 }
 
-func (events) NotifyJoin(n *memberlist.Node)  { changed("join", n.Name) }
-func (events) NotifyLeave(n *memberlist.Node) { changed("leave", n.Name) }
+func (events) NotifyJoin(n *memberlist.Node)  { notifyChange("join", n.Name) }
+func (events) NotifyLeave(n *memberlist.Node) { notifyChange("leave", n.Name) }
 func (events) NotifyUpdate(n *memberlist.Node) {
-	say(map[string]any{"event": "update", "name": n.Name})
+	emit(map[string]any{"event": "update", "name": n.Name})
 }
 func (events) NotifyConflict(a, b *memberlist.Node) {
-	say(map[string]any{"event": "conflict", "name": a.Name})
+	emit(map[string]any{"event": "conflict", "name": a.Name})
 }
 
 func (events) NodeMeta(int) []byte {
@@ -76,12 +76,12 @@ func (events) NodeMeta(int) []byte {
 	defer lock.Unlock()
 	return meta
 }
-func (events) NotifyMsg(b []byte) { say(map[string]any{"event": "user", "name": "", "bytes": len(b)}) }
+func (events) NotifyMsg(b []byte) { emit(map[string]any{"event": "user", "name": "", "bytes": len(b)}) }
 func (events) GetBroadcasts(overhead, limit int) [][]byte {
 	lock.Lock()
 	defer lock.Unlock()
 	var out [][]byte
-	for _, r := range told {
+	for _, r := range broadcasts {
 		if r.left > 0 && overhead+len(r.text) <= limit {
 			r.left--
 			limit -= overhead + len(r.text)
@@ -92,7 +92,7 @@ func (events) GetBroadcasts(overhead, limit int) [][]byte {
 }
 func (events) LocalState(bool) []byte { return bytes.Repeat([]byte("s"), size) }
 func (events) MergeRemoteState(b []byte, join bool) {
-	say(map[string]any{"event": "state", "name": "", "bytes": len(b)})
+	emit(map[string]any{"event": "state", "name": "", "bytes": len(b)})
 }
 
 func keys(list string) [][]byte {
@@ -129,23 +129,23 @@ func states(m *memberlist.Memberlist) []map[string]any {
 	return l
 }
 
-func rotate(m *memberlist.Memberlist, ring *memberlist.Keyring, list string) error {
+func rotate(m *memberlist.Memberlist, keyring *memberlist.Keyring, list string) error {
 	want := keys(list)
 	for _, k := range want {
-		if err := ring.AddKey(k); err != nil {
+		if err := keyring.AddKey(k); err != nil {
 			return err
 		}
 	}
-	if err := ring.UseKey(want[0]); err != nil {
+	if err := keyring.UseKey(want[0]); err != nil {
 		return err
 	}
-	for _, have := range ring.GetKeys() {
+	for _, have := range keyring.GetKeys() {
 		keep := false
 		for _, k := range want {
 			keep = keep || bytes.Equal(k, have)
 		}
 		if !keep {
-			if err := ring.RemoveKey(have); err != nil {
+			if err := keyring.RemoveKey(have); err != nil {
 				return err
 			}
 		}
@@ -158,7 +158,7 @@ func send(m *memberlist.Memberlist, how, name string, length int) error {
 	text := bytes.Repeat([]byte("u"), length)
 	if how == "gossip" {
 		lock.Lock()
-		told = append(told, &rumour{text, 8})
+		broadcasts = append(broadcasts, &userMessage{text, 8})
 		lock.Unlock()
 		return nil
 	}
@@ -173,31 +173,31 @@ func send(m *memberlist.Memberlist, how, name string, length int) error {
 	return fmt.Errorf("no such member")
 }
 
-func obey(m *memberlist.Memberlist, ring *memberlist.Keyring, words []string) (map[string]any, error) {
+func execute(m *memberlist.Memberlist, keyring *memberlist.Keyring, args []string) (map[string]any, error) {
 	arg := ""
-	if len(words) > 1 {
-		arg = words[1]
+	if len(args) > 1 {
+		arg = args[1]
 	}
-	switch words[0] {
+	switch args[0] {
 	case "join":
-		n, err := m.Join(words[1:])
+		n, err := m.Join(args[1:])
 		return map[string]any{"joined": n}, err
 	case "members":
 		return map[string]any{"members": states(m), "health": m.GetHealthScore()}, nil
 	case "winner":
 		return map[string]any{"winner": winner(m, arg)}, nil
 	case "speak":
-		s, err := newSpeaker(m, arg, words[2:])
+		s, err := newSpeaker(m, arg, args[2:])
 		lock.Lock()
-		speaks = s
+		activeSpeaker = s
 		lock.Unlock()
 		if err == nil {
 			s.elect() // what changed meanwhile
 		}
 		return map[string]any{}, err
 	case "leave":
-		if speaks != nil {
-			speaks.freeze()
+		if activeSpeaker != nil {
+			activeSpeaker.freeze()
 		}
 		return map[string]any{"left": true}, m.Leave(time.Second)
 	case "meta":
@@ -206,13 +206,13 @@ func obey(m *memberlist.Memberlist, ring *memberlist.Keyring, words []string) (m
 		lock.Unlock()
 		return map[string]any{"meta": len(arg)}, m.UpdateNode(time.Second)
 	case "send": // how, to whom, bytes
-		n, err := strconv.Atoi(words[3])
+		n, err := strconv.Atoi(args[3])
 		if err == nil {
-			err = send(m, arg, words[2], n)
+			err = send(m, arg, args[2], n)
 		}
 		return nil, err
 	case "keys":
-		return map[string]any{"keys": true}, rotate(m, ring, arg)
+		return map[string]any{"keys": true}, rotate(m, keyring, arg)
 	}
 	return nil, fmt.Errorf("no such order")
 }
@@ -240,14 +240,14 @@ func main() {
 	}
 	c.Events, c.Conflict, c.Delegate = events{}, events{}, events{}
 	c.Logger = log.New(os.Stderr, "", log.Lmicroseconds)
-	var ring *memberlist.Keyring
+	var keyring *memberlist.Keyring
 	if *key != "" {
 		ks := keys(*key)
 		var err error
-		if ring, err = memberlist.NewKeyring(ks, ks[0]); err != nil {
+		if keyring, err = memberlist.NewKeyring(ks, ks[0]); err != nil {
 			log.Fatal(err)
 		}
-		c.Keyring = ring
+		c.Keyring = keyring
 	}
 	if net.ParseIP(c.BindAddr) == nil {
 		log.Fatal("--addr is needed")
@@ -256,20 +256,20 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	say(map[string]any{"ready": true})
+	emit(map[string]any{"ready": true})
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		words := strings.Fields(lines.Text())
-		if len(words) == 0 {
+		args := strings.Fields(lines.Text())
+		if len(args) == 0 {
 			continue
 		}
-		ret, err := obey(m, ring, words)
+		ret, err := execute(m, keyring, args)
 		if ret == nil {
 			ret = map[string]any{}
 		}
 		if err != nil {
 			ret["error"] = err.Error()
 		}
-		ret["answer"] = words[0]
-		say(ret)
+		ret["answer"] = args[0]
+		emit(ret)
 	}
 }

@@ -20,7 +20,7 @@ type speaker struct {
 	sync.Mutex
 	m       *memberlist.Memberlist
 	ips     []netip.Addr
-	mine    map[netip.Addr]bool
+	owned   map[netip.Addr]bool
 	fd, dev int
 	mac     net.HardwareAddr
 	frozen  bool
@@ -39,7 +39,7 @@ func newSpeaker(m *memberlist.Memberlist, device string, ips []string) (*speaker
 	if err != nil {
 		return nil, err
 	}
-	s := &speaker{m: m, mine: map[netip.Addr]bool{}, fd: fd, dev: i.Index, mac: i.HardwareAddr}
+	s := &speaker{m: m, owned: map[netip.Addr]bool{}, fd: fd, dev: i.Index, mac: i.HardwareAddr}
 	for _, ip := range ips {
 		a, err := netip.ParseAddr(ip)
 		if err != nil {
@@ -64,10 +64,10 @@ func (s *speaker) elect() {
 	}
 	for _, ip := range s.ips {
 		won := winner(s.m, ip.String()) == s.m.LocalNode().Name
-		if won && !s.mine[ip] {
+		if won && !s.owned[ip] {
 			go s.announce(ip)
 		}
-		s.mine[ip] = won
+		s.owned[ip] = won
 	}
 }
 
@@ -80,13 +80,13 @@ func (s *speaker) freeze() {
 func (s *speaker) owns(ip netip.Addr) bool {
 	s.Lock()
 	defer s.Unlock()
-	return s.mine[ip]
+	return s.owned[ip]
 }
 
-func (s *speaker) send(op byte, to, target net.HardwareAddr, sender, about netip.Addr) {
+func (s *speaker) send(op byte, to, target net.HardwareAddr, sender, targetIP netip.Addr) {
 	f := append(append(append([]byte{}, to...), s.mac...), 8, 6, 0, 1, 8, 0, 6, 4, 0, op)
 	f = append(append(f, s.mac...), sender.AsSlice()...)
-	f = append(append(f, target...), about.AsSlice()...)
+	f = append(append(f, target...), targetIP.AsSlice()...)
 	if err := syscall.Sendto(s.fd, f, 0, &syscall.SockaddrLinklayer{Ifindex: s.dev, Halen: 6}); err != nil {
 		log.Print(err)
 	}
@@ -112,8 +112,8 @@ func (s *speaker) answer() {
 			continue
 		}
 		if ip := netip.AddrFrom4([4]byte(f[38:42])); s.owns(ip) {
-			asker := net.HardwareAddr(bytes.Clone(f[22:28]))
-			s.send(2, asker, asker, ip, netip.AddrFrom4([4]byte(f[28:32])))
+			requester := net.HardwareAddr(bytes.Clone(f[22:28]))
+			s.send(2, requester, requester, ip, netip.AddrFrom4([4]byte(f[28:32])))
 		}
 	}
 }
