@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`make test` and `make test-all`: parts of the tests, cheapest first, and one plain line of counts at the end.
+"""`make test` and `make test-all`: runs the test parts, cheapest first, and prints one summary line.
 
-The gate (GATE) is what a change must pass to land: never red without a fault, and done in minutes. Everything long, or
-measured in time, is in a part of its own. Under CI=true a skipped test is a failure: what cannot run there must be said.
+GATE holds the parts that a change must pass to merge. They must not be flaky and must finish in minutes. Long and timing-sensitive tests
+are in LONG. With CI=true a skipped test is a failure, so that CI cannot omit a test silently.
 
-What only came too late is tried once more, alone, after all others, and is printed either way. More than MAY_BE_LATE such
-tests, and anything that was wrong, are failures at once.
-"""
+A test that only timed out (LATE) is retried once, on its own, after all others, and is printed either way. If more than MAX_RETRIED tests
+time out, all of them fail. No other failure is retried."""
 
 import argparse
 import os
@@ -60,7 +59,7 @@ LONG: dict[str, Part] = {
     "boards": stages.boards_stage,
 }
 PARTS = {**GATE, **LONG}
-# The lab mostly waits. These only compute, and get the processor time that it leaves.
+# The lab tests mostly wait, so these CPU-bound parts run in the background at the same time.
 FOREGROUND, BACKGROUND = "gate-lab", ("values", "rings")
 
 
@@ -83,7 +82,7 @@ class Totals:
             print(f"{outcome.upper()}: {r.name}\n{message}".rstrip(), flush=True)
 
     def retry_late(self) -> None:
-        """What was late, now that nobody else runs."""
+        """Retries the tests that timed out, now that nothing else is running."""
         late, self.late = self.late, []
         for r in late:
             second = stages.run_pytest(r.name, env=r.env) if len(late) <= MAX_RETRIED else [r]
@@ -98,7 +97,7 @@ class Totals:
 
 
 def run_at_low_priority(name: str) -> tuple[float, list[Result]]:
-    """For a thread of its own: on Linux the priority is the thread's, and that of what it starts."""
+    """Runs a part at nice 19. Call this in a separate thread: on Linux the priority applies to the thread and its child processes."""
     os.nice(19)
     started = time.monotonic()
     results = list(PARTS[name]())

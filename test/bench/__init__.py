@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Benches: every figure the documents quote is measured here, against something measured in the same run."""
+"""Benchmarks. Every figure in the docs is measured here, against a baseline from the same run."""

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`make bench`: runs the benches named as arguments (default: all) and prints one table.
+"""`make bench`: runs the benchmarks named as arguments (default: all) and prints one table.
 
-A row is a ratio or a size with its goal. Absolute times depend on the machine; ratios are taken within one run.
-Ends with 1 when a goal is missed.
-"""
+Each row is a ratio or a size, with its goal. Absolute times depend on the machine, so ratios are taken within one run. Exits with 1 if a
+goal is missed."""
 from __future__ import annotations
 
 import argparse
@@ -63,7 +62,7 @@ BENCHES: dict[str, Callable[[], Iterator[Row]]] = {
     "migrate": migrate.bench,
     "soak": soak.bench,
 }
-IN_SCALE = ("scrape", "cli")  # run alone only when named
+IN_SCALE = ("scrape", "cli")  # part of the "scale" benchmark; run separately only when named
 
 
 def main() -> int:

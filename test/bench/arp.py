@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How fast the speaker answers ARP and NDP: against the same node's kernel, and against a bare libpcap loop beside it.
+"""Measures the speaker's ARP and NDP reply latency against the same node's kernel and against a bare libpcap loop.
 
-Two clients ask. A fast one in C (test/lab/probe.c) sees the bare difference between a kernel that answers inside the
-interrupt and a program that must be woken. The other is an ordinary program with a packet socket, as a host's own
-resolver is: it asks and sleeps until the answer wakes it. On a busy machine that one waits milliseconds for a processor, which a
-client on another machine would not: there an answer counts when its kernel has it.
-"""
+Two clients send requests. A busy-waiting C client (test/lab/probe.c) sees the raw difference between a kernel, which replies inside the
+interrupt, and a process, which must be woken. The other client is an ordinary program with a packet socket that sleeps until the reply
+arrives, like a host's own resolver. On a busy machine that client waits milliseconds for a CPU, which a client on another machine would
+not. Measurements under load therefore use the kernel's receive timestamp."""
 from __future__ import annotations
 
 import json
@@ -35,7 +34,7 @@ def latency_until_read(s: ArpSocket, ip: str, window: float) -> float | None:
 
 def measure_round_robin(lab: Lab, addresses: list[str], count: int,
                         measure: Callable[[ArpSocket, str, float], float | None] = latency_until_read) -> list[list[float]]:
-    """Seconds to the answer, asking each address in turn; an unanswered question counts as its whole window."""
+    """Returns reply latencies in seconds per address, querying the addresses in turn. A missing reply counts as the whole window."""
     took: list[list[float]] = [[] for _ in addresses]
     with socket_for(lab.sandbox, addresses[0]) as s:
         for _ in range(count):
@@ -55,7 +54,7 @@ def ratio(a: list[float], b: list[float], percent: int) -> tuple[float, str]:
 
 
 def create_responders(lab: Lab, family: str) -> list[str]:
-    """An address that a speaker announces, that of its node, and that of a bare loop there."""
+    """Returns three addresses on one node: a VIP of the speaker, the node's own IP, and the IP of a bare libpcap loop."""
     name, peer = family.lower(), PEERS[family]
     lab.service(name, lab.pods, ipFamilies=[family], ipFamilyPolicy="SingleStack")
     vip = lab.wait_address(name)
@@ -66,7 +65,7 @@ def create_responders(lab: Lab, family: str) -> list[str]:
 
 
 def idle_rows(lab: Lab, what: str, addresses: list[str]) -> Iterator[Row]:
-    measure_round_robin(lab, addresses, COUNT // 5)  # warm
+    measure_round_robin(lab, addresses, COUNT // 5)  # warm-up
     speaker, kernel, loop = measure_round_robin(lab, addresses, ROUNDS * COUNT)
     for percent, goal in ((50, 1.1), (99, 1.3)):
         value, detail = ratio(speaker, loop, percent)
@@ -89,7 +88,7 @@ def bench() -> Iterator[Row]:
         for what, addresses in targets.items():
             yield from idle_rows(lab, what, addresses)
 
-        # Then every program waits for a processor: how long, the bare loop tells that is asked in the same moments.
+        # Under load every process waits for a CPU. The bare loop, queried at the same time, shows how long that wait is.
         busy: dict[str, list[list[float]]] = {what: [[], [], []] for what in targets}
         with ThreadPoolExecutor(1) as pool:
             making = pool.submit(make_services, lab, 1000)
@@ -106,7 +105,7 @@ def bench() -> Iterator[Row]:
 
 
 def make_services(lab: Lab, n: int, prefix: str = "s", family: str = "IPv4") -> None:
-    """Services without node ports (they run out), each with one endpoint, 100 objects a call."""
+    """Creates `n` Services with one endpoint each, in batches of 100. The Services have no node ports, which would run out."""
     address = "10.244.1.10" if family == "IPv4" else "fd00:10:244:1::10"
     pod = {"addresses": [address], "nodeName": lab.nodes[0].name, "conditions": {"ready": True}}
     for first in range(0, n, 100):

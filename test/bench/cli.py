@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a person waits for: `kubectl metallb why` and `plan` on 10,000 Services, each with a slice and announced by one of three
-speakers, which says so in an object of its own."""
+"""Measures the run time of `kubectl metallb why` and `plan` with 10,000 Services. Each Service has an EndpointSlice and a ServiceL2Status,
+and is announced by one of three speakers."""
 from __future__ import annotations
 
 import json
@@ -19,7 +19,7 @@ from test.bench.row import Row
 from test.lab.lab import API_PORT, NAMESPACE, Lab
 from test.lab.sandbox import ROOT
 
-# As common/explain/gather.c asks for them.
+# The list requests that common/explain/gather.c sends.
 LISTS = ("/api/v1/services", "/apis/discovery.k8s.io/v1/endpointslices?resourceVersion=0",
          "/apis/metallb.io/v1beta1/servicel2statuses?resourceVersion=0")
 
@@ -39,7 +39,7 @@ def seconds(lab: Lab, *args: str, input: str | None = None, code: int = 0) -> fl
 
 
 def curl_seconds(lab: Lab, *paths: str) -> float:
-    """What the API server needs for these lists, asked for at once and not looked at."""
+    """Returns the time that curl needs to fetch these lists in parallel without parsing them."""
     return best_of_five(lab, ["curl", "-fsSk", "--parallel", "-H", f"Authorization: Bearer {lab.tokens['admin']}",
                               *(arg for path in paths for arg in ("-o", "/dev/null", f"https://127.0.0.1:{API_PORT}{path}"))])
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A whole cluster, with images, kubelets and helm: how long an installation takes, and what users of an address feel of updates."""
+"""Measures installation time, and the impact of rolling updates on clients, in a full cluster with images, kubelets and Helm."""
 from __future__ import annotations
 
 import os
@@ -24,7 +24,7 @@ def wait_answer(cluster: Cluster) -> str:
 
 
 def starts(cluster: Cluster) -> Iterator[float]:
-    """Seconds from when a container ran until its pod was ready, by a watch of our own: the API's times are whole seconds."""
+    """Yields, per component, the seconds from container start to Pod readiness. Polls, because API timestamps have whole seconds only."""
     path = f"{CORE}/{NAMESPACE}/pods"
     for component in ("controller", "speaker"):
         before = {p["metadata"]["uid"]: p["metadata"]["name"] for p in cluster.program_pods(component)}

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The controller with 1,000 and with 10,000 Services: memory, processor time, what it writes when nothing changes, how
-long one edit takes; and the allocator alone. BENCH_SERVICES, MODEL_OPS and CTL_KILLS make it shorter or longer."""
+"""Measures the controller with 1,000 and 10,000 Services (memory, CPU, idle writes, latency of one edit) and the allocator alone.
+BENCH_SERVICES, MODEL_OPS and CTL_KILLS set the size of the run."""
 from __future__ import annotations
 
 import json
@@ -32,7 +32,7 @@ IDLE_S = 60
 
 
 def create_services(lab: Lab, first: int, end: int) -> None:
-    """Services alone, by four users at once."""
+    """Creates Services without EndpointSlices, from four threads."""
     def one(i: int) -> None:
         lab.api.create(SERVICES_PATH, lab.service_object(f"s{i:05d}", allocateLoadBalancerNodePorts=False))
 
@@ -41,7 +41,8 @@ def create_services(lab: Lab, first: int, end: int) -> None:
 
 
 def disable_announced_condition(lab: Lab) -> None:
-    """No speaker runs here, which the controller would say in every Service after five minutes: not what is measured."""
+    """Removes the permission that the Announced condition needs. No speaker runs here, so after five minutes the controller would write
+    that condition to every Service and distort the measurement."""
     path = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/roles/controller"
     rules = [r for r in lab.api.get(path)["rules"] if "servicel2statuses" not in r["resources"]]
     lab.api.patch(path, {"rules": rules})
@@ -61,14 +62,15 @@ def memory_mib(lab: Lab, key: str) -> float:
 
 
 def memory(lab: Lab, services: int, goal: float, when: str) -> Row:
-    """When it has given back what only the busy time before needed."""
+    """Measures the controller's memory after the controller has returned unused memory to the kernel."""
     time.sleep(MEMORY_TRIM_S)
     return Row(f"controller's memory with {services:,} Services, {when}", memory_mib(lab, "VmRSS"), goal, " MiB",
                f"peak {memory_mib(lab, 'VmHWM'):.1f}")
 
 
 def restart(lab: Lab) -> tuple[int, str]:
-    """How many writes beside the Lease came after it, and in words which, and how soon it was ready."""
+    """Restarts the controller. Returns the number of writes other than to the Lease, and a text with those writes and the time to
+    readiness."""
     assert lab.controller
     lab.controller.stop()
     mark, started = lab.audit.mark(), time.monotonic()
@@ -82,7 +84,8 @@ def restart(lab: Lab) -> tuple[int, str]:
 
 
 def edits_ms(lab: Lab) -> list[float]:
-    """From the end of a user's edit to the end of the status write that it led to, by the API server's clock."""
+    """Returns, per edit, the time from the end of the user's request to the end of the resulting status write, by the API server's
+    clock."""
     found = []
     for i in range(EDITS):
         name, mark = f"s{i:05d}", lab.audit.mark()
@@ -102,7 +105,7 @@ def edits_ms(lab: Lab) -> list[float]:
 
 
 def bare_ms(lab: Lab, n: int = EDITS) -> list[float]:
-    """One status PATCH after the other, by curl on one HTTP/2 connection; the first, which opens it, is left out."""
+    """Returns the latencies of sequential status PATCHes by curl on one HTTP/2 connection. Omits the first, which opens the connection."""
     config = []
     for i in range(n + 1):
         name = f"s{EDITS + i % EDITS:05d}"
@@ -121,7 +124,7 @@ def bare_ms(lab: Lab, n: int = EDITS) -> list[float]:
 
 
 def bare_cpu_us(lab: Lab) -> float:
-    """Processor time of curl for such a PATCH, without what its start and its handshake cost."""
+    """Returns curl's CPU time for one status PATCH, excluding process start and TLS handshake."""
     def used(n: int) -> float:
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
         bare_ms(lab, n)
@@ -135,7 +138,7 @@ def bare_cpu_us(lab: Lab) -> float:
 def controller_only_lab(upstream_roles: bool = False) -> Iterator[Lab]:
     with image_binaries.programs() as build, Lab(1, build=build) as lab:
         for node in lab.nodes:
-            node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
+            node.kube_proxy.stop()  # kube-proxy would use most of the CPU, and no traffic is sent
         lab.prepare_programs()
         if upstream_roles:
             install_upstream_roles(lab)
@@ -149,7 +152,7 @@ def controller_only_lab(upstream_roles: bool = False) -> Iterator[Lab]:
 
 
 def with_upstream_roles() -> Iterator[Row]:
-    """Where it may not patch a status, it sends each whole."""
+    """Measures CPU under upstream MetalLB's roles, where the controller may not PATCH a status and sends the whole object."""
     with controller_only_lab(upstream_roles=True) as lab:
         assert lab.controller
         since, cpu = lab.audit.mark(), lab.controller.cpu_seconds()
@@ -203,7 +206,7 @@ def bench() -> Iterator[Row]:
 
 
 def run_unit_test(name: str, **env: str) -> str:
-    """What a unit test says."""
+    """Builds and runs a C unit test, and returns its output."""
     build = Path(os.environ.get("LAB_BUILD") or "build")
     path = (ROOT / build if not build.is_absolute() else build) / "unit" / name
     subprocess.run(["make", "-s", f"BUILD={build}", str(build / "unit" / name)], cwd=ROOT, check=True)
@@ -215,7 +218,7 @@ def run_unit_test(name: str, **env: str) -> str:
 
 
 def allocator() -> Iterator[Row]:
-    """The allocator without a cluster."""
+    """Measures the allocator without a cluster."""
     output = run_unit_test("check_ipam_limits", SHOW_TIMES="1")
     took, freed = re.search(r"a /16 in ([\d.]+) ms", output), re.search(r"with one key freed in ([\d.]+) ms", output)
     own = re.search(r"each for its own freed in ([\d.]+) ms", output)
@@ -231,9 +234,9 @@ def allocator() -> Iterator[Row]:
 
 
 def kills() -> Iterator[Row]:
-    """The test of kill -9 at random moments, many times as long."""
+    """Runs the kill -9 test with many more rounds than the test suite does."""
     rounds = os.environ.get("CTL_KILLS", "1000")
-    if "LAB_BUILD" not in os.environ:  # then the test takes this one
+    if "LAB_BUILD" not in os.environ:  # without LAB_BUILD the test uses the ASan build
         subprocess.run(["make", "-s", "VARIANT=asan", "all", "labtools"], cwd=ROOT, check=True)
     started = time.monotonic()
     r = subprocess.run([sys.executable, "-m", "pytest", "-q", "-s", "test/e2e/test_controller_kill.py"], cwd=ROOT,

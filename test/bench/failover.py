@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a LAN and a user feel when the announcing node fails, and when it returns: IPv4 and IPv6 at once, $RING_ROUNDS rounds each.
-The LAN's side is an observer's who asks every 5 ms; the user's a new connection every 20 ms and 200 datagrams a second."""
+"""Measures failover and failback for IPv4 and IPv6 together, $RING_ROUNDS rounds per fault.
+
+An observer sends ARP/NDP requests every 5 ms. A client opens a TCP connection every 20 ms and sends 200 datagrams a second."""
 from __future__ import annotations
 
 import os
@@ -34,7 +35,7 @@ def set_up(lab: Lab) -> tuple[Node, list[str]]:
 
 def rows(what: str, observations: list[Observation], *, outage: tuple[float, float] | None = None, lost: int | None = None,
          silence: float | None = None, double: float | None = None) -> Iterator[Row]:
-    """A goal a figure, None where there is none."""
+    """Yields the result rows for one fault. Each keyword argument is the goal of one figure; None means no goal."""
     n = len(observations)
     outages = sorted(a.worst_impact("outage") for a in observations)
     yield Row(f"{what}: a client's outage, p50 of {n}", statistics.median(outages), outage[0] if outage else None, " ms")
@@ -51,7 +52,7 @@ def rows(what: str, observations: list[Observation], *, outage: tuple[float, flo
     yield Row(f"{what}: old connections that hang", hung, 0, "", f"told after {max(resets, default=0):.0f} ms at most")
 
 
-GOALS: dict[Callable, tuple[dict[str, Any], dict[str, Any]]] = {  # when it fails, when it returns
+GOALS: dict[Callable, tuple[dict[str, Any], dict[str, Any]]] = {  # goals for failover, goals for failback
     failover.power_off: ({"outage": (350, 600)}, {"lost": 0}),
     failover.power_off_without_api: ({}, {"lost": 0}),
     failover.link_pulled: ({}, {"lost": 0}),
@@ -69,7 +70,8 @@ def faults(*some: Callable) -> Iterator[Row]:
             rounds = []
             for _ in range(ROUNDS):
                 rounds.append(failover.fail_and_return(lab, ips, primary, fault))
-                if fault in (failover.link_pulled, failover.stopped):  # who fails again and again is trusted later: forget it
+                # Repeated failures raise the failback delay; a restart resets the delay.
+                if fault in (failover.link_pulled, failover.stopped):
                     lab.speakers[primary.name].restart()
                     for ip in ips:
                         failover.wait_owner(lab, ip, primary)
@@ -82,7 +84,7 @@ def bench() -> Iterator[Row]:
 
 
 def split() -> Iterator[Row]:
-    """A LAN in two halves, each with an owner, and the heal."""
+    """Partitions the LAN so that each half has an owner, and measures how long the split brain lasts after the partition heals."""
     with Lab(gossip_on_mgmt=True) as lab:
         primary, ips = set_up(lab)
         rounds = [failover.fail_and_return(lab, ips, primary, failover.split) for _ in range(ROUNDS)]
@@ -92,7 +94,7 @@ def split() -> Iterator[Row]:
 
 
 def cut(lab: Lab, primary: Node, ips: list[str]) -> Observation:
-    """The owner's gossip is cut until the others have given it up, and mended."""
+    """Cuts the owner's gossip until the other speakers declare the owner dead, then restores the gossip."""
     others = [lab.speakers[n.name] for n in lab.nodes if n is not primary]
 
     def during(_: Any) -> None:
@@ -117,7 +119,7 @@ def gossip() -> Iterator[Row]:
 
 
 def first_answer(lab: Lab, name: str, ip: str) -> float:
-    """Seconds from the moment at which a Service is asked for to the first answer, asking every 5 ms."""
+    """Returns the seconds from creating a Service to the first ARP reply, with one request every 5 ms."""
     created = [0.0]
 
     def create() -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The programs as the images have them, linked statically: what memory they need is measured of those."""
+"""Extracts the statically linked binaries from the container images. Memory is measured on these binaries."""
 from __future__ import annotations
 
 import os
@@ -26,7 +26,7 @@ def images() -> dict[str, Image]:
 
 @contextmanager
 def programs() -> Iterator[str]:
-    """A folder for Lab(build=...), with the tools of the lab."""
+    """Yields a directory for Lab(build=...) that holds the images' binaries and the lab tools."""
     with tempfile.TemporaryDirectory(dir=ROOT / "build" if (ROOT / "build").is_dir() else None) as d:
         Path(d).chmod(0o755)
         for name, image in images().items():

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the images weigh, and what their own programs, which are linked statically, hold in memory with 1,000 Services when
-they have given back what only the busy time before needed."""
+"""Measures the size of the images, and the memory of their statically linked binaries with 1,000 Services after unused memory has been
+returned to the kernel."""
 from __future__ import annotations
 
 import time
@@ -13,7 +13,7 @@ from test.bench.services import announced
 from test.lab.lab import Lab
 
 N = 1000
-GOALS = {"controller": 10, "speaker": 8}  # MiB in memory
+GOALS = {"controller": 10, "speaker": 8}  # resident MiB
 
 
 def bench() -> Iterator[Row]:

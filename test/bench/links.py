@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How soon an address is announced on a link that has just come up: heard by a client, from the system call that sets
-the interface up. (The kernel's own announcement, net.ipv4.conf.*.arp_notify, is no peer: it is sent before a veth's
-queue works, and lost.)"""
+"""Measures the time from the system call that brings an interface up until a client receives the first announcement.
+
+The kernel's own announcement (net.ipv4.conf.*.arp_notify) cannot serve as a baseline: it is sent before a veth's queue works, and is
+lost."""
 from __future__ import annotations
 
 import fcntl
@@ -26,7 +27,7 @@ SIOCGIFFLAGS, SIOCSIFFLAGS, IFF_UP = 0x8913, 0x8914, 1
 
 
 def set_up(lab: Lab, node: Node, up: bool) -> float:
-    """eth0 of the node; when the system call began."""
+    """Sets the node's eth0 up or down. Returns the time at which the system call began."""
     with lab.sandbox.in_netns(node.name), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
         name = b"eth0".ljust(16, b"\0")
         flags = struct.unpack("16sH", fcntl.ioctl(s, SIOCGIFFLAGS, struct.pack("16sH14x", name, 0))[:18])[1]
@@ -37,7 +38,7 @@ def set_up(lab: Lab, node: Node, up: bool) -> float:
 
 
 def time_to_first_announcement(lab: Lab, node: Node, ip: str) -> float:
-    """Sets the link up and listens: seconds until the address is announced by the node."""
+    """Brings the link up and returns the seconds until the node announces the IP."""
     wanted, mac = frames.ip(ip), frames.mac(node.mac)
     started = [0.0]
     with socket_for(lab.sandbox, ip) as s:
@@ -54,7 +55,7 @@ def link_down(lab: Lab, node: Node) -> None:
 
 
 def link_new(lab: Lab, node: Node) -> None:
-    """Another card under the name, with everything set but up."""
+    """Replaces eth0 with a new interface that is fully configured but still down."""
     node.remove_link()
     commands = [f"ip link add {node.name} netns {network.SWITCH} mtu 1500 type veth peer name eth0 netns {node.name} address {node.mac}",
                 f"ip -n {network.SWITCH} link set {node.name} master br0 up", f"ip -n {node.name} addr add {node.ip}/20 dev eth0",
@@ -76,7 +77,7 @@ def bench() -> Iterator[Row]:
             took: list[float] = []
             for _ in range(ROUNDS):
                 prepare(lab, node)
-                time.sleep(0.3)  # whoever watches has seen it
+                time.sleep(0.3)  # lets the speaker process the change
                 took.append(time_to_first_announcement(lab, node, vip) * 1000)
                 lab.client.wait_owner(vip, tails=lab.tails)
             yield Row(f"{what} to first announcement, {family}, the longest of {ROUNDS}", max(took), 50, " ms",
@@ -84,7 +85,7 @@ def bench() -> Iterator[Row]:
 
 
 def many() -> Iterator[Row]:
-    """Addresses taken at one moment, by the wire alone: until the last of them is announced for the first time."""
+    """Measures, on the dataplane alone, the time until the last of many simultaneously activated IPs is first announced."""
     found = re.findall(r"(\d) cards: the last of (\d+) after (\d+) ms, (\d+) frames", run_unit_test("check_wire_many", SHOW_TIMES="1"))
     assert len(found) == 2, found
     for nics, n, took, sent in found:

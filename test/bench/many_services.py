@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A lab with thousands of Services, each with a slice, for the benches that measure among them."""
+"""Sets up a lab with thousands of Services and EndpointSlices for the scale benchmarks."""
 from __future__ import annotations
 
 import time
@@ -13,19 +13,19 @@ from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.process import NotYet
 
-RANGES = ("10.4.8.0 - 10.4.15.254", "172.16.0.0/16")  # the first is of the client's LAN
-QUIET_S, QUIET_WRITES = 5, 25  # above what Leases leave, far below what thousands of Services do
+RANGES = ("10.4.8.0 - 10.4.15.254", "172.16.0.0/16")  # the first range is on the client's LAN
+QUIET_S, QUIET_WRITES = 5, 25  # more writes than Lease renewals cause, far fewer than thousands of Services do
 
 
 def announced(lab: Lab) -> dict[str, int]:
-    """Addresses that each speaker announces now, by its log."""
+    """Returns the number of IPs that each speaker currently announces, according to its log."""
     return {n: sum(len(line["ips"]) for line in s.lines(event="serviceAnnounced")) - len(s.lines(event="serviceWithdrawn"))
             for n, s in lab.speakers.items()}
 
 
 def wait_speakers_idle(lab: Lab) -> None:
-    """Until the speakers use next to no time: everything is taken in and said. What goes on is the refresh of what is
-    announced and the questions of the self-test: three hundredths of a processor with thousands of addresses."""
+    """Waits until the speakers use almost no CPU, which means that they have processed and logged everything. Announcement refreshes and
+    self-test probes continue, at 3% of a CPU with thousands of IPs."""
     before = {n: s.cpu_seconds() for n, s in lab.speakers.items()}
 
     def quiet() -> bool:
@@ -40,13 +40,13 @@ def wait_speakers_idle(lab: Lab) -> None:
 
 
 def revision(lab: Lab) -> int:
-    """The API server's revision, which every write raises."""
+    """Returns the API server's revision, which every write increments."""
     return int(lab.api.get("/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"])
 
 
 def wait_writes_done(lab: Lab) -> None:
-    """Until statuses, conditions and events have followed. Who waits for the API server uses no time, so rest() cannot tell. Leases
-    go on."""
+    """Waits until all statuses, conditions and events are written; Lease renewals continue. wait_speakers_idle() is not enough, because a
+    process that waits for the API server uses no CPU."""
     def quiet() -> bool:
         before = revision(lab)
         time.sleep(QUIET_S)
@@ -61,13 +61,13 @@ def wait_announced(lab: Lab, n: int) -> None:
 
 
 def announce_from_all_nodes(lab: Lab, enabled: bool) -> None:
-    """Whether every node announces, or the first alone."""
+    """Lets every node announce, or only node1."""
     only = [] if enabled else [{"matchLabels": {"kubernetes.io/hostname": "node1"}}]
     lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/l2advertisements/ad", {"spec": {"nodeSelectors": only}})
 
 
 def make_services_parallel(lab: Lab, n: int, prefix: str, family: str = "IPv4") -> None:
-    """As make_services(), by four at once."""
+    """Runs make_services() in four threads."""
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(lambda i: make_services(lab, n // 4, f"{prefix}{i}", family), range(4)))
 
@@ -76,7 +76,7 @@ def make_services_parallel(lab: Lab, n: int, prefix: str, family: str = "IPv4") 
 def single_announcer_lab(*ranges: str) -> Iterator[Lab]:
     with image_binaries.programs() as build, Lab(build=build) as lab:
         for node in lab.nodes:
-            node.kube_proxy.stop()  # it would need most of the machine, and nobody sends anything
+            node.kube_proxy.stop()  # kube-proxy would use most of the CPU, and no traffic is sent
         lab.pool("pool", *ranges)
         lab.advertisement("ad")
         announce_from_all_nodes(lab, False)

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a ring costs each node: 100 members of their own process and sockets, encrypted, at memberlist's usual times, each the
-next in line for the addresses of ten others, as it is with 1,000 addresses. And, of another ring, that nothing happens in it.
-$RING_NODES members, $STEADY_S seconds."""
+"""Measures the CPU and memory that memberlist costs each node, and checks that an idle cluster raises no suspicions.
+
+The cost benchmark runs 100 members ($RING_NODES) as separate processes, with encryption and memberlist's default timing. Each member
+monitors ten others, as a standby does with 1,000 IPs. The idle cluster runs for $STEADY_S seconds."""
 from __future__ import annotations
 
 import os
@@ -24,7 +25,7 @@ def cpu(m: Member) -> float:
 
 
 def memory(m: Member) -> int:
-    """Bytes that are its own alone."""
+    """Returns the member's private (unshared) memory in bytes."""
     rollup = Path(f"/proc/{m.child.pid}/smaps_rollup").read_text()
     return sum(int(line.split()[1]) * 1024 for line in rollup.split("\n") if line.startswith("Private_"))
 
@@ -60,7 +61,7 @@ def cost() -> Iterator[Row]:
 
 
 def steady() -> Iterator[Row]:
-    """Two of memberlist's and two of ours."""
+    """Runs an idle cluster of two Go members and two C members."""
     cluster = MemberlistCluster()
     try:
         ms = [cluster.start(n.rstrip("12"), n, key=KEY, usual_timing="true") for n in ("c1", "c2", "go1", "go2")]

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Our speakers take the places of MetalLB's one node at a time, and give them back ($MIGRATE_ROUNDS times): what the LAN and the
-users of addresses notice at each step. MetalLB's are memberlist itself with its election and an ARP responder."""
+"""Replaces upstream speakers with metallb-c speakers one node at a time and back, $MIGRATE_ROUNDS times, and measures the impact of each
+step on the LAN and on clients. The upstream speakers are simulated by Go memberlist, MetalLB's election and an ARP responder."""
 from __future__ import annotations
 
 import os
@@ -19,14 +19,14 @@ ROUNDS = int(os.environ.get("MIGRATE_ROUNDS", "3"))
 
 
 class Steps:
-    """What was seen of them: of each a word, the observer's account, and datagrams sent and lost."""
+    """Runs migration steps. Records for each step its label, the observer's result, and the datagrams sent and lost."""
 
     def __init__(self, lab: Lab, ips: list[str]) -> None:
         self.lab, self.ips = lab, ips
         self.seen: list[tuple[str, dict[str, Any], int, int]] = []
 
     def run(self, what: str, node: Node, do: Callable[[], None]) -> None:
-        """Users are of an address that is the node's own, and of one that is not."""
+        """Runs one step while clients use one IP that is elected on `node` and one that is not."""
         local = next(ip for ip in self.ips if elected_node(self.lab, ip) is node)
         other = next(ip for ip in self.ips if elected_node(self.lab, ip) is not node)
         observer, streams = Observer(self.lab, *self.ips), [UdpStream(self.lab.sandbox, ip) for ip in (local, other)]

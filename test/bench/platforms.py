@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every unit test as it is compiled for the other boards, under qemu, as `python3 -m test.run boards` runs them."""
+"""Runs every unit test for the other CPU architectures under QEMU, as `python3 -m test.run boards` does."""
 from __future__ import annotations
 
 import time

@@ -1,19 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One line of the table."""
+"""One row of the benchmark table."""
 from __future__ import annotations
 
 from dataclasses import dataclass
 
-MEMORY_TRIM_S = 40  # three looks of common/trim.h at a program at rest, and some more
+MEMORY_TRIM_S = 40  # three checks of an idle process by common/trim.h, plus a margin
 
 
 @dataclass(frozen=True)
 class Row:
     what: str
     value: float
-    goal: float | None  # None: a figure to know, without a goal
+    goal: float | None  # None: informational, no goal
     unit: str = ""
-    detail: str = ""  # what the ratio was made of
+    detail: str = ""  # the numbers behind a ratio
 
     @property
     def met(self) -> bool:

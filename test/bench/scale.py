@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a speaker costs: memory and processor time with 1,000 and 10,000 Services, each with a slice, and answering 5,000
-requests a second for 1,000 addresses, for which they all go to one node. Making 10,000 takes minutes, so scrapes and the
-command are measured among the same."""
+"""Measures a speaker's memory and CPU with 1,000 and 10,000 Services (one EndpointSlice each), and while one node answers 5,000 requests a
+second for 1,000 IPs. Creating 10,000 Services takes minutes, so the scrape and CLI benchmarks reuse this cluster."""
 from __future__ import annotations
 
 import time
@@ -26,13 +25,13 @@ LOAD_MS, RATE = 10000, 5000
 
 
 def memory(lab: Lab) -> float:
-    """When they have given back what only the busy time before needed (common/trim.h)."""
+    """Returns the largest speaker's resident MiB after unused memory has been returned to the kernel (common/trim.h)."""
     time.sleep(MEMORY_TRIM_S)
     return max(s.memory_kib() for s in lab.speakers.values()) / 1024
 
 
 def load(lab: Lab, what: str) -> Iterator[Row]:
-    """Questions for all addresses, which the first node announces."""
+    """Sends requests for all IPs, which node1 announces, and measures lost replies and CPU."""
     speaker = lab.speakers["node1"]
     addresses = [i["ip"] for s in lab.api.items("/api/v1/services")
                  for i in s.get("status", {}).get("loadBalancer", {}).get("ingress", [])]

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a scrape costs with 10,000 Services whose addresses all are on one node: the whole page by HTTPS on a connection that
-stays, as Prometheus has it; and whether ARP answers wait for it."""
+"""Measures a metrics scrape with 10,000 Services announced by one node, and whether scrapes delay ARP replies. Like Prometheus, the scraper
+fetches the whole page over a persistent HTTPS connection."""
 from __future__ import annotations
 
 import http.client
@@ -40,7 +40,7 @@ class Scraper:
         return body.decode()
 
     def scrape(self) -> tuple[float, int]:
-        """(seconds to the last byte, bytes)"""
+        """Returns (seconds until the last byte, size in bytes)."""
         started = time.perf_counter()
         size = len(self.page())
         return time.perf_counter() - started, size
@@ -61,7 +61,7 @@ def rows(lab: Lab, services: int) -> Iterator[Row]:
     ip = lab.wait_address("a000000")
     assert lab.client.who_has(ip) == [lab.nodes[0].mac]
     scraper = Scraper(lab, speaker, token)
-    measure_round_robin(lab, [ip], 100)  # warm
+    measure_round_robin(lab, [ip], 100)  # warm-up
     idle = measure_round_robin(lab, [ip], 2000, ArpSocket.reply_latency)[0]
     busy: list[float] = []
     with ThreadPoolExecutor(1) as pool:

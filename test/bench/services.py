@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How fast and how frugally 1,000 waiting Services get their addresses: time against as many bare PATCHes sent by
-curl, 16 at a time, in the same run, with our roles and with MetalLB's; writes counted from the API server's audit log."""
+"""Measures the time and the API writes needed to allocate IPs to 1,000 pending Services, under the chart's roles and under upstream
+MetalLB's. The baseline is the same number of PATCHes sent by curl, 16 at a time, in the same run. Writes are counted from the audit log."""
 from __future__ import annotations
 
 import json
@@ -19,7 +19,7 @@ N = 1000
 
 
 def bare_patches(lab: Lab, names: list[str], directory: Path) -> float:
-    """Seconds for one status PATCH per Service by curl over HTTP/2, 16 in flight: the same content as ours."""
+    """Returns the seconds that curl needs for one status PATCH per Service: HTTP/2, 16 in flight, the same content as the controller's."""
     config: list[str] = []
     for i, name in enumerate(names):
         body = directory / f"{name}.json"
@@ -60,7 +60,7 @@ def is_service_status(line: dict) -> bool:
 
 
 def span(lab: Lab, since: int, what: str, n: int, start: float | None = None) -> float:
-    """Seconds from the first such request (or from start) to the end of the n-th one."""
+    """Returns the seconds from the first Service status write (or from `start`) to the end of the n-th."""
     lines: list[dict] = []
 
     def enough() -> bool:
@@ -80,14 +80,14 @@ def pool_created(lab: Lab, since: int) -> float:
 
 @contextmanager
 def waiting(upstream_roles: bool) -> Iterator[Lab]:
-    """N Services and the controller; there is no pool yet."""
+    """Yields a lab with the controller, N pending Services and no pool."""
     with Lab() as lab:
         lab.advertisement("ad")
         lab.prepare_programs()
         if upstream_roles:
             install_upstream_roles(lab)
         assert lab.controller
-        lab.controller.start()  # the speakers' own writes would count against us, and not against curl
+        lab.controller.start()  # no speakers: their writes would slow the controller's run but not curl's
         lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
         make_services(lab, N)
         lab.wait_for("the Services' events are written", lambda: quiet(lab), 60, pause=1)
@@ -95,7 +95,8 @@ def waiting(upstream_roles: bool) -> Iterator[Lab]:
 
 
 def against_bare(lab: Lab) -> tuple[float, str, int]:
-    """The time from the pool to the last status against that of bare PATCHes, in words too; and where our writes begin."""
+    """Creates the pool and times the last status write. Returns the ratio to bare PATCHes, a detail text, and the audit mark before the
+    controller's writes."""
     directory = lab.dir / "bare"
     directory.mkdir()
     mark = lab.audit.mark()
@@ -130,7 +131,7 @@ def announced(lab: Lab) -> int:
 
 
 def quiet(lab: Lab, seconds: float = 2) -> bool:
-    """No write of the controller for so long."""
+    """Returns True if the controller writes nothing but its Lease for `seconds`."""
     mark = lab.audit.mark()
     time.sleep(seconds)
     return not [e for e in lab.audit.writes(mark, user="controller") if e.resource != "leases"]

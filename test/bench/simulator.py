@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What only a simulator can measure: rings of 100 and 1,000 nodes, a day of lost packets, 100,000 random schedules. It runs the
-shipped cores under a virtual clock. $SIM_ROUNDS schedules, $SIM_DEATHS deaths a ring (half in the largest), $SIM_HOURS hours."""
+"""Measures what only the simulator can: clusters of 100 and 1,000 nodes, a day of packet loss, and 100,000 random schedules. The simulator
+runs the shipped state machines on a virtual clock.
+
+$SIM_ROUNDS sets the number of schedules, $SIM_DEATHS the node failures per cluster (half as many in the largest), $SIM_HOURS the hours of
+packet loss."""
 from __future__ import annotations
 
 import os
@@ -22,14 +25,15 @@ GOAL_S = {3: None, 100: 0.7, 1000: 0.8}
 
 
 def sim(*args: str) -> subprocess.CompletedProcess:
-    build = os.environ.get("LAB_BUILD") or "build"  # as make itself names it: under another name it knows no header of an object
+    # Use the same path as make does: under another path, make does not find the header dependencies of an object.
+    build = os.environ.get("LAB_BUILD") or "build"
     with BUILDING:
         subprocess.run(["make", "-s", f"BUILD={build}", "sim"], cwd=ROOT, check=True)
     return subprocess.run([ROOT / build / "sim", *args], capture_output=True, text=True)
 
 
 def figures(*args: str) -> list[float]:
-    """The numbers of its answer."""
+    """Runs the simulator and returns the numbers in its output."""
     r = sim(*args)
     assert r.returncode == 0, r.stdout + r.stderr
     return [float(n) for n in re.findall(r"\d+(?:\.\d+)?", r.stdout)]
@@ -44,7 +48,7 @@ def outage() -> Iterator[Row]:
 
 
 def schedules() -> Iterator[Row]:
-    """Half of them with addresses that are announced."""
+    """Runs random schedules, half of them with announced IPs."""
     half = SCHEDULES // 2
     with ThreadPoolExecutor(2) as pool:
         done = list(pool.map(lambda f: sim("--first", str(f), "--rounds", str(min(CHUNK, half - f)),

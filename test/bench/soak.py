@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An hour ($SOAK_S seconds) of churn on a whole cluster: test/cluster/churn.py, which also says within what bounds. $SOAK_SEED does
-the same things again."""
+"""Runs an hour ($SOAK_S seconds) of churn on a full cluster. test/cluster/churn.py defines the actions and the bounds. $SOAK_SEED repeats a
+run."""
 from __future__ import annotations
 
 import os
@@ -17,7 +17,7 @@ TENTH_MINUTE = 600.0
 
 
 def bench() -> Iterator[Row]:
-    print(f"   SOAK_SEED={SEED}", flush=True)  # now, since it may end early
+    print(f"   SOAK_SEED={SEED}", flush=True)  # printed first because the run may abort
     disruptive_s = min(TENTH_MINUTE, SECONDS / 3)
     with Cluster(GRACE_S) as cluster:
         result = soak(cluster, SEED, disruptive_s, SECONDS - disruptive_s)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How long a webhook answer takes with 1,000 stored pools: as a client on one kept connection sees it, as API servers
-keep theirs, and beside it the bare round trip to a path where nothing is judged."""
+"""Measures webhook latency with 1,000 stored pools, on one persistent connection like the API server's. The baseline is a round trip to a
+path that validates nothing."""
 from __future__ import annotations
 
 import http.client
@@ -25,7 +25,7 @@ def pool(name: str, *addresses: str) -> dict[str, Any]:
 
 
 def review(n: int) -> bytes:
-    """New pools that fit between the stored ones, and every tenth that meets one."""
+    """Returns an AdmissionReview for a new pool. Every tenth pool overlaps a stored one; the others fit between the stored pools."""
     address = f"10.{100 + n // 250 % 4}.{n % 250}.{'0/26' if n % 10 == 0 else '128/26'}"
     return json.dumps({
         "kind": "AdmissionReview", "apiVersion": "admission.k8s.io/v1", "request": {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""helm as the tests use it: the chart rendered to objects, or the sentence with which it refuses."""
+"""Helm helpers for the tests: render the chart to objects, or get the error message with which rendering fails."""
 from __future__ import annotations
 
 import json
@@ -40,7 +40,7 @@ class Objects(list[dict[str, Any]]):
         return {o["metadata"]["name"] for o in self.of(kind)}
 
     def container(self, kind: str) -> dict[str, Any]:
-        """The only container of the Deployment or DaemonSet."""
+        """Returns the only container of the Deployment or DaemonSet."""
         (only,) = self.get(kind)["spec"]["template"]["spec"]["containers"]
         return only
 
@@ -58,7 +58,7 @@ def _template(values: Any, release: str, namespace: str, chart: Path, check: boo
 
 
 class Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
-    """As helm and kubectl read: 1e5 is a number to them, and a text to Python's YAML."""
+    """Parses YAML as Helm and kubectl do: they read 1e5 as a number, whereas PyYAML reads a string."""
 
 
 Loader.add_implicit_resolver("tag:yaml.org,2002:float", re.compile(r"[-+]?[0-9]+(\.[0-9]*)?[eE][-+]?[0-9]+$"), list("-+0123456789"))
@@ -70,19 +70,19 @@ def objects(text: str) -> Objects:
 
 def render(values: Any = None, *, release: str = "metallb", namespace: str = "metallb-system",
            chart: Path = CHART) -> Objects:
-    """values: a dict, a Path, "key=json", or a list of the latter two."""
+    """Renders the chart. `values` is a dict, a Path, "key=json", or a list of the latter two."""
     return objects(_template(values, release, namespace, chart, True).stdout)
 
 
 def render_error(values: Any, chart: Path = CHART) -> str:
-    """What helm says when it does not render; it must not."""
+    """Returns Helm's error output, and asserts that rendering fails."""
     r = _template(values, "metallb", "metallb-system", chart, False)
     assert r.returncode != 0, "it renders"
     return r.stderr
 
 
 def render_notes(values: Any = None) -> str:
-    """NOTES.txt, which `helm template` does not show: rendered as an object of a copy of the chart."""
+    """Renders NOTES.txt. `helm template` omits that file, so a copy of the chart renders it as an object."""
     with tempfile.TemporaryDirectory() as d:
         copy = Path(d) / "metallb"
         shutil.copytree(CHART, copy)
@@ -95,8 +95,8 @@ def render_notes(values: Any = None) -> str:
 
 
 def chart_with_reused_values(version: str, directory: Path) -> Path:
-    """What `helm upgrade --reuse-values` renders: our templates, with the values of a release of MetalLB instead of
-    our defaults."""
+    """Returns a chart that renders like `helm upgrade --reuse-values`: these templates with an upstream release's values as the
+    defaults."""
     copy = directory / "metallb"
     shutil.copytree(CHART, copy)
     shutil.copy(CHART_TESTS / f"values/{version}.yaml", copy / "values.yaml")
@@ -104,7 +104,7 @@ def chart_with_reused_values(version: str, directory: Path) -> Path:
 
 
 def pack(build: Path = ROOT / "build", *args: str) -> Path:
-    """What `make chart` leaves there."""
+    """Runs `make chart` and returns the path of the archive."""
     r = subprocess.run(["make", "-s", "--no-print-directory", "chart", f"BUILD={build}", *args], cwd=ROOT, capture_output=True,
                        text=True, timeout=120)
     assert r.returncode == 0, r.stderr
@@ -112,7 +112,7 @@ def pack(build: Path = ROOT / "build", *args: str) -> Path:
 
 
 def umbrella(directory: Path) -> Path:
-    """The third user's chart, with ours beside it as the repository it depends on."""
+    """Builds the umbrella chart in users/umbrella, with a local copy of this chart as its dependency."""
     shutil.copytree(CHART, directory / "metallb")
     shutil.copytree(CHART_TESTS / "users/umbrella", directory / "metallb-system")
     helm("dependency", "build", str(directory / "metallb-system"))

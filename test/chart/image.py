@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Looks into an image as `docker save` writes it."""
+"""Reads a container image in the format of `docker save`."""
 from __future__ import annotations
 
 import json
@@ -27,7 +27,7 @@ class Image:
                             self.bytes[member.name] = content.extractfile(member).read()  # type: ignore[union-attr]
 
     def capability(self, name: str) -> bytes:
-        """The file capability as the kernel keeps it; empty without one."""
+        """Returns the file capability in the kernel's format, or b"" if the file has none."""
         return self.files[name].pax_headers.get(f"SCHILY.xattr.{CAPABILITY}", "").encode("utf-8", "surrogateescape")
 
     def extract(self, name: str, directory: Path, *, capability: bool = False) -> Path:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an image says of its contents: a list (SPDX) that a validator takes and that is true of the program, and everybody's licence."""
+"""Checks an image's SPDX SBOM (valid, and consistent with the binary), its licence files, and that its build is reproducible."""
 from __future__ import annotations
 
 import hashlib
@@ -23,7 +23,7 @@ LINKED = {"controller": COMMON_LIBRARIES, "speaker": COMMON_LIBRARIES | {"libpca
 
 
 def validation_errors(sbom: bytes, directory: Path) -> str:
-    """What the validator has against it."""
+    """Returns the SPDX validator's errors, or "" if the SBOM is valid."""
     path = directory / SBOM_FILE
     path.write_bytes(sbom)
     r = subprocess.run([str(Path(sys.executable).with_name("pyspdxtools")), "-i", str(path)], capture_output=True, text=True)
@@ -52,7 +52,7 @@ def check(image: Image, name: str, directory: Path) -> None:
 
 
 def rebuild(directory: Path, reference: Path, *args: str, **env: str) -> None:
-    """Compiles once more, whatever is cached, for the time and the version of an image that is there."""
+    """Rebuilds the images without the cache, using the timestamp and version of the reference image."""
     config = Image(reference).config
     labels = config["config"]["Labels"]
     epoch = int(datetime.fromisoformat(config["created"][:19] + "+00:00").timestamp())

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each alert of the chart in promtool's own evaluation: what makes it fire, and what is near to that and does not."""
+"""Evaluates each alert of the chart with promtool, on series that must fire the alert and on similar series that must not."""
 from __future__ import annotations
 
 import itertools
@@ -49,7 +49,7 @@ def total(n: int, pool: str = "web", target: str = CTL) -> Series:
 
 
 def withheld(n: int, pool: str = "web") -> Series:
-    """They are not in the total, so nothing may take them off again."""
+    """Returns the series of reserved addresses. The pool total already excludes them, so a rule must not subtract them again."""
     return {f'metallb_allocator_addresses_withheld{{{CTL},pool="{pool}"}}': f"{n}x2000"}
 
 
@@ -57,11 +57,11 @@ def expiry(values: str) -> Series:
     return {f'metallb_tls_certificate_expiry_seconds{{{A},listener="metrics"}}': values}
 
 
-A_SPEAKER = f"metallb_layer2_owned_addresses{{{A}}}"  # there unless a case says otherwise
+A_SPEAKER = f"metallb_layer2_owned_addresses{{{A}}}"  # present unless a case overrides this series
 OTHER_CTL = CTL.replace('"c"', '"d"').replace("c-1", "d-1")
 FULL = {"MetalLBAddressPoolExhausted", "MetalLBAddressPoolUsage75Percent", "MetalLBAddressPoolUsage85Percent",
         "MetalLBAddressPoolUsage95Percent"}
-# Series a minute apart, the minute to look at, and the alerts that then fire, no other one.
+# Each case: series with one sample a minute, the minute to evaluate, and the exact set of alerts that fire.
 CASES: dict[str, tuple[Series, int, set[str]]] = {
     "stale": ({f"metallb_k8s_client_config_stale_bool{{{A}}}": "1x5"}, 2, {"MetalLBStaleConfig"}),
     "stale for a moment": ({f"metallb_k8s_client_config_stale_bool{{{A}}}": "0 1 0 0"}, 2, set()),
@@ -168,7 +168,7 @@ BACKING_OFF = [2 ** n for n in range(9)]
     ids=["Services", "pools", "the API server restarts", "one"])
 def test_write_alert_keeps_firing_during_backoff(pauses: list[int], fires: bool, groups: list[dict[str, Any]],
                                                  tmp_path: Path) -> None:
-    """Seconds between them. The alert begins within 20 minutes and stays for two hours, or it never comes."""
+    """`pauses` are the seconds between failed writes. The alert either fires within 20 minutes and stays for two hours, or never fires."""
     failures = [120 + at for at in itertools.accumulate(pauses)]
     values = " ".join(str(sum(at <= 60 * minute for at in failures)) for minute in range(121))
     span = "min_over_time({}[100m:1m])" if fires else "max_over_time({}[2h:1m])"
@@ -185,7 +185,7 @@ def test_each_alert_has_a_case(groups: list[dict[str, Any]]) -> None:
 
 
 def test_pool_alert_labels_and_annotations(groups: list[dict[str, Any]], tmp_path: Path) -> None:
-    """A pool's alert has the labels that it has in MetalLB."""
+    """A pool alert has the same labels as in upstream MetalLB."""
     series, _, _ = CASES["full"]
     annotations = {"summary": "The pool web has no free address",
                    "description": "New Services that need an address from web stay pending until it is extended or one is freed."}
@@ -197,7 +197,7 @@ def test_pool_alert_labels_and_annotations(groups: list[dict[str, Any]], tmp_pat
 
 
 def panels() -> dict[str, str]:
-    """Of the dashboard: title and first expression."""
+    """Returns the first query of each dashboard panel, by title."""
     found = json.loads((CHART / "dashboards/metallb.json").read_text())["panels"]
     return {p["title"]: p["targets"][0]["expr"] for p in found if p.get("targets")}
 

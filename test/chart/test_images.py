@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The images that `make images` left under build/images: small, static, nothing but the program, which runs from them, and what is
-to be said of it; the same bytes when made again."""
+"""Tests the images that `make images` writes to build/images. They are small, statically linked, runnable and reproducible, and hold only
+the program, CA certificates, the SBOM and licences."""
 from __future__ import annotations
 
 import io
@@ -27,7 +27,7 @@ NET_RAW = 1 << 13
 def tar_of(name: str) -> Path:
     tar = IMAGES / f"{name}.tar"
     if not tar.exists():
-        pytest.skip("no images: `make images`")  # where no image can be built; with CI=true that fails
+        pytest.skip("no images: `make images`")  # for machines that cannot build images; with CI=true a skip is a failure
     return tar
 
 
@@ -92,11 +92,11 @@ def test_program_runs_in_an_empty_root(image: Any, tmp_path: Path) -> None:
 
 
 def test_the_speaker_gets_its_capability_as_a_plain_user(tmp_path: Path) -> None:
-    """What a runtime does for the chart's container: another user, no new privileges, NET_RAW and nothing else left."""
+    """Starts the speaker as a container runtime would for the chart: non-root user, no new privileges, and only NET_RAW."""
     tar = IMAGES / "speaker.tar"
     if not tar.exists() or Path("/proc/self/uid_map").read_text().split()[2] == "1":
         pytest.skip("no image, or no other user than root to be here")
-    for directory in (tmp_path, *list(tmp_path.parents)[:2]):  # pytest keeps others out
+    for directory in (tmp_path, *list(tmp_path.parents)[:2]):  # pytest's directories are closed to other users
         directory.chmod(0o755)
     program = Image(tar).extract("speaker", tmp_path, capability=True)
     (tmp_path / "kubeconfig").write_text(json.dumps({
@@ -134,7 +134,7 @@ echo "$*" >>"$SAID"
 
 
 def test_build_with_docker(tmp_path: Path) -> None:
-    """Where its daemon answers. One that writes down what it is told stands for it."""
+    """The build uses Docker if its daemon responds. A fake `docker` records the commands."""
     image, layer = tmp_path / "saved.tar", io.BytesIO()
     with tarfile.open(fileobj=layer, mode="w") as tar:
         add(tar, sbom.SBOM_FILE, b"what is linked")

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The chart and the manifests on a real API server, without kubelets: everything is accepted as it stands, is applied
-again without a change, takes the place of a release of MetalLB and gives it back, and loses no object on the way.
+"""Applies the chart and the manifests to a real API server without kubelets. All objects are accepted, a second apply changes nothing, and
+upgrading from upstream MetalLB and rolling back loses no object.
 
-Nobody serves the webhooks here, so tests that make pools take their registration out first."""
+No controller serves the webhooks here, so tests that create pools first delete the webhook configuration."""
 from __future__ import annotations
 
 import json
@@ -37,7 +37,7 @@ def shared() -> Iterator[Lab]:
 
 @pytest.fixture
 def lab(shared: Lab) -> Iterator[Lab]:
-    """An empty cluster: what an earlier test made is gone."""
+    """Yields an empty cluster, and deletes the test's objects afterwards."""
     yield shared
     for path in (HOOKS, f"{RBAC}/clusterroles", f"{RBAC}/clusterrolebindings"):
         for o in shared.api.items(path):
@@ -47,7 +47,7 @@ def lab(shared: Lab) -> Iterator[Lab]:
         shared.api.delete(f"{CRDS}/{o['metadata']['name']}")
     shared.wait_for("the kinds are gone", lambda: not shared.api.items(CRDS))
     shared.api.delete("/api/v1/namespaces/default/services?fieldSelector=metadata.name!%3Dkubernetes")
-    for ns in ("metallb", "metallb-system"):  # nobody deletes what is in a namespace here
+    for ns in ("metallb", "metallb-system"):  # no namespace controller runs here, so delete the contents explicitly
         for path in ("/api/v1/{}/pods", "/api/v1/{}/secrets", "/api/v1/{}/configmaps", "/api/v1/{}/serviceaccounts",
                      "/api/v1/{}/services", "/apis/apps/v1/{}/deployments", "/apis/apps/v1/{}/daemonsets",
                      "/apis/policy/v1/{}/poddisruptionbudgets", "/apis/networking.k8s.io/v1/{}/networkpolicies",
@@ -62,13 +62,13 @@ def namespace(lab: Lab, name: str) -> None:
 
 
 def apply_strict(lab: Lab, items: list[dict[str, Any]], *args: str) -> str:
-    """kubectl apply --server-side; what it says. Fails on a warning or an unknown field, too."""
+    """Runs `kubectl apply --server-side` and returns the output. Warnings and unknown fields are errors."""
     return lab.kubectl("apply", "--server-side", "--validate=strict", "--warnings-as-errors", *args, "-f", "-",
                        input=yaml.safe_dump_all(items))
 
 
 def as_argo(lab: Lab, found: Objects, ns: str) -> None:
-    """CRDs, then the rest, then what is of those kinds, each after a dry run on the server."""
+    """Applies in Argo CD's order: CRDs, built-in objects (both after a server-side dry run), then custom resources."""
     namespace(lab, ns)
     crds = found.of("CustomResourceDefinition")
     apply_strict(lab, crds, "--dry-run=server")
@@ -91,7 +91,7 @@ def helm(lab: Lab, home_dir: Path, *args: str, check: bool = True) -> str:
 
 
 def create_pods(lab: Lab, ns: str) -> None:
-    """The Pods that controllers would make: their templates are valid, and their labels can be looked for."""
+    """Creates the Pods that the workload controllers would. This validates the templates and lets tests query the labels."""
     for kind in ("deployments", "daemonsets"):
         for o in lab.api.items(f"/apis/apps/v1/namespaces/{ns}/{kind}"):
             template = o["spec"]["template"]
@@ -189,7 +189,7 @@ def assert_samples_exist(lab: Lab, ns: str) -> None:
 
 
 def test_crds_upgrade_from_upstream_and_back(lab: Lab, tmp_path: Path) -> None:
-    """Server-side apply in both directions, with a caBundle that MetalLB itself wrote in between."""
+    """Uses server-side apply in both directions, with a caBundle written by upstream MetalLB in between."""
     chart_crds = Objects(render().of("CustomResourceDefinition"))
     namespace(lab, "metallb-system")
     apply_strict(lab, upstream.crds(chart_crds, lab.ca))
@@ -207,7 +207,8 @@ def test_crds_upgrade_from_upstream_and_back(lab: Lab, tmp_path: Path) -> None:
 
 
 def test_helm_upgrade_from_upstream_and_rollback(lab: Lab, tmp_path: Path) -> None:
-    """helm install (theirs), upgrade (ours), upgrade with --reuse-values, rollback: no field is immutable, no pool lost."""
+    """Installs upstream, upgrades to this chart, upgrades with --reuse-values and rolls back. No step hits an immutable field or loses a
+    pool."""
     namespace(lab, "metallb-system")
     old = upstream.chart(render(), lab.ca, tmp_path / "old")
     where = ["-n", "metallb-system"]
@@ -218,7 +219,7 @@ def test_helm_upgrade_from_upstream_and_rollback(lab: Lab, tmp_path: Path) -> No
     uid = lab.api.get(deployment)["metadata"]["uid"]
 
     def ports(path: str) -> list[tuple[str, int, str]]:
-        """A patch that confuses TCP and UDP of one port would lose one."""
+        """Returns the container's ports. A merge that confuses TCP and UDP on the same port number would drop one."""
         (container,) = lab.api.get(path)["spec"]["template"]["spec"]["containers"]
         return sorted((p["name"], p["containerPort"], p["protocol"]) for p in container["ports"])
 
@@ -240,10 +241,10 @@ def test_helm_upgrade_from_upstream_and_rollback(lab: Lab, tmp_path: Path) -> No
     lab.wait_for("the kinds are gone", lambda: not lab.api.items(CRDS))
 
 
-# ---- what the documents say ----
+# ---- commands from the docs ----
 
 def run(lab: Lab, home_dir: Path, command: str) -> str:
-    """A command of helm or kubectl, given in the folder of the project."""
+    """Runs a helm or kubectl command as if from the repository root."""
     files = {"charts/metallb": CHART, "manifests": ROOT / "manifests", "manifests/metallb.yaml": ROOT / "manifests/metallb.yaml",
              "values.yaml": CHART_TESTS / "values/0.14.5.yaml"}
     program, *args = [str(files.get(arg, arg)) for arg in shlex.split(command)]
@@ -255,7 +256,7 @@ INSTALL_COMMANDS = [c for c in commands() if c.is_install]
 
 @pytest.mark.parametrize("heading", dict.fromkeys(c.heading for c in INSTALL_COMMANDS if c.kind == "sh"))
 def test_the_commands_of_install_md(lab: Lab, tmp_path: Path, heading: str) -> None:
-    """Each section begins with an empty cluster, or with a release if it is about one that is there."""
+    """Each section starts with an empty cluster, or with an installed release if the section needs one."""
     if heading in ("Upgrade it", "Remove it"):
         helm(lab, tmp_path, "install", "metallb", str(CHART), "-n", "metallb-system", "--create-namespace")
     for command in (c.text for c in INSTALL_COMMANDS if c.kind == "sh" and c.heading == heading):
@@ -266,14 +267,14 @@ def test_the_commands_of_install_md(lab: Lab, tmp_path: Path, heading: str) -> N
         assert lab.api.items("/apis/apps/v1/namespaces/metallb-system/daemonsets")
 
 
-# Of the README, command and answer. What `kubectl get pods` shows: test/cluster.
+# README commands and their documented output. test/cluster checks the output of `kubectl get pods`.
 README = {c.text.split("#")[0].strip(): c.expected_output
           for c in INSTALL_COMMANDS if c.kind == "console" and not c.text.startswith("kubectl get")}
 
 
 @pytest.mark.parametrize("command,documented", README.items(), ids=README)
 def test_readme_output_matches(lab: Lab, tmp_path: Path, command: str, documented: str) -> None:
-    """"..." stands for anything; lines may be broken; the namespace stays from test to test."""
+    """In the documented output, "..." matches anything and line breaks are ignored. The namespace persists between tests."""
     if "upgrade" in command:
         helm(lab, tmp_path, "install", "metallb", str(CHART), "-n", "metallb-system", "--create-namespace")
     output = run(lab, tmp_path, command)
@@ -307,7 +308,7 @@ def test_two_releases_in_one_cluster_are_refused(lab: Lab, tmp_path: Path) -> No
     assert "invalid ownership metadata" in output and "metallb-system" in output
 
 
-# ---- the three users ----
+# ---- the three example users in users/ ----
 
 
 def lines(text: str) -> list[list[str]]:
@@ -332,7 +333,7 @@ def test_gitops_user(lab: Lab) -> None:
 
 
 def test_homelab_user(lab: Lab) -> None:
-    """The chart and a directory of manifests; `-l component=speaker`."""
+    """Installs the chart and a directory of manifests, and selects Pods with `-l component=speaker`."""
     files = CHART_TESTS / "users/homelab"
     as_argo(lab, render(), "metallb-system")
     for name in ("ipaddresspool.yaml", "l2advertisement.yaml"):
@@ -349,7 +350,7 @@ def test_homelab_user(lab: Lab) -> None:
 
 
 def test_umbrella_chart_user(lab: Lab, tmp_path: Path) -> None:
-    """An umbrella chart with a pool in it: CRDs first, then the rest."""
+    """Installs an umbrella chart that contains a pool: CRDs first, then the rest."""
     as_argo(lab, render(chart=umbrella(tmp_path)), "metallb-system")
     (pool,) = lab.api.items(f"{METALLB}/namespaces/metallb-system/ipaddresspools")
     assert pool["metadata"]["name"] == "default" and pool["spec"]["autoAssign"] is True

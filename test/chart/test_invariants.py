@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What must stay as it is in MetalLB, so that a release can be replaced in place and people's scripts, dashboards and
-patches go on working: names, selectors, ports, mounts, keys. One table, for the chart and for the plain manifests."""
+"""Checks that names, selectors, ports, mounts and keys match upstream MetalLB, in both the chart and the plain manifests. In-place upgrades
+and users' scripts, dashboards and patches depend on them."""
 from __future__ import annotations
 
 import re
@@ -16,7 +16,7 @@ CHART_OBJECTS = render()
 MODES = {"chart": CHART_OBJECTS, "manifests": PLAIN}
 
 HELM_SELECTOR = {"app.kubernetes.io/name": "metallb", "app.kubernetes.io/instance": "metallb"}
-NAMES = [  # kind, in the chart, in the plain manifests
+NAMES = [  # kind, names in the chart, names in the plain manifests
     ("Deployment", {"metallb-controller"}, {"controller"}), ("DaemonSet", {"metallb-speaker"}, {"speaker"}),
     ("ServiceAccount", {"metallb-controller", "metallb-speaker"}, {"controller", "speaker"}),
     ("ClusterRole", {"metallb:controller", "metallb:speaker"}, {"metallb-system:controller", "metallb-system:speaker"}),
@@ -29,7 +29,7 @@ NAMES = [  # kind, in the chart, in the plain manifests
     ("Service", {"metallb-webhook-service"}, {"metallb-webhook-service"}),
     ("ValidatingWebhookConfiguration", {"metallb-webhook-configuration"}, {"metallb-webhook-configuration"}),
     ("Namespace", set(), {"metallb-system"})]
-CRDS = {  # versions served (the last one stored), columns that people read
+CRDS = {  # served versions (the last is the storage version), printer columns
     "ipaddresspools": (["v1beta1"], ["Auto Assign", "Avoid Buggy IPs", "Addresses"]),
     "l2advertisements": (["v1beta1"], ["IPAddressPools", "IPAddressPool Selectors", "Interfaces", "Node Selectors"]),
     "bgpadvertisements": (["v1beta1"], ["IPAddressPools", "IPAddressPool Selectors", "Peers", "Node Selectors"]),
@@ -39,7 +39,7 @@ CRDS = {  # versions served (the last one stored), columns that people read
     "servicel2statuses": (["v1beta1"], ["Allocated Node", "Service Name", "Service Namespace"]),
     "servicebgpstatuses": (["v1beta1"], ["Node", "Service Name", "Service Namespace"]),
     "configurationstates": (["v1beta1"], ["Result", "ErrorSummary", "Age"])}
-WEBHOOKS = {  # helm's order; path, resource, version, operations
+WEBHOOKS = {  # in the chart's order: path, resource, version, operations
     "bgppeer": ("/validate-metallb-io-v1beta2-bgppeer", "bgppeers", "v1beta2", ["CREATE", "UPDATE"]),
     "ipaddresspool": ("/validate-metallb-io-v1beta1-ipaddresspool", "ipaddresspools", "v1beta1", ["CREATE", "UPDATE"]),
     "bgpadvertisement": ("/validate-metallb-io-v1beta1-bgpadvertisement", "bgpadvertisements", "v1beta1",
@@ -85,7 +85,7 @@ def test_nothing_else_is_rendered() -> None:
     assert not re.search(r"\bfrr|METALLB_BGP_TYPE|helm.sh/hook", str(CHART_OBJECTS + PLAIN))
 
 
-# What each Pod template and its owner must say, with the expectation by mode where the two differ.
+# Required fields of the workloads and Pod templates. The expected value is a function of the mode where chart and manifests differ.
 Check = Callable[[str], Any]
 TABLE: list[tuple[str, Check, Any]] = [
     ("selector of the Deployment", lambda m: MODES[m].get("Deployment")["spec"]["selector"],
@@ -225,7 +225,7 @@ def test_crds(mode: str) -> None:
 
 
 def undescribed_fields(schema: dict[str, Any], path: str) -> list[str]:
-    """Fields without a description, for kubectl explain."""
+    """Returns the fields that lack a description for `kubectl explain`."""
     missing = [] if schema.get("description") or path.endswith(".metadata") else [path]
     for name, field in schema.get("properties", {}).items():
         missing += undescribed_fields(field, f"{path}.{name}")
@@ -254,7 +254,7 @@ def test_roles_have_no_wildcards() -> None:
 
 @both
 def test_upstream_controller_may_still_update_service_status(mode: str) -> None:
-    """Roles are replaced before it is. It writes by PUT, ours by PATCH."""
+    """An upgrade replaces the roles before the controller. The upstream controller writes with PUT, metallb-c with PATCH."""
     roles = MODES[mode].of("ClusterRole")
     (verbs,) = [rule["verbs"] for o in roles for rule in o["rules"] if "services/status" in rule["resources"]]
     assert sorted(verbs) == ["patch", "update"]
@@ -267,7 +267,7 @@ def test_manifests_match_the_chart() -> None:
 
 
 def test_docs_and_chart_agree_on_the_minimum_kubernetes() -> None:
-    """1.25: there the API server judges by the rules in our kinds without being told to."""
+    """The minimum is 1.25, where the API server enforces the CRDs' validation rules by default."""
     documented = re.match(r"# Install it\n\nKubernetes (1\.\d+) or later", (ROOT / "docs/install.md").read_text())
     assert documented and f'\nkubeVersion: ">= {documented[1]}.0-0"\n' in (CHART / "Chart.yaml").read_text()
 

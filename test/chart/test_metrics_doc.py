@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/metrics.md holds every metric of the sources and every alert of the chart, and nothing else; the dashboard's picture shows its
-panels. What a living program shows is compared in test/e2e/test_metrics.py."""
+"""Checks that docs/metrics.md lists exactly the metrics in the sources and the alerts in the chart, and that the dashboard picture shows
+the current panels. test/e2e/test_metrics.py checks what the running programs export."""
 from __future__ import annotations
 
 import json
@@ -14,7 +14,7 @@ NAME = re.compile(r'"((?:metallb|process|certwatcher|controller_runtime|workqueu
 
 
 def documented() -> dict[str, tuple[str, list[str]]]:
-    """Name to type and labels."""
+    """Returns the type and labels of each documented metric, by name."""
     rows = re.findall(r"^\| `(\w+)` \| (counter|gauge|histogram) \|(.*?)\| (?:C S|C|S) \|", DOC.read_text(), re.M)
     return {name: (kind, re.findall(r"`(\w+)`", labels)) for name, kind, labels in rows}
 
@@ -33,7 +33,7 @@ def test_every_alert_is_documented() -> None:
 
 
 def test_picture_matches_the_dashboard() -> None:
-    """If not: `make picture`."""
+    """If this test fails, run `make picture`."""
     picture = (ROOT / "docs/dashboard.svg").read_text()
     panels = visible_panels(json.loads((CHART / "dashboards/metallb.json").read_text()))
     assert len(panels) > 10 and all(line in picture for p in panels if p["type"] != "row" for line in heading(p))

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The seccomp profiles of the chart allow nothing that a container runtime would refuse the same Pod by default.
-test/e2e/test_rbac_audit.py runs the programs under them."""
+"""Checks that the chart's seccomp profiles allow no system call that a container runtime's default profile would deny the same Pod.
+test/e2e/test_rbac_audit.py runs the programs under these profiles."""
 from __future__ import annotations
 
 import json
@@ -11,7 +11,8 @@ import pytest
 
 from test.chart.chart import CHART
 
-# What containerd 1.6.20 and 1.7.29 and moby's profiles 0.1.0 all allow to a container without capabilities, whatever the arguments.
+# System calls that containerd 1.6.20, containerd 1.7.29 and moby's profiles 0.1.0 all allow, with any arguments, to a container without
+# capabilities.
 NAMES = """
 _llseek _newselect accept accept4 access adjtimex alarm bind brk capget capset chdir chmod chown chown32 clock_adjtime
 clock_adjtime64 clock_getres clock_getres_time64 clock_gettime clock_gettime64 clock_nanosleep clock_nanosleep_time64 close
@@ -43,8 +44,8 @@ timer_gettime timer_gettime64 timer_settime timer_settime64 timerfd_create timer
 timerfd_settime64 times tkill truncate truncate64 ugetrlimit umask uname unlink unlinkat utime utimensat utimensat_time64 utimes
 vfork vmsplice wait4 waitid waitpid write writev
 """
-DEFAULT = {*NAMES.split(), "arch_prctl", "set_tls"}  # the last two: of x86 alone, and of ARM
-NAMESPACES = 0x7E020000  # CLONE_NEW...
+DEFAULT = {*NAMES.split(), "arch_prctl", "set_tls"}  # arch_prctl is x86 only, set_tls is ARM only
+NAMESPACES = 0x7E020000  # the CLONE_NEW* flags
 ENOSYS = 38
 UNIX, VSOCK, ALG = (int(f) for f in (socket.AF_UNIX, socket.AF_VSOCK, socket.AF_ALG))
 
@@ -54,7 +55,7 @@ def profile_of(component: str) -> dict[str, Any]:
 
 
 def allowed_by_default(call: str, args: list[dict[str, Any]] | None = None) -> bool:
-    """All that this allows is allowed by default, too."""
+    """Returns True if the default profile allows everything that this rule allows."""
     if call in DEFAULT:
         return True
     if not args or args[0]["index"] != 0:
@@ -62,7 +63,7 @@ def allowed_by_default(call: str, args: list[dict[str, Any]] | None = None) -> b
     op, value = args[0]["op"], args[0]["value"]
     if call == "clone":
         return op == "SCMP_CMP_MASKED_EQ" and value & NAMESPACES == NAMESPACES and not args[0]["valueTwo"] & NAMESPACES
-    return call == "socket" and op == "SCMP_CMP_EQ" and value not in (VSOCK, ALG)  # newer runtimes refuse AF_ALG, too
+    return call == "socket" and op == "SCMP_CMP_EQ" and value not in (VSOCK, ALG)  # newer runtimes also deny AF_ALG
 
 
 @pytest.mark.parametrize("component", ["controller", "speaker"])

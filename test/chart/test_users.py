@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The three users, each with their own files, release and namespace, as Argo CD applies them: kinds, then the rest, then
-pools and Services, with the webhooks on. The programs run as the rendered Deployment and DaemonSet say and under the
-roles rendered for them, and each story ends with a client that gets an answer.
+"""Installs the three example users' setups (users/) as Argo CD would: CRDs, other objects, then pools and Services, with webhooks enabled.
+The programs run as the rendered workloads specify and under the rendered roles. Each test ends with a client reaching a Service.
 
-Without kubelets there is nobody to ask for logs: they are read where they are written."""
+There are no kubelets, so the tests read the log files instead of using `kubectl logs`."""
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -17,12 +16,12 @@ from test.chart.chart import CHART, CHART_TESTS, Objects, render, umbrella
 from test.lab.lab import Lab, Pod
 from test.lab.process import NotYet
 
-LAN = "192.168.1"  # of the second and the third user; the first one's is the lab's own
+LAN = "192.168.1"  # subnet of the homelab and umbrella users; the gitops user uses the lab's subnet
 
 
 @contextmanager
 def cluster(found: Objects, namespace: str) -> Iterator[Lab]:
-    """One with the release applied and its programs ready."""
+    """Yields a lab with the release applied and the programs ready."""
     with Lab(2, manifests=None, namespace=namespace, prefix="metallb-",
              api_args=["--enable-aggregator-routing=true"]) as lab:
         lab.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
@@ -41,7 +40,7 @@ def cluster(found: Objects, namespace: str) -> Iterator[Lab]:
 
 
 def serve(lab: Lab, service: str, pod: Pod) -> None:
-    """The endpoints that the selector of a Service would find."""
+    """Creates the EndpointSlice that the Service's selector would produce."""
     lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", {
         "addressType": "IPv4", "metadata": {"name": service, "labels": {"kubernetes.io/service-name": service}},
         "ports": [{"name": "", "port": pod.port, "protocol": "TCP"}],
@@ -49,7 +48,7 @@ def serve(lab: Lab, service: str, pod: Pod) -> None:
 
 
 def answered(lab: Lab, service: str, port: int) -> str:
-    """The address, once a client gets an answer there, by ARP and by TCP."""
+    """Waits until a client reaches the Service by ARP and TCP, and returns the IP."""
     ip = lab.wait_address(service)
     lab.wait_for(f"{ip}:{port} answers", lambda: lab.client.tcp(ip, port) is not None or NotYet("no answer"), 20)
     assert lab.client.neighbour(ip) in {n.mac for n in lab.nodes}
@@ -63,7 +62,7 @@ def rows(text: str) -> list[list[str]]:
 
 
 def application(files: Path, namespace: str) -> Objects:
-    """What Argo CD makes of an Application: the release has its name. Only repository and version are others."""
+    """Renders an Application as Argo CD does, with its name as the release name. Only the repository and version differ from the user's."""
     manifest = yaml.safe_load((files / "Application.yaml").read_text())
     return render(files / "values.yaml", release=manifest["metadata"]["name"], namespace=namespace,
                   chart=CHART.parent / manifest["spec"]["source"]["chart"])

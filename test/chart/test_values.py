@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Values of every era render, mean what they meant, or are refused with a sentence."""
+"""Checks that values from every upstream version either render with their original meaning or are rejected with a clear message."""
 from __future__ import annotations
 
 import re
@@ -42,7 +42,7 @@ def leaves(values: dict[str, Any], path: str = "") -> set[str]:
 
 
 def test_new_values_are_documented() -> None:
-    """Each of them, or what it is a part of."""
+    """The docs name each value that upstream lacks, or one of its parent keys."""
     known = set().union(*(leaves(yaml.safe_load((CHART_TESTS / f"values/{version}.yaml").read_text())) for version in UPSTREAM_VERSIONS))
     text = "".join(path.read_text() for path in (ROOT / "docs").glob("*.md"))
     own = leaves(yaml.safe_load((CHART / "values.yaml").read_text())) - known
@@ -62,7 +62,7 @@ def test_helm_lint_finds_nothing() -> None:
 def test_packed_chart_matches_the_directory(tmp_path: Path) -> None:
     tgz = pack(tmp_path)
     assert render(chart=tgz) == render()
-    shutil.copytree(ROOT / "charts", tmp_path / "charts", copy_function=shutil.copyfile)  # other times and modes
+    shutil.copytree(ROOT / "charts", tmp_path / "charts", copy_function=shutil.copyfile)  # the copy has different mtimes and modes
     (tmp_path / "charts/metallb/values.yaml~").touch()
     again = subprocess.run(["bash", tmp_path / "charts/pack", tmp_path / "again"], capture_output=True, text=True, check=True)
     assert Path(again.stdout.strip()).read_bytes() == tgz.read_bytes()
@@ -98,7 +98,7 @@ def test_default_values_of_an_upstream_version(version: str) -> None:
 
 @pytest.mark.parametrize("version", UPSTREAM_VERSIONS)
 def test_upgrade_with_the_values_of_an_old_release(version: str, tmp_path: Path) -> None:
-    """--reuse-values: keys that did not exist then are missing, not at our defaults."""
+    """With --reuse-values, keys that the old release lacked are absent rather than set to this chart's defaults."""
     found = render(chart=chart_with_reused_values(version, tmp_path))
     assert found.names("Deployment") == {"metallb-controller"} and found.names("DaemonSet") == {"metallb-speaker"}
     assert found.names("ConfigMap") == {"metallb-excludel2"}
@@ -110,8 +110,7 @@ def test_upgrade_with_the_values_of_an_old_release(version: str, tmp_path: Path)
 
 
 def test_upgrade_with_the_values_of_0_13(tmp_path: Path) -> None:
-    """They have less than those of 0.14.3, and null where a comment was all that stood in a map.
-    Those of 0.12 have no `crds` either."""
+    """The 0.13 values have fewer keys than those of 0.14.3, and null where a map held only a comment. The 0.12 values also lack `crds`."""
     chart = chart_with_reused_values("0.14.3", tmp_path)
     expected = render(chart=chart)
     values = yaml.safe_load((chart / "values.yaml").read_text())
@@ -158,7 +157,7 @@ def image_values(component: str, *, repository: str | None = None, tag: str | No
 
 
 DIGEST = "sha256:" + "5e" * 32
-# Accepted, and without any effect on what is rendered.
+# Values that are accepted and do not change the rendered objects.
 NO_EFFECT: list[dict[str, Any]] = [
     {"speaker": {"frr": {"enabled": True}}}, {"speaker": {"frr": {"enabled": False}}},
     {"frrk8s": {"enabled": True}}, {"frrk8s": {"enabled": False, "namespace": "x"}}, {"frr-k8s": {"enabled": False}},
@@ -207,7 +206,7 @@ def test_custom_images(repository: str | None, tag: str | None, image: str) -> N
     *(({"registry": f"{r}docker.io", "repository": "bitnami/metallb-speaker", "tag": "0.15.2-debian-12-r3", "digest": DIGEST},
        "metallb-c/speaker:v0.16.1") for r in ("", "registry-1."))])
 def test_images_named_as_in_other_charts(image: dict[str, str], used: str) -> None:
-    """With the registry by itself; and MetalLB's chart knows none, so there the repository names it."""
+    """Other charts have a separate `registry` key. Upstream MetalLB's chart has none, so its users put the registry in `repository`."""
     assert render({"speaker": {"image": image}}).container("DaemonSet")["image"] == used
 
 
@@ -216,12 +215,12 @@ def test_image_pull_secrets_are_merged() -> None:
                     "speaker": {"image": {"pullSecrets": ["c", {"name": "b"}]}}})
     for kind, names in (("Deployment", "ab"), ("DaemonSet", "abc")):
         assert found.get(kind)["spec"]["template"]["spec"]["imagePullSecrets"] == [{"name": n} for n in names]
-    found = render({"global": {"imagePullSecrets": "a"}})  # as some other chart of the release wants it
+    found = render({"global": {"imagePullSecrets": "a"}})  # a plain string, as another chart in the release may require
     assert found.get("DaemonSet")["spec"]["template"]["spec"]["imagePullSecrets"] == [{"name": "a"}]
 
 
 def test_labels_for_all_objects() -> None:
-    """The chart's own, and those of a single object, count before them."""
+    """The chart's own labels and per-object labels take precedence over commonLabels."""
     common = {"team": "net", "cost": 42, "inject": True, "app.kubernetes.io/name": "x", "app.kubernetes.io/component": "x", "name": "x"}
     monitored = {"serviceMonitor": {"enabled": True}, "prometheusRule": {"enabled": True}, "rbacPrometheus": False}
     found = render({"commonLabels": common, "speaker": {"labels": {"cost": "1", "inject": False}}, "prometheus": monitored})
@@ -239,7 +238,8 @@ def test_labels_for_all_objects() -> None:
 
 
 def test_mirrored_upstream_image_fails_to_start() -> None:
-    """Ours may have its name and tag. A flag that MetalLB does not know ends its program; all others are in 0.16, too."""
+    """A mirror of the upstream image can have the same name and tag as the metallb-c image. The chart passes one flag that makes upstream
+    MetalLB exit; all other flags also exist in 0.16."""
     for values in ({}, {"prometheus": {"metricsPort": 7472}}, {"prometheus": {"metricsPort": 0}}):
         found = render(values)
         for kind in ("Deployment", "DaemonSet"):
@@ -251,7 +251,7 @@ def test_values_without_effect(values: dict[str, Any]) -> None:
     assert render(values) == render()
 
 
-REJECTED: list[tuple[dict[str, Any], str, str]] = [  # values, the key named, the words
+REJECTED: list[tuple[dict[str, Any], str, str]] = [  # values, the key that the error names, text in the error
     ({"protocol": "bgp"}, "protocol", "layer 2 only"), ({"protocol": "ospf"}, "protocol", "only layer2 is known"),
     ({"frrk8s": {"external": True}}, "frrk8s.external", "layer 2 only"),
     ({"frrk8s": {"enabled": True}, "speaker": {"frr": {"enabled": True}}}, "speaker.frr.enabled", "Set both to false"),
@@ -287,7 +287,7 @@ REJECTED: list[tuple[dict[str, Any], str, str]] = [  # values, the key named, th
     ({"speaker": {"secretKey": "gossip"}}, "speaker.secretKey", "speaker.secretName"),
     ({"tls": {"cipherSuites": "A"}}, "tls.cipherSuites", "VersionTLS12"),
     ({"tls": {"cipherSuites": "A", "minVersion": "VersionTLS13"}}, "tls.cipherSuites", "VersionTLS12"),
-    # By the schema.
+    # Rejected by values.schema.json.
     ({"ipAddressPools": ["10.0.0.0/28"]}, "/ipAddressPools/0", "got string"),
     ({"ipAddressPools": {"home": {"addresses": ["10.0.0.0/28"]}}}, "/ipAddressPools", "got object"),
     ({"ipAddressPools": [{"name": "a", "addresses": "10.0.0.0/28"}]}, "/ipAddressPools/0/addresses", "want array"),
@@ -457,7 +457,7 @@ def test_values_reach_the_pods() -> None:
       "procMount": "Default", "capabilities": {"add": ["NET_ADMIN"]}}, {"runAsUser": 0}),
     ({"enabled": False, "fsGroup": 1001}, None), ({"capabilities": {"drop": ["ALL"]}}, None), ({"fsGroup": 0}, {"fsGroup": 0})])
 def test_the_security_context_of_bitnamis_old_values(given: dict[str, Any], pod_context: Any) -> None:
-    """Pod's and container's in one. The API server refuses a Pod with fields that only a container has."""
+    """Bitnami's values mix Pod and container fields. The API server rejects a Pod securityContext that has container-only fields."""
     usual = {"runAsNonRoot": True, "runAsUser": 65534, "fsGroup": 65534}
     found = render({"controller": {"securityContext": given}, "speaker": {"securityContext": given}})
     for kind, before in (("Deployment", usual), ("DaemonSet", {})):
@@ -472,8 +472,8 @@ def test_the_security_context_of_bitnamis_old_values(given: dict[str, Any], pod_
     ({}, {"tlsMinVersion": "VersionTLS13", "tlsCipherSuites": "A"}, ["min-version=VersionTLS13"]),
     ({"minVersion": "VersionTLS13"}, {"tlsMinVersion": "VersionTLS12", "tlsCipherSuites": "A"}, ["min-version=VersionTLS13"])])
 def test_tls_of_the_controller_as_before_0_16(tls: dict[str, str], old: dict[str, str], flags: list[str]) -> None:
-    """Suites went with TLS 1.2, the least version then unless one was given. Beside 1.3, where there is no choice of them, they meant
-    nothing, and would now end the program."""
+    """Before 0.16, cipher suites applied to TLS 1.2, the default minimum version. With TLS 1.3, whose suites are fixed, the setting had no
+    effect then and would make the program exit now."""
     found = render({"tls": tls, "controller": old})
     assert [a for a in args(found, "Deployment") if a.startswith("--tls")] == [f"--tls-{f}" for f in flags]
     assert args(found, "DaemonSet") == args(render({"tls": tls}), "DaemonSet")
@@ -484,7 +484,7 @@ def test_tls_of_the_controller_as_before_0_16(tls: dict[str, str], old: dict[str
     ({"secretName": "mine", "secretKey": "secretkey"}, None, "mine"),
     ({"secretName": "mine", "secretKey": "gossip"}, [{"key": "gossip", "path": "secretkey"}], None)])
 def test_memberlist_key_in_a_custom_secret(given: dict[str, str], items: Any, made: str | None) -> None:
-    """The controller makes one that is missing, under the key `secretkey`: so not where another is asked for."""
+    """The controller creates a missing Secret with the key `secretkey`, so creation is disabled when the values name another key."""
     found = render({"speaker": given})
     (volume,) = [v for v in found.get("DaemonSet")["spec"]["template"]["spec"]["volumes"] if v["name"] == "memberlist"]
     assert volume["secret"]["secretName"] == given.get("secretName", "metallb-memberlist") and volume["secret"].get("items") == items
@@ -508,7 +508,7 @@ def test_webhooks_are_where_extra_flags_put_them(extra: list[str], port: int, se
     assert {"apiGroups": [""], "resources": ["secrets"], "resourceNames": [secret], "verbs": ["list", "watch", "patch"]} in rules
 
 
-POOLS: list[dict[str, Any]] = [  # the spec of each, as it must come out
+POOLS: list[dict[str, Any]] = [  # the expected spec of each pool
     {"addresses": ["192.168.1.200-192.168.1.220", "fd00::1-fd00::ff", "2001:db8::/120"], "autoAssign": False, "avoidBuggyIPs": False},
     {"addresses": ["10.0.0.0/28"], "autoAssign": True, "serviceAllocation": {
         "priority": 0, "namespaces": ["1e3", "0x10", "on", "null"], "serviceSelectors": [{"matchLabels": {"a": "yes", "b": ""}}]}},
@@ -516,7 +516,7 @@ POOLS: list[dict[str, Any]] = [  # the spec of each, as it must come out
 
 
 def test_pools_and_advertisements_of_the_values() -> None:
-    """As they are there, beside their names or under `spec`."""
+    """The spec fields are rendered unchanged, whether they appear next to `name` or under `spec`."""
     plain, under = [{"name": f"p{n}", **spec} for n, spec in enumerate(POOLS)], [{"name": f"p{n}", "spec": s} for n, s in enumerate(POOLS)]
     for pools in (plain, under):
         found = render({"ipAddressPools": pools, "l2Advertisements": [{"name": "p0"}, {"name": "some", "interfaces": ["12:30", "eth0"]}]},
@@ -531,7 +531,7 @@ def test_pools_and_advertisements_of_the_values() -> None:
 
 @pytest.mark.parametrize("key,plural", [("ipAddressPools", "ipaddresspools"), ("l2Advertisements", "l2advertisements")])
 def test_unknown_pool_or_l2advertisement_field_is_rejected(key: str, plural: str) -> None:
-    """The API server would drop it: what was for a few were for everybody."""
+    """The API server would drop the unknown field, so a misspelt restriction would make the object apply to everything."""
     schema = render().get("CustomResourceDefinition", f"{plural}.metallb.io")["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     output = render_error({key: [{"name": "a", "protocol": "layer2"}]})
     assert f"{key}[0].protocol: " in output
@@ -557,7 +557,8 @@ def test_documented_pool_values_render(tmp_path: Path) -> None:
     (None, None, []), (0, None, ["--refresh-interval=0"]), (None, 60, ["--gratuitous-arp-interval=60"]),
     (None, 0, []), (10, 0, ["--refresh-interval=10"])])
 def test_intervals_of_announcements(refresh: int | None, gratuitous: int | None, flags: list[str]) -> None:
-    """0 is the default of MetalLB's chart and comes with --reuse-values: it says nothing, as with the flag of that name."""
+    """gratuitousARPInterval=0 is the upstream chart's default and arrives with --reuse-values. Like the flag of that name, 0 means
+    unset."""
     found = render({"speaker": {"refreshInterval": refresh, "gratuitousARPInterval": gratuitous}})
     assert [a for a in args(found, "DaemonSet") if "interval" in a] == flags
 
@@ -574,7 +575,7 @@ def test_types_that_other_charts_take() -> None:
 
 
 def test_labels_need_no_quotes() -> None:
-    """YAML makes a boolean of `inject: false`. MetalLB's chart quotes labels, and nothing else."""
+    """YAML parses `inject: false` as a boolean. The upstream chart quotes label values, and nothing else."""
     given = {"sidecar.istio.io/inject": False, "cost-center": 1234567, "release": 1.5, "team": "net", "none": ""}
     text = {"sidecar.istio.io/inject": "false", "cost-center": "1234567", "release": "1.5", "team": "net", "none": ""}
     found = render({component: {"labels": given} for component in ("controller", "speaker")})
@@ -585,14 +586,14 @@ def test_labels_need_no_quotes() -> None:
 
 
 def types(o: Any, path: str = "") -> set[tuple[str, str]]:
-    """The type of each value of objects, and its place."""
+    """Returns the path and type of every leaf value."""
     if isinstance(o, (dict, list)):
         return set().union(*(types(v, f"{path}/{k}") for k, v in (o.items() if isinstance(o, dict) else enumerate(o))))
     return {(path, type(o).__name__)}
 
 
 def render_with_name(name_value: str) -> list[Any]:
-    """All objects of the chart, with this word wherever a text of the user's is asked for."""
+    """Renders all objects of the chart with `name_value` in every user-supplied string."""
     own = {"serviceAccount": {"create": True, "name": name_value, "annotations": {"a": name_value}}, "labels": {"a": name_value},
            "podAnnotations": {"a": name_value}, "nodeSelector": {"a": name_value}, "priorityClassName": name_value,
            "runtimeClassName": name_value,
@@ -614,7 +615,7 @@ def render_with_name(name_value: str) -> list[Any]:
 
 @pytest.mark.parametrize("name_value", ["123", "1e5", "007", "0x1f", "true", "on", "null"])
 def test_names_that_resemble_numbers_or_booleans_stay_strings(name_value: str) -> None:
-    """Without quotes they would be, and the API server refuse the object."""
+    """Unquoted, these names would not be strings, and the API server would reject the object."""
     assert not types(render_with_name(name_value)) ^ types(render_with_name("word"))
 
 
@@ -629,7 +630,7 @@ def test_names_follow_the_release() -> None:
     ({"create": False, "name": "lb"}, {"name": "lb"}, None),
     ({"name": "lb", "annotations": {"a": "1"}}, {"name": "lb", "annotations": {"a": "2", "b": "2"}}, {"a": "1", "b": "2"})])
 def test_one_service_account_for_both(controller: dict[str, Any], speaker: dict[str, Any], annotations: Any) -> None:
-    """It is there once, and has the rights of both."""
+    """The shared ServiceAccount is rendered once and bound to the roles of both components."""
     found = render({"controller": {"serviceAccount": controller}, "speaker": {"serviceAccount": speaker}})
     account = found.get("ServiceAccount", speaker["name"])
     assert account["metadata"].get("annotations") == annotations and len(found.of("ServiceAccount")) == 1

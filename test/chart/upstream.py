@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A release as MetalLB's chart leaves it, as far as taking its place is concerned: object names, labels, selectors,
-roles bound, and kinds in the shape of theirs, with the placeholder caBundle of 0.14. Not a working MetalLB.
+"""Stand-ins for upstream MetalLB releases.
 
-class Theirs is more: what the plain manifests of 0.14.3 and 0.14.5 and the chart of 0.16.1 install for layer 2, whole enough for
-programs to run under it."""
+The functions build what matters for an upgrade from the upstream chart: object names, labels, selectors, role bindings, and CRDs with the
+upstream schemas and the placeholder caBundle of 0.14. The result is not a working MetalLB.
+
+UpstreamRelease builds the layer 2 objects of the 0.14.3 and 0.14.5 plain manifests and of the 0.16.1 chart, complete enough to run the
+programs."""
 from __future__ import annotations
 
 import base64
@@ -44,7 +46,7 @@ def binding(scope: str, name: str, *accounts: str) -> list[dict[str, Any]]:
 
 
 def upstream_schema(schema: Any) -> Any:
-    """Without descriptions and without what only our schemas say."""
+    """Removes descriptions, and the fields and constraints that only the metallb-c schemas have."""
     if isinstance(schema, list):
         return [upstream_schema(v) for v in schema]
     if not isinstance(schema, dict):
@@ -59,13 +61,13 @@ def ca_bundle(certificate: Path) -> str:
 
 
 def webhook_service(version: str) -> str:
-    """Of the plain manifests; the chart's has always had the long name."""
+    """Returns the name of the webhook Service in the plain manifests. The chart has always used the long name."""
     return "webhook-service" if version == "0.14.3" else "metallb-webhook-service"
 
 
 def crds(rendered: Objects, certificate: Path, version: str = "0.14.5") -> list[dict[str, Any]]:
-    """The kinds of 0.14.5: seven of our nine. Any certificate does as the caBundle that nobody can use. Or those of 0.14.3, one less,
-    or of 0.16.1."""
+    """Returns the CRDs of an upstream version: six for 0.14.3, seven for 0.14.5, all nine for 0.16.1. Any certificate can serve as the
+    placeholder caBundle."""
     found, old = [], version != "0.16.1"
     for o in copy.deepcopy(rendered.of("CustomResourceDefinition")):
         plural = o["spec"]["names"]["plural"]
@@ -113,14 +115,14 @@ def release(rendered: Objects, certificate: Path) -> list[dict[str, Any]]:
 
 
 def chart(rendered: Objects, certificate: Path, directory: Path) -> Path:
-    """A chart that installs that, called as theirs is."""
+    """Writes a chart with the upstream name that installs release()."""
     (directory / "templates").mkdir(parents=True)
     (directory / "Chart.yaml").write_text("apiVersion: v2\nname: metallb\nversion: 0.14.5\nappVersion: v0.14.5\n")
     (directory / "templates/all.yaml").write_text(yaml.safe_dump_all(release(rendered, certificate)))
     return directory
 
 
-# ---- whole enough to run ----
+# ---- releases complete enough to run the programs ----
 
 SYSTEM = "metallb-system"
 READ = ["get", "list", "watch"]
@@ -137,7 +139,7 @@ UPSTREAM_VERSIONS = ("0.14.3", "0.14.5", "0.16.1")
 
 
 class UpstreamRelease:
-    """What one of them installs, with these images ({"controller": ..., "speaker": ...})."""
+    """The objects that one upstream version installs, using the given images ({"controller": ..., "speaker": ...})."""
 
     def __init__(self, version: str, images: dict[str, str]) -> None:
         self.version, self.is_0_16, self.images = version, version == "0.16.1", images
@@ -153,7 +155,7 @@ class UpstreamRelease:
     # ---- roles ----
 
     def _roles(self) -> list[tuple[str, str, list[str], list[dict[str, Any]]]]:
-        """(kind, name, accounts, rules), as far as it concerns layer 2."""
+        """Returns (kind, name, accounts, rules) for each role, limited to layer 2."""
         group, hooks, crds = "apiextensions.k8s.io", "validatingwebhookconfigurations", "customresourcedefinitions"
         wide = "metallb" if self.is_0_16 else SYSTEM
         states = ["configurationstates"] * self.is_0_16
@@ -262,7 +264,8 @@ class UpstreamRelease:
             volumeMounts=[{"name": name, "mountPath": path, "readOnly": True} for name, path in mounts])
 
     def objects(self, rendered: Objects) -> list[dict[str, Any]]:
-        """All but the kinds; @ours for what is the same: the list of interfaces, and who is asked about objects."""
+        """Returns all objects except the CRDs. The interface exclusion list and the webhook configuration match upstream and come from
+        `rendered`."""
         hooks, excluded = copy.deepcopy(rendered.get("ValidatingWebhookConfiguration")), rendered.get("ConfigMap", "metallb-excludel2")
         for hook in hooks["webhooks"]:
             hook["clientConfig"]["service"]["name"] = webhook_service(self.version)

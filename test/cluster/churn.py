@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster that never rests, from one seed: Services come and go, pods are scaled and killed, nodes are excluded, cut off and
-switched off, the API server dies, the programs are killed, rolled and upgraded. For the soak of the tests and of the bench.
+"""Seeded random churn for the soak test and the soak benchmark. Services are created and deleted; Pods are scaled and killed; nodes are
+excluded, disconnected and powered off; the API server is restarted; the programs are killed, rolled and upgraded.
 
-It has a rough part, in which programs end too, and a calm one, over which their memory and descriptors are compared."""
+A soak has a disruptive phase, in which the programs also restart, and a calm phase, over which their memory and file descriptors are
+compared."""
 from __future__ import annotations
 
 import collections
@@ -28,30 +29,30 @@ STABLE_SERVICES = {"steady0": {}, "steady1": {}, "steady2": {"ipFamilyPolicy": "
 SERVICES_PATH = f"{CORE}/default/services"
 PAUSE_S = 0.5
 CUT_S = 3.0
-# No node may be given up. A stopped API server takes 15 s to end, and whoever watches it waits up to a minute before they ask a
-# new one (client-go's reflectors; restarts in a row make it so): to kube-controller-manager all nodes are silent so long. It
-# would call every pod unready, and addresses without a ready endpoint are silent by right.
+# Node monitor grace period, long enough that no node becomes NotReady. A stopped API server takes 15 s to exit, and after repeated restarts
+# client-go's reflectors wait up to a minute before they reconnect. kube-controller-manager sees no heartbeats for that long. With a shorter
+# period it would mark every Pod unready, and IPs without a ready endpoint are correctly not announced.
 GRACE_S = 300
-LIMIT_S = 240  # for what Kubernetes does after it
-READY = "http://127.0.0.1:17472/readyz"  # of a speaker, on its node
-# no program may end because a machine is slow
+LIMIT_S = 240  # timeout for Kubernetes to recover from such a restart
+READY = "http://127.0.0.1:17472/readyz"  # the speaker's readiness endpoint, on its node
+# Keeps a slow machine from causing the eviction of the controller.
 TOLERATION_ARGS = ["--set-json", f"controller.tolerations={json.dumps(DEFAULT_TOLERATIONS)}"]
-WARM_S = 20  # after the rough part, before memory is measured
+WARM_S = 20  # time between the disruptive phase and the first memory sample
 
 
 @dataclass(frozen=True)
 class Bounds:
-    """What a soak must keep to. Beside these: no address is ever in two Services, and none that is in use ever changes."""
+    """Limits for a soak. In addition, no IP may belong to two Services, and no IP in use may change."""
 
-    silent_ms: float  # the longest time in which nobody answers for an address
-    double_ms: float  # ... in which two nodes do
-    memory: float  # percent of what a program had when the calm part began by which its own memory may have grown at the end
-    descriptors: int  # more than then
-    writes: float  # to the API server, for each thing that is done
+    silent_ms: float  # longest time without a reply for an IP
+    double_ms: float  # longest time with replies from two nodes
+    memory: float  # growth of anonymous memory, in percent of the resident size at the start of the calm phase
+    descriptors: int  # growth of the number of open file descriptors over the calm phase
+    writes: float  # API writes per churn action
 
 
-MEASURED = Bounds(silent_ms=1000, double_ms=1000, memory=5, descriptors=2, writes=8)  # by make bench
-TESTED = Bounds(silent_ms=10000, double_ms=5000, memory=10, descriptors=4, writes=8)  # wide, for busy machines and minutes
+MEASURED = Bounds(silent_ms=1000, double_ms=1000, memory=5, descriptors=2, writes=8)  # for `make bench`
+TESTED = Bounds(silent_ms=10000, double_ms=5000, memory=10, descriptors=4, writes=8)  # wider, for short runs on busy machines
 
 
 def is_ready(pod: dict[str, Any]) -> bool:
@@ -64,11 +65,11 @@ def wait_rollout(cluster: Cluster) -> None:
 
 
 class Churn:
-    """step() does one thing. What is chosen depends on the seed alone, and on nothing that is found."""
+    """step() performs one action. The choice depends only on the seed, never on the cluster's state."""
 
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self.cluster, self.rng = cluster, random.Random(seed)
-        self.history: list[tuple[str, float, float]] = []  # begun and ended when
+        self.history: list[tuple[str, float, float]] = []  # action, start time, end time
         self.level = "info"
         self.calm_actions: dict[Callable[[], None], int] = {
             self.create: 12, self.delete: 9, self.change: 8, self.scale: 4, self.kill_pod: 4, self.exclude: 4, self.cut_off: 1,
@@ -82,7 +83,7 @@ class Churn:
         started = time.monotonic()
         try:
             action()
-        except ApiError as e:  # of somebody who takes what is not there, or is there already
+        except ApiError as e:  # the object may be missing or may already exist
             if e.status not in (404, 409, 422):
                 raise
         self.history.append((action.__name__, started, time.monotonic()))
@@ -91,7 +92,7 @@ class Churn:
     def pick(self, choices: Sequence[Any]) -> Any:
         return choices[int(self.rng.random() * len(choices))]
 
-    # ---- users ----
+    # ---- user actions ----
 
     def create(self) -> None:
         name = f"churn{self.pick(range(16))}"
@@ -109,23 +110,23 @@ class Churn:
         self.cluster.api.patch("/apis/apps/v1/namespaces/default/deployments/web", {"spec": {"replicas": self.pick([3, 4, 5])}})
 
     def kill_pod(self) -> None:
-        """Two are left: a Service of which nobody is ready is silent by right."""
+        """Deletes a Pod but leaves two ready, because a Service without a ready endpoint is correctly not announced."""
         pods = self.cluster.api.items(f"{CORE}/default/pods", labels="app=web")
         ready = [p for p in pods if "deletionTimestamp" not in p["metadata"] and is_ready(p)]
         one = self.pick(sorted(p["metadata"]["name"] for p in pods))
         if len(ready) > 2:
             self.cluster.api.delete(f"{CORE}/default/pods/{one}")
 
-    # ---- machines ----
+    # ---- node and API server faults ----
 
     def exclude(self) -> None:
-        """Marks a node, or takes back all that was."""
+        """Sets the exclude label on one node, or removes the label from all nodes."""
         node, mark = self.pick(self.cluster.nodes), self.pick(["", None])
         for n in self.cluster.nodes:
             self.cluster.api.patch(n.path(), {"metadata": {"labels": {EXCLUDE: mark if n is node else None}}})
 
     def cut_off(self) -> None:
-        """The link of a node is down for a moment."""
+        """Takes a node's link down briefly."""
         node, seconds = self.pick(self.cluster.nodes), self.rng.uniform(0.5, CUT_S)
         node.unplug()
         time.sleep(seconds)
@@ -150,11 +151,11 @@ class Churn:
         self.cluster.apiserver.start()
         self.cluster.wait_api()
 
-    # ---- operators ----
+    # ---- operator actions ----
 
     def kill_program(self) -> None:
-        """Another one is ready before the next thing is done: kube-controller-manager may be late to hear of it, and until then
-        `kubectl rollout status` is content. Where all speakers end one after another, nobody is left to answer."""
+        """Deletes a controller or speaker Pod and waits until the replacement is ready. `kubectl rollout status` is not enough: it succeeds
+        until kube-controller-manager notices the deletion, so all speakers could be deleted in a row and none would be left to reply."""
         component, at = self.pick(["controller", "speaker"]), self.rng.random()
         pods = sorted(p["metadata"]["name"] for p in self.cluster.program_pods(component))
         ended = pods[int(at * len(pods))]
@@ -178,8 +179,8 @@ class Churn:
 
 @dataclass(frozen=True)
 class Used:
-    """By one program: KiB in memory, of that its own (what can be read again from its file comes and goes: common/trim.h), and
-    descriptors."""
+    """Resource usage of one process: resident KiB, anonymous KiB, and open file descriptors. Growth is measured on anonymous memory,
+    because file-backed pages are dropped and reloaded (common/trim.h)."""
 
     resident: int
     own: int
@@ -188,18 +189,19 @@ class Used:
 
 @dataclass
 class SoakResult:
-    """What came of it. Times in ms; of each pod of the programs what it used, at two times of the calm part."""
+    """Result of a soak. Times are in ms. `early` and `late` hold each program Pod's usage at the start and end of the calm phase."""
 
     done: collections.Counter[str] = field(default_factory=collections.Counter)
-    calm_count: int = 0  # things done in the calm part
-    ips_before: dict[str, str] = field(default_factory=dict)  # addresses of the steady Services, then and now
+    calm_count: int = 0  # actions in the calm phase
+    ips_before: dict[str, str] = field(default_factory=dict)  # IPs of the stable Services
     ips_after: dict[str, str] = field(default_factory=dict)
     lan: dict[str, Any] = field(default_factory=dict)
     early: dict[str, Used] = field(default_factory=dict)
     late: dict[str, Used] = field(default_factory=dict)
-    written: collections.Counter[tuple[str, str]] = field(default_factory=collections.Counter)  # calm part, by verb and resource
+    # API writes in the calm phase, by verb and resource.
+    written: collections.Counter[tuple[str, str]] = field(default_factory=collections.Counter)
     calm_s: float = 0
-    timelines: list[str] = field(default_factory=list)  # see story()
+    timelines: list[str] = field(default_factory=list)  # see timeline()
 
     def worst(self, what: str) -> float:
         return max(a[what] for a in self.lan.values())
@@ -212,7 +214,7 @@ class SoakResult:
             f"{sum(self.written.values())} writes for {self.calm_count} things done in {self.calm_s:.0f} s: {dict(self.written)}"])
 
     def growth(self) -> float:
-        """Of the one whose own memory grew most, in percent of all that it had; below zero: it became less."""
+        """Returns the largest growth of a program's anonymous memory, in percent of its initial resident size. Negative if all shrank."""
         return max((now.own - self.early[pod].own) / self.early[pod].resident * 100 for pod, now in self.late.items())
 
 
@@ -226,7 +228,7 @@ def usage(cluster: Cluster) -> dict[str, Used]:
 
 
 def minimum_usage(cluster: Cluster) -> dict[str, Used]:
-    """The least of some looks: connections that were made just now come and go, and what leaks stays."""
+    """Returns the minimum of five samples. Short-lived connections disappear between samples, whereas a leak remains."""
     samples = [usage(cluster)]
     for _ in range(4):
         time.sleep(3)
@@ -246,7 +248,7 @@ def addresses(cluster: Cluster) -> dict[str, str]:
 
 
 def create_stable_service(cluster: Cluster, name: str, more: dict[str, Any]) -> None:
-    """A Service whose endpoints are ready whatever becomes of the pods: its addresses are never silent by right."""
+    """Creates a Service whose endpoints stay ready whatever happens to the Pods, so that its IPs must always be announced."""
     made = cluster.api.create(SERVICES_PATH, cluster.service_object(name, **more))
     pods = cluster.api.items(f"{CORE}/default/pods", labels="app=web")
     for n in [int(f[-1]) for f in made["spec"]["ipFamilies"]]:
@@ -270,7 +272,7 @@ def prepare(cluster: Cluster) -> None:
 
 
 def logs_around(cluster: Cluster, address: str, begin: float, seconds: float) -> list[str]:
-    """What the speakers that still run said around that time, but not of other addresses."""
+    """Returns the running speakers' log lines around that time, except lines about other IPs."""
     at = time.time() - time.monotonic() + begin
     found = []
     for pod in cluster.program_pods("speaker"):
@@ -283,8 +285,8 @@ def logs_around(cluster: Cluster, address: str, begin: float, seconds: float) ->
 
 
 def timeline(churn: Churn, observed_since: float, lan: dict[str, Any], what: str, bound_ms: float) -> list[str]:
-    """Of the longest silence, or the longest double: what was done half a minute before and during it, in seconds from its begin.
-    Past the bound, what was logged too."""
+    """Lists the actions during, and in the 30 s before, the longest outage or split brain, in seconds from its start. Adds the speakers'
+    logs if the bound was exceeded."""
     worst = max(lan.values(), key=lambda a: a[f"longest_{what}_ms"])
     at, seconds = observed_since + worst[f"longest_{what}_at_ms"] / 1000, worst[f"longest_{what}_ms"] / 1000
     done = [f"{name} from {started - at:.1f} to {ended - at:.1f} s" for name, started, ended in churn.history
@@ -294,7 +296,7 @@ def timeline(churn: Churn, observed_since: float, lan: dict[str, Any], what: str
 
 
 def soak(cluster: Cluster, seed: int, disruptive_s: float, calm_s: float) -> SoakResult:
-    """Everything that must hold at each moment is asserted here; figures are the caller's to judge."""
+    """Runs a soak. Asserts the invariants; the caller checks the returned figures against its bounds."""
     prepare(cluster)
     result, churn = SoakResult(ips_before=addresses(cluster)), Churn(cluster, seed)
     observer = Observer(cluster, *(ip for ips in result.ips_before.values() for ip in ips.split(",")),
@@ -308,10 +310,10 @@ def soak(cluster: Cluster, seed: int, disruptive_s: float, calm_s: float) -> Soa
             assert_no_duplicate_ips(cluster)
     try:
         run_churn(disruptive_s, True)
-        if churn.level == "debug":  # a line for each answer: the kubelet would soon have dropped those that explain a silence
+        if churn.level == "debug":  # debug logs every reply, so the kubelet would soon rotate away the lines that explain an outage
             churn.upgrade()
         wait_rollout(cluster)
-        churn.rng.seed(f"calm {seed}")  # the same, however much a machine got done in the rough part
+        churn.rng.seed(f"calm {seed}")  # makes the calm phase independent of how many actions the disruptive phase completed
         run_churn(WARM_S, False)
         result.early, since, calm_from, result.calm_count = minimum_usage(cluster), cluster.audit.mark(), time.monotonic(), -len(
             churn.history)
@@ -334,7 +336,7 @@ def soak(cluster: Cluster, seed: int, disruptive_s: float, calm_s: float) -> Soa
 
 
 def check_final_state(cluster: Cluster) -> None:
-    """Every Service has an address, and of each address one node answers."""
+    """Waits until every Service has an IP and exactly one node replies for each IP."""
     for n in cluster.nodes:
         cluster.api.patch(n.path(), {"metadata": {"labels": {EXCLUDE: None}}})
 

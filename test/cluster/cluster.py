@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lab with everything that Kubernetes consists of: pods are made by its controllers, placed by its scheduler, and run by
-kubelets from the images of `make images`. The programs under test come in as for anybody: by helm or kubectl."""
+"""Extends the lab to a full Kubernetes cluster: the controller manager creates Pods, the scheduler places them, and kubelets run them from
+the images of `make images`. The programs under test are installed with Helm or kubectl, as a user would."""
 from __future__ import annotations
 
 import hashlib
@@ -21,13 +21,13 @@ from test.lab.lab import API_PORT, NAMESPACE, Lab, Node, tool
 from test.lab.process import NotYet, Process
 from test.lab.sandbox import ROOT
 
-HOME_LAN = "192.168.1"  # a second subnet of the same LAN, that of most users at home
+HOME_LAN = "192.168.1"  # a second subnet on the same LAN, typical of home networks
 PRIVILEGED = {f"pod-security.kubernetes.io/{m}": "privileged" for m in ("enforce", "audit", "warn")}
 CORE = "/api/v1/namespaces"
 
 
 def images() -> list[Path]:
-    """The tars of the controller and the speaker. $IMAGES names the folder of ones that are there already."""
+    """Returns the controller and speaker image archives. Builds them unless $IMAGES names a directory that holds them."""
     directory = Path(os.environ.get("IMAGES") or ROOT / "build/images")
     if "IMAGES" not in os.environ:
         subprocess.run(["make", "-s", "images"], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
@@ -35,7 +35,7 @@ def images() -> list[Path]:
 
 
 def write_image(tar: Path, name: str, program: Path) -> None:
-    """An image with one program, as `docker save` writes it."""
+    """Writes an image that holds one program, in the format of `docker save`."""
     def add(to: tarfile.TarFile, path: str, data: bytes, mode: int = 0o644) -> None:
         info = tarfile.TarInfo(path)
         info.size, info.mode = len(data), mode
@@ -52,7 +52,7 @@ def write_image(tar: Path, name: str, program: Path) -> None:
         add(t, "manifest.json", json.dumps([{"Config": "config.json", "RepoTags": [name], "Layers": ["layer.tar"]}]).encode())
 
 
-# As pods are in every cluster but ours, which gives a node up after seconds and evicts what ran there.
+# The tolerations that Pods get in a default cluster. This cluster marks a node unreachable and evicts its Pods within seconds.
 DEFAULT_TOLERATIONS = [{"key": f"node.kubernetes.io/{state}", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
                        for state in ("not-ready", "unreachable")]
 
@@ -61,11 +61,11 @@ class Cluster(Lab):
     extra_users = {f"kubelet-node{n}": (f"system:node:node{n}", ["system:nodes"]) for n in (1, 2, 3)}
 
     def __init__(self, grace_s: int = 10) -> None:
-        """grace_s: after so long without a word a node is given up, and what runs there is ready no more. Kubernetes waits 50 s."""
+        """grace_s: seconds without a heartbeat after which a node and its Pods become not ready. The Kubernetes default is 50 s."""
         self.grace_s = grace_s
         self.machines: dict[str, Machine] = {}
         self.tars, self.chart = images(), pack()
-        self.audit_start = 0  # where in the audit log the test began
+        self.audit_start = 0  # audit log position at the start of the current test
         super().__init__(manifests=None)
 
     # ---- setting up ----
@@ -93,13 +93,13 @@ class Cluster(Lab):
                 "--default-not-ready-toleration-seconds=5", "--default-unreachable-toleration-seconds=5"]
 
     def _node_object(self, node: Node) -> dict[str, Any]:
-        """kubelet says what it is and whether it is ready."""
+        """Omits the status that the kubelet reports itself, including the Ready condition."""
         made = super()._node_object(node)
         made["status"] = {"conditions": [c for c in made["status"]["conditions"] if c["type"] != "Ready"]}
         return made
 
     def _start_kube_proxy(self, netns: str, hostname: str) -> Process:
-        """Called for each node, when its object is there: all of it starts here."""
+        """Called once per node after the Node objects exist. The first call boots all machines."""
         if not self.machines:
             self.pod_tar = self.dir / "pod.tar"
             write_image(self.pod_tar, PAUSE, self.build / "cluster/pod")
@@ -118,7 +118,7 @@ class Cluster(Lab):
         self.processes += machine.processes()
 
     def wait_nodes(self, timeout: float = 90) -> None:
-        """Until every kubelet says that it is ready."""
+        """Waits until every node is Ready."""
         def ready() -> bool | NotYet:
             for o in self.api.items("/api/v1/nodes"):
                 if not any(c["type"] == "Ready" and c["status"] == "True" for c in o["status"]["conditions"]):
@@ -134,7 +134,7 @@ class Cluster(Lab):
                     "app.kubernetes.io/name", p["metadata"].get("labels", {}).get("app", ""))]
         return [p.tail(5) for p in self.processes if not p.alive] + pods + logs
 
-    # ---- what users do ----
+    # ---- user operations ----
 
     def make_namespace(self, name: str) -> None:
         self.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": PRIVILEGED}})
@@ -146,23 +146,23 @@ class Cluster(Lab):
         return r.stdout + ("" if check else r.stderr)
 
     def install(self, *args: str, release: str = "metallb", namespace: str = NAMESPACE) -> str:
-        """helm install --wait of the packed chart, as its NOTES come back."""
+        """Runs `helm install --wait` on the packed chart and returns the output, including the NOTES."""
         self.make_namespace(namespace)
         return self.helm("install", release, str(self.chart), "-n", namespace, "--wait", "--timeout=120s", *args)
 
     def configure(self, *args: str, text: str | None = None) -> None:
-        """kubectl apply of pools and advertisements. That a Pod of the webhook's is ready gets about in the cluster a moment after
-        helm and kubectl have seen it; until then the API server has nobody to ask."""
+        """Applies pools and L2Advertisements, retrying while the webhook is unreachable. The API server can reach the webhook only shortly
+        after Helm and kubectl see its Pod ready."""
         def applied() -> bool | NotYet:
             output = self.kubectl("apply", *args, "-f", "-", input=text, check=False)
             errors = [line for line in output.split("\n") if "rror" in line]
-            assert all("failed calling webhook" in line for line in errors), output  # what is refused stays refused
+            assert all("failed calling webhook" in line for line in errors), output  # do not retry a rejection
             return not errors or NotYet(errors)
         self.wait_for("the pools are taken", applied, 30, 0.5)
 
     def uninstall(self) -> None:
-        """Whatever of the programs is there, from helm or from manifests. Pods first: a namespace that holds some is looked at
-        again only after a while."""
+        """Removes any installation, from Helm or from manifests. Deletes the Pods first, because the namespace controller rechecks a
+        namespace that still has Pods only after a delay."""
         spaces = [n for n in (NAMESPACE, "metallb") if self.api.find(f"{CORE}/{n}")]
         for n in spaces:
             for kind in ("deployments", "daemonsets"):
@@ -184,13 +184,13 @@ class Cluster(Lab):
             if "metallb" in o["metadata"]["name"]], 60, 0.1)
 
     def clean(self) -> None:
-        """For the next test: no Services, no programs."""
+        """Deletes all Services and the installation, for the next test."""
         self.api.delete(f"{CORE}/default/services?fieldSelector=metadata.name!%3Dkubernetes")
         self.uninstall()
 
     def deploy(self, name: str, ports: list[int], *, labels: dict[str, str] | None = None, replicas: int = 1,
                tolerations: list[dict[str, Any]] | None = None) -> None:
-        """A Deployment that answers on these ports, TCP and UDP; until it does."""
+        """Creates a Deployment that serves TCP and UDP on these ports, and waits for the rollout."""
         labels = labels or {"app": name}
         self.apply({
             "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "namespace": "default"},
@@ -204,20 +204,20 @@ class Cluster(Lab):
         self.kubectl("rollout", "status", f"deployment/{name}", "--timeout=60s", timeout=70)
 
     def delete_endpoint_slices(self, name: str, namespace: str = "default") -> None:
-        """kube-controller-manager does it, as soon as it hears that the Service is gone."""
+        """Waits for kube-controller-manager to delete the EndpointSlices of a deleted Service."""
         path = f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices"
         self.wait_for(f"the slices of {name} are gone", lambda: not (
             left := self.api.items(path, labels=f"kubernetes.io/service-name={name}")) or NotYet(left), 180, 0.2)
 
     def program_pods(self, component: str, terminating: bool = False) -> list[dict[str, Any]]:
-        """By our label; those of MetalLB's chart, with only the images changed, have just the other. Those that end are still
-        there some seconds after what took their place is ready: they count only if asked for."""
+        """Returns a component's Pods. Falls back to app.kubernetes.io/component, the only component label of the upstream chart.
+        Terminating Pods linger for some seconds after their replacement is ready, and are included only on request."""
         found = self.api.items("/api/v1/pods", labels=f"component={component}") or self.api.items(
             "/api/v1/pods", labels=f"app.kubernetes.io/component={component}")
         return [p for p in found if terminating or "deletionTimestamp" not in p["metadata"] and p["status"].get("phase") not in (
             "Succeeded", "Failed")]
 
     def wait_response(self, ip: str, port: int, timeout: float = 30) -> str:
-        """What a client on the LAN is told there, as soon as anybody answers."""
+        """Waits until a client on the LAN gets a response from ip:port, and returns the body."""
         output = self.wait_for(f"{ip}:{port} answers", lambda: self.client.tcp(ip, port) or NotYet(self.client.neighbour(ip)), timeout)
         return output.decode().strip()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One cluster for all tests: it takes longer to come up than most of them. Every test finds it without a release of ours and
-leaves it so, unless its file keeps one (`release`). With LAB_KEEP=1 the run ends at the first failure and the cluster stays."""
+"""All tests share one cluster, because starting a cluster takes longer than most tests. Each test starts and ends without a metallb-c
+release, unless its file keeps one in a module fixture. With LAB_KEEP=1 the run stops at the first failure and leaves the cluster up."""
 from __future__ import annotations
 
 import os
@@ -28,13 +28,13 @@ def cluster(shared_cluster: Cluster, request: pytest.FixtureRequest) -> Iterator
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """What fills the cluster comes last: it goes together with it."""
+    """Runs tests marked `last` at the end. They fill the cluster, and their objects are discarded with the cluster."""
     items.sort(key=lambda i: i.get_closest_marker("last") is not None)
 
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item, call: Any) -> Iterator[None]:
-    """A failure shows what the cluster says of its pods; one of a wait has it already."""
+    """Adds Pod states, events and logs to a failure report, unless a failed wait has already included them."""
     outcome = yield
     report = outcome.get_result()
     item.failed = getattr(item, "failed", False) or report.failed  # type: ignore[attr-defined]

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A machine of the cluster: a network namespace of the lab's with PID, mount, UTS and IPC namespaces of its own, and its own
-/run and /var. Process 1 of it is pod.c; when that dies, everything on the machine dies at one moment."""
+"""A node of the full cluster: a lab network namespace plus private PID, mount, UTS and IPC namespaces and a private /run and /var. PID 1 is
+pod.c; when that process dies, all processes on the node die at once."""
 from __future__ import annotations
 
 import json
@@ -17,12 +17,12 @@ from test.lab.sandbox import Sandbox
 
 PAUSE = "docker.io/lab/pod:1"
 CNI = "/usr/lib/cni"
-# What kubelet sets for the machine it believes to own.
+# Host-wide sysctls that the kubelet sets. Each node gets private files in their place.
 SYSCTLS = "vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys " \
           "kernel/keys/root_maxbytes"
 
-# The box's /etc is made of links into its /run/etc, so that folder comes along. Containers need the machine's cgroups,
-# and everybody else the node's own view of its network devices.
+# The sandbox's /etc consists of symlinks into /run/etc, so the node keeps that directory. Containers need the host's cgroups, and other
+# processes need a sysfs that shows the node's own network devices.
 BOOT = f"""
 set -e
 mount -t proc proc /proc
@@ -49,7 +49,7 @@ exec "$POD"
 
 
 class NodeProcess(Process):
-    """A process on a node. nsenter stays between it and us: signals go to the process itself."""
+    """A process on a node. The direct child is nsenter, so signals go to nsenter's child."""
 
     @property
     def pid(self) -> int:
@@ -69,7 +69,7 @@ class NodeProcess(Process):
 
 
 class Machine:
-    """boot() makes the namespaces, start() what runs there. files: where its configuration is kept."""
+    """One node. boot() creates the namespaces, start() runs the daemons, and `files` is the configuration directory."""
 
     def __init__(self, sandbox: Sandbox, host: network.Host, api: tuple[str, Path], tokens: pki.Tokens,
                  pod: Path) -> None:
@@ -90,7 +90,7 @@ class Machine:
 
     @property
     def pid(self) -> int:
-        """Process 1 of it, in our numbers."""
+        """The node's PID 1, as numbered in the test's PID namespace."""
         assert self._init is not None
         return linux.children(self._init.pid)[0]
 
@@ -99,7 +99,7 @@ class Machine:
         return self._init is not None and self._init.poll() is None
 
     def enter_argv(self) -> list[str]:
-        """The words before a command that is to run on it, for somebody in the box."""
+        """Returns the argv prefix that runs a command on this node from inside the sandbox."""
         return ["nsenter", f"--target={linux.pids_of(self.pid)[1]}", "--mount", "--uts", "--ipc", "--net", "--pid", "--root",
                 "--wd", "--"]
 
@@ -107,7 +107,7 @@ class Machine:
         return self.sandbox.run([*self.enter_argv(), *argv], env={"PATH": self.path}, **kw).stdout
 
     def kill(self) -> None:
-        """The power goes."""
+        """Simulates a power loss."""
         assert self._init is not None
         os.kill(self.pid, signal.SIGKILL)
         self._init.wait()
@@ -194,7 +194,7 @@ conf_dir = "{cni}"
         for top in linux.cgroup_roots():
             group = top
             for name in self.cgroup.split("/"):
-                if (group / "cgroup.subtree_control").exists():  # version 2
+                if (group / "cgroup.subtree_control").exists():  # cgroup v2
                     for one in (group / "cgroup.controllers").read_text().split():
                         (group / "cgroup.subtree_control").write_text(f"+{one}")
                 below = group / name

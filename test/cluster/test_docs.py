@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The commands of the documents that need pods or a release of Helm's, as a reader types them: all of which manual.py does not say that
-others run them."""
+"""Runs the documented commands that need Pods or a Helm release: all those that test/lab/doc_commands.py does not assign to other tests."""
 from __future__ import annotations
 
 import re
@@ -21,11 +20,11 @@ SKIPPED = {
     "kubectl rollout restart daemonset/kube-proxy -n kube-system": "as above",
 }
 REMAINING = list(dict.fromkeys(c.text for c in commands() if not c.is_install and not c.is_query))
-FOR_MANIFESTS = re.compile(r"manifests|(deploy|deployment|daemonset)/(controller|speaker)\b")  # Helm's names begin with the release
+FOR_MANIFESTS = re.compile(r"manifests|(deploy|deployment|daemonset)/(controller|speaker)\b")  # Helm's names start with the release name
 
 
 def ensure_installed(cluster: Cluster, name: str) -> None:
-    """As the documents say, with an announced Service; an earlier command may have removed it."""
+    """Installs as documented, with an announced Service, unless already installed. An earlier command may have removed the installation."""
     if cluster.api.find(f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/{name}"):
         return
     cluster.uninstall()
@@ -42,7 +41,7 @@ def ensure_installed(cluster: Cluster, name: str) -> None:
 
 @pytest.mark.parametrize("name", ["metallb-controller", "controller"])
 def test_commands_work(cluster: Cluster, name: str) -> None:
-    """On a release of the chart, and on the manifests."""
+    """Runs the commands against a Helm release and against the plain manifests."""
     assert SKIPPED.keys() <= set(REMAINING), "it is in no document any more"
     work_dir = cluster.dir / f"reader-of-{name}"
     work_dir.mkdir()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Only the images of a MetalLB that is there are changed: our programs run under its own arguments, environment, probes, mounts,
-roles and kinds, say what these do not allow, and do their work."""
+"""Replaces only the images of an upstream MetalLB installation. The programs must work with the upstream arguments, environment, probes,
+mounts, roles and CRDs, and must log what those do not allow."""
 from __future__ import annotations
 
 import json
@@ -52,7 +52,7 @@ def test_images_work_with_upstream_manifests(cluster: Cluster, version: str) -> 
     cluster.apply(release.objects(rendered))
     for name in (f"deployment/{release.prefix}controller", f"daemonset/{release.prefix}speaker"):
         cluster.kubectl("rollout", "status", name, "-n", NAMESPACE, "--timeout=120s", timeout=130)
-    # That these roles know no Leases is believed after some seconds; the probes of 0.14 do not wait for it.
+    # The controller needs some seconds to conclude that these roles lack Leases, and the 0.14 probes do not wait for that.
     cluster.wait_for("the controller leads", lambda: has_leader(cluster), 15, 0.5)
     assert_dual_stack_service_works(cluster)
     for component, count in (("controller", 1), ("speaker", 3)):
@@ -69,7 +69,7 @@ def test_images_work_with_upstream_manifests(cluster: Cluster, version: str) -> 
     status, page = cluster.http(node.host, 9120 if release.is_0_16 else 7472, "/metrics")
     assert (status == 200 and "process_resident_memory_bytes" in page) == (not release.is_0_16), (status, page[:200])
 
-    # The next pod may come before the last one is gone: their grace is nothing at all, or two seconds.
+    # The new Pod may start before the old one is gone, because the upstream grace period is zero or two seconds.
     (pod,) = [p for p in cluster.program_pods("speaker") if p["spec"]["nodeName"] == node.name]
     cluster.api.delete(f"{CORE}/{NAMESPACE}/pods/{pod['metadata']['name']}")
     cluster.wait_for("it is replaced", lambda: pod["metadata"]["uid"] not in {

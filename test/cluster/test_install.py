@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The ways in which people install: helm with no values, kubectl apply of one file. Each ends in addresses that answer, and
-the pods run with the rights that the chart asks for and no others."""
+"""Tests both installation methods: Helm with default values, and `kubectl apply` of the manifest. Each must yield reachable IPs, and the
+Pods must run with only the privileges that the chart requests."""
 from __future__ import annotations
 
 import re
@@ -26,7 +26,8 @@ metadata: {name: both, namespace: metallb-system}
 
 
 def proc_status(cluster: Cluster, pod: dict[str, Any], program: str) -> dict[str, str]:
-    """/proc/PID/status of the pod's program, read on its node, and how many descriptors are open: the images have no shell."""
+    """Returns /proc/PID/status of the Pod's program plus its file descriptor count. Reads them on the node, since the images have no
+    shell."""
     node = cluster.machines[pod["spec"]["nodeName"]]
     text = node.run("sh", "-c", f"for d in /proc/[0-9]*; do [ \"$(readlink $d/exe)\" != /{program} ] || "
                                 '{ cat $d/status; printf "descriptors:\\t%s\\n" "$(ls $d/fd | wc -l)"; }; done')
@@ -44,7 +45,7 @@ def assert_least_privilege(cluster: Cluster, component: str, capabilities: int) 
 
 
 def assert_dual_stack_service_works(cluster: Cluster) -> None:
-    """From nothing to answers: pools, a Deployment and a dual-stack Service."""
+    """Creates a pool, a Deployment and a dual-stack Service, and checks that both IPs are reachable."""
     cluster.configure(text=POOL_YAML)
     cluster.deploy("web", [8080], replicas=2)
     cluster.apply(cluster.service_object("web", ipFamilyPolicy="RequireDualStack", selector={"app": "web"}))
@@ -75,14 +76,14 @@ def assert_ready_with_least_privilege(cluster: Cluster) -> None:
 
 
 def assert_pods_match_readme(cluster: Cluster, index: int) -> None:
-    """But for the ends of their names, and ages."""
+    """Compares the Pod list with the README, ignoring name suffixes and ages."""
     def normalize(text: str) -> list[list[str]]:
         text = re.sub(r"(?<=controller)-[a-z0-9]+-[a-z0-9]{5}(?= )|(?<=speaker)-[a-z0-9]{5}(?= )", "-x", text)
         return [re.sub(r"\b\d+s\b", "AGE", line).split() for line in text.strip().split("\n")]
     command = "kubectl get pods -n metallb-system"
     documented = re.findall(rf"^\$ {command}\n(.*?)^```$", (ROOT / "README.md").read_text(), re.M | re.S)
 
-    def matches() -> bool | NotYet:  # helm is content while one speaker is not ready yet
+    def matches() -> bool | NotYet:  # `helm --wait` returns while one speaker is still not ready
         output = normalize(cluster.kubectl(*command.split()[1:]))
         return output == normalize(documented[index]) or NotYet(output)
     cluster.wait_for("the pods are as in the README", matches, 60, 0.5)
@@ -106,7 +107,7 @@ def test_kubectl_apply(cluster: Cluster) -> None:
 
 
 def test_helm_install_with_the_seccomp_profiles(cluster: Cluster) -> None:
-    """As docs/security.md says: first the files on every node."""
+    """Follows docs/security.md: copies the profiles to every node, then installs."""
     directory = "/var/lib/kubelet/seccomp/metallb"
     for machine in cluster.machines.values():
         machine.run("mkdir", "-p", directory)

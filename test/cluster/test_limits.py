@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Little memory, many Services, network policies: 32 MiB for each program is enough for 1,000."""
+"""Checks that a 32 MiB limit per program is enough for 1,000 Services, with network policies enabled."""
 from __future__ import annotations
 
 import pytest
@@ -20,7 +20,7 @@ VALUES = {
 
 @pytest.mark.last
 def test_32_mib_are_enough_for_1000_services(shared_cluster: Cluster) -> None:
-    """So many objects are taken away more slowly than a cluster is."""
+    """Runs last and skips cleanup, because deleting this many objects is slower than discarding the cluster."""
     cluster = shared_cluster
     values = cluster.dir / "values.yaml"
     values.write_text(yaml.safe_dump(VALUES))

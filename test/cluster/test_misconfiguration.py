@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Installations that are wrong, or not alone: the programs say what is wrong and what to do, keep running where they can, and
-readiness tells the truth."""
+"""Tests broken and duplicate installations. The programs must log the problem and the fix, keep running where possible, and report
+readiness accurately."""
 from __future__ import annotations
 
 import json
@@ -27,7 +27,7 @@ ROLES = ("ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding")
 
 
 def lines(cluster: Cluster, component: str, namespace: str = NAMESPACE, **fields: Any) -> list[dict[str, Any]]:
-    """Log lines of all pods of a component that have these fields."""
+    """Returns the log lines with these fields from all Pods of a component."""
     found = []
     for text in cluster.kubectl("logs", "-n", namespace, "-l", f"component={component}", "--tail=-1", check=False).split("\n"):
         if text.startswith("{"):
@@ -38,7 +38,7 @@ def lines(cluster: Cluster, component: str, namespace: str = NAMESPACE, **fields
 
 
 def wait_warning(cluster: Cluster, component: str, expected: str, **kw: Any) -> dict[str, Any]:
-    """The first line above info with these words; there must not be many."""
+    """Waits for a warning or error that contains `expected`, and returns the first. Asserts that the line is not repeated often."""
     def reported() -> list[dict[str, Any]] | NotYet:
         found = lines(cluster, component, **kw)
         return [line for line in found if line["level"] in ("warn", "error") and expected in json.dumps(line)] or NotYet(
@@ -58,7 +58,7 @@ def wait_readiness(cluster: Cluster, component: str, want: bool, count: int) -> 
 
 
 def test_works_with_crds_of_an_older_release(cluster: Cluster) -> None:
-    """Without conditions in a pool's status, without ConfigurationState: everything works but for what has no place."""
+    """Old CRDs lack pool conditions and ConfigurationState. Everything else must still work."""
     cluster.make_namespace(NAMESPACE)
     crds = upstream.crds(Objects(render().of("CustomResourceDefinition")), cluster.ca)
     cluster.kubectl("apply", "--server-side", "-f", "-", input=yaml.safe_dump_all(crds))
@@ -89,7 +89,7 @@ def test_recovers_when_missing_roles_are_added(cluster: Cluster) -> None:
 
 
 def test_deleted_memberlist_secret_is_recreated(cluster: Cluster) -> None:
-    """A new pod cannot start without it; the controller makes another one."""
+    """A new speaker Pod cannot start without the Secret, so the controller recreates the Secret."""
     cluster.install()
     old = cluster.api.get(f"{CORE}/{NAMESPACE}/secrets/metallb-memberlist")["metadata"]["uid"]
     cluster.kubectl("delete", "secret", "metallb-memberlist", "-n", NAMESPACE)
@@ -102,7 +102,7 @@ def test_deleted_memberlist_secret_is_recreated(cluster: Cluster) -> None:
 
 
 def fake_upstream_workload(namespace: str, component: str, kind: str) -> dict[str, Any]:
-    """A workload with the names and labels of MetalLB's chart, and a program that does nothing."""
+    """Returns a workload with the names and labels of the upstream chart, running a program that does nothing."""
     labels = {"app.kubernetes.io/name": "metallb", "app.kubernetes.io/instance": "old", "app.kubernetes.io/component": component}
     return {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": f"old-{component}", "namespace": namespace},
             "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": {
@@ -110,7 +110,7 @@ def fake_upstream_workload(namespace: str, component: str, kind: str) -> dict[st
 
 
 def test_leftover_upstream_installation_is_reported(cluster: Cluster) -> None:
-    """A MetalLB that still runs, in another namespace, and a ConfigMap that it read long ago."""
+    """The controller reports an upstream MetalLB that still runs in another namespace, and a legacy ConfigMap."""
     cluster.make_namespace("metallb")
     cluster.apply([fake_upstream_workload("metallb", "controller", "Deployment"),
                    fake_upstream_workload("metallb", "speaker", "DaemonSet")])
@@ -128,7 +128,7 @@ def test_leftover_upstream_installation_is_reported(cluster: Cluster) -> None:
 
 
 def test_find_others_false_logs_no_forbidden_errors(cluster: Cluster) -> None:
-    """rbac.findOthers=false: what else was left behind is named, and the refusals are no complaint."""
+    """With rbac.findOthers=false the controller still reports the legacy ConfigMap, and does not log the denied requests."""
     cluster.make_namespace(NAMESPACE)
     cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "config", "namespace": NAMESPACE},
                    "data": {"config": OLD_CONFIG}})
@@ -139,7 +139,7 @@ def test_find_others_false_logs_no_forbidden_errors(cluster: Cluster) -> None:
 
 
 def test_second_release_is_reported(cluster: Cluster) -> None:
-    """Helm refuses the second; who makes it by hand nevertheless is told by both."""
+    """Helm rejects a second release. If a user applies one manually, the controller logs a warning."""
     cluster.install()
     cluster.make_namespace("metallb")
     output = cluster.helm("install", "second", str(CHART), "-n", "metallb", check=False)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Minutes of churn.py ($SOAK_S seconds, $SOAK_SEED); make bench has an hour of it: nobody loses an address, none is silent for
-long, none belongs to two, the programs hold no more memory and descriptors than before, and write no more than they must."""
+"""Runs churn.py for a few minutes ($SOAK_S seconds, $SOAK_SEED); `make bench` runs it for an hour. No Service may lose or share its IP, no
+IP may be unreachable for long, memory and file descriptors must not grow, and API writes must stay bounded."""
 from __future__ import annotations
 
 import os
@@ -12,12 +12,12 @@ from test.cluster.churn import GRACE_S, TESTED, soak
 from test.cluster.cluster import Cluster
 
 SECONDS = float(os.environ.get("SOAK_S", "300"))
-SEED = int(os.environ.get("SOAK_SEED", "1"))  # another one each time is for make bench
+SEED = int(os.environ.get("SOAK_SEED", "1"))  # fixed here; `make bench` uses a random seed
 
 
 @pytest.fixture(scope="module")
 def shared_cluster() -> Iterator[Cluster]:
-    """A cluster of its own, that gives no node up."""
+    """A separate cluster whose grace period keeps every node Ready."""
     with Cluster(GRACE_S) as c:
         yield c
 

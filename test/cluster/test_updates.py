@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is done to a cluster in use: updates, roll-backs, drains, pods that are evicted, a node that loses power. Whatever is done
-on purpose costs nobody a packet; of what happens by itself the cluster recovers without a hand."""
+"""Tests updates, rollbacks, drains, evictions and power loss on a cluster that carries traffic. Planned operations must lose no packet, and
+the cluster must recover from failures without intervention."""
 from __future__ import annotations
 
 import json
@@ -18,19 +18,20 @@ from test.lab.lab import NAMESPACE, Node
 from test.lab.process import NotYet
 from test.lab.upstream_speakers import UpstreamSpeakers
 
-SILENT_MS = 10000  # wide, for busy machines: the figures are make bench's
+SILENT_MS = 10000  # generous, for busy machines; `make bench` measures the real figures
 DEAD_MS = 30000
 DS = f"/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets/metallb-speaker"
 
 
-SPEAKER_LABEL = "lab/ours"  # on nodes where our speaker is to run
-# Addresses go back to their nodes while the next ones are rolled, not a minute later; kubelets here look for news every 10 s.
+SPEAKER_LABEL = "lab/ours"  # selects the nodes that run a metallb-c speaker
+# The short failback delay lets IPs return to their nodes during a rollout instead of a minute later. The key delay allows for these
+# kubelets syncing volumes every 10 s.
 RELEASE_ARGS = ("--set-string", "speaker.nodeSelector.lab/ours=true", "--set", "speaker.extraArgs={--failback-delay=5,--ml-key-delay=25}")
 
 
 @pytest.fixture(scope="module")
 def live(shared_cluster: Cluster) -> Iterator[Cluster]:
-    """A release with a Service in it; the tests of this file leave it working."""
+    """A cluster with a release and a Service. Each test in this file must leave both working."""
     for n in shared_cluster.nodes:
         label(shared_cluster, n, "true")
     try:
@@ -68,7 +69,7 @@ def assert_one_owner(cluster: Cluster, ip: str) -> Node:
 
 
 def wait_elected_owner(cluster: Cluster, ip: str) -> Node:
-    """The node that is first in line has the address: others may have kept it for a while, since its speaker was new."""
+    """Waits until the elected node announces the IP. Another node may keep the IP during the failback delay of a new speaker."""
     def first() -> bool | NotYet:
         output = cluster.sandbox.run([str(cluster.build / "kubectl-metallb"), "who", ip], netns=cluster.cp.name, check=False,
                                      env={"KUBECONFIG": str(cluster.kubeconfig)})
@@ -93,7 +94,7 @@ def test_rolling_update_of_speakers_loses_no_packet(live: Cluster, ip: str) -> N
 
 
 def test_helm_upgrade_and_rollback_lose_no_packet(live: Cluster, ip: str) -> None:
-    """Of both programs at once, to other arguments and back."""
+    """Changes the arguments of both programs in one upgrade, then rolls back."""
     with traffic(live, ip) as impact:
         live.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE_ARGS, "--set",
                   "speaker.logLevel=debug,controller.logLevel=debug")
@@ -105,7 +106,7 @@ def test_helm_upgrade_and_rollback_lose_no_packet(live: Cluster, ip: str) -> Non
 
 
 def test_renaming_a_pool_in_one_upgrade_loses_no_packet(live: Cluster) -> None:
-    """Helm makes the new one before it deletes the old one."""
+    """Helm creates the new pool before it deletes the old one."""
     kept = "10.4.11.40"
 
     def upgrade(pools: list[str]) -> None:
@@ -127,8 +128,8 @@ def test_renaming_a_pool_in_one_upgrade_loses_no_packet(live: Cluster) -> None:
 
 
 def test_node_drain_loses_no_packet(live: Cluster, ip: str) -> None:
-    """The speaker stays, since a DaemonSet's pods do; a drained node announces for as long as it can forward. The user's pods go
-    last: they end at once, and what was under way to them is lost with them."""
+    """A drain leaves DaemonSet Pods running, so the node keeps announcing as long as it can forward. The application Pods are drained in a
+    second step, because they exit immediately and lose the packets in flight."""
     node = assert_one_owner(live, ip)
     drain = ["drain", node.name, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=90s"]
     with traffic(live, ip) as impact:
@@ -153,7 +154,7 @@ def test_deleting_the_announcing_pod_loses_no_packet(live: Cluster, ip: str) -> 
 
 
 def test_recovers_after_all_pods_are_evicted(live: Cluster, ip: str) -> None:
-    """All of them at one moment, as by `kubectl drain` of a whole cluster or a priority that is higher."""
+    """Evicts all Pods at once, as a cluster-wide drain or preemption would."""
     with traffic(live, ip) as impact:
         for p in live.program_pods("controller") + live.program_pods("speaker"):
             name = p["metadata"]["name"]
@@ -167,13 +168,13 @@ def test_recovers_after_all_pods_are_evicted(live: Cluster, ip: str) -> None:
 
 
 def leader(cluster: Cluster) -> str:
-    """The pod that holds the Lease."""
+    """Returns the name of the Pod that holds the Lease."""
     lease = cluster.api.get(f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases/metallb-controller")
     return lease["spec"]["holderIdentity"]
 
 
 def test_disruption_budget_keeps_one_controller(live: Cluster, ip: str) -> None:
-    """Drained of the leader the other one leads; the last one is not evicted, and so a drain of its node does not end."""
+    """Draining the leader's node makes the other controller lead. The last controller is not evicted, so draining its node times out."""
     live.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE_ARGS, "--set", "controller.replicas=2")
     where = {p["metadata"]["name"]: p["spec"]["nodeName"] for p in live.program_pods("controller")}
     assert len(set(where.values())) == 2, f"on two nodes: {where}"
@@ -197,8 +198,7 @@ def test_disruption_budget_keeps_one_controller(live: Cluster, ip: str) -> None:
 
 
 def test_upstream_speaker_can_replace_one_speaker(live: Cluster, ip: str) -> None:
-    """As when only some nodes were migrated: on one of them, the elected one, memberlist itself stands for a speaker of MetalLB's,
-    and ours takes its place again."""
+    """Simulates a partial migration: a simulated upstream speaker replaces the speaker on the elected node, and is then replaced again."""
     node = next(n for n in live.nodes if n.name == winner([n.name for n in live.nodes], ip))
     upstream = UpstreamSpeakers(live, "metallb-memberlist", [ip])
 
@@ -252,7 +252,7 @@ def test_failover_and_failback_after_a_node_power_loss(live: Cluster, ip: str) -
 
 
 def test_speakers_reach_the_api_server_despite_stale_kube_proxy_rules(live: Cluster, ip: str) -> None:
-    """A server that is stopped takes itself out of its Service, to which connections are refused from then on."""
+    """A stopping API server removes itself from its Service, so kube-proxy rejects connections to that Service until it resyncs."""
     node = wait_elected_owner(live, ip)
     proxies = [m.kube_proxy for m in live.machines.values() if m.kube_proxy]
     live.apiserver.stop()
@@ -277,7 +277,8 @@ def test_speakers_reach_the_api_server_despite_stale_kube_proxy_rules(live: Clus
 
 
 def test_memberlist_key_rotation_moves_no_ip(live: Cluster, ip: str) -> None:
-    """In the Secret alone, as docs/operate.md says: nobody restarts, no address moves, and who comes later is in the ring, too."""
+    """Changes only the Secret, as docs/operate.md describes. No Pod restarts, no IP moves, and a speaker started later joins the
+    cluster."""
     wait_elected_owner(live, ip)
 
     def running() -> dict[str, tuple[str, int]]:

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The three users with their own files, releases and namespaces, on a cluster like theirs. Each is applied as Argo CD does it, kinds
-first and then the rest, and each story ends with a client that gets an answer. Every command of their documents that a cluster
-can answer is run."""
+"""Installs the three example users' setups (test/chart/users) on a full cluster as Argo CD would: CRDs first, then the rest. Each test runs
+the commands from that user's documents and ends with a client reaching a Service."""
 from __future__ import annotations
 
 from pathlib import Path
@@ -17,7 +16,8 @@ from test.lab.process import NotYet
 
 
 def as_argo_cd(cluster: Cluster, found: Objects, namespace: str) -> None:
-    """`helm template --include-crds | kubectl apply --server-side` in two steps, the second again until all of it is taken."""
+    """Runs `helm template --include-crds | kubectl apply --server-side` in two steps, retrying the second until all objects are
+    accepted."""
     cluster.make_namespace(namespace)
     crds = found.of("CustomResourceDefinition")
     cluster.kubectl("apply", "--server-side", "-f", "-", input=yaml.safe_dump_all(crds))
@@ -44,7 +44,7 @@ def answered(cluster: Cluster, service: str, port: int) -> str:
 
 
 def wait_kubectl_output(cluster: Cluster, expected: str, *args: str) -> str:
-    """What kubectl answers, as soon as the words are in it."""
+    """Waits until kubectl's output contains `expected`, and returns the output."""
     def matches() -> str | NotYet:
         text = cluster.kubectl(*args, check=False)
         return text if expected in text else NotYet(text)
@@ -59,7 +59,7 @@ def assert_no_forbidden_requests(cluster: Cluster) -> None:
 
 @pytest.fixture
 def apps(cluster: Cluster) -> Cluster:
-    """What the Services of the three select."""
+    """Deploys the applications that the users' Services select."""
     cluster.deploy("web-app", [8080])
     cluster.deploy("postgres", [5432])
     cluster.deploy("my-app", [5432])
@@ -81,7 +81,7 @@ def test_gitops_user(apps: Cluster) -> None:
     found = rows(apps.kubectl("get", "pods", "-n", "metallb", "-l", "app.kubernetes.io/component=speaker"))
     assert [r[1:4] for r in found] == [["1/1", "Running", "0"]] * 3, found
 
-    def counted() -> bool | NotYet:  # written once a second at most
+    def counted() -> bool | NotYet:  # the pool status is written at most once a second
         status = apps.api.get("/apis/metallb.io/v1beta1/namespaces/metallb/ipaddresspools/primary")["status"]
         return (status["assignedIPv4"], status["availableIPv4"]) == (2, 1279 - 2) or NotYet(status)
     apps.wait_for("the pool's status counts both addresses", counted, 10)
@@ -127,7 +127,7 @@ REQUESTED_IPS = {"ingress-internal": "192.168.1.241", "ingress-external": "192.1
 
 
 def check_umbrella_services(cluster: Cluster) -> None:
-    """Their list of addresses goes beyond their pool."""
+    """Creates the umbrella user's Services, one of which requests an IP outside the pool."""
     def service(name: str, ip: str) -> dict[str, Any]:
         return cluster.service_object(name, annotations={"metallb.universe.tf/loadBalancerIPs": ip}, selector={"app": "web-app"})
     cluster.apply([service(name, ip) for name, ip in [*REQUESTED_IPS.items(), ("jellyfin", "192.168.1.231")]])
@@ -152,7 +152,7 @@ def test_umbrella_chart_user(apps: Cluster, tmp_path: Path) -> None:
 
 
 def test_umbrella_chart_user_with_helm_install(apps: Cluster, tmp_path: Path) -> None:
-    """Helm alone refuses a pool beside its own kind on a fresh cluster, and takes both when the kinds are there."""
+    """On a new cluster Helm rejects a release that holds both a pool and its CRD. The install succeeds once the CRDs exist."""
     chart = umbrella(tmp_path)
     apps.make_namespace(NAMESPACE)
     output = apps.helm("install", "metallb", str(chart), "-n", NAMESPACE, check=False)
@@ -162,7 +162,7 @@ def test_umbrella_chart_user_with_helm_install(apps: Cluster, tmp_path: Path) ->
     apps.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
     args = ["upgrade", "--install", "metallb", str(chart), "-n", NAMESPACE, "--take-ownership", "--wait", "--timeout=120s"]
 
-    def installed() -> bool | NotYet:  # the webhooks need a moment, as every retrying installer knows
+    def installed() -> bool | NotYet:  # retry until the webhooks are reachable
         output = apps.helm(*args, check=False)
         return "STATUS: deployed" in output or NotYet(output)
     apps.wait_for("helm has installed it", installed, 120, 1)

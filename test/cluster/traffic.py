@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What users of an address feel while something happens to the cluster, and what the LAN sees of it."""
+"""Measures the impact of a cluster operation on the clients of an IP and on its ARP replies."""
 from __future__ import annotations
 
 import contextlib
@@ -13,25 +13,25 @@ from test.lab.failover import Observer
 
 
 class Datagrams(UdpStream):
-    TIMEOUT = 5.0  # a machine that runs a whole cluster is busy
+    TIMEOUT = 5.0  # a machine that runs a full cluster is slow
 
 
 @dataclass
 class TrafficImpact:
-    """Of a whole time of traffic."""
+    """Totals for one period of traffic."""
 
     sent: int = 0  # datagrams, 200 a second
     lost: int = 0
-    refused: int = 0  # connections
-    cut: int = 0  # ... that were made in the very moment of a move, and reset
-    silent_ms: float = 0  # the longest time for which ARP had no answer
+    refused: int = 0  # connections that failed
+    cut: int = 0  # connections that were established during a failover and then reset
+    silent_ms: float = 0  # longest time without an ARP reply
     double_ms: float = 0
-    owners: list[str] = field(default_factory=list)  # MACs, in their order
+    owners: list[str] = field(default_factory=list)  # MACs of the successive owners
 
 
 @contextlib.contextmanager
 def traffic(cluster: Cluster, ip: str) -> Iterator[TrafficImpact]:
-    """Filled when the block ends."""
+    """Sends traffic to the IP. The yielded object is filled in when the block exits."""
     impact = TrafficImpact()
     observer, tcp_prober, datagrams = Observer(cluster, ip), TcpProber(cluster.sandbox, ip), Datagrams(cluster.sandbox, ip)
     try:

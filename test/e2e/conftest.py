@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Labs are shared by the tests of a file, since one takes six seconds to come up. A file says what its lab needs in
-LAB (arguments of Lab), PROGRAMS (False: the file starts them itself), SPEAKER_ARGS (more of them), REVIVE (False: one that a
-test ended stays so) and VARIANT (asan or tsan: how the programs are compiled, unless LAB_BUILD names a build folder).
+"""Fixtures for the end-to-end tests. The tests of one file share a lab, because a lab takes six seconds to start.
 
-Tests of a file do not meet: each gets addresses of its own (`block`), and what it made is removed when it ends.
-With LAB_KEEP=1 in the environment the run ends at the first failure and leaves its lab up, to be looked into.
-"""
+A test file configures its lab with module variables:
+    LAB           arguments for Lab
+    PROGRAMS      False: the file starts the programs itself
+    SPEAKER_ARGS  extra speaker arguments
+    REVIVE        False: a program that a test stopped is not restarted
+    VARIANT       asan or tsan: the build to run, unless LAB_BUILD names a build directory
+
+Each test gets its own addresses (`block`), and its objects are deleted afterwards.
+With LAB_KEEP=1 in the environment, the run stops at the first failure and leaves the lab up for inspection."""
 from __future__ import annotations
 
 import os
@@ -21,13 +25,14 @@ from test.lab.api import METALLB
 from test.lab.lab import NAMESPACE, Lab
 from test.lab.sandbox import ROOT
 
-FAILED_LOGS = ROOT / "build/lab-logs"  # where the logs of a lab with a failed test are kept
-SANITIZERS = re.compile(r"(Address|Leak|Thread|UndefinedBehavior)Sanitizer|runtime error:")  # LAB_BUILD=build/asan
+FAILED_LOGS = ROOT / "build/lab-logs"  # receives the logs of a lab in which a test failed
+# Reports from builds such as LAB_BUILD=build/asan.
+SANITIZERS = re.compile(r"(Address|Leak|Thread|UndefinedBehavior)Sanitizer|runtime error:")
 METALLB_NS = f"{METALLB}/namespaces/{NAMESPACE}"
 
 
 def clean_up(lab: Lab, revive: bool) -> None:
-    """What a test may leave: objects, faults, dead programs."""
+    """Undoes what a test may leave behind: objects, injected faults and stopped programs."""
     for node in lab.nodes:
         node.plug()
     if lab.faults:
@@ -50,7 +55,7 @@ def clean_up(lab: Lab, revive: bool) -> None:
         elif p.child and revive:
             p.start()
             revived.append(p)
-    for p in revived:  # what is not ready yet would make the next test late
+    for p in revived:  # a program that is not ready would make the next test time out
         lab.wait_for(f"{p.name} is ready again", lambda p=p: lab.program_ready(p), 60)
 
 
@@ -84,7 +89,7 @@ def lab(shared_lab: Lab, request: pytest.FixtureRequest) -> Iterator[Lab]:
 
 @pytest.fixture
 def block(lab: Lab) -> str:
-    """A range of sixteen addresses that no other test of this lab uses, as "10.4.11.16-10.4.11.31"."""
+    """A range of 16 addresses that no other test in this lab uses, such as "10.4.11.16-10.4.11.31"."""
     third, n = divmod(next(lab.blocks), 16)
     assert third < 5, "the LAN ends at 10.4.15.255: move some tests to a file of their own"
     return f"10.4.{11 + third}.{n * 16}-10.4.{11 + third}.{n * 16 + 15}"
@@ -92,8 +97,8 @@ def block(lab: Lab) -> str:
 
 @pytest.fixture
 def pool(lab: Lab, block: str) -> str:
-    """A pool of sixteen addresses, advertised everywhere; its name. A controller that runs has heard of it, and that the pool of
-    the test before is gone: else it might give a Service one of the old addresses first."""
+    """Creates a pool of 16 addresses, advertised on all nodes, and returns its name. Waits until a running controller has seen the pool,
+    and so the deletion of the previous test's pool. Otherwise a Service could get an address from the old pool."""
     lab.pool("pool", block)
     lab.advertisement("pool")
     if lab.controller and lab.controller.alive and lab.program_ready(lab.controller):
@@ -103,7 +108,7 @@ def pool(lab: Lab, block: str) -> str:
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item, call: Any) -> Iterator[None]:
-    """A failure shows the ends of the logs; one of a wait has them already."""
+    """Adds the log tails to a failure report, unless a failed wait has already included them."""
     outcome = yield
     report = outcome.get_result()
     item.failed = getattr(item, "failed", False) or report.failed  # type: ignore[attr-defined]

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The API server's connections fail in every way they can; nothing that was known is lost, nothing is done twice.
+"""Injects faults into the connections to the API server. The programs must lose no state and repeat no action.
 
-Each test runs through the fault proxy: `http` is HTTP/1.1 with faults aimed at one request, `raw` is the programs' own
-HTTP/2 connection with faults aimed at its bytes.
-"""
+Each test goes through the fault proxy. `http` uses HTTP/1.1 with faults on single requests; `raw` passes the programs' HTTP/2 connections
+through with faults at the byte level."""
 from __future__ import annotations
 
 import ipaddress
@@ -19,8 +18,8 @@ from test.lab.programs import Program
 
 VARIANT = "tsan"
 PROGRAMS = False
-NOTICED_S = 15  # a dead connection or a frozen server is noticed within this, although nothing is sent
-SLACK_S = 5  # for a busy machine
+NOTICED_S = 15  # time to detect a dead connection or a frozen server while idle
+SLACK_S = 5  # margin for a busy machine
 
 
 @pytest.fixture(params=["http", "raw"])
@@ -39,7 +38,7 @@ def raw(lab: Lab) -> FaultProxy:
 
 
 def route_through_proxy(lab: Lab, listener: str) -> FaultProxy:
-    """All programs run and speak to the API server through this door of the proxy."""
+    """Ensures that all programs run and reach the API server through this listener of the proxy."""
     proxy = lab.fault_proxy()
     server = getattr(proxy, listener)
     if not lab.controller or any(p.server != server or not p.alive for p in lab.programs()):
@@ -55,7 +54,7 @@ def restart(lab: Lab, server: tuple[str, int]) -> None:
 
 @pytest.fixture
 def web(lab: Lab, pool: str, request: pytest.FixtureRequest) -> str:
-    """The address of a Service that works."""
+    """The IP of an announced Service."""
     request.getfixturevalue(next(name for name in ("faults", "raw", "http") if name in request.fixturenames))
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
@@ -64,12 +63,12 @@ def web(lab: Lab, pool: str, request: pytest.FixtureRequest) -> str:
 
 
 def api_error_logs(p: Program) -> list[dict]:
-    """Log lines that say that the API server cannot be reached."""
+    """Returns the log lines that report an unreachable API server."""
     return [line for line in p.lines(server=lambda _: True) if line["level"] in ("warn", "error")]
 
 
 def assert_new_service_works(lab: Lab, name: str = "proof") -> str:
-    """A new Service is given an address and is answered: both programs hear of things again."""
+    """Checks that a new Service gets an IP and is announced, which proves that both programs receive updates again."""
     lab.service(name, lab.web)
     ip = lab.wait_address(name, timeout=40)
     lab.client.wait_owner(ip, timeout=40, tails=lab.tails)
@@ -88,7 +87,7 @@ def test_programs_reconnect_after_connections_are_cut(lab: Lab, faults: FaultPro
 def test_changes_made_while_disconnected_are_applied(lab: Lab, faults: FaultProxy, web: str) -> None:
     lab.service("stays", lab.web)
     stays = lab.wait_address("stays")
-    other = str(ipaddress.ip_address(stays) + 5)  # not web's, which the test wants to see silent
+    other = str(ipaddress.ip_address(stays) + 5)  # must differ from web's IP, which has to stay unannounced
     faults.refuse()
     faults.cut()
     lab.delete_service("web")
@@ -101,7 +100,7 @@ def test_changes_made_while_disconnected_are_applied(lab: Lab, faults: FaultProx
 
 
 def test_stalled_connection_is_detected(lab: Lab, faults: FaultProxy, web: str) -> None:
-    """Bytes stop, TCP goes on acknowledging: every program gives its connection up within 15 s."""
+    """The proxy stops forwarding while TCP keeps acknowledging. Every program must reconnect within 15 s."""
     before = faults.connections()["accepted"]
     faults.stall()
     lab.wait_for("all four programs open a new connection", lambda: faults.connections()["accepted"] >= before + 4,
@@ -112,8 +111,8 @@ def test_stalled_connection_is_detected(lab: Lab, faults: FaultProxy, web: str) 
 
 
 def test_frozen_api_server_is_detected(lab: Lab, raw: FaultProxy, web: str) -> None:
-    """SIGSTOP: the kernel still acknowledges keepalives, only nobody is there. Within 15 s every program says so: the
-    controller by not being ready, a speaker, which goes on answering and so stays ready, in its log."""
+    """After SIGSTOP the server's kernel still acknowledges keepalives. Within 15 s the controller must become unready. A speaker keeps
+    announcing and stays ready, so it must log the problem instead."""
     known = {p.name: len(api_error_logs(p)) for p in lab.programs()}
     lab.apiserver.signal(signal.SIGSTOP)
     for p in lab.programs():
@@ -128,7 +127,7 @@ def test_frozen_api_server_is_detected(lab: Lab, raw: FaultProxy, web: str) -> N
 
 
 def test_dropped_packets_are_detected(lab: Lab, raw: FaultProxy, web: str) -> None:
-    """No reset, no answer: a firewall that drops. The node's own connection dies by its time-out."""
+    """A firewall drops packets without a reset, so the speaker's connection must time out."""
     node = lab.nodes[0]
     speaker = lab.speakers[node.name]
     port = speaker.server[1]
@@ -145,7 +144,7 @@ def test_dropped_packets_are_detected(lab: Lab, raw: FaultProxy, web: str) -> No
 
 
 def test_slow_list_response_is_decoded_correctly(lab: Lab, http: FaultProxy, web: str) -> None:
-    """A list that comes in pieces of seven bytes is the same list."""
+    """The list response arrives seven bytes at a time."""
     for i in range(5):
         lab.service(f"web{i}", lab.web)
     addresses = {f"web{i}": lab.wait_address(f"web{i}") for i in range(5)}
@@ -157,7 +156,7 @@ def test_slow_list_response_is_decoded_correctly(lab: Lab, http: FaultProxy, web
 
 @pytest.mark.parametrize("cut", [0, 1, 300, 5000])
 def test_truncated_list_or_watch_is_retried(lab: Lab, http: FaultProxy, web: str, cut: int) -> None:
-    """A list or a watch ends within a line, or before its first byte."""
+    """A list or watch response ends in the middle of a line, or before its first byte."""
     rule = http.rule(method="GET", path=r"^/(api|apis)/.*/(services|endpointslices|ipaddresspools)\?", count=6, cut=cut)
     http.cut()
     lab.delete_service("web")
@@ -182,13 +181,13 @@ def test_relist_loses_no_delete_and_invents_none(lab: Lab, http: FaultProxy, web
     lab.client.wait_owner(stays, tails=lab.tails)
     http.refuse()
     http.cut()
-    lab.delete_service("web")  # while nobody watches
+    lab.delete_service("web")  # while no watch is open
     rule = http.rule(path=r"/(services|endpointslices|ipaddresspools|l2advertisements|nodes)\?.*watch=", count=12,
                      **fault)
     http.refuse(False)
     lab.client.wait_silence(web, timeout=60, tails=lab.tails)
     assert_new_service_works(lab)
-    lab.wait_for("watches met the fault", lambda: http.hits(rule) >= 4, 60)  # those that connected last may come later
+    lab.wait_for("watches met the fault", lambda: http.hits(rule) >= 4, 60)  # the last programs to reconnect may hit the rule later
     assert lab.addresses("stays") == [stays] and lab.client.who_has(stays)
     for p in lab.speakers.values():
         assert not p.lines(event="serviceWithdrawn", ip=[stays]), "a relist is no reason to withdraw"
@@ -212,13 +211,13 @@ def test_5xx_is_retried(lab: Lab, http: FaultProxy, web: str, status: int) -> No
     reads = http.rule(method="GET", path=r"^/(api|apis)/", count=10, status=status)
     http.cut()
     assert_new_service_works(lab)
-    lab.wait_for("all reads met the fault", lambda: http.hits(reads) == 10, 60)  # those that connected last may come later
+    lab.wait_for("all reads met the fault", lambda: http.hits(reads) == 10, 60)  # the last programs to reconnect may hit the rule later
     assert http.hits(writes) == 3
 
 
 @pytest.mark.gate
 def test_lost_response_does_not_allocate_a_second_ip(lab: Lab, http: FaultProxy, web: str) -> None:
-    """The server did the write, the controller never heard of it."""
+    """The server applies the write, but the controller never gets the response."""
     rule = http.rule(method="PATCH", path="services/twice/status", count=1, cut="reply")
     lab.service("twice", lab.web)
     ip = lab.wait_address("twice")
@@ -230,7 +229,7 @@ def test_lost_response_does_not_allocate_a_second_ip(lab: Lab, http: FaultProxy,
 
 @pytest.mark.gate
 def test_programs_wait_for_an_unreachable_api_server_at_startup(lab: Lab, raw: FaultProxy, pool: str) -> None:
-    """It goes on trying, says so once and then rarely, is alive, is not ready; and then it works."""
+    """Each program keeps retrying, logs the problem rarely, and is live but not ready until the server is reachable."""
     for p in lab.programs():
         p.stop()
     raw.refuse()
@@ -240,7 +239,7 @@ def test_programs_wait_for_an_unreachable_api_server_at_startup(lab: Lab, raw: F
         lab.wait_for(f"{p.name} is alive", lambda p=p: lab.http(p.host, 17472, "/healthz")[0] == 200)
         assert not lab.program_ready(p)
         lab.wait_for(f"{p.name} says that it cannot reach the API", lambda p=p: api_error_logs(p))
-    time.sleep(5)  # the thing to see is that nothing more is said
+    time.sleep(5)  # long enough to show that the error is not logged repeatedly
     for p in lab.programs():
         assert len(api_error_logs(p)) <= 3
         assert p.alive and not lab.program_ready(p)
@@ -252,7 +251,7 @@ def test_programs_wait_for_an_unreachable_api_server_at_startup(lab: Lab, raw: F
 
 @pytest.mark.gate
 def test_announcements_survive_an_api_server_crash(lab: Lab, raw: FaultProxy, web: str) -> None:
-    """kill -9 in the middle: what was announced stays announced, what happened meanwhile is caught up with."""
+    """After kill -9 of the API server, IPs stay announced, and the programs pick up later changes once the server is back."""
     lab.service("gone", lab.web)
     gone = lab.wait_address("gone")
     lab.client.wait_owner(gone, tails=lab.tails)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`kubectl metallb` on a live cluster: each planted fault is named by the first line of `why`; golden answers, with names
-normalised; what it says where it can say nothing."""
+"""Tests `kubectl metallb` against a live cluster: the first line of `why` names each injected fault, the output matches golden text after
+normalization, and errors are clear."""
 from __future__ import annotations
 
 import json
@@ -17,7 +17,7 @@ from test.lab.process import NotYet
 
 VARIANT = "asan"
 LAB = {"nodes": 2, "gossip_on_mgmt": True}
-SPEAKER_ARGS = ["--failback-delay=0"]  # the elected node announces from the beginning
+SPEAKER_ARGS = ["--failback-delay=0"]  # the elected node announces immediately
 EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
 METALLB_NS = f"{METALLB}/namespaces/{NAMESPACE}"
 POOL = "10.4.8.70-10.4.8.71"
@@ -35,14 +35,14 @@ def run(lab: Lab, *args: str, user: str | None = None, input: str | None = None)
 
 
 def plugin_output(lab: Lab, *args: str, code: int = 0, user: str | None = None, input: str | None = None) -> str:
-    """What `kubectl metallb` prints; stderr too when it fails."""
+    """Runs `kubectl metallb`, checks the exit code and returns stdout, plus stderr on failure."""
     r = run(lab, *args, user=user, input=input)
     assert r.returncode == code, f"{args}: exit code {r.returncode}\n{r.stdout}{r.stderr}"
     return r.stdout if code == 0 or not r.stderr else r.stdout + r.stderr
 
 
 def wait_why(lab: Lab, *expected: str) -> str:
-    """Waits until the first line of `why web` has all these words; the whole answer."""
+    """Waits until the first line of `why web` contains all expected strings. Returns the whole output."""
     def matches() -> str | NotYet:
         text = plugin_output(lab, "why", "web")
         return text if all(w in text.split("\n")[0] for w in expected) else NotYet(text)
@@ -68,7 +68,7 @@ def announcer(lab: Lab) -> str:
 
 
 def wait_condition_matches_why(lab: Lab) -> None:
-    """As the first line of `why`, for whoever has no plugin."""
+    """Waits until the Announced condition equals the first line of `why`, so that users without the plugin get the same answer."""
     def same() -> bool | NotYet:
         status = lab.api.get("/api/v1/namespaces/default/services/web")["status"]
         message = {c["type"]: c["message"] for c in status["conditions"]}.get("metallb.io/Announced", "")
@@ -77,7 +77,7 @@ def wait_condition_matches_why(lab: Lab) -> None:
     lab.wait_for("the condition says what why says", same, 40, 0.3)
 
 
-# ---- the planted faults ----
+# ---- injected faults ----
 
 @pytest.mark.gate
 def test_why_reports_a_missing_l2advertisement(web: Lab) -> None:
@@ -121,7 +121,7 @@ def test_why_reports_a_full_pool(web: Lab) -> None:
 
 
 def test_why_reports_an_ip_conflict(lab: Lab) -> None:
-    """The client has the address of the Service before the Service has it."""
+    """The client already has the IP when the Service gets it."""
     address = ["ip", "addr", "add", "10.4.8.75/32", "dev", "eth0"]
     lab.sandbox.run(address, netns=network.CLIENT.name)
     try:
@@ -134,10 +134,10 @@ def test_why_reports_an_ip_conflict(lab: Lab) -> None:
         lab.sandbox.run([*address[:2], "del", *address[3:]], netns=network.CLIENT.name)
 
 
-# ---- golden answers ----
+# ---- golden output ----
 
 def normalize(lab: Lab, text: str) -> str:
-    """The announcing node is A, the other one B; ages and names of pods are not told."""
+    """Renames the announcing node to A and the other node to B, and masks ages and Pod names."""
     a = announcer(lab)
     for name in ("node1", "node2"):
         text = text.replace(name, "A" if name == a else "B")
@@ -177,7 +177,7 @@ def test_why_golden(web: Lab) -> None:
 
 
 def test_why_accepts_a_namespace_named_services(web: Lab) -> None:
-    """What kubectl calls services/web is its Service, if it has one."""
+    """`services/web` means the Service web in the namespace "services" if that Service exists, and otherwise kubectl's type/name form."""
     if not web.api.find("/api/v1/namespaces/services"):
         web.api.create("/api/v1/namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "services"}})
     assert plugin_output(web, "why", "services/web").startswith("default/web: ")
@@ -187,7 +187,7 @@ def test_why_accepts_a_namespace_named_services(web: Lab) -> None:
 
 
 def test_why_includes_other_pools_and_sharing_services(web: Lab) -> None:
-    """A Service that has all it wants is explained from itself and from what pools say; one that shares, from the others too."""
+    """`why` explains a healthy Service from the Service and the pool statuses. For a shared IP it also reads the other Services."""
     web.pool("one", "10.4.8.80/32")
     web.pool("more", "10.4.8.90-10.4.8.91")
     web.service("full", web.web, annotations={"metallb.io/address-pool": "one"})
@@ -225,7 +225,7 @@ def test_status_golden(web: Lab) -> None:
 
 @pytest.mark.gate
 def test_plan_predicts_the_effect_of_a_pool_change(web: Lab) -> None:
-    """What is said to change does change when it is applied, and a saved cluster tells the same as the live one."""
+    """Applying a change has the effect that `plan` predicted, and a saved cluster gives the same plan as the live one."""
     change = json.dumps({"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool",
                          "metadata": {"name": "lan", "namespace": NAMESPACE},
                          "spec": {"addresses": ["10.4.8.78/32"]}})
@@ -259,7 +259,7 @@ def test_check_reports_pool_overlaps(web: Lab) -> None:
     assert "pool wrong: 203.0.113.0/24 is in no subnet of any node" in text
 
 
-# ---- where there is little to say ----
+# ---- empty clusters and errors ----
 
 def test_output_for_an_empty_cluster(lab: Lab) -> None:
     assert plugin_output(lab, "status").startswith(f"nothing to do: no IPAddressPool in {NAMESPACE}, ")
@@ -272,7 +272,7 @@ def test_forbidden_user_gets_a_one_line_error(web: Lab) -> None:
 
 
 def test_namespace_tenant_gets_the_service_conditions(web: Lab) -> None:
-    """Who may read his own namespace alone gets what the controller wrote on the Service."""
+    """A user who can read only one namespace gets the conditions that the controller wrote on the Service."""
     path = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
     web.api.create(f"{path}/roles", {"metadata": {"name": "tenant"}, "rules": [
         {"apiGroups": [""], "resources": ["services", "events"], "verbs": ["get", "list"]}]})
@@ -281,7 +281,7 @@ def test_namespace_tenant_gets_the_service_conditions(web: Lab) -> None:
         "subjects": [{"kind": "ServiceAccount", "name": "stranger", "namespace": NAMESPACE}]})
 
     def shows_condition() -> bool | NotYet:
-        r = run(web, "why", "web", user="stranger")  # a moment passes until the role is in force
+        r = run(web, "why", "web", user="stranger")  # the new role takes a moment to apply
         return r.stdout.startswith("default/web: 10.4.8.70: announced by node ") or NotYet(r.stdout + r.stderr)
     try:
         web.wait_for("the condition is told", shows_condition, 30)
@@ -316,7 +316,7 @@ def login(lab: Lab, token: str) -> None:
 
 
 def test_exec_credential_plugin_and_context_flag(web: Lab) -> None:
-    """As EKS, GKE and OIDC have them; and another context than the current one."""
+    """Uses an exec credential plugin, as EKS, GKE and OIDC do, and a context other than the current one."""
     server = {"server": f"https://127.0.0.1:{API_PORT}", "certificate-authority": str(web.ca)}
     plugin = {"apiVersion": "client.authentication.k8s.io/v1", "command": "./login", "provideClusterInfo": True,
               "interactiveMode": "Never"}
@@ -339,7 +339,7 @@ def test_exec_credential_plugin_and_context_flag(web: Lab) -> None:
 
 
 def test_status_watch_prints_only_changes(web: Lab) -> None:
-    """Nothing is repeated, what changes is shown, an API server that is away is a line, and it goes on."""
+    """The watch prints each change once, reports an unreachable API server in one line, and keeps running."""
     out = (web.dir / "watched").open("w+")
     p = web.sandbox.popen([str(web.build / "kubectl-metallb"), "status", "--watch"], netns=web.cp.name, stdout=out,
                           stderr=out, env={"KUBECONFIG": str(web.kubeconfig)})
@@ -368,7 +368,7 @@ def test_status_watch_prints_only_changes(web: Lab) -> None:
 
 
 def test_status_watch_as_json_prints_only_documents(web: Lab) -> None:
-    """As JSON there is nothing between the documents, as with kubectl."""
+    """As with kubectl, JSON output has no separators between the documents."""
     path = web.dir / "documents"
     with path.open("w") as out:
         p = web.sandbox.popen([str(web.build / "kubectl-metallb"), "status", "--watch", "-o", "json"], netns=web.cp.name, stdout=out,
@@ -391,7 +391,7 @@ def test_status_watch_as_json_prints_only_documents(web: Lab) -> None:
 
 
 def test_controller_explain_works_with_the_controller_rbac(web: Lab) -> None:
-    """As `kubectl exec deploy/controller -- /controller explain`: with the rights of the controller alone."""
+    """Simulates `kubectl exec deploy/controller -- /controller explain`, which has only the controller's permissions."""
     kubeconfig = web.dir / "kubeconfig-controller"
     pki.write_kubeconfig(kubeconfig, f"https://127.0.0.1:{API_PORT}", web.ca, web.tokens["controller"])
     r = web.sandbox.run([str(web.build / "controller"), "explain", "why", "default/web"], netns=web.cp.name, check=False,
@@ -410,7 +410,8 @@ def test_help_completion_and_unknown_flags(lab: Lab) -> None:
 
 
 def test_why_reports_that_no_speaker_runs(web: Lab) -> None:
-    """The DaemonSet was deleted, and with its Pods went what they owned. The last test: nobody starts them again."""
+    """Simulates deleting the DaemonSet, its Pods and the objects that they own. Must be the last test, because the Pods are not
+    restored."""
     for speaker in web.speakers.values():
         speaker.stop()
         web.api.delete(f"/api/v1/namespaces/{NAMESPACE}/pods/{speaker.pod_name}?gracePeriodSeconds=0")

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""kill -9 of the controller at random moments while Services and pools change: nothing is renumbered, nothing is given
-twice, nobody who could have an address waits in the end.
+"""Kills the controller (kill -9) at random moments while Services and pools change. No Service may be renumbered, no IP may be allocated
+twice, and in the end no Service may be pending while an IP is free for it.
 
-CTL_SEED repeats a run's choices, CTL_KILLS changes how many rounds there are.
-"""
+CTL_SEED repeats a run's random choices; CTL_KILLS sets the number of kills."""
 from __future__ import annotations
 
 import os
@@ -31,7 +30,7 @@ def checker(lab: Lab) -> Iterator[AllocationChecker]:
 
 
 def start(lab: Lab) -> float:
-    """Starts the controller; how long it took until it led."""
+    """Starts the controller and returns the seconds until it became leader."""
     assert lab.controller
     started = time.monotonic()
     lab.controller.start()
@@ -40,7 +39,7 @@ def start(lab: Lab) -> float:
 
 
 def kill_repeatedly(lab: Lab, checker: AllocationChecker, kills: int) -> list[float]:
-    """So often, while users are at work; how long each start took until it led."""
+    """Kills the controller `kills` times under churn. Returns the time to leadership of each restart."""
     print(f"CTL_SEED={SEED} CTL_KILLS={kills}")
     rng = random.Random(SEED)
     if not lab.controller:
@@ -71,7 +70,7 @@ def kill_repeatedly(lab: Lab, checker: AllocationChecker, kills: int) -> list[fl
 
 @pytest.mark.gate
 def test_allocations_survive_three_kills(lab: Lab, checker: AllocationChecker) -> None:
-    """The same in seconds, whatever else the machine does."""
+    """A short run without a timing assertion, so that it passes on a busy machine."""
     kill_repeatedly(lab, checker, 3)
 
 

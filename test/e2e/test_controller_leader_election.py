@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two controllers, as a Deployment with two replicas has them: one leads, the other takes over, and whatever becomes of
-the one before, no address is given twice and none that was given is taken away."""
+"""Tests leader election between two controller replicas. However the old leader fails, no IP may be allocated twice or taken away."""
 from __future__ import annotations
 
 import random
@@ -18,15 +17,15 @@ from test.lab.programs import Program
 VARIANT = "asan"
 LAB = {"nodes": 1}
 PROGRAMS = REVIVE = False
-CLEAN_S = 2.0  # from the lease being given up to its being taken
+CLEAN_S = 2.0  # from the release of the Lease to its acquisition
 CRASH_S = 15.0
-SLACK_S = 5.0  # for a busy machine
+SLACK_S = 5.0  # margin for a busy machine
 LEASE = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases/metallb-controller"
 
 
 @pytest.fixture
 def pair(lab: Lab) -> Iterator[tuple[Program, Program]]:
-    """Both stopped. What a test leaves running is ended."""
+    """Yields two stopped controllers, and stops them again after the test."""
     if not lab.controller:
         lab.prepare_programs()
         lab.spare = lab.second_controller()  # type: ignore[attr-defined]
@@ -64,7 +63,7 @@ def start_both(lab: Lab, a: Program, b: Program) -> None:
 
 
 def acquired(lab: Lab, p: Program, since: int) -> float:
-    """When the Lease was first written by this process."""
+    """Returns the time of this process's first successful write to the Lease."""
     return min(e.at for e in lab.audit.writes(since, user="controller", resource="leases", source=p.host.ip, code=200))
 
 
@@ -76,7 +75,7 @@ def assert_allocations_intact(lab: Lab, checker: AllocationChecker, before: dict
 
 
 def test_standby_takes_over_after_shutdown_and_after_a_crash(lab: Lab, pair: tuple[Program, Program], checker: AllocationChecker) -> None:
-    """A clean end of the leader, then a crash of the next one, with users at work all the time."""
+    """The first leader shuts down cleanly and the second crashes, both under churn."""
     a, b = pair
     start_both(lab, a, b)
     before, seed = create_stable_services(lab), random.SystemRandom().randrange(1 << 32)
@@ -106,8 +105,8 @@ def test_standby_takes_over_after_shutdown_and_after_a_crash(lab: Lab, pair: tup
 @pytest.mark.parametrize("how", ["stalled", "stopped"])
 def test_cut_off_leader_writes_nothing_after_losing_the_lease(lab: Lab, pair: tuple[Program, Program], checker: AllocationChecker,
                                                               how: str) -> None:
-    """Its bytes go nowhere, or it is frozen itself. The other one takes over; when the first one is back it finds that out
-    before it writes anything."""
+    """The leader's connection stalls, or its process is frozen, and the standby takes over. On recovery the old leader must notice that it
+    lost the Lease before it writes."""
     a, b = pair
     proxy = lab.fault_proxy()
     a.server = proxy.raw
@@ -127,12 +126,12 @@ def test_cut_off_leader_writes_nothing_after_losing_the_lease(lab: Lab, pair: tu
         proxy.clear()
         a.resume()
         lab.wait_for("the first one is a standby", lambda: lab.program_ready(a) and not is_leader(lab, a), 30)
-        time.sleep(2)  # both at work side by side: the thing to see is that only one writes
+        time.sleep(2)  # both run now; long enough to show that only one writes
     finally:
         churn.stop()
     assert_allocations_intact(lab, checker, before)
     assert acquired_at - started < CRASH_S
-    # The proxy speaks for the first one from the loopback address. What it froze may arrive, but nothing is carried out.
+    # The old leader's requests come through the proxy, from the loopback address. Stalled requests may still arrive, but none may succeed.
     late = [e for e in lab.audit.writes(back, user="controller", source=lambda s: s != b.host.ip)
             if e.code < 300 and e.resource not in ("events", "configurationstates/status")]
     assert not late, late
@@ -144,8 +143,8 @@ def is_leader(lab: Lab, p: Program) -> bool:
 
 
 def test_late_write_of_the_old_leader_is_corrected(lab: Lab, pair: tuple[Program, Program], checker: AllocationChecker) -> None:
-    """The worst that an old leader can do: a write of its time reaches the server after the new leader gave the address to
-    somebody else, and its precondition still holds. The later claim loses."""
+    """Worst case: the old leader's write arrives after the new leader allocated the same IP to another Service, and its precondition still
+    holds. The Service that got the IP later must lose it."""
     a, b = pair
     proxy = lab.fault_proxy()
     a.server = proxy.http
@@ -155,7 +154,7 @@ def test_late_write_of_the_old_leader_is_corrected(lab: Lab, pair: tuple[Program
     lab.api.create(SERVICES_PATH, lab.service_object("holder", **spec))
     start_both(lab, a, b)
     ip = lab.wait_address("holder")
-    time.sleep(1.1)  # the API server counts an object's age in whole seconds
+    time.sleep(1.1)  # creation timestamps have a resolution of one second
     lab.api.create(SERVICES_PATH, lab.service_object("late", **spec))
     lab.wait_for("it is told to wait", lambda: condition(lab, "late").get("status") == "False")
 
@@ -185,7 +184,7 @@ def condition(lab: Lab, name: str) -> dict[str, Any]:
 
 
 def test_stalled_watch_is_reopened(lab: Lab, pair: tuple[Program, Program]) -> None:
-    """One stream stops in the middle of a line while the connection and all others live on."""
+    """One watch stream stalls in the middle of a line while everything else keeps working."""
     a, _ = pair
     proxy = lab.fault_proxy()
     a.server = proxy.http

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the controller withholds, and what it says: in conditions, columns and metrics."""
+"""Tests which IPs the controller does not allocate, and what it reports in conditions, printer columns and metrics."""
 from __future__ import annotations
 
 import base64
@@ -30,7 +30,7 @@ def condition_at(lab: Lab, path: str, kind: str) -> dict[str, Any]:
 
 
 def wait_service_condition(lab: Lab, name: str, expected: str, status: str = "False") -> str:
-    """Waits until the Service's condition says so; the whole message."""
+    """Waits until the Service's IPAllocated condition has this status and contains `expected`. Returns the message."""
     def matches() -> str | NotYet:
         c = condition_at(lab, service_path(name), "metallb.io/IPAllocated")
         return c["message"] if c.get("status") == status and expected in c["message"] else NotYet(c)
@@ -52,7 +52,7 @@ def wait_l2adv_condition(lab: Lab, name: str, reason: str) -> dict[str, Any]:
 
 
 def wait_config_state(lab: Lab, result: str, expected: str) -> None:
-    """What the ConfigurationState of the controller says."""
+    """Waits until the controller's ConfigurationState has this result and its error summary contains `expected`."""
     def matches() -> bool | NotYet:
         status = (lab.api.find(f"{METALLB_NS}/configurationstates/controller") or {}).get("status", {})
         return status.get("result") == result and expected in status.get("errorSummary", "") or NotYet(status)
@@ -80,7 +80,7 @@ def test_configuration_without_pools_is_valid(lab: Lab) -> None:
     assert "errorSummary" not in lab.api.get(f"{METALLB_NS}/configurationstates/controller")["status"]
 
 
-# ---- what is never handed out ----
+# ---- IPs that are never allocated ----
 
 def test_node_ips_are_not_allocated(lab: Lab) -> None:
     one, two = (ipaddress.ip_address(n.ip) for n in lab.nodes)
@@ -148,10 +148,10 @@ def test_reuse_delay(lab: Lab, block: str) -> None:
 # ---- pools and advertisements ----
 
 def test_invalid_pool_edit_keeps_existing_ips_announced(lab: Lab, block: str) -> None:
-    """The pool says what is wrong; who has an address keeps it, also when both programs start anew; nobody new comes;
-    the other pool goes on."""
+    """The pool's condition names the error. Existing Services keep their IPs, even after both programs restart. New Services get no IP from
+    the pool until the error is fixed."""
     lab.pool("pool", block)
-    wait_counters(lab, "pool", availableIPv4=16)  # else the Service may meet the pool of the test before
+    wait_counters(lab, "pool", availableIPv4=16)  # otherwise the Service could get an IP from the previous test's pool
     lab.advertisement("all")
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
@@ -239,14 +239,14 @@ def test_service_condition_explains_a_failed_allocation(lab: Lab, block: str) ->
     wait_service_condition(lab, "f", 'the nearest is pool "one"')
     lab.service("g", annotations={IPS: str(first), KEY: "k"}, port=81, externalTrafficPolicy="Local", selector={"app": "g"})
     wait_service_condition(lab, "g", "with another traffic policy or selector")
-    # Freed means offered, oldest first: b may have it, and so may c, who came later.
+    # A freed IP goes to the oldest pending Service. Both b and c could use this IP, and b is older.
     lab.delete_service("a")
     assert lab.wait_address("b") == str(first)
     wait_service_condition(lab, "c", "is used by Service default/b")
 
 
 def test_announced_condition_names_the_node_or_the_reason(lab: Lab, pool: str) -> None:
-    """The condition metallb.io/Announced: who, and when nobody does, why not, node by node."""
+    """The condition metallb.io/Announced names the announcing node, or explains for each node why it does not announce."""
     def announced(status: str, *expected: str) -> str:
         def matches() -> str | NotYet:
             c = condition_at(lab, service_path("web"), "metallb.io/Announced")
@@ -260,7 +260,7 @@ def test_announced_condition_names_the_node_or_the_reason(lab: Lab, pool: str) -
     lab.service("web", lab.web)
     owner = lab.node_of_mac(lab.client.wait_owner(lab.wait_address("web"), tails=lab.tails))
     assert announced("True", owner.name) == f'announced by node "{owner.name}"'
-    assert writes(since) <= 3  # the address, who announces it, and perhaps why nobody did before that
+    assert writes(since) <= 3  # the IP, the announcing node, and possibly an earlier "not announced" reason
     lab.delete_endpoint_slices("web")
     announced("False", "the Service has no endpoint")
     lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", lab.endpoint_slice_object("web", lab.web))
@@ -379,7 +379,7 @@ def test_plain_metrics_and_health(lab: Lab) -> None:
 
 @pytest.mark.parametrize("family", ["IPv4", "IPv6"])
 def test_prefer_dual_stack_with_a_single_family_pool(lab: Lab, block: str, family: str) -> None:
-    """PreferDualStack with a pool of one family: an address, and words about the other."""
+    """The Service gets an IP of the available family, and the condition explains the missing family."""
     lab.pool("pool", block if family == "IPv4" else "fd00:78::/120")
     lab.service("web", ipFamilyPolicy="PreferDualStack")
     assert (":" in lab.wait_address("web")) == (family == "IPv6")
@@ -388,7 +388,7 @@ def test_prefer_dual_stack_with_a_single_family_pool(lab: Lab, block: str, famil
 
 
 def test_memberlist_secret_is_created_once(lab: Lab) -> None:
-    """22 characters of base64, the Deployment's own; one that is there is left as it is, whatever it holds."""
+    """The key is 22 base64 characters, and the Deployment owns the Secret. An existing Secret is left unchanged, whatever it holds."""
     where = f"/api/v1/namespaces/{NAMESPACE}/secrets/memberlist"
     o = lab.wait_for("the Secret is made", lambda: lab.api.find(where))
     key = base64.b64decode(o["data"]["secretkey"])
@@ -409,7 +409,7 @@ def test_memberlist_secret_is_created_once(lab: Lab) -> None:
 
 @pytest.fixture
 def upstream_crds(lab: Lab) -> Iterator[None]:
-    """The status of MetalLB's own CRDs: four counters, and nothing at all."""
+    """Installs upstream's status schemas: four counters for pools, and no fields for L2Advertisements."""
     crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
     before = {}
     for kind in ("ipaddresspools", "l2advertisements"):
@@ -427,7 +427,7 @@ def upstream_crds(lab: Lab) -> Iterator[None]:
 
 
 def test_controller_works_with_upstream_crds(lab: Lab, block: str, upstream_crds: None) -> None:
-    """Conditions have no place there: said once for each kind, counters go on, and nothing is written in vain."""
+    """The upstream CRDs prune conditions. The controller warns once per kind, keeps the counters current, and makes no futile writes."""
     lab.pool("pool", block)
     lab.advertisement("ad")
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the controller writes, counted from the API server's audit log: once for each change, nothing when nothing
-changed, and less and less where somebody else keeps changing it back."""
+"""Counts the controller's writes in the audit log: one per change, none without a change, and a decreasing rate when another writer keeps
+reverting them."""
 from __future__ import annotations
 
 import contextlib
@@ -25,7 +25,7 @@ POOL_ANNOTATION = "metallb.io/ip-allocated-from-pool"
 
 @pytest.fixture(autouse=True)
 def controller_only(lab: Lab) -> None:
-    """The speakers' writes are not what is counted here."""
+    """Runs only the controller, so that no speaker writes are counted."""
     if not lab.controller:
         lab.prepare_programs()
     assert lab.controller
@@ -35,7 +35,7 @@ def controller_only(lab: Lab) -> None:
 
 
 def writes(lab: Lab, since: int) -> Counter[tuple[str, str]]:
-    """By verb and resource; the Lease, which is renewed all the time, is left out."""
+    """Counts writes by verb and resource, excluding Lease renewals."""
     found = lab.audit.writes(since, user="controller", resource=lambda r: r != "leases")
     return Counter((e.verb, e.resource) for e in found)
 
@@ -61,16 +61,16 @@ def test_one_write_per_service_and_none_after_a_restart(lab: Lab) -> None:
     found = writes(lab, since)
     pools = found.pop(("patch", "ipaddresspools/status"))
     for write in (("create", "configurationstates"), ("patch", "configurationstates/status")):
-        assert found.pop(write, 0) <= 1  # it says so when it has seen its first pool
+        assert found.pop(write, 0) <= 1  # written once the controller has seen its first pool
     assert found == {("patch", "services/status"): N, ("create", "events"): N}
-    assert 1 <= pools < max(10, time.monotonic() - started)  # a slow machine takes longer: one a second then
+    assert 1 <= pools < max(10, time.monotonic() - started)  # on a slow machine, at most one write a second
 
     for end in (lab.controller.stop, lab.controller.kill):
         end()
         since = lab.audit.mark()
         lab.controller.start()
         lab.wait_for("the controller is ready", lambda: lab.program_ready(lab.controller), 30)
-        time.sleep(3)  # the thing to see is that nothing is written
+        time.sleep(3)  # long enough to show that nothing is written
         assert not writes(lab, since)
     assert assigned(lab) == N
 
@@ -89,11 +89,11 @@ def test_pool_status_is_written_at_most_once_a_second(lab: Lab) -> None:
     assert found[("patch", "ipaddresspools/status")] <= took + 1
 
 
-# ---- somebody else writes, too ----
+# ---- competing writers ----
 
 
 class CompetingWriter(threading.Thread):
-    """Changes one Service back as soon as it sees our write in it."""
+    """Changes one Service again as soon as the controller has written to it."""
 
     def __init__(self, api: Api, name: str, make_patch: Callable[[dict[str, Any], int], Any]) -> None:
         super().__init__(name=f"rival of {name}", daemon=True)
@@ -123,7 +123,7 @@ def clear_status(service: dict[str, Any], _: int) -> Any:
 
 
 def clear_status_and_annotate(service: dict[str, Any], n: int) -> Any:
-    """As a tool does that keeps its own bookkeeping in an annotation."""
+    """Also updates an annotation, like a tool that keeps its own bookkeeping."""
     return {"metadata": {"annotations": {"tool.example/seen": str(n)}}, **clear_status(service, n)} if has_ip(service) else None
 
 
@@ -133,13 +133,13 @@ def set_other_ip(service: dict[str, Any], _: int) -> Any:
 
 
 def remove_pool_annotation(service: dict[str, Any], _: int) -> Any:
-    """As GitOps tools do."""
+    """Removes the annotation, as GitOps tools do."""
     return {"metadata": {"annotations": {POOL_ANNOTATION: None}}} if POOL_ANNOTATION in (
         service["metadata"].get("annotations") or {}) else None
 
 
 def request_other_ip(service: dict[str, Any], n: int) -> Any:
-    """Two owners who want different addresses: every single change is one that we are asked for."""
+    """Alternates between two requested IPs, like two owners who disagree. Each single change is a legitimate request."""
     return {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": f"10.99.0.{200 + n % 2}"}}} if has_ip(
         service) else None
 
@@ -150,7 +150,7 @@ COMPETING_WRITERS = {"wiped": clear_status, "noted": clear_status_and_annotate, 
 
 
 def test_controller_backs_off_from_a_competing_writer(lab: Lab) -> None:
-    """Five rivals for 12 s, each of whom answers within 20 ms. Without an end to it that would be 500 writes each."""
+    """Five writers compete for 12 s, each reacting within 20 ms. Without backoff the controller would write 500 times per Service."""
     lab.pool("pool", "10.99.0.0/24")
     for name in COMPETING_WRITERS:
         lab.api.create(SERVICES_PATH, lab.service_object(name, allocateLoadBalancerNodePorts=False))
@@ -211,7 +211,7 @@ def test_foreign_conditions_and_annotations_cause_no_write(lab: Lab) -> None:
 
 @pytest.mark.parametrize("down_s", [5, 15])
 def test_allocation_resumes_soon_after_an_api_outage(lab: Lab, down_s: int) -> None:
-    """The API server is gone for less and for more than a lease: what was made meanwhile is served as soon as it is back."""
+    """The outage is shorter or longer than the Lease duration. A new Service must get an IP soon after the API server returns."""
     lab.pool("pool", "10.99.0.0/24")
     lab.api.create(SERVICES_PATH, lab.service_object("before", allocateLoadBalancerNodePorts=False))
     ip = lab.wait_address("before")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The demo runs to its end, and what it says about keeping and ending a cluster is true."""
+"""Checks that the demo runs to completion, and that its instructions for using and ending a kept cluster work."""
 from __future__ import annotations
 
 import re
@@ -23,13 +23,13 @@ def test_demo_runs_all_steps_and_keeps_the_cluster() -> None:
     seconds = time.monotonic() - started
     run_id = re.findall(r"--end (\w+)", result.stdout)[-1]
     try:
-        assert seconds < 120  # about 45 where nothing else runs
+        assert seconds < 120  # about 45 s on an idle machine
         for expected in ("<pending>", "has an address: 10.4.11.0", "One host answers, and only one", "announcing",
                          "web-", "Received 0 response(s)", "1279", "http://[fd00:10:4:0:cafe", "lladdr 02:00:0a:04:00:0",
                          "has seen it come", "The outage, as the clients felt it", "with a new speaker", "over its other link"):
             assert expected in result.stdout, expected
         assert result.stdout.count("without an outage:") == 3
-        for family in ("IPv4", "IPv6"):  # each of the three goes and comes back
+        for family in ("IPv4", "IPv6"):  # three faults, each with a failover and a failback
             assert len(re.findall(rf"{family}: .* lost; .* is \d+ ms", result.stdout)) == 6
             assert len(re.findall(rf"without an outage:\n(?:.*\n)?.*{family}: no connections lost", result.stdout)) == 3
         run_dir = f"{runs_dir()}/{PREFIX}{run_id}"

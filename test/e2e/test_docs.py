@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the documents show is true: every object in them is taken by a real API server and our webhooks, without a warning
-that a reader would wonder about, the chart knows every value, and every flag exists. Who runs the commands: manual.py."""
+"""Checks the examples in the docs: a real API server and the webhooks accept every object without a surprising warning, the chart has every
+value, and every flag exists. test/lab/doc_commands.py says which tests run the commands."""
 from __future__ import annotations
 
 import re
@@ -21,7 +21,7 @@ HERE_DOC = re.compile(r"^kubectl apply -f - <<EOF\n(.*?)^EOF$", re.M | re.S)
 
 
 def objects() -> Iterator[tuple[str, str]]:
-    """(where, text) of each example."""
+    """Yields (location, text) for each example object."""
     for path in DOCS:
         text = path.read_text()
         found = [body for kind, body in FENCE.findall(text) if kind == "yaml"] + HERE_DOC.findall(text)
@@ -35,7 +35,7 @@ EXAMPLES = dict(objects())
 
 @pytest.fixture(scope="module")
 def lab_with_webhooks(shared_lab: Lab) -> Lab:
-    """Once the API server reaches the webhooks: its own proxy learns of the endpoints a moment later."""
+    """Waits until the API server reaches the webhooks. Its proxy learns of new endpoints with a short delay."""
     shared_lab.webhook_endpoints()
     pool = '{"apiVersion":"metallb.io/v1beta1","kind":"IPAddressPool","metadata":{"name":"x","namespace":"metallb-system"},' \
         '"spec":{"addresses":["192.0.2.0/30"]}}'
@@ -49,25 +49,25 @@ def test_example_is_accepted(lab_with_webhooks: Lab, where: str) -> None:
     output = lab_with_webhooks.kubectl("apply", "--dry-run=server", "-f", "-", input=EXAMPLES[where], check=False)
     assert "error" not in output.lower() and "denied" not in output and "unknown field" not in output, output
     for warning in re.findall(r"^Warning: (.*)$", output, re.M):
-        # The examples stand alone: their pools and nodes are not there.
+        # These warnings are expected, because the pools and nodes that an example refers to do not exist.
         assert re.search(r"nobody answers|does not do all", warning), warning
 
 
 def chart_has_values(values: dict, chart: dict | None = None) -> bool:
-    """To the chart?"""
+    """Returns True if every key in `values` exists in the chart's values.yaml."""
     chart = yaml.safe_load((ROOT / "charts/metallb/values.yaml").read_text()) if chart is None else chart
     return all(k in chart and (not isinstance(v, dict) or chart_has_values(v, chart[k])) for k, v in values.items())
 
 
 def test_values_exist() -> None:
-    """All that is YAML and no object, but for what a chart depends on."""
+    """Checks all YAML blocks other than objects and chart dependency lists."""
     blocks = [yaml.safe_load(body) for path in DOCS for kind, body in FENCE.findall(path.read_text())
               if kind == "yaml" and not body.startswith(("apiVersion:", "dependencies:"))]
     assert len(blocks) >= 2 and all(map(chart_has_values, blocks)), blocks
 
 
 def anchors(path: Path) -> set[str]:
-    """As GitHub makes them of headings."""
+    """Returns the anchors that GitHub generates from the headings."""
     headings = re.findall(r"^#+ (.*)$", re.sub(FENCE, "", path.read_text()), re.M)
     return {re.sub(r"[^\w -]", "", h.lower()).replace(" ", "-") for h in headings}
 
@@ -80,7 +80,7 @@ def test_links_resolve(path: Path) -> None:
 
 
 def test_gitops_examples() -> None:
-    """Argo CD's and Flux's: the chart is where they say, and knows the values."""
+    """The Argo CD and Flux examples point at the chart's real path and use existing values."""
     blocks = FENCE.findall((ROOT / "docs/install.md").read_text())
     objects = [o for kind, body in blocks if kind == "yaml" for o in yaml.safe_load_all(body)]
     found = {o["kind"]: o.get("spec", {}) for o in objects}

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the documents show is what a cluster answers: each command of their console blocks is run, and each line that is shown must
-come, in that order. Ages, versions, nodes' numbers and generated names may be others; "..." stands for any lines. Commands of scripts
-and in running text must work."""
+"""Runs the documented commands against a live cluster. For a console block, the output must match the documented lines in order. Ages,
+versions, node numbers and generated names may differ, and "..." matches any lines. Commands in scripts and in running text must succeed."""
 from __future__ import annotations
 
 import json
@@ -34,7 +33,7 @@ def normalize(text: str) -> str:
 
 
 def output_matches(lab: Lab, command: str, output: str) -> bool | NotYet:
-    """Does the command answer so?"""
+    """Runs the command and returns whether it prints the documented output."""
     r = run_doc_command(lab, command, lab.dir)
     want = "".join(r"(?:.*\n)*?" if line == "..." else re.escape(line) + r"\n" for line in normalize(output).splitlines())
     got = normalize(r.stdout + r.stderr)
@@ -55,13 +54,13 @@ def example(lab: Lab) -> Lab:
 
 
 def test_documented_output_matches(example: Lab) -> None:
-    """In operate.md, and wherever else no fault is needed and no other Service."""
+    """Covers operate.md and every other page that needs neither a fault nor another Service."""
     assert len(CONSOLE_COMMANDS["operate.md"]) >= 13
     for c in (c for name in CONSOLE_COMMANDS.keys() - {"README.md", "troubleshoot.md"} for c in CONSOLE_COMMANDS[name]):
         example.wait_for(f"it is as shown: {c.text}", lambda c=c: output_matches(example, c.text, c.expected_output), 20, 0.5)
 
 
-# ---- docs/troubleshoot.md: a way to plant each fault ----
+# ---- one fault for each section of docs/troubleshoot.md ----
 
 @contextmanager
 def pool_full(lab: Lab) -> Iterator[None]:
@@ -99,7 +98,7 @@ def no_endpoint(lab: Lab) -> Iterator[None]:
 
 @contextmanager
 def link_down(lab: Lab) -> Iterator[None]:
-    lab.node_of_mac(lab.client.wait_owner(FIRST, tails=lab.tails)).unplug()  # the tidying plugs it in again
+    lab.node_of_mac(lab.client.wait_owner(FIRST, tails=lab.tails)).unplug()  # the fixture's cleanup reconnects the node
     yield
 
 
@@ -118,7 +117,7 @@ def ip_conflict(lab: Lab) -> Iterator[None]:
 
 @contextmanager
 def ipvs_without_strict_arp(lab: Lab) -> Iterator[None]:
-    """As kubeadm writes it for kube-proxy in IPVS mode."""
+    """Creates the ConfigMap that kubeadm writes for kube-proxy in IPVS mode."""
     proxy = {"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "mode": "ipvs"}
     lab.api.create("/api/v1/namespaces/kube-system/configmaps", {
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kube-proxy"}, "data": {"config.conf": json.dumps(proxy)}})
@@ -130,7 +129,7 @@ def ipvs_without_strict_arp(lab: Lab) -> Iterator[None]:
 
 @contextmanager
 def broadcasts_dropped(lab: Lab) -> Iterator[None]:
-    """What the client sends to all goes nowhere, as from a Wi-Fi that isolates its clients."""
+    """Drops the client's broadcasts, like Wi-Fi with client isolation."""
     lab.client.run("ip", "neigh", "flush", "all")
     lab.switch("nft", "add table bridge wifi; add chain bridge wifi f { type filter hook forward priority 0; }; "
                f"add rule bridge wifi f iifname {CLIENT.name} ether daddr ff:ff:ff:ff:ff:ff drop")
@@ -175,7 +174,7 @@ def test_troubleshoot(example: Lab, heading: str) -> None:
             example.wait_for(f"it is as shown: {c.text}", lambda c=c: output_matches(example, c.text, c.expected_output), 60, 0.5)
 
 
-# ---- the README, and commands without an answer ----
+# ---- the README, and commands without documented output ----
 
 def test_readme(lab: Lab) -> None:
     def with_lab_ip(text: str) -> str:
@@ -193,7 +192,7 @@ def test_readme(lab: Lab) -> None:
 
 
 def test_commands_without_documented_output_succeed(example: Lab) -> None:
-    """In their order, since one reads what another has written. Of BGP there is nothing to be found."""
+    """Runs the commands in document order, because some read files that others write. BGP queries may return no resources."""
     def works(command: str) -> bool | NotYet:
         r = run_doc_command(example, command, example.dir)
         found = "No resources found" not in r.stderr or "bgp" in command

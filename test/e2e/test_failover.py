@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Failover, hand-over and return, as the LAN sees them: an independent observer asks for the address every few milliseconds
-while nodes lose power or a link, speakers are killed, stopped, ended and drained, the LAN is split and gossip cut, and a user
-opens connections, streams datagrams and holds a conversation, in IPv4 and IPv6. What is asserted here is who answers in the end,
-that nobody else did, and wide limits; the figures are make bench's."""
+"""Tests failover, handover and failback as seen from the LAN, for IPv4 and IPv6.
+
+The faults: a node loses power or a link; a speaker is killed, frozen, shut down or drained; the LAN is partitioned; gossip is cut.
+Meanwhile an observer sends ARP/NDP requests every few milliseconds, and a client opens connections, streams datagrams and keeps one
+connection open. The tests assert which nodes reply, and generous time limits. `make bench` measures the real figures."""
 from __future__ import annotations
 
 import os
@@ -19,9 +20,9 @@ from test.lab.lab import NAMESPACE, Lab, Node
 from test.lab.process import NotYet
 
 ROUNDS = int(os.environ.get("RING_ROUNDS", "3"))
-WORST_MS = 3000  # for what takes a third of a second where the machine is not busy
+WORST_MS = 3000  # a failover takes a third of a second on an idle machine
 DOUBLE_MS = 1500
-RESET_MS = 10000  # a question that is lost is sent again after 0.2, 0.4, 0.8 ... seconds
+RESET_MS = 10000  # TCP retransmits after 0.2, 0.4, 0.8 ... seconds
 LAB: dict[str, Any] = {"gossip_on_mgmt": True}
 PROGRAMS = False
 HANDOVERS = (failover.ended, failover.drained)
@@ -34,7 +35,7 @@ def speakers(shared_lab: Lab) -> None:
 
 @pytest.fixture
 def service(lab: Lab, block: str) -> tuple[Node, list[str]]:
-    """Of both families: who has its addresses, and they."""
+    """Creates a dual-stack Service. Returns the node that owns its IPs, and the IPs."""
     block4 = block.split("-")[0]
     block6 = f"fd00:10:4:0:fa{int(block4.rsplit('.', 1)[1]):02x}::"
     lab.pool("pool", block)
@@ -49,7 +50,7 @@ def takeovers(lab: Lab, cause: str) -> float:
 
 
 def check_failover_and_failback(lab: Lab, service: tuple[Node, list[str]], fault: Any) -> None:
-    """One round, and what must hold for each."""
+    """Runs one round of the fault and asserts what must hold for every fault."""
     failing, returning = fail_and_return(lab, service[1], service[0], fault)
     print(f"{fault.__name__} fails: {failing}\n{fault.__name__} returns: {returning}")
     for observation in (failing, returning):
@@ -73,7 +74,7 @@ def test_failover_and_failback(lab: Lab, service: tuple[Node, list[str]], fault:
 
 
 def test_node_that_lost_its_link_hands_over(lab: Lab, service: tuple[Node, list[str]]) -> None:
-    """It lives and says so: nobody has to find out that it is gone. One round: a link that flaps is trusted later each time."""
+    """The node is alive and tells its peers, so no failure detection is needed. One round only: each flap lengthens the dampening."""
     died, handed = takeovers(lab, "died"), takeovers(lab, "handed")
     check_failover_and_failback(lab, service, failover.link_pulled)
     primary, ips = service
@@ -83,7 +84,7 @@ def test_node_that_lost_its_link_hands_over(lab: Lab, service: tuple[Node, list[
 
 
 def test_failback_delay_grows_with_repeated_restarts(lab: Lab, service: tuple[Node, list[str]]) -> None:
-    """It remembers nothing, and its Pod's folder does: 2, 2, 4, 8 seconds."""
+    """The restart count persists in the Pod's state directory. The delays are 2, 2, 4 and 8 seconds."""
     primary, ips = service
     speaker = lab.speakers[primary.name]
     speaker.kill()
@@ -105,7 +106,7 @@ def test_failback_delay_grows_with_repeated_restarts(lab: Lab, service: tuple[No
 
 
 def test_owner_keeps_the_ip_until_its_successor_is_informed(lab: Lab, service: tuple[Node, list[str]]) -> None:
-    """The API server tells the owner that the address is another node's, and tells that one, and the third, only later."""
+    """The owner learns from the API server that another node is elected, while the other two nodes learn it later."""
     primary, ips = service
     speaker = lab.speakers[primary.name]
     restore = [failover.block_api_responses(n) for n in lab.nodes if n is not primary]
@@ -134,7 +135,7 @@ def test_owner_keeps_the_ip_until_its_successor_is_informed(lab: Lab, service: t
 
 
 def test_excluded_node_informs_its_peers_through_memberlist(lab: Lab, service: tuple[Node, list[str]]) -> None:
-    """The API server tells nobody else, neither of the label nor that it is gone."""
+    """The other nodes get no API updates, so they see neither the exclude label nor its removal."""
     restore = [failover.block_api_responses(n) for n in lab.nodes if n is not service[0]]
     try:
         check_failover_and_failback(lab, service, failover.drained)
@@ -144,7 +145,7 @@ def test_excluded_node_informs_its_peers_through_memberlist(lab: Lab, service: t
 
 
 def test_graceful_shutdown_is_a_handover(lab: Lab, service: tuple[Node, list[str]]) -> None:
-    """The next in line is told, and asks nobody whether it may."""
+    """The owner notifies its successor, which takes over without probing."""
     primary, ips = service
     others = [lab.speakers[n.name] for n in lab.nodes if n is not primary]
 
@@ -164,7 +165,7 @@ def test_graceful_shutdown_is_a_handover(lab: Lab, service: tuple[Node, list[str
 
 
 def cut_and_restore_gossip(lab: Lab, service: tuple[Node, list[str]], hooks: tuple[str, ...]) -> Observation:
-    """The owner's gossip, until the others have given it up."""
+    """Cuts the owner's gossip until the other speakers declare the owner dead, then restores the gossip."""
     primary, ips = service
     others = [lab.speakers[n.name] for n in lab.nodes if n is not primary]
     before = blocked_count(ips[0], others)
@@ -200,7 +201,7 @@ def test_gossip_cut_moves_no_ip(lab: Lab, service: tuple[Node, list[str]], hooks
 
 
 def test_ips_return_to_their_owners_after_all_speakers_restart(lab: Lab, service: tuple[Node, list[str]]) -> None:
-    """Who has the address in its memory goes on meanwhile: the nodes live."""
+    """The nodes stay up, so clients that have an IP in their neighbour cache keep working during the restart."""
     ips = list(service[1])
     for n in range(3):
         lab.service(f"web{n}", lab.web)
@@ -225,7 +226,7 @@ def test_ips_return_to_their_owners_after_all_speakers_restart(lab: Lab, service
 
 
 def test_dampened_link_is_used_when_no_other_is_left(lab: Lab, service: tuple[Node, list[str]]) -> None:
-    """As after restarts of a switch. Last in this file: these links are not trusted for a quarter of a minute."""
+    """Simulates repeated switch restarts. Must be the last test in this file, because the links stay dampened for 15 s."""
     primary, ips = service
     for _ in range(4):
         for restore in [failover.link_pulled(lab, n) for n in lab.nodes if n is not primary]:

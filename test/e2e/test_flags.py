@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Command lines of MetalLB 0.14 to 0.16 start these programs, too; anything else is a usage error."""
+"""Checks that the programs accept the command lines of MetalLB 0.14 to 0.16, and that any other flag is a usage error."""
 from __future__ import annotations
 
 import pytest

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Argo CD beside us: its own engine (test/gitops) compares what the chart renders with what is there after the programs have
-run for a while, with the settings that Argo CD has when nobody touched them. Whatever the programs write - certificates,
-CA bundles, statuses, annotations, a Secret, a Lease - must not look like drift, and what is really changed must.
+"""Checks for drift with Argo CD's own diff engine (test/gitops) and its default settings, after the programs have run for a while. What the
+programs write (certificates, CA bundles, statuses, annotations, a Secret, a Lease) must not show as drift; real changes must.
 
-The webhooks are on. GITOPS_SECONDS is how long the programs run before they are judged (default 60)."""
+The webhooks are enabled. GITOPS_SECONDS is how long the programs run before the comparison (default 60)."""
 from __future__ import annotations
 
 import base64
@@ -31,7 +30,7 @@ USER = CHART_TESTS / "users/gitops"
 
 
 def tracked(found: Objects, argo_major: int) -> Objects:
-    """As Argo CD marks what it applies: 3 by an annotation, 2 by a label that replaces the release's."""
+    """Adds Argo CD's tracking mark: an annotation in Argo CD 3, and in Argo CD 2 a label that replaces the release's instance label."""
     for o in found:
         meta = o["metadata"]
         if argo_major == 3:
@@ -54,7 +53,7 @@ def drifted(lab: Lab, found: list[dict[str, Any]]) -> dict[str, Any]:
 
 
 def apply_like_argo(lab: Lab, found: Objects, *args: str) -> None:
-    """In the order of Argo CD's waves; those of one wave at once."""
+    """Applies the objects in the order of Argo CD's sync waves, one call per wave."""
     for crds in (True, False):
         part = [o for o in found if (o["kind"] == "CustomResourceDefinition") == crds]
         lab.kubectl("apply", "--field-manager=argocd-controller", *args, "-n", NS, "-f", "-", input=yaml.safe_dump_all(part))
@@ -62,7 +61,7 @@ def apply_like_argo(lab: Lab, found: Objects, *args: str) -> None:
 
 
 def user_objects() -> Objects:
-    """The user's pools and Services, which Argo CD applies as well."""
+    """Returns the user's pools and Services, which Argo CD also applies."""
     names = ("IPAddressPool.yaml", "L2Advertisement.yaml", "services.yaml")
     found = Objects(o for n in names for o in objects((USER / n).read_text()))
     for o in found:
@@ -72,7 +71,7 @@ def user_objects() -> Objects:
 
 @pytest.fixture(scope="module")
 def argo() -> Iterator[tuple[Lab, Objects]]:
-    """The first user's release, applied as Argo CD does by default, and its programs at work."""
+    """Applies the gitops user's release with Argo CD's defaults and runs the programs."""
     with Lab(2, manifests=None, namespace=NS, prefix="metallb-", api_args=["--enable-aggregator-routing=true"]) as lab:
         lab.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NS}})
         found = tracked(render(USER / "values.yaml", namespace=NS), 3)
@@ -104,7 +103,7 @@ def argo() -> Iterator[tuple[Lab, Objects]]:
 
 
 def runtime_fields(lab: Lab) -> list[str]:
-    """What would be drift if the chart said anything about it; empty where it is not there."""
+    """Returns the fields that the programs fill in, "" where unset. Each would show as drift if the chart set it."""
     peers = lab.api.get(f"{CRDS}/bgppeers.metallb.io")["spec"]["conversion"]["webhook"]["clientConfig"]
     hooks = [w["clientConfig"] for w in lab.api.get(HOOKS)["webhooks"]]
     secret = lab.api.get(f"/api/v1/namespaces/{NS}/secrets/metallb-webhook-cert")
@@ -121,8 +120,8 @@ def test_nothing_drifts(argo: tuple[Lab, Objects]) -> None:
 
 
 def test_argo_cd_reports_healthy(argo: tuple[Lab, Objects]) -> None:
-    """Argo CD has no opinion on these kinds, which counts as healthy; of Services it wants an address. (Workloads have no
-    controller here that would fill their status.)"""
+    """Argo CD has no health check for these kinds, which counts as healthy; a Service needs an IP. Workloads are not checked, because no
+    controller fills in their status here."""
     lab, found = argo
     results = argo_diff(lab, found)
     for name, v in results.items():
@@ -141,7 +140,7 @@ def test_crds_are_in_an_earlier_sync_wave(argo: tuple[Lab, Objects]) -> None:
 
 
 def test_runtime_objects_have_no_argo_cd_tracking_marks(argo: tuple[Lab, Objects]) -> None:
-    """What carries Argo CD's mark and is not in git gets pruned."""
+    """Argo CD prunes objects that carry its tracking mark and are not in Git."""
     lab, _ = argo
     runtime = [*lab.api.items(f"{METALLB}/servicel2statuses"), *lab.api.items(f"{METALLB}/configurationstates"),
                lab.api.get(f"/api/v1/namespaces/{NS}/secrets/metallb-memberlist"),
@@ -170,7 +169,7 @@ def test_real_drift_is_detected(argo: tuple[Lab, Objects]) -> None:
 
 
 def test_ca_bundle_in_git_is_detected_as_drift(argo: tuple[Lab, Objects]) -> None:
-    """What MetalLB's chart had until 0.14.9, so that this test can fail for the reason it exists."""
+    """The upstream chart had a caBundle until 0.14.9. This test proves that the drift check would catch such a field."""
     lab, found = argo
     upstream_crd = json.loads(json.dumps(found.get("CustomResourceDefinition", "bgppeers.metallb.io")))
     upstream_crd["spec"]["conversion"]["webhook"]["clientConfig"]["caBundle"] = base64.b64encode(lab.ca.read_bytes()).decode()
@@ -178,8 +177,8 @@ def test_ca_bundle_in_git_is_detected_as_drift(argo: tuple[Lab, Objects]) -> Non
 
 
 def test_runtime_fields_are_restored_after_a_replace(argo: tuple[Lab, Objects]) -> None:
-    """Replace=true: caBundles, the Secret's data and the Service's annotation go, and come back; no address is lost, and
-    nobody writes without end."""
+    """A sync with Replace=true clears the caBundles, the Secret's data and the Service's annotation. The controller must restore them
+    without losing an IP or writing endlessly."""
     lab, found = argo
     ips = [lab.addresses(s) for s in ("web-service", "database")]
     kinds = {"ValidatingWebhookConfiguration", "Secret"}
@@ -197,8 +196,8 @@ def test_runtime_fields_are_restored_after_a_replace(argo: tuple[Lab, Objects]) 
 
 
 def test_nothing_drifts_with_server_side_apply(argo: tuple[Lab, Objects]) -> None:
-    """The sync option ServerSideApply=true over what was applied the other way, then the defaults instead of the user's
-    values, tracked as Argo CD 2 does. Nothing has to be forced the second time: no field of the chart's is anybody else's."""
+    """Syncs with ServerSideApply=true over a client-side apply, then switches to the default values with Argo CD 2 tracking. The last apply
+    needs no --force-conflicts, because no other manager owns a field of the chart."""
     lab, found = argo
     before = runtime_fields(lab)
     apply_like_argo(lab, Objects(o for o in found if o["kind"] != "Service"), "--server-side", "--force-conflicts")

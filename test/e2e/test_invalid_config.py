@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Everything wrong that the API server stores, there before the controller starts: each object says what is wrong with
-it, and nothing else is the worse for it."""
+"""Stores many invalid objects before the controller starts. Each object must report its own error and must not affect the others."""
 from __future__ import annotations
 
 import copy
@@ -19,7 +18,7 @@ LAB = {"nodes": 1}
 PROGRAMS = REVIVE = False
 METALLB_NS = f"{METALLB}/namespaces/{NAMESPACE}"
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-MAX = 9007199254740991  # what a JSON reader can count
+MAX = 9007199254740991  # the largest integer that JSON readers represent exactly
 LIMITS = ("pattern", "enum", "minItems", "minimum", "maximum", "maxLength", "x-kubernetes-validations")
 
 
@@ -29,7 +28,7 @@ def condition(o: dict[str, Any], kind: str) -> dict[str, Any]:
 
 
 def loosened(schema: Any) -> Any:
-    """Without what an older definition did not ask for either."""
+    """Removes the constraints that older CRDs lacked."""
     if isinstance(schema, list):
         return [loosened(v) for v in schema]
     if isinstance(schema, dict):
@@ -43,7 +42,7 @@ def replace_schema(lab: Lab, crd: str, spec: Any) -> None:
     lab.api.call("PUT", f"{CRDS}/{crd}.metallb.io", found)
 
 
-# spec.addresses, and what it comes to: (IPv4, IPv6) addresses, or words of the complaint. One /24 for each row.
+# Each row: an entry of spec.addresses, and either the (IPv4, IPv6) address counts or text from the error. Each row has its own /24.
 RANGES: list[tuple[str, tuple[int, int] | str]] = [
     ("10.20.0.4/32", (1, 0)), ("10.20.1.77/24", (256, 0)), ("10.20.2.0/024", (256, 0)),
     ("10.20.3.0 - 10.20.3.7", (8, 0)), ("10.20.4.0-10.20.4.6", (7, 0)), ("10.20.5.5-10.20.5.5", (1, 0)),
@@ -58,7 +57,7 @@ RANGES: list[tuple[str, tuple[int, int] | str]] = [
     ("0.0.0.0/0", "overlaps"), ("::/0", "overlaps"),
 ]
 NEAR = {"matchExpressions": [{"key": "a", "operator": "Near", "values": ["b"]}]}
-POOLS: dict[str, tuple[dict[str, Any], str | None]] = {  # spec, and words of the complaint or None
+POOLS: dict[str, tuple[dict[str, Any], str | None]] = {  # spec, and text from the error (None: valid)
     "no-addresses": ({"addresses": []}, "empty"),
     "twice": ({"addresses": ["10.30.0.0/24", "10.30.0.0/24"]}, "overlap"),
     "mapped-twin": ({"addresses": ["10.30.1.0/24", "::ffff:10.30.1.0/120"]}, "overlap"),
@@ -78,7 +77,7 @@ POOLS: dict[str, tuple[dict[str, Any], str | None]] = {  # spec, and words of th
     "ten-thousand": ({"addresses": [f"10.{40 + i // 4096}.{i // 16 % 256}.{i % 16 * 16}/29" for i in range(10000)],
                       "autoAssign": False}, None),
 }
-L2ADVS: dict[str, tuple[dict[str, Any], str]] = {  # spec, and the reason of Effective
+L2ADVS: dict[str, tuple[dict[str, Any], str]] = {  # spec, and the reason of the Effective condition
     "fine": ({"ipAddressPools": ["good"]}, "Effective"), "pool-twice": ({"ipAddressPools": ["good", "good"]}, "InvalidSpec"),
     "unknown": ({"ipAddressPools": ["good", "nine"]}, "UnknownPools"), "nothing": ({"ipAddressPools": ["nine"]}, "NoPools"),
     "no-node": ({"nodeSelectors": [{"matchLabels": {"no": "such"}}]}, "NoNodes"),
@@ -90,7 +89,7 @@ V6 = {"ipFamilies": ["IPv6"], "ipFamilyPolicy": "SingleStack"}
 DUAL = {"ipFamilyPolicy": "RequireDualStack"}
 IPS, POOL, KEY = "metallb.io/loadBalancerIPs", "metallb.io/address-pool", "metallb.io/allow-shared-ip"
 OLD_IPS = "metallb.universe.tf/loadBalancerIPs"
-SERVICES: dict[str, tuple[dict[str, str], dict[str, Any], str]] = {  # annotations, spec, its address or words
+SERVICES: dict[str, tuple[dict[str, str], dict[str, Any], str]] = {  # annotations, spec, and the IP or text from the error
     "plain": ({}, {}, "10.20.50."), "mapped": ({IPS: "::ffff:10.20.50.7"}, {}, "10.20.50.7"),
     "blanks": ({IPS: " 10.20.50.8\t"}, {}, "10.20.50.8"), "empty-texts": ({IPS: "", POOL: "", KEY: ""}, {}, "10.20.50."),
     "new-wins": ({IPS: "", OLD_IPS: "10.20.50.9"}, {}, "10.20.50."),
@@ -113,7 +112,7 @@ SERVICES: dict[str, tuple[dict[str, str], dict[str, Any], str]] = {  # annotatio
 
 @pytest.fixture(scope="module")
 def stored(shared_lab: Lab) -> Iterator[Lab]:
-    """All of it is there, and then the controller starts."""
+    """Stores all objects, then starts the controller."""
     lab = shared_lab
     strict = {}
     for crd in ("ipaddresspools", "l2advertisements"):
@@ -124,7 +123,7 @@ def stored(shared_lab: Lab) -> Iterator[Lab]:
     for i, (text, _) in enumerate(RANGES):
         lab.pool(f"range-{i:02}", text, autoAssign=False)
         if i == 1:
-            time.sleep(1.1)  # ages are in seconds, and the older of two that overlap is right
+            time.sleep(1.1)  # creation timestamps have whole seconds, and the older of two overlapping pools wins
     for name, (spec, _) in POOLS.items():
         lab.pool(name, *spec["addresses"], **{k: v for k, v in spec.items() if k != "addresses"})
     lab.pool("good", "10.20.50.0/24", "fd00:50::/120")
@@ -157,7 +156,7 @@ def accepts_anything(lab: Lab) -> bool:
 
 
 def check_pool(lab: Lab, name: str, expected: str | None, counts: tuple[int, int] | None = None) -> str:
-    """What is not as it should be; "" when all is."""
+    """Describes how the pool's status differs from the expectation, or returns ""."""
     o = lab.api.get(f"{METALLB_NS}/ipaddresspools/{name}")
     c, status = condition(o, "Valid"), o.get("status", {})
     if c.get("status") != ("True" if expected is None else "False"):
@@ -219,7 +218,7 @@ def test_every_service_gets_an_ip_or_a_reason(stored: Lab) -> None:
 
 
 def test_writes_and_warnings_are_not_repeated(stored: Lab) -> None:
-    """Nothing is written again and again, and the log does not repeat itself."""
+    """The controller stops writing once it has processed everything, and logs each warning once."""
     assert stored.controller
     last = [stored.audit.mark(), time.monotonic()]
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lab about itself: it leaves nothing behind, however it ends, and two of them do not meet."""
+"""Tests the lab itself: a run leaves nothing behind however it ends, and concurrent runs are isolated."""
 from __future__ import annotations
 
 import os
@@ -35,7 +35,7 @@ with contextlib.closing(Sandbox()) as sandbox:
 
 
 def processes_of(run_id: str) -> list[int]:
-    """Living processes that carry the run's id, in whatever namespace they are."""
+    """Returns the running processes, in any namespace, whose environment has this run ID."""
     found = []
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
@@ -48,7 +48,7 @@ def processes_of(run_id: str) -> list[int]:
 
 
 def start_child(program: str = CHILD) -> tuple[subprocess.Popen, str]:
-    # Whoever runs the tests in the background may have switched Ctrl-C off, for us and for our children.
+    # A test run in the background may have SIGINT ignored, and children would inherit that.
     child = subprocess.Popen([sys.executable, "-c", program], cwd=ROOT, stdout=subprocess.PIPE, text=True,
                              preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
     assert child.stdout
@@ -77,7 +77,7 @@ def test_killed_run_leaves_nothing_behind(program: str, number: signal.Signals) 
 
 
 def test_next_run_cleans_up_after_init_was_killed() -> None:
-    """kill -9 of the test run and of the lab's process 1: the kernel takes the rest, the next run sweeps the folder."""
+    """Kills both the test process and the lab's PID 1. The kernel kills the other processes, and the next run removes the directory."""
     child, run_id = start_child(EMPTY_CHILD)
     run_dir = sandbox.runs_dir() / (sandbox.PREFIX + run_id)
     init = sandbox.init_pid_of(run_dir)
@@ -95,7 +95,7 @@ def test_next_run_cleans_up_after_init_was_killed() -> None:
 def test_concurrent_runs_are_isolated() -> None:
     child, run_id = start_child()
     try:
-        with Lab(nodes=2, manifests=None) as lab:  # sweeps at its start, lays the same addresses
+        with Lab(nodes=2, manifests=None) as lab:  # removes stale runs at startup, and uses the same IPs
             assert (sandbox.runs_dir() / (sandbox.PREFIX + run_id)).exists()
             assert len(processes_of(run_id)) >= 4
             assert lab.client.who_has("10.4.0.12") == [lab.nodes[1].mac]
@@ -110,7 +110,7 @@ def test_concurrent_runs_are_isolated() -> None:
 
 
 def test_lab_starts_within_a_minute() -> None:
-    """Six seconds on a machine with nothing else to do; the limit is for one that runs another lab as well."""
+    """Startup takes six seconds on an idle machine. The limit allows for another lab running at the same time."""
     started = time.monotonic()
     with Lab() as lab:
         assert lab.api_ready()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Links go down, vanish and come back under a running speaker. The API server is reached over a second link."""
+"""Takes links down, deletes them and restores them under a running speaker. The API server is reached over a second link."""
 from __future__ import annotations
 
 import time
@@ -8,11 +8,11 @@ import pytest
 
 from test.lab.lab import Lab, Node
 
-LAB = {"mgmt": True, "nodes": 1}  # nobody to take over
+LAB = {"mgmt": True, "nodes": 1}  # one node, so that no failover occurs
 
 
 def announced(lab: Lab) -> tuple[str, Node]:
-    """A Service at work: its address and the node that answers."""
+    """Creates a Service. Returns its IP and the announcing node."""
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
     return ip, lab.node_of_mac(lab.client.wait_owner(ip, tails=lab.tails))
@@ -26,9 +26,9 @@ def assert_announced_again(lab: Lab, ip: str, node: Node, pid: int) -> None:
 
 def test_idle_cluster_causes_no_writes(lab: Lab, pool: str) -> None:
     announced(lab)
-    time.sleep(40)  # the start is over when the node report has told the end of --failback-delay
+    time.sleep(40)  # startup writes end when the node report records the end of --failback-delay
     since = lab.audit.mark()
-    time.sleep(65)  # two refreshes, and the minute in which an event is counted up
+    time.sleep(65)  # covers two refreshes and the one-minute interval of event count updates
     for user in ("speaker", "controller"):
         assert not lab.audit.writes(since, user=user, resource=lambda r: r != "leases")
 
@@ -81,7 +81,7 @@ def test_replies_use_the_new_mac(lab: Lab, pool: str) -> None:
 
 
 def test_announces_once_the_selected_interface_appears(lab: Lab, block: str) -> None:
-    """An L2Advertisement for an interface that no node has; then one has it."""
+    """The L2Advertisement selects an interface that no node has until later."""
     lab.pool("pool", block)
     lab.advertisement("later", interfaces=["lan9"])
     lab.service("web", lab.web)
@@ -114,7 +114,7 @@ def test_speaker_starts_without_its_interface(lab: Lab, pool: str) -> None:
 
 
 def test_speaker_is_not_ready_without_net_raw(lab: Lab) -> None:
-    """Before there is anything to announce: a roll-out must stop at its first node."""
+    """The speaker must fail readiness even with nothing to announce, so that a rollout stops at the first node."""
     speaker = lab.speakers["node1"]
     speaker.launcher = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all"]
     try:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the programs show to Prometheus, as the chart sets both up: names and values after planted actions, alerts that a
-planted fault fires, the dashboard's queries, who may scrape, certificates, and clients that mean no good."""
+"""Tests metrics with a real Prometheus configured from the chart: names, values, alerts, dashboard queries, scrape authorization,
+certificates, and misbehaving clients."""
 from __future__ import annotations
 
 import json
@@ -32,7 +32,7 @@ CURRENT_VALUES = {"prometheus": {**PROMETHEUS_ACCOUNT, "serviceMonitor": {"enabl
 VALUES_0_14 = {"prometheus": {**PROMETHEUS_ACCOUNT, "metricsPort": 7472, "podMonitor": {"enabled": True}}}
 CERTS = "/etc/metrics"
 
-# MetalLB's, with their labels. Promtool finds fault with some of these names, and with none of ours.
+# Upstream MetalLB's metrics with their labels. promtool may reject some of these names, but none of those added by metallb-c.
 GAUGE, COUNTER = "gauge", "counter"
 SHARED_METRICS = {"metallb_k8s_client_updates_total": (COUNTER, []), "metallb_k8s_client_update_errors_total": (COUNTER, []),
                   "metallb_k8s_client_config_loaded_bool": (GAUGE, []), "metallb_k8s_client_config_stale_bool": (GAUGE, [])}
@@ -46,9 +46,9 @@ PROCESS = {"process_cpu_seconds_total", "process_open_fds", "process_max_fds", "
 
 
 def certificate(directory: Path, name: str, host: str, days: int = 30) -> tuple[Path, Path]:
-    """A key and a certificate of it, signed by itself, for an address; days may be in the past."""
+    """Creates a key and a self-signed certificate for an IP. Negative `days` gives an expired certificate."""
     crt, key = directory / f"{name}.crt", directory / f"{name}.key"
-    if days < 0:  # `openssl req` of 3.0 knows no dates, `openssl ca` does
+    if days < 0:  # in OpenSSL 3.0 only `openssl ca` accepts explicit dates
         subprocess.run(["openssl", "req", "-newkey", "rsa:2048", "-nodes", "-keyout", str(key), "-out", f"{crt}.csr",
                         "-subj", f"/CN={name}"], check=True, capture_output=True)
         (directory / "ca.cnf").write_text(
@@ -67,7 +67,7 @@ def certificate(directory: Path, name: str, host: str, days: int = 30) -> tuple[
 
 
 class MonitoredLab:
-    """A cluster with a release in it, and a Prometheus that does what the release's monitors say."""
+    """A lab with a release, and a Prometheus configured from the release's monitors."""
 
     def __init__(self, lab: Lab, found: Objects) -> None:
         self.lab, self.found = lab, found
@@ -79,12 +79,12 @@ class MonitoredLab:
         monitors = found.of("ServiceMonitor") + found.of("PodMonitor")
         groups = [g for o in found.of("PrometheusRule") for g in o["spec"]["groups"]]
         for rule in (r for g in groups for r in g["rules"] if "for" in r):
-            rule["for"] = "1s"  # what they wait for is tried by promtool, in test/chart
+            rule["for"] = "1s"  # test/chart tests the real durations with promtool
         self.prometheus = Prometheus(lab, [scrape_config(lab, found, m, self.account) for m in monitors], groups)
         lab.web = [lab.pod("web1", 1)]
 
     def grant_scrape_permission(self) -> None:
-        """What every installation of Prometheus has: get on /metrics of whatever it scrapes."""
+        """Grants `get` on /metrics, which every Prometheus installation has."""
         self.lab.apply([{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "scrape"},
                          "rules": [{"nonResourceURLs": ["/metrics"], "verbs": ["get"]}]},
                         {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
@@ -105,13 +105,13 @@ class MonitoredLab:
 
 
 def without_monitoring_objects(found: Objects) -> Objects:
-    """The Prometheus operator and its kinds are not here."""
+    """Drops the Prometheus operator's objects, whose CRDs are not installed here."""
     return Objects(o for o in found if not o["apiVersion"].startswith("monitoring.coreos.com/"))
 
 
 @contextmanager
 def monitored_lab() -> Iterator[MonitoredLab]:
-    """As the chart sets it up today."""
+    """Yields a MonitoredLab with the chart's current metrics settings."""
     found = render(CURRENT_VALUES)
     with tempfile.TemporaryDirectory() as certs:
         crt, key = certificate(Path(certs), "first", network.nodes(1)[0].ip)
@@ -132,7 +132,7 @@ def monitored() -> Iterator[MonitoredLab]:
 
 @pytest.fixture
 def web(monitored: MonitoredLab) -> Iterator[str]:
-    """An announced address."""
+    """An announced IP."""
     monitored.lab.pool("pool", "10.4.11.0/28")
     monitored.lab.advertisement("ad")
     monitored.lab.service("web", monitored.lab.web)
@@ -144,7 +144,7 @@ def web(monitored: MonitoredLab) -> Iterator[str]:
 
 
 def labels_of(page: str, name: str) -> list[list[str]]:
-    """Of each sample of a metric, histograms without their `le`."""
+    """Returns the label names of each sample of a metric, without the `le` of histograms."""
     return [[label for label in re.findall(r'[{,](\w+)="', line) if label != "le"] for line in page.split("\n")
             if re.match(name + r"(_bucket|_sum|_count)?[{ ]", line)]
 
@@ -208,14 +208,14 @@ def test_alerts_fire_and_resolve(monitored: MonitoredLab) -> None:
     p.wait_firing("MetalLBAddressNotAnnounced")
     lab.advertisement("ad")
     lab.client.wait_owner(ip)
-    with RawSocket(lab.sandbox) as s:  # the client's host takes the address for its own
+    with RawSocket(lab.sandbox) as s:  # the client claims the IP
         for _ in range(3):
             s.send(arp(network.CLIENT.mac, ip, ip))
     p.wait_firing("MetalLBAddressConflict")
     lab.delete_service("one")
     lab.remove("ipaddresspools", "small")
     lab.remove("l2advertisements", "ad")
-    # What a pool's alert saw is gone at once; a conflict is remembered for ten minutes.
+    # The pool alerts resolve immediately; the conflict alert stays for ten minutes.
     lab.wait_for("the alerts end", lambda: (f := p.firing()) <= {"MetalLBAddressConflict"} or NotYet(f), 30)
 
 
@@ -258,7 +258,7 @@ def test_scraping_requires_authorization(monitored: MonitoredLab) -> None:
         assert curl(program, lab.cp, "-H", monitored.bearer(), scheme="http")[0] == 0
         status, error = curl(program, lab.cp, "-k", "--tls-max", "1.2", "-H", monitored.bearer())
         assert status == 0 and "alert protocol version" in error, error
-    # A PodMonitor takes its token from a Secret: that of an account which may do this and nothing else.
+    # A PodMonitor reads its token from a Secret. That token's account may only read metrics.
     reader = [o for o in render({"prometheus": {"podMonitor": {"enabled": True}, "rbacPrometheus": False}})
               if o["metadata"]["name"] == "metallb-metrics-reader"]
     lab.apply([{**o, "metadata": {**o["metadata"], "namespace": NAMESPACE}} if o["kind"] == "ServiceAccount" else o for o in reader])
@@ -297,7 +297,7 @@ def test_custom_certificates_are_reloaded_without_a_restart(monitored: Monitored
     assert lab.http(program.host, 17472, "/readyz") == (200, "ok")
 
     other = certificate(tmp_path, "other", program.ips[0])
-    program.file(f"{CERTS}/tls.crt").write_bytes(other[0].read_bytes())  # and the second's key
+    program.file(f"{CERTS}/tls.crt").write_bytes(other[0].read_bytes())  # no longer matches the key on disk
     p.wait_value(f'metallb_tls_certificate_ok_bool{{pod="{program.pod_name}"}}', 0)
     status, body = lab.http(program.host, 17472, "/readyz")
     assert status == 200 and "metrics certificate" in body and "cannot be used" in body, body
@@ -316,9 +316,9 @@ def test_custom_certificates_are_reloaded_without_a_restart(monitored: Monitored
 
 
 def test_speaker_is_not_ready_without_a_usable_certificate(monitored: MonitoredLab, tmp_path: Path) -> None:
-    """The speaker does its work, is not ready, and says why."""
+    """The speaker keeps running, and its readiness endpoint gives the reason."""
     lab, program = monitored.lab, monitored.speaker(2)
-    own = lab.dir / "own"  # not where pytest keeps files, which only root may read
+    own = lab.dir / "own"  # not under pytest's directory, which only root can read
     own.mkdir()
     crt, key = certificate(tmp_path, "late", program.ips[0])
     program.restart(args=[f"--metrics-cert-dir={own}"])
@@ -348,8 +348,8 @@ def test_tls_options(monitored: MonitoredLab) -> None:
 
 
 def test_metrics_server_survives_idle_and_slow_clients(monitored: MonitoredLab, web: str) -> None:
-    """A thousand connections that say nothing, a head byte by byte, readers that never read: Prometheus goes on, ARP is
-    answered, and memory and descriptors stay where they were."""
+    """Opens 1,000 connections that send nothing, send a partial header or never read. Scrapes and ARP replies must continue, and memory and
+    file descriptors must stay bounded."""
     lab = monitored.lab
     owner = lab.node_of_mac(lab.client.wait_owner(web))
     program = lab.speakers[owner.name]
@@ -367,9 +367,10 @@ def test_metrics_server_survives_idle_and_slow_clients(monitored: MonitoredLab, 
                 try:
                     s = stack.enter_context(tls.wrap_socket(s))
                     request = f"GET /metrics HTTP/1.1\r\nHost: x\r\n{monitored.bearer()}\r\n"
-                    s.sendall(request.encode() + (b"\r\n" if i % 40 else b"X-"))  # never read, or never ended
+                    # A request whose response is never read, or an unfinished header.
+                    s.sendall(request.encode() + (b"\r\n" if i % 40 else b"X-"))
                 except OSError:
-                    pass  # its place was given to a newcomer
+                    pass  # the server evicted this connection for a newer one
             if i % 100 == 0:
                 assert lab.client.who_has(web) == [owner.mac]
         monitored.prometheus.wait_up(3)
@@ -381,8 +382,8 @@ def test_metrics_server_survives_idle_and_slow_clients(monitored: MonitoredLab, 
 
 
 def test_every_documented_metric_is_exported(monitored: MonitoredLab, web: str) -> None:
-    """Prometheus has each of them, after what some wait for: a Service without an address, an address that is withdrawn, a self-test,
-    and a start without the API server."""
+    """Triggers the metrics that appear only after an event: a pending Service, a withdrawn IP, a self-test, and a start without the API
+    server."""
     lab = monitored.lab
     lab.service("waits", annotations={"metallb.io/address-pool": "none"})
     lab.client.wait_owner(web)

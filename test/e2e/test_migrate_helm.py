@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A release of MetalLB's chart with everything that its programs leave behind is taken over by `helm upgrade`, and given back by
-`helm rollback`: no Service is given another address, port or cluster IP. The commands are those of docs/migrate.md."""
+"""Upgrades an upstream MetalLB release, including its runtime state, with `helm upgrade` and returns with `helm rollback`. No Service may
+get a different IP, node port or cluster IP. The commands are those of docs/migrate.md."""
 from __future__ import annotations
 
 import base64
@@ -22,7 +22,7 @@ from test.lab.process import NotYet
 LAB = {"nodes": 2, "manifests": None, "prefix": "metallb-", "api_args": ["--enable-aggregator-routing=true"]}
 PROGRAMS = False
 KEY = base64.b64encode(b"Qm9yaW5nIG9sZCBrZXkuLg").decode()
-# Not as we would have given them out, so that whoever begins anew is seen.
+# Not in allocation order, so that a controller that reallocates is detected.
 ASSIGNED_IPS = {"a": "10.4.15.9", "b": "10.4.15.3", "c": "10.4.15.12"}
 POOL_ANNOTATIONS = {"0.14.5": "metallb.universe.tf/ip-allocated-from-pool", "0.16.1": "metallb.io/ip-allocated-from-pool"}
 
@@ -35,7 +35,7 @@ def helm(lab: Lab, *args: str) -> str:
 
 
 def upstream_chart(lab: Lab, version: str, directory: Path) -> Path:
-    """As test/chart/upstream.py makes 0.14.5's; 0.16.1 has all nine kinds, and no caBundle in git."""
+    """Writes a chart like the 0.14.5 chart of test/chart/upstream.py. The 0.16.1 chart has all nine CRDs and no caBundle."""
     (directory / "templates").mkdir(parents=True)
     (directory / "Chart.yaml").write_text(f"apiVersion: v2\nname: metallb\nversion: {version}\nappVersion: v{version}\n")
     found = copy.deepcopy(upstream.release(render(), lab.ca))
@@ -50,7 +50,7 @@ def upstream_chart(lab: Lab, version: str, directory: Path) -> Path:
 
 
 def create_upstream_state(lab: Lab, version: str) -> None:
-    """What their controller and speakers had written while they ran."""
+    """Creates the objects that the upstream controller and speakers write at run time."""
     ns = f"/api/v1/namespaces/{NAMESPACE}"
     deployment = lab.api.get(f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/metallb-controller")
     lab.api.create(f"{ns}/secrets", {"metadata": {"name": "metallb-memberlist", "ownerReferences": [{
@@ -71,7 +71,7 @@ def create_upstream_state(lab: Lab, version: str) -> None:
 
 
 def services(lab: Lab) -> dict[str, Any]:
-    """What must not change of each."""
+    """Returns the fields of each Service that must not change."""
     found = {}
     for name in ASSIGNED_IPS:
         o = lab.api.get(f"/api/v1/namespaces/default/services/{name}")
@@ -81,7 +81,7 @@ def services(lab: Lab) -> dict[str, Any]:
 
 
 def create_webhook_endpoint(lab: Lab) -> None:
-    """Of the webhooks' Service, which kube-controller-manager would make."""
+    """Creates the EndpointSlice of the webhook Service, as kube-controller-manager would."""
     where = f"/apis/discovery.k8s.io/v1/namespaces/{NAMESPACE}/endpointslices"
     if not lab.api.find(f"{where}/webhook"):
         lab.api.create(where, {
@@ -92,7 +92,7 @@ def create_webhook_endpoint(lab: Lab) -> None:
 
 @pytest.fixture
 def lab(shared_lab: Lab) -> Lab:
-    """Each test leaves it as it was; that of conftest.py wants our kinds there."""
+    """Overrides the conftest.py fixture, whose cleanup needs the CRDs. Each test here cleans up after itself."""
     return shared_lab
 
 
@@ -120,7 +120,7 @@ def test_helm_upgrade_and_rollback_keep_services_unchanged(lab: Lab, namespace: 
     statuses = f"{METALLB}/servicel2statuses"
 
     def one_status_each() -> bool | NotYet:
-        """One for each Service, on the node that answers: theirs are taken over or swept away."""
+        """Each Service has one ServiceL2Status: the upstream ones are adopted or deleted."""
         now = {s["status"].get("serviceName"): s["status"].get("node") for s in lab.api.items(statuses) if "status" in s}
         return len(lab.api.items(statuses)) == len(now) == len(ASSIGNED_IPS) or NotYet(lab.api.items(statuses))
 
@@ -148,7 +148,8 @@ def test_helm_upgrade_and_rollback_keep_services_unchanged(lab: Lab, namespace: 
 
 
 def test_leftover_upstream_controller_is_reported(lab: Lab, namespace: None) -> None:
-    """Left over in another namespace, or by a migration that stopped half way: log, events and a gauge say so, and we go on."""
+    """An upstream controller remains in another namespace, as after an unfinished migration. The controller reports this in its log, in
+    events and in a gauge, and keeps working."""
     helm(lab, "install", "metallb", str(CHART), "--set", "prometheus.plainHTTP=true")
     create_webhook_endpoint(lab)
     lab.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "old"}})
@@ -175,7 +176,7 @@ def test_leftover_upstream_controller_is_reported(lab: Lab, namespace: None) -> 
 
 
 def test_documented_helm_commands_are_the_tested_ones() -> None:
-    """Each helm command of docs/migrate.md is one of those above."""
+    """The tests above cover every helm command in docs/migrate.md."""
     text = (ROOT / "docs/migrate.md").read_text()
     subcommands = {re.sub(r" .*", "", m) for m in re.findall(r"^ *helm (\w+ metallb[^\n]*)", text, re.M)}
     assert subcommands == {"upgrade", "history", "rollback"}, subcommands

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Coming from MetalLB, and going back, while clients use the addresses: its speakers are members of memberlist itself that elect
-as MetalLB does and answer ARP; ours take their places one node at a time. An observer asks for every address all the time.
+"""Replaces upstream speakers with metallb-c speakers one node at a time, and back, while clients use the IPs and an observer queries them
+all. The upstream speakers are simulated by Go memberlist, MetalLB's election and an ARP responder.
 
-MIGRATE_ROUNDS is how often there and back (default 1)."""
+MIGRATE_ROUNDS is the number of round trips (default 1)."""
 from __future__ import annotations
 
 import os
@@ -31,7 +31,7 @@ from test.lab.upstream_speakers import (
 LAB = {"nodes": 3}
 PROGRAMS = REVIVE = False
 ROUNDS = int(os.environ.get("MIGRATE_ROUNDS", "1"))
-SPLIT_BRAIN_MS, SILENT_MS = 1000, 300  # on a machine that tests share; without it a tenth of that
+SPLIT_BRAIN_MS, SILENT_MS = 1000, 300  # for a shared machine; an idle one needs a tenth
 KEY = "/etc/ml_secret_key/secretkey"
 
 
@@ -42,7 +42,7 @@ def lab_and_ips(shared_lab: Lab) -> Iterator[tuple[Lab, list[str]]]:
 
 @pytest.fixture
 def upstream(lab_and_ips: tuple[Lab, list[str]]) -> Iterator[UpstreamSpeakers]:
-    """Where MetalLB's speakers meet. Afterwards no speaker runs, of theirs or ours."""
+    """Yields the manager of the simulated upstream speakers. Stops all speakers of both kinds afterwards."""
     lab, ips = lab_and_ips
     r = UpstreamSpeakers(lab, "memberlist", ips)
     yield r
@@ -52,8 +52,8 @@ def upstream(lab_and_ips: tuple[Lab, list[str]]) -> Iterator[UpstreamSpeakers]:
 
 
 def assert_no_outage(step: str, observer: Observer) -> None:
-    """A speaker of MetalLB's answers until its process has ended, while others of theirs have taken over, and takes what is its own
-    as soon as it knows: for moments two may answer. Nobody is silent for longer than a busy machine makes everybody."""
+    """Allows a brief split brain: an upstream speaker replies until it exits, even after a peer took over, and claims its IPs as soon as it
+    is elected. An outage may last no longer than a busy machine's scheduling delay."""
     for t in observer.stop().values():
         assert t["longest_silence_ms"] < SILENT_MS, (step, t)
         assert t["longest_double_ms"] < SPLIT_BRAIN_MS, (step, t)
@@ -91,8 +91,8 @@ def test_rolling_migration_and_rollback_keep_ips_reachable(lab_and_ips: tuple[La
 
 
 def test_upstream_owner_keeps_its_ips_when_its_gossip_is_cut(lab_and_ips: tuple[Lab, list[str]], upstream: UpstreamSpeakers) -> None:
-    """On the LAN it goes on answering for what is its own: ours leave it that, though the ring and the lines of nodes go on without
-    it, and take it for no stranger. Once it is gone from the LAN, too, they take over."""
+    """The upstream speaker still replies on the LAN, so the metallb-c speakers leave it its IPs although memberlist declares it dead, and
+    report no IP conflict. They take over once it stops replying."""
     lab, ips = lab_and_ips
     first, second, third = lab.nodes
     c_speakers = [lab.speakers[n.name] for n in (first, second)]
@@ -109,7 +109,7 @@ def test_upstream_owner_keeps_its_ips_when_its_gossip_is_cut(lab_and_ips: tuple[
         for ip in go_ips:
             lab.wait_for(f"{ip} is left to it", lambda ip=ip: any(
                 p.lines(event="announceHeld", mac=third.mac, announcer=third.name) for p in c_speakers), 30)
-        time.sleep(3)  # longer than any hold that nobody confirms
+        time.sleep(3)  # longer than a block lasts without a new reply
         for ip, t in observer.stop().items():
             assert {e["mac"] for e in t["events"]} == {third.mac}, (ip, t)
             assert t["doubled"] == 0 and t["longest_silence_ms"] < SILENT_MS, (ip, t)
@@ -122,8 +122,8 @@ def test_upstream_owner_keeps_its_ips_when_its_gossip_is_cut(lab_and_ips: tuple[
 
 
 def test_memberlist_key_rotation_moves_no_ip(lab_and_ips: tuple[Lab, list[str]], upstream: UpstreamSpeakers) -> None:
-    """Another Secret reaches the nodes one after the other; a member that is memberlist itself is told by hand. Nobody restarts,
-    nobody is lost, and no address moves. The member is of a release before 0.16.2."""
+    """The new Secret reaches the nodes one at a time; the Go member, a release before 0.16.2, gets its keys by command. No speaker restarts
+    or leaves the cluster, and no IP moves."""
     lab, ips = lab_and_ips
     new = b"another secret of 22 b"
     first, second, third = lab.nodes
@@ -156,8 +156,7 @@ def test_memberlist_key_rotation_moves_no_ip(lab_and_ips: tuple[Lab, list[str]],
 
 
 def test_node_with_another_key_causes_no_lasting_split_brain(lab_and_ips: tuple[Lab, list[str]], upstream: UpstreamSpeakers) -> None:
-    """It was started with another Secret. It is no member of the ring, which it and the others say; no address is answered for
-    twice for longer than it takes to ask."""
+    """A speaker started with a different Secret cannot join, and both sides log that. A split brain lasts no longer than a probe."""
     lab, ips = lab_and_ips
     for node in lab.nodes[:2]:
         start_c_speaker(lab, node)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The chart's network policies carried out, as rules of the kernel around a controller that has a network namespace to itself, as a Pod
-has one: all that it needs comes through, and nothing else. Speakers are on the host's network, where no policy reaches."""
+"""Enforces the chart's network policies with nftables around a controller in its own network namespace. All required traffic must pass, and
+nothing else. Speakers use the host network, where policies do not apply."""
 from __future__ import annotations
 
 from test.chart.chart import Objects, render
@@ -13,13 +13,13 @@ VARIANT = "asan"
 LAB = {"nodes": 2, "webhooks": True, "api_args": ["--enable-aggregator-routing=true"]}
 PROGRAMS = REVIVE = False
 GOSSIP = 7946
-KUBERNETES = ("10.96.0.1", 443)  # its Service, as Pods know it
+KUBERNETES = ("10.96.0.1", 443)  # the API server's Service, as Pods see it
 HOOKS = (("Ingress", "input", "iif"), ("Egress", "output", "oif"))
 
 
 def nft_rules(found: Objects, kind: str) -> str:
-    """What a network plugin makes of all policies for the Pods of a workload. Fields that ours do not use are an error, not left out:
-    a rule names ports alone, so it is for everybody."""
+    """Translates the policies that select a workload's Pods to nftables, as a network plugin would. Asserts that the policies use no
+    unsupported field: each rule names only ports, and so applies to all peers."""
     template = found.get(kind)["spec"]["template"]
     labels = template["metadata"]["labels"]
     named = {p["name"]: p["containerPort"] for p in found.container(kind)["ports"]}
@@ -53,7 +53,7 @@ def test_policies_allow_only_what_the_controller_needs(lab: Lab) -> None:
     paths = [(Client(lab.sandbox, a.host), lab.pod(f"gossip{n}", n, GOSSIP).ip) for a, n in ((outside, 2), (pod, 1))]
 
     def gossip_port_replies() -> list[bytes | None]:
-        """Of gossip, which is the speakers': into the Pod and out of it, by TCP and UDP."""
+        """Tries the gossip port, which only speakers need, into and out of the Pod over TCP and UDP."""
         return [send(ip, GOSSIP) for client, ip in paths for send in (client.tcp, client.udp)]
 
     def get(url: str) -> str:

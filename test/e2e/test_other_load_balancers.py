@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""ServiceLB of k3s, or kube-vip, left on beside our controller: no war of writes, a clear word, and what is theirs alone is let alone.
+"""Runs the controller next to k3s ServiceLB or kube-vip. The controller must back off from write conflicts, report them clearly, and ignore
+Services that belong to the other load balancer.
 
-Both are played by what they are known to write, each under its own name, and more eagerly than they do it: they look every 20 ms."""
+Both are simulated by their known writes under their own field manager names. They poll every 20 ms, more often than the real ones."""
 from __future__ import annotations
 
 import contextlib
@@ -26,7 +27,7 @@ VIP, CLASS = "10.4.9.9", "kube-vip.io/kube-vip-class"
 
 
 class OtherLoadBalancer(threading.Thread):
-    """Another load balancer: `sees` is called with each LoadBalancer Service, again and again."""
+    """Simulates another load balancer by calling `reconcile` repeatedly for each LoadBalancer Service."""
 
     def __init__(self, lab: Lab, name: str, reconcile: Callable[[OtherLoadBalancer, dict[str, Any]], None]) -> None:
         super().__init__(name=name, daemon=True)
@@ -37,7 +38,7 @@ class OtherLoadBalancer(threading.Thread):
         while not self.ended:
             for s in self.lab.api.items(SERVICES_PATH):
                 if s["spec"]["type"] == "LoadBalancer":
-                    with contextlib.suppress(ApiError):  # somebody was faster, or it is gone
+                    with contextlib.suppress(ApiError):  # a write conflict, or the Service was deleted
                         self.reconcile(self, s)
             time.sleep(0.02)
 
@@ -52,14 +53,14 @@ class OtherLoadBalancer(threading.Thread):
 
 
 def service_lb(lb: OtherLoadBalancer, s: dict[str, Any]) -> None:
-    """The addresses of all nodes, for every Service without a class. It has no class of its own."""
+    """Simulates ServiceLB, which has no class: writes all node IPs to every Service without a class."""
     nodes = [n.ip for n in lb.lab.nodes]
     if "loadBalancerClass" not in s["spec"] and ips_of(s) != nodes:
         lb.write(s, "/status", status={"loadBalancer": {"ingress": [{"ip": ip} for ip in nodes]}})
 
 
 def kube_vip(lb: OtherLoadBalancer, s: dict[str, Any]) -> None:
-    """Shows the address that its annotation names or, without one, whatever the status has, and notes the ports with it."""
+    """Simulates kube-vip: writes the IP from its annotation, or else the IP already in the status, together with the ports."""
     annotations = s["metadata"].get("annotations") or {}
     ips = [annotations["kube-vip.io/loadbalancerIPs"]] if "kube-vip.io/loadbalancerIPs" in annotations else ips_of(s)
     ports = [{"port": p["port"], "protocol": p["protocol"]} for p in s["spec"]["ports"]]
@@ -72,7 +73,7 @@ def kube_vip(lb: OtherLoadBalancer, s: dict[str, Any]) -> None:
 
 
 def kube_vip_with_provider(lb: OtherLoadBalancer, s: dict[str, Any]) -> None:
-    """Its cloud provider chooses the address, and asks for it in the spec as well."""
+    """Simulates kube-vip with its cloud provider, which chooses the IP and also sets spec.loadBalancerIP."""
     if (s["metadata"].get("labels") or {}).get("implementation") == "kube-vip":
         kube_vip(lb, s)
     elif s["spec"].get("loadBalancerClass", CLASS) == CLASS:
@@ -85,7 +86,7 @@ BOTH = pytest.mark.parametrize("name, reconcile", [("k3s", service_lb), ("kube-v
 
 @pytest.fixture
 def start_other_lb(lab: Lab) -> Iterator[Callable[..., OtherLoadBalancer]]:
-    """Starts one, which ends with the test. Our controller is ready."""
+    """Waits until the controller is ready, and yields a function that starts a simulated load balancer for this test."""
     running: list[OtherLoadBalancer] = []
 
     def start(name: str, reconcile: Callable[[OtherLoadBalancer, dict[str, Any]], None]) -> OtherLoadBalancer:
@@ -108,7 +109,7 @@ def create_service(lab: Lab, name: str, **spec: Any) -> None:
 
 
 def writes(lab: Lab, since: int) -> int:
-    """Ours, to Services."""
+    """Counts the controller's writes to Services."""
     return len(lab.audit.writes(since, user="controller", resource=lambda r: r.startswith("services")))
 
 
@@ -143,8 +144,8 @@ def test_controller_backs_off_when_another_lb_overwrites_its_service(lab: Lab, p
 @BOTH
 def test_service_of_another_lb_is_ignored_until_a_pool_applies(lab: Lab, block: str, start_other_lb: Callable[..., OtherLoadBalancer],
                                                                name: str, reconcile: Any) -> None:
-    """While no pool serves, it is theirs, and nothing is said. Then ours takes over and says from whom; where the Service asks for the
-    other's address, as kube-vip sees to it, it stays theirs."""
+    """While no pool applies, the controller writes nothing. Once a pool applies, the controller takes over and names the previous writer. A
+    Service that requests the other IP in its spec, as with kube-vip, keeps that IP."""
     lab.pool("asked", block, autoAssign=False)
     other = start_other_lb(name, reconcile)
     create_service(lab, "web")
@@ -175,7 +176,7 @@ def test_service_with_another_class_is_ignored(lab: Lab, pool: str, start_other_
 
 
 def test_kube_vip_adding_ports_causes_no_write(lab: Lab, pool: str, start_other_lb: Callable[..., OtherLoadBalancer]) -> None:
-    """It has no addresses to give without its cloud provider, but notes the ports beside ours: nobody minds."""
+    """Without its cloud provider kube-vip allocates nothing and only adds ports to the status, which the controller accepts."""
     create_service(lab, "web")
     ip = lab.wait_address("web")
     lab.wait_for("the pool counts it", lambda: lab.pool_status(pool).get("assignedIPv4") == 1)

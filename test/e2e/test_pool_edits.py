@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pools that are split or replaced in several steps, as GitOps tools and kubectl send them, while clients ask for an address.
-The webhooks are on."""
+"""Splits and replaces pools in several steps, as GitOps tools and kubectl do, while a client queries the IP. The webhooks are enabled."""
 from __future__ import annotations
 
 import json
@@ -35,7 +34,7 @@ def kubectl(lab: Lab, *args: str, objects: list[dict[str, Any]]) -> None:
 
 
 def serve(lab: Lab, ip: str) -> None:
-    """db has @ip, and somebody answers for it."""
+    """Creates the Service db with this IP and waits until the IP is announced."""
     lab.service("db", lab.web, annotations={"metallb.io/loadBalancerIPs": ip})
     assert lab.wait_address("db") == ip
     lab.client.wait_owner(ip, tails=lab.tails)
@@ -89,7 +88,7 @@ def test_service_keeps_its_ip_when_the_controller_starts_while_the_pool_is_missi
     lab.remove("ipaddresspools", "lan")
     lab.controller.start()
     lab.wait_for("it has begun", lambda: "configLoaded" in lab.controller.log(), 20)
-    time.sleep(1)  # it would be silent for longer than SILENCE_MS
+    time.sleep(1)  # a withdrawal would now exceed SILENCE_MS
     lab.wait_for("the pool is accepted", lambda: "created" in lab.kubectl(
         "apply", "-f", "-", input=json.dumps(pool("lan", "10.4.12.32/28")), check=False), 20)
     assert_ip_kept(lab, "10.4.12.33", observer, "lan")

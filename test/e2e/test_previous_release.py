@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What was released goes on working, and what it wrote into a cluster (format 1) is taken over. The release itself is built from the
-history and run: so this needs a whole clone."""
+"""Checks compatibility with the previous release, including the state that it wrote to the cluster (format 1). The release is built from
+Git history, so these tests need a full clone."""
 from __future__ import annotations
 
 import os
@@ -39,7 +39,7 @@ def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
     tree = tmp_path_factory.mktemp("release")
     run("git", "archive", "-o", tree / "all.tar", RELEASE)
     run("tar", "-xf", "all.tar", cwd=tree)
-    run("make", "-s", f"-j{os.cpu_count()}", "CFLAGS=-Wno-error", cwd=tree)  # compilers learn new warnings
+    run("make", "-s", f"-j{os.cpu_count()}", "CFLAGS=-Wno-error", cwd=tree)  # newer compilers add warnings
     return tree
 
 
@@ -57,7 +57,7 @@ def test_no_make_target_was_removed(release: Path) -> None:
 
 @pytest.mark.parametrize("program", ["controller", "speaker"])
 def test_no_metric_was_removed(release: Path, program: str) -> None:
-    """Also those that show only after some trouble."""
+    """Searches the binaries, to include metrics that appear only after a fault."""
     then, now = (set(re.findall(rb"(?<!\w)((?:metallb|process)_\w+)\0", (tree / "build" / program).read_bytes()))
                  for tree in (release, ROOT))
     assert len(then) > 20 and then - now == set()
@@ -65,7 +65,7 @@ def test_no_metric_was_removed(release: Path, program: str) -> None:
 
 @pytest.fixture
 def running(release: Path) -> Iterator[Lab]:
-    """The release, installed as its README says, with Services that are answered for."""
+    """Yields a lab with the previous release, installed as its README says, and announced Services."""
     with Lab(manifests=None) as lab:
         lab.kubectl("apply", "-f", str(release / "manifests"))
         lab.kubectl("wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
@@ -79,7 +79,7 @@ def running(release: Path) -> Iterator[Lab]:
         for name, more in {"gone": {}, **SERVICES}.items():
             lab.service(name, lab.web, **more)
             lab.wait_address(name)
-        lab.delete_service("gone")  # leaves a gap, which whoever begins anew would fill
+        lab.delete_service("gone")  # leaves a gap that a controller would fill if it reallocated
         wait_all_announced(lab)
         yield lab
 
@@ -91,7 +91,7 @@ def wait_all_announced(lab: Lab) -> None:
 
 
 def persistent_state(lab: Lab) -> dict[str, Any]:
-    """What must not change."""
+    """Returns the state that an upgrade must not change."""
     services = [s for s in lab.api.items("/api/v1/namespaces/default/services") if s["metadata"]["name"] in SERVICES]
     return {"services": [(s["metadata"]["annotations"], s["status"]["loadBalancer"]) for s in services],
             "lease": [o["metadata"]["uid"] for o in lab.api.items(LEASES)],
@@ -106,13 +106,13 @@ def conditions(lab: Lab) -> set[tuple[str, str, str]]:
 
 
 def series(lab: Lab, programs: list[Program]) -> set[tuple[str, ...]]:
-    """Names, each with the names of its labels."""
+    """Returns each exported metric name with its label names."""
     return {(s.split("{")[0], *re.findall(r'[{,](\w+)="', s)) for p in programs for s in lab.metrics(p)}
 
 
 @pytest.mark.parametrize("how", ["images", "manifests"])
 def test_upgrade_keeps_ips_conditions_and_metrics(running: Lab, how: str) -> None:
-    """One program after the other: with the release's roles, kinds and Pods, or with today's."""
+    """Upgrades one program at a time, with either the old or the current roles, CRDs and workloads."""
     lab = running
     before, conditions_before, series_before = persistent_state(lab), conditions(lab), series(lab, lab.programs())
     assert len(before["services"]) == len(SERVICES) and conditions_before and len(before["lease"]) == 1
@@ -123,7 +123,7 @@ def test_upgrade_keeps_ips_conditions_and_metrics(running: Lab, how: str) -> Non
         p.binary = lab.build / p.binary.name
         p.reload()
         p.start(args=PLAIN)
-        lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 90)  # a missing right is certain within a minute
+        lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 90)  # confirming a missing permission takes up to a minute
         wait_all_announced(lab)
     lab.service("new", lab.web)
     lab.client.wait_owner(lab.wait_address("new"), tails=lab.tails)

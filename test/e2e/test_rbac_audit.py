@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The roles of the chart, audited: everything that the programs do is done once on an API server that keeps account of each
-request, and each rule is then taken out in turn. What nobody would miss is too much; what is missed now is too little.
+"""Audits the chart's RBAC roles. The programs exercise every feature once while the API server logs each request. Every request must be
+permitted, and every permission must be needed by some request.
 
-They do it under the seccomp profiles of the chart, made so strict that a call which is not allowed kills; and the ports that
-the controller opens and dials are those of the network policies."""
+The programs run under the chart's seccomp profiles, changed so that a forbidden system call kills the process. The controller's listening
+and outgoing ports must match the network policies."""
 from __future__ import annotations
 
 import itertools
@@ -36,7 +36,7 @@ BGP = [("bgppeers", "v1beta2", {"myASN": 64512, "peerASN": 64513, "peerAddress":
 
 @dataclass(frozen=True)
 class Permission:
-    """One verb on one resource, perhaps of one name alone; everywhere, or in our namespace."""
+    """One verb on one resource, optionally limited to one name, either cluster-wide or in the install namespace."""
 
     account: str
     group: str
@@ -46,7 +46,7 @@ class Permission:
     cluster_wide: bool
 
     def grants(self, e: Entry) -> bool:
-        """As the API server judges; it takes the name of a list or watch from its field selector."""
+        """Mirrors the API server's authorization, which takes the name of a list or watch from the field selector."""
         return (self.account, self.group, self.resource, self.verb) == (e.user, e.group, e.resource, e.verb) and (
             self.cluster_wide or e.namespace == NAMESPACE) and self.name in ("", e.name)
 
@@ -73,7 +73,7 @@ def requests(lab: Lab) -> list[Entry]:
 
 
 def confine(lab: Lab, component: str) -> list[str]:
-    """A launcher (test/lab/confine.c) for the profile of the chart."""
+    """Returns a launcher command (test/lab/confine.c) that applies the chart's seccomp profile."""
     profile = profile_of(component)
     assert "SCMP_ARCH_X86_64" in profile["architectures"]
     header = {"x86_64": "unistd_64.h", "aarch64": "../asm-generic/unistd.h"}[platform.machine()]
@@ -90,7 +90,7 @@ def confine(lab: Lab, component: str) -> list[str]:
 
 
 def controller_ports(lab: Lab) -> tuple[set[int], set[int]]:
-    """Ports that the controller listens on, and those that it has connected to."""
+    """Returns the ports that the controller listens on, and the remote ports that it is connected to."""
     listening = lab.sandbox.run(["ss", "-Hltnp"], netns=lab.cp.name).stdout.splitlines()
     connected = lab.sandbox.run(["ss", "-Htnp", "state", "established"], netns=lab.cp.name).stdout.splitlines()
     listen_ports = {int(line.split()[3].rsplit(":", 1)[1]) for line in listening if '"controller"' in line}
@@ -105,8 +105,8 @@ def scrape(lab: Lab, node: Any) -> str:
 
 
 def exercise_all_features(lab: Lab) -> None:
-    """Everything once: the first start of two controllers, the webhooks, pools, Services, BGP objects, a scrape, a hand-over,
-    events that come again, and the end."""
+    """Exercises everything once: first start, two controllers, webhooks, pools, Services, BGP objects, a scrape, a leader change, repeated
+    events and shutdown."""
     lab.api.create(f"/apis/discovery.k8s.io/v1/namespaces/{NAMESPACE}/endpointslices", {
         "addressType": "IPv4", "ports": [{"name": "", "port": 9443, "protocol": "TCP"}],
         "metadata": {"name": "webhook", "labels": {"kubernetes.io/service-name": "metallb-webhook-service"}},
@@ -134,7 +134,7 @@ def exercise_all_features(lab: Lab) -> None:
     lab.wait_for("both have a status", lambda: len(lab.api.items(statuses)) == 2 or NotYet(lab.api.items(statuses)))
     for host in (lab.cp, lab.nodes[0]):
         assert scrape(lab, host) == "200"
-    # What is said again is counted, a minute later.
+    # A repeated event has its count patched a minute later.
     lab.service("full", lab.web, annotations={WANTED: "10.9.9.9"})
     for other in ("10.9.9.8", "10.9.9.9", "10.9.9.8"):
         lab.wait_for("its event", lambda: len(lab.events("full")) >= 1)
@@ -143,7 +143,7 @@ def exercise_all_features(lab: Lab) -> None:
     lab.service("idle", [])
     lab.wait_for("why nobody announces it", lambda: any(
         (e.user, e.verb, e.resource) == ("controller", "watch", "endpointslices") for e in requests(lab)), 90, 0.5)
-    # A Service goes; a status that belongs to nobody is made one's own; a speaker's Pod is replaced.
+    # Delete a Service, make a speaker adopt an ownerless status, and replace a speaker Pod.
     lab.delete_service("b")
     lab.wait_for("its status is removed", lambda: len(lab.api.items(statuses)) == 1)
     (status,) = lab.api.items(statuses)
@@ -157,7 +157,7 @@ def exercise_all_features(lab: Lab) -> None:
     speaker.start()
     for p in lab.speakers.values():
         lab.wait_for(f"{p.name} is ready", lambda p=p: lab.program_ready(p), 30)
-    # Keys made anew; a second controller takes over.
+    # Regenerate the webhook keys, and let a second controller take over.
     lab.api.patch(f"{SECRETS}/metallb-webhook-cert", {"data": None})
     lab.wait_for("the Secret is filled", lambda: lab.api.get(f"{SECRETS}/metallb-webhook-cert").get("data"))
     second = lab.second_controller()
@@ -172,7 +172,7 @@ def exercise_all_features(lab: Lab) -> None:
     lab.wait_address("c")
     lab.wait_for("an event is counted", lambda: any(
         (e.user, e.verb, e.resource) == ("controller", "patch", "events") for e in requests(lab)), 120, 0.5)
-    # What is looked at now and then, first five seconds after it leads.
+    # The periodic checks first run five seconds after the controller becomes leader.
     lab.wait_for("the looks beside", lambda: {"communities", "configmaps"} <= {
         e.resource for e in requests(lab) if (e.user, e.verb) == ("controller", "watch")}, 90, 0.5)
     for p in (second, *lab.speakers.values()):
@@ -183,7 +183,7 @@ def exercise_all_features(lab: Lab) -> None:
 def audited(shared_lab: Lab) -> Iterator[tuple[set[Permission], list[Entry]]]:
     permissions = granted_permissions(shared_lab)
     exercise_all_features(shared_lab)
-    # A watch is in the account when it has ended.
+    # A watch appears in the audit log only after it ends.
     deadline = time.monotonic() + 20
     while time.monotonic() < deadline and not {("controller", "ipaddresspools"), ("speaker", "services")} <= {
             (e.user, e.resource) for e in requests(shared_lab) if e.verb == "watch"}:
@@ -199,9 +199,9 @@ def test_no_request_is_forbidden(audited: tuple[set[Permission], list[Entry]]) -
 
 def test_every_permission_is_needed(audited: tuple[set[Permission], list[Entry]]) -> None:
     permissions, api_requests = audited
-    # Speakers count by the same code, but what they say again within ten minutes is rare.
+    # Speakers patch event counts with the same code as the controller, but rarely repeat an event within ten minutes.
     event_patch = Permission("speaker", "", "events", "patch", "", True)
-    # MetalLB's controller writes so, and goes on under this role until ours is ready.
+    # The upstream controller uses `update`, and runs under this role during an upgrade until the new controller is ready.
     upstream_update = Permission("controller", "", "services/status", "update", "", True)
     unused = [permission for permission in permissions - {event_patch, upstream_update}
               if not any(permission.grants(e) and not any(r.grants(e) for r in permissions if r != permission) for e in api_requests)]
@@ -215,7 +215,7 @@ def test_audit_would_detect_an_unused_permission(audited: tuple[set[Permission],
 
 
 def test_speaker_cannot_read_secrets(audited: tuple[set[Permission], list[Entry]]) -> None:
-    """Nor any other Secret: it comes as a file. The controller may read two, by name."""
+    """The speaker gets the memberlist key as a mounted file. The controller may read two Secrets, by name."""
     permissions, _ = audited
     secrets = {(r.account, r.verb, r.name) for r in permissions if r.resource == "secrets"}
     assert {a for a, _, _ in secrets} == {"controller"}
@@ -231,7 +231,7 @@ def test_seccomp_profile_kills_on_a_forbidden_syscall(shared_lab: Lab) -> None:
 
 
 def test_network_policies_match_the_ports_in_use(audited: tuple[set[Permission], list[Entry]], shared_lab: Lab) -> None:
-    """And nothing else: ports that the controller listens on come in, and the API server's goes out."""
+    """Ingress allows exactly the controller's listening ports, and egress exactly the API server's port."""
     found = render({"networkpolicies": {"enabled": True, "defaultDeny": True}})
     spec = found.get("NetworkPolicy", "controller")["spec"]
     assert spec["podSelector"]["matchLabels"].items() <= found.get("Deployment")["spec"]["template"]["metadata"]["labels"].items()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two controllers where the role has no Leases, as MetalLB's own: an annotation of the ConfigurationState says who leads. While one role
-takes the place of the other, with a new Pod beside the old one as in a rolling update, there are never two leaders."""
+"""Tests leader election under roles without Lease permissions, such as upstream MetalLB's, where an annotation on the ConfigurationState is
+the lock. When the roles change during a rolling update, there must never be two leaders."""
 from __future__ import annotations
 
 from test.e2e.test_rbac_upstream import LEADER, STATES
@@ -12,7 +12,7 @@ LAB = {"nodes": 1}
 PROGRAMS = REVIVE = False
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 ROLES = (f"{RBAC}/clusterroles/metallb-system:controller", f"{RBAC}/namespaces/{NAMESPACE}/roles/controller")
-DENIAL_CONFIRMED_S = 60.0  # that a right is missing: half a minute, and time to start
+DENIAL_CONFIRMED_S = 60.0  # 30 s to confirm that a permission is missing, plus startup time
 
 
 def is_leader(p: Program) -> bool:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""MetalLB's own roles, only the image swapped: no patch of services/status, and several reads that we would like."""
+"""Runs the programs under upstream MetalLB's roles, as after swapping only the images. Those roles lack `patch` on services/status and
+several optional reads."""
 from __future__ import annotations
 
 import json
@@ -48,12 +49,12 @@ def test_each_missing_permission_logs_one_warning(lab: Lab) -> None:
     warnings = [line for line in lab.controller.lines(level="warn", resource="services")
                 if "patch" in line["msg"]]
     assert len(warnings) == 1, lab.controller.lines(level="warn")
-    lab.advertisement("vain", ipAddressPools=["none"])  # which would be said in its status
+    lab.advertisement("vain", ipAddressPools=["none"])  # the controller would report this in the status
     for what in ("may not write the status", "services get no condition metallb.io/Announced"):
         def matching_lines() -> list[dict[str, Any]]:
             return [line for line in lab.controller.lines(level="warn") if what in line["msg"]]
-        lab.wait_for(f"a line: {what}", matching_lines, 60)  # a refusal is believed after half a minute
-        assert len(matching_lines()) <= 2, lab.controller.lines(level="warn")  # of pools, and of advertisements
+        lab.wait_for(f"a line: {what}", matching_lines, 60)  # a denial is confirmed after 30 s
+        assert len(matching_lines()) <= 2, lab.controller.lines(level="warn")  # one for pools, one for L2Advertisements
 
 
 def test_leader_lock_falls_back_to_an_annotation(lab: Lab) -> None:

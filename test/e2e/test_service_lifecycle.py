@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The main job, from one end to the other: a Service gets an address, one node answers for it, it is used, it goes."""
+"""Tests the main path end to end: a Service gets an IP, one node announces the IP, clients connect, and the Service is deleted."""
 from __future__ import annotations
 
 import ipaddress
@@ -43,7 +43,7 @@ def test_service_is_allocated_announced_and_released(lab: Lab, block: str) -> No
 
 
 def test_allocation_shows_in_annotation_event_and_pool_status(lab: Lab, pool: str) -> None:
-    """Annotation, event, condition, and the columns of kubectl get."""
+    """Checks the annotation, the event, the status and the columns of `kubectl get`."""
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
     service = lab.api.get("/api/v1/namespaces/default/services/web")
@@ -64,7 +64,7 @@ def test_range_with_spaces_counts_1279_addresses(lab: Lab) -> None:
 
 
 def test_each_ip_is_announced_by_the_elected_node(lab: Lab, pool: str) -> None:
-    """Twelve Services: each answered by one node, the one the rule names, so all nodes work."""
+    """Twelve Services, enough that every node is elected for at least one."""
     names = [f"web{i}" for i in range(12)]
     for name in names:
         lab.service(name, lab.web)
@@ -79,7 +79,7 @@ def test_service_without_endpoints_is_not_announced(lab: Lab, pool: str) -> None
     lab.service("web", [])
     lab.service("other", lab.web)
     ip = lab.wait_address("web")
-    lab.client.wait_owner(lab.wait_address("other"), tails=lab.tails)  # so the speakers have seen both
+    lab.client.wait_owner(lab.wait_address("other"), tails=lab.tails)  # proves that the speakers have seen both Services
     assert not lab.client.who_has(ip)
     where = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/web-v4"
     lab.api.patch(where, lab.endpoint_slice_object("web", lab.web))
@@ -110,8 +110,7 @@ def test_invalid_pool_does_not_affect_other_pools(lab: Lab, block: str) -> None:
 
 
 def test_writes_and_events_per_service_are_bounded(lab: Lab, block: str) -> None:
-    """Forty Services, each with one status write for its address, one once it is announced, and one event of the controller; no
-    other write to Services; then rest."""
+    """Each of 40 Services gets one status write for its IP, one when it is announced, and one controller event. No other write follows."""
     lab.pool("pool", "10.4.14.0/24")
     lab.advertisement("all")
     lab.service("first", lab.web)
@@ -135,14 +134,14 @@ def test_writes_and_events_per_service_are_bounded(lab: Lab, block: str) -> None
     assert len(events) == 40 and all(e.code == 201 for e in events)
     assert not lab.audit.writes(since, user="speaker", resource=lambda r: r.startswith("services"))
 
-    # One more Service as the clock: when all is written for it, whatever else was on its way has been written, too.
+    # One more Service acts as a barrier: once its writes are done, all earlier writes are done too.
     lab.service("last", lab.web)
     lab.client.wait_owner(lab.wait_address("last"), tails=lab.tails)
     assert {e.name for e in lab.audit.writes(idle_mark, resource="services/status")} == {"last"}
 
 
 def test_no_request_is_forbidden(lab: Lab, pool: str) -> None:
-    """The programs ask for nothing that manifests/metallb.yaml does not grant: a 403 is a bug of one or the other."""
+    """manifests/metallb.yaml must grant every request of the programs. A 403 is a bug in the roles or in the programs."""
     lab.service("web", lab.web)
     lab.client.wait_owner(lab.wait_address("web"), tails=lab.tails)
     refused = [e for e in lab.audit.entries(user=lambda u: u in ("controller", "speaker")) if e.code == 403]

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What other hosts think of the speaker's ARP and neighbour discovery: a client's kernel, arping, ndisc6 and tshark.
+"""Checks the speaker's ARP and NDP against independent implementations: a client's kernel, arping, ndisc6 and tshark.
 
-One capture runs through all tests of the file; the last test has tshark judge every frame the speakers sent."""
+One packet capture spans all tests of this file. The last test has tshark dissect every frame that the speakers sent."""
 from __future__ import annotations
 
 import ipaddress
@@ -14,9 +14,9 @@ from test.lab.capture import Capture, DissectedFrame
 from test.lab.frames import RawSocket, Request, mac_text, parse_claim, parse_request, reported_groups, solicited_group
 from test.lab.lab import Lab, Node
 
-SPEAKER_ARGS = ["--failback-delay=0"]  # a node takes what is its own as soon as it can
+SPEAKER_ARGS = ["--failback-delay=0"]  # the elected node announces immediately
 POOL4, POOL6 = "10.4.12.0/27", "fd00:10:4:0:b::77:0/120"
-CYCLES = 3  # of reachability, watched
+CYCLES = 3  # reachability cycles to observe
 
 
 def in_pool4(ip: str) -> bool:
@@ -28,8 +28,8 @@ def in_pool6(ip: str) -> bool:
 
 
 def sent_by_speaker(f: DissectedFrame) -> bool:
-    """By a node, and about an address that no kernel knows. Not what a kernel sends to say that it cannot forward a
-    solicitation that was sent to the address itself, or that it did: a redirect, an error, with that one inside."""
+    """Matches frames from a node about a pool IP, which no kernel owns. Excludes the ICMPv6 redirects and errors that a kernel sends for a
+    unicast solicitation, which quote that solicitation."""
     return bool(f.kind) and f.eth_src.startswith("02:00:0a:04:00:0") and (
         in_pool4(f.arp_spa) or in_pool4(f.arp_tpa) or in_pool6(f.target))
 
@@ -42,7 +42,7 @@ def capture(shared_lab: Lab) -> Iterator[Capture]:
 
 
 class Web:
-    """A Service of both families at work."""
+    """An announced dual-stack Service."""
 
     def __init__(self, lab: Lab, name: str = "web") -> None:
         self.lab = lab
@@ -70,7 +70,7 @@ def test_arping_and_ndisc6(lab: Lab, web: Web) -> None:
     assert "Received 3 response(s)" in output
     taken = lab.client.run("/usr/bin/arping", "-D", "-c", "2", "-w", "2", "-I", "eth0", web.ip4, check=False)
     assert taken.returncode == 1 and web.node.mac in taken.stdout.lower(), "RFC 5227: a probe hears that it is taken"
-    for extra in ([], ["-m"]):  # -m: listens on, so it would hear a second owner, and hears announcements
+    for extra in ([], ["-m"]):  # -m keeps listening, so ndisc6 would report a second owner; it also receives announcements
         r = lab.client.run("ndisc6", *extra, "-q", "-r", "2", "-w", "500", web.ip6, "eth0", check=False)
         assert r.returncode == 0 and set(r.stdout.lower().split()) == {web.node.mac}, r.stdout + r.stderr
 
@@ -83,15 +83,15 @@ def sysctl(lab: Lab, **values: Any) -> None:
 
 @pytest.fixture
 def short_neighbour_timers(lab: Lab) -> Iterator[None]:
-    """A client that doubts a neighbour within half a second and asks at once."""
+    """Makes the client's neighbour entries go stale within half a second and be probed immediately."""
     sysctl(lab, base_reachable_time_ms=300, delay_first_probe_time=0, retrans_time_ms=200)
     yield
     sysctl(lab, base_reachable_time_ms=30000, delay_first_probe_time=5, retrans_time_ms=1000)
 
 
 def test_neighbour_unreachability_probes_are_answered(lab: Lab, web: Web, capture: Capture, short_neighbour_timers: None) -> None:
-    """Neighbour unreachability detection (RFC 4861 7.3, and the same for ARP): unicast probes, each answered. Were one
-    not, the kernel would fall back to multicast or broadcast after three."""
+    """The speaker must answer every unicast probe of neighbour unreachability detection (RFC 4861 7.3, and the ARP equivalent). After three
+    unanswered probes the kernel would fall back to multicast or broadcast."""
     for ip in web.both:
         lab.client.flush_neighbour(ip)
     first_frame = len(capture.frames())
@@ -113,8 +113,8 @@ def test_neighbour_unreachability_probes_are_answered(lab: Lab, web: Web, captur
 
 
 def dad_fails(lab: Lab, web: Web, capture: Capture) -> bool:
-    """The client's kernel tries the address and gives up. True: it had asked, and was told to all nodes, for it has no
-    address yet; it may also have heard an announcement before it came to ask."""
+    """Adds the IP to the client and waits for DAD to fail. Returns True if the client sent a probe and the speaker replied to all nodes.
+    Returns False if an announcement made DAD fail before the probe."""
     before = len(capture.frames())
     lab.client.run("ip", "-6", "addr", "add", f"{web.ip6}/64", "dev", "eth0")
     try:
@@ -128,7 +128,7 @@ def dad_fails(lab: Lab, web: Web, capture: Capture) -> bool:
 
 
 def test_duplicate_address_detection_fails_on_a_client(lab: Lab, web: Web, capture: Capture) -> None:
-    """Duplicate address detection of a real kernel (RFC 4862 5.4)."""
+    """Uses a real kernel's duplicate address detection (RFC 4862 5.4)."""
     for name, value in (("accept_dad", "1"), ("dad_transmits", "2")):
         lab.client.run("sysctl", "-q", "-w", f"net.ipv6.conf.eth0.{name}={value}")
     try:
@@ -139,7 +139,7 @@ def test_duplicate_address_detection_fails_on_a_client(lab: Lab, web: Web, captu
 
 
 def test_takeover_updates_the_client_neighbour_table(lab: Lab, web: Web) -> None:
-    """A client with an old entry in its table follows the announcement of the next owner (and asks nobody)."""
+    """The new owner's announcement updates the client's existing neighbour entry without a request from the client."""
     lab.client.tcp(web.ip4)
     path = web.node.path()
     with RawSocket(lab.sandbox) as sniffer:
@@ -158,8 +158,8 @@ def test_takeover_updates_the_client_neighbour_table(lab: Lab, web: Web) -> None
 
 
 def test_solicited_node_group_is_joined_and_left(lab: Lab, web: Web, capture: Capture) -> None:
-    """The solicited-node group is joined on the interface, so that the kernel itself sends MLD reports, answers queries,
-    and the card's filter lets solicitations in; it is left when the address goes."""
+    """The speaker joins the solicited-node group on the interface, so that the kernel sends MLD reports and answers queries, and the NIC's
+    filter accepts solicitations. The speaker leaves the group when the IP is withdrawn."""
     group = solicited_group(web.ip6)
     raw = ipaddress.ip_address(group).packed.hex()
     member = lambda: raw in web.node.exec("cat", "/proc/net/igmp6")  # noqa: E731
@@ -172,17 +172,17 @@ def test_solicited_node_group_is_joined_and_left(lab: Lab, web: Web, capture: Ca
 
 
 def test_zz_tshark_finds_no_malformed_frame(lab: Lab, capture: Capture) -> None:
-    """Last: every frame that the speakers sent in this file."""
+    """Must run last: checks every frame that the speakers sent during the tests of this file."""
     sent = capture.dissect(sent_by_speaker)
     kinds = {k: [f for f in sent if f.kind == k] for k in ("request", "reply", "advert", "solicit")}
     assert all(len(v) >= 8 for k, v in kinds.items() if k != "solicit"), {k: len(v) for k, v in kinds.items()}
     for f in sent:
         assert not f.malformed, f
         assert not [w for w in f.expert.split(",") if w and "uplicate IP" not in w and "requests" not in w], f
-    for f in kinds["request"]:  # announcements, and probes (RFC 5227 2.1.1), which claim nothing
+    for f in kinds["request"]:  # announcements, and probes (RFC 5227 2.1.1), whose sender IP is 0.0.0.0
         assert f.len == "60" and f.arp_sha == f.eth_src, f
         assert (f.arp_spa, f.eth_dst) == (f.arp_tpa, "ff:ff:ff:ff:ff:ff") or f.arp_spa == "0.0.0.0", f
-    for f in kinds["solicit"]:  # is it taken? (RFC 4862 5.4.2), and as any neighbour asks
+    for f in kinds["solicit"]:  # DAD probes (RFC 4862 5.4.2) and ordinary solicitations
         assert (f.hops, f.code, f.sum_status) == ("255", "0", "1"), f
         assert f.lladdr == ("" if f.ip6_src == "::" else f.eth_src), f
     for f in kinds["reply"]:

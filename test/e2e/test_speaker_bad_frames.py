@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Frames that should not be, floods, and what the speaker sends when it has a thousand things to say. One node, whose
-speaker answers for everything; it announces again every second, to see that it does."""
+"""Tests malformed frames, request floods and the pacing of many announcements. A single node announces all IPs, and refreshes them every
+second so that the refreshes can be observed."""
 from __future__ import annotations
 
 import json
@@ -22,19 +22,19 @@ from test.lab.process import NotYet
 LAB = {"nodes": 1}
 PROGRAMS = False
 VIP4, VIP6 = "10.4.12.7", "fd00:10:4::12:7"
-OTHER4, OTHER6 = "10.4.12.8", "fd00:10:4::12:8"  # nobody's
+OTHER4, OTHER6 = "10.4.12.8", "fd00:10:4::12:8"  # unassigned
 CLIENT4, CLIENT6, CLIENT = "10.4.0.100", "fd00:10:4::100", "02:00:0a:04:00:64"
 NODE4, NODE6, NODE = "10.4.0.11", "fd00:10:4::11", "02:00:0a:04:00:0b"
 OTHER_MAC = "02:00:0a:04:00:77"
-MANY = int(os.environ.get("SPK_MANY", "150"))  # dual-stack Services in the test of the pacer
-RATE, BURST_FACTOR = 500, 10  # frames a second; so many times more while there are addresses that nobody has heard of
+MANY = int(os.environ.get("SPK_MANY", "150"))  # dual-stack Services in the pacing test
+RATE, BURST_FACTOR = 500, 10  # frames a second; multiplier while some IPs have never been announced
 
 
 @pytest.fixture(scope="module")
 def speaker(shared_lab: Lab) -> Lab:
     shared_lab.start_programs(args=["--metrics-plain-http"])
     only = shared_lab.speakers["node1"]
-    # Without questions before first use all addresses of a set are taken, and may be announced, at the same moment.
+    # Without conflict probes, all IPs of one update become active, and can be announced, at the same moment.
     only.restart(args=["--metrics-plain-http", "--refresh-interval=1", "--conflict-probe=off"])
     return shared_lab
 
@@ -46,7 +46,7 @@ def lab(speaker: Lab) -> Lab:
 
 @pytest.fixture(scope="module")
 def web(speaker: Lab) -> Iterator[Lab]:
-    """A Service of two addresses."""
+    """A lab with one dual-stack Service."""
     lab = speaker
     lab.pool("pool", "10.4.12.0/27", "fd00:10:4::12:0/120", autoAssign=False)
     lab.advertisement("pool", ipAddressPools=["pool"])
@@ -62,7 +62,7 @@ def web(speaker: Lab) -> Iterator[Lab]:
 
 
 def replies_to(s: RawSocket, *sent: bytes, window: float = 0.25) -> list[tuple[str, str]]:
-    """(address, MAC) of the answers to these frames; refreshes, which go on all the time, are none."""
+    """Sends the frames and returns (IP, MAC) of each reply. Ignores the periodic announcements."""
     s.drain()
     for frame in sent:
         s.send(frame)
@@ -71,10 +71,10 @@ def replies_to(s: RawSocket, *sent: bytes, window: float = 0.25) -> list[tuple[s
 
 ARP_OK, ND_OK = arp(CLIENT, CLIENT4, VIP4), solicitation(CLIENT, CLIENT6, VIP6)
 SLLA = b"\1\1" + mac(CLIENT)
-FRAGMENT = struct.pack("!BBHI", 58, 0, 0, 1)  # the only one of its datagram
+FRAGMENT = struct.pack("!BBHI", 58, 0, 0, 1)  # an atomic fragment
 HOP_BY_HOP = struct.pack("!BB", 58, 0) + b"\1\4\0\0\0\0"
 
-# Why the speaker drops it, as its metric says; "": the kernel's filter, or the kernel, spares it the sight.
+# Each frame with the `reason` label of the drop metric. "" means that the BPF filter or the kernel drops the frame before the speaker.
 BAD_ARP = {
     "30 bytes": (ARP_OK[:30], ""),
     "41 bytes": (ARP_OK[:41], ""),
@@ -137,14 +137,15 @@ BAD_ND = {
 
 @pytest.mark.parametrize("protocol", ["arp", "ndp"])
 def test_bad_frames_are_dropped_and_counted(web: Lab, protocol: str) -> None:
-    """Each is followed by a proper question, so it is known that it was read and not only late."""
+    """A valid request follows each bad frame. Its reply proves that the speaker has already processed the bad frame."""
     good, bad = (ARP_OK, BAD_ARP) if protocol == "arp" else (ND_OK, BAD_ND)
     expected = [(VIP4 if protocol == "arp" else VIP6, NODE)]
     wrong = []
     with RawSocket(web.sandbox) as s:
         for name, (frame, reason) in bad.items():
             before = drops(web, protocol)
-            answers = replies_to(s, frame, good, window=0.03) or replies_to(s, good)[-1:]  # the late one to the first may come, too
+            # A late reply to the first attempt may also arrive.
+            answers = replies_to(s, frame, good, window=0.03) or replies_to(s, good)[-1:]
             counted = drops(web, protocol) - before
             if answers != expected or counted != Counter([reason] if reason else []):
                 wrong.append((name, answers, counted))
@@ -187,7 +188,7 @@ def test_only_the_kernel_replies_for_node_ips(web: Lab) -> None:
 
 
 def test_conflicts_are_counted_and_logged(web: Lab) -> None:
-    """Somebody else says that the address is his: counted by address, one line in ten seconds at the most."""
+    """Another host claims the IP. The speaker counts conflicts per IP and logs at most one line in ten seconds."""
     speaker = web.speakers["node1"]
     name = f'metallb_layer2_conflicts_total{{ip="{VIP4}"}}'
     before = web.metrics(speaker).get(name, 0)
@@ -200,7 +201,7 @@ def test_conflicts_are_counted_and_logged(web: Lab) -> None:
 
 
 def test_announcements_are_refreshed(web: Lab) -> None:
-    """--refresh-interval: beyond the five rounds of the burst."""
+    """With --refresh-interval, announcements continue after the five rounds of the initial burst."""
     with RawSocket(web.sandbox) as s:
         claims = s.claims(60, lambda a: a.unsolicited and a.ip in (VIP4, VIP6), enough=6 * 3)
     count = Counter(a.ip for a in claims)
@@ -214,7 +215,7 @@ def load(lab: Lab, seconds: float, rate: int, *addresses: str) -> subprocess.Pop
 
 @pytest.mark.parametrize("address", [VIP4, VIP6])
 def test_flood_from_one_host_does_not_starve_another(web: Lab, address: str) -> None:
-    """Asked for 100,000 a second, of which the sender is granted 10,000; another host is answered as ever."""
+    """One host sends 100,000 requests a second and gets at most 10,000 replies a second. Another host still gets its replies."""
     seconds, started, before, timed = 3, time.monotonic(), counts(web, address), latencies(web)
     flood = load(web, seconds, 100000, address)
     sent = unanswered = 0
@@ -223,7 +224,7 @@ def test_flood_from_one_host_does_not_starve_another(web: Lab, address: str) -> 
     with RawSocket(web.sandbox, CONTROL_PLANE, unicast_only=True) as s:
         while flood.poll() is None:
             sent += 1
-            for _ in range(5):  # a host asks again, if its question or the answer was lost in the crowd
+            for _ in range(5):  # retry like a real host, since the flood may displace a request or reply
                 s.send(request)
                 if s.claims(0.2, lambda a: not a.unsolicited and a.ip == address, enough=1):
                     break
@@ -234,7 +235,7 @@ def test_flood_from_one_host_does_not_starve_another(web: Lab, address: str) -> 
     took = time.monotonic() - started
     received, answered, dropped = (x - y for x, y in zip(counts(web, address), before))
     print(f"flood: {result['asked']} asked, {received:.0f} read, {answered:.0f} answered; the other: {sent} questions")
-    # The other's socket is spared the flood, which is broadcast, so that no answer is lost there.
+    # The second host's socket filters out the broadcast flood, so that socket loses no reply.
     assert result["asked"] > 10000 and sent > 5 and lost == 0 and unanswered == 0
     assert answered <= 10000 * (took + 1) + 5 * sent
     assert received - answered == dropped
@@ -247,7 +248,7 @@ def latencies(lab: Lab) -> float:
 
 
 def counts(lab: Lab, address: str) -> tuple[float, float, float]:
-    """Questions, answers, and questions dropped."""
+    """Returns the counters of requests, replies and dropped requests."""
     m = lab.metrics(lab.speakers["node1"])
     reason = drops(lab, "arp" if address == VIP4 else "ndp")
     return (m[f'metallb_layer2_requests_received{{ip="{address}"}}'],
@@ -255,7 +256,7 @@ def counts(lab: Lab, address: str) -> tuple[float, float, float]:
 
 
 def test_many_announcements_are_paced_and_fair(lab: Lab) -> None:
-    """Two families of many Services come at one moment: everything once before anything twice, and then a steady stream."""
+    """Many dual-stack Services become active at once. Every IP is announced once before any is announced twice, at a bounded rate."""
     lab.pool("many", "10.4.8.0/22", "fd00:10:4::9:0/112")
     items = []
     pod = {"addresses": ["10.244.1.10"], "nodeName": "node1", "conditions": {"ready": True}}
@@ -273,7 +274,7 @@ def test_many_announcements_are_paced_and_fair(lab: Lab) -> None:
     want = MANY * 2
 
     def rounds() -> list[str]:
-        """Addresses in the order of their announcements; of ARP's two forms, which go together, the request."""
+        """Returns the IPs in announcement order. ARP announcements are a request and reply pair; only the request counts."""
         claims = [(parse_claim(f), f) for f in capture.frames()]
         return [a.ip for a, f in claims if a and a.unsolicited and a.mac == NODE and f[20:22] != b"\0\2" and
                 a.ip not in (VIP4, VIP6)]
@@ -289,7 +290,7 @@ def test_many_announcements_are_paced_and_fair(lab: Lab) -> None:
         if seen[address] == 2:
             break
     assert len(seen) == want, f"one was announced again when {want - len(seen)} had not been at all"
-    first: dict[tuple[str, bytes], float] = {}  # of each form
+    first: dict[tuple[str, bytes], float] = {}  # time of the first announcement, by IP and ARP operation
     later = []
     for at, f in capture.timed_frames():
         if (a := parse_claim(f)) and a.unsolicited and a.mac == NODE and first.setdefault((a.ip, f[20:22]), at) != at:

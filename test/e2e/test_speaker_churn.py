@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An independent observer asks for every address each few milliseconds while everything around it changes."""
+"""An observer queries every IP every few milliseconds while Services, endpoints and node labels change and speakers restart."""
 from __future__ import annotations
 
 import os
@@ -12,14 +12,14 @@ from test.lab.lab import Lab
 from test.lab.process import NotYet
 
 SECONDS = float(os.environ.get("SPK_CHURN_S", "12"))
-LIMIT_MS = 5000  # for what takes milliseconds where the machine is not busy
+LIMIT_MS = 5000  # a handover takes milliseconds on an idle machine
 VARIANT = "tsan"
-SPEAKER_ARGS = ["--failback-delay=0"]  # a node takes what is its own as soon as it can
+SPEAKER_ARGS = ["--failback-delay=0"]  # the elected node announces immediately
 ALL = ["node1", "node2", "node3"]
 EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
 BASE4, BASE6 = "10.4.14.", "fd00:10:4::14:"
 NAMES = [f"web{i}" for i in range(8)]
-UNASSIGNED_IPS = [BASE4 + "100", BASE4 + "101", "10.4.15.1", BASE6 + "100"]  # in the pool, or not: never given out
+UNASSIGNED_IPS = [BASE4 + "100", BASE4 + "101", "10.4.15.1", BASE6 + "100"]  # never allocated; inside and outside the pool
 
 
 def endpoint_slice_path(name: str) -> str:
@@ -67,7 +67,7 @@ class Churn:
         self.done += 1
 
     def restore_all(self) -> None:
-        """Every Service is there with all endpoints, every node takes part."""
+        """Restores every Service with all its endpoints, and makes every node eligible."""
         for node in ALL:
             self.lab.api.patch(f"/api/v1/nodes/{node}", {"metadata": {"labels": {EXCLUDE: None}}})
         for name in NAMES:
@@ -85,12 +85,12 @@ def test_each_ip_has_one_owner_under_churn(lab: Lab) -> None:
     for name in NAMES:
         churn.create(name)
     owned = {BASE4 + str(10 + n): BASE4 + str(10 + n) for n in range(len(NAMES))}
-    owned |= {BASE6 + str(10 + n): BASE4 + str(10 + n) for n in range(3)}  # elected by the first address
+    owned |= {BASE6 + str(10 + n): BASE4 + str(10 + n) for n in range(3)}  # a dual-stack Service is elected by its first IP
     for ip in owned:
         lab.client.wait_owner(ip, tails=lab.tails)
 
     observer = Observer(lab, SECONDS + 2, [*owned, *UNASSIGNED_IPS])
-    time.sleep(1)  # the first change may take a Service away for good
+    time.sleep(1)  # observe first: the first change may delete a Service for the rest of the run
     until = time.monotonic() + SECONDS
     while time.monotonic() < until:
         churn.step()
@@ -107,7 +107,7 @@ def test_each_ip_has_one_owner_under_churn(lab: Lab) -> None:
         assert t["longest_double_ms"] < LIMIT_MS, t
         assert t["answered"] > 0 and {e["mac"] for e in t["events"]} <= macs, t
 
-    # And ends so: exactly the rightful owner, asked two hundred times in a row.
+    # In the final state only the elected node replies, over 200 consecutive requests.
     elected_mac = {ip: next(n.mac for n in lab.nodes if n.name == winner(ALL, key)) for ip, key in owned.items()}
 
     def settled() -> bool | NotYet:

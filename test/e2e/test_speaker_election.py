@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who announces, by every rule that has a say in it; and what is told about it: status objects, events, log lines."""
+"""Tests every rule that decides which node announces an IP, and the resulting ServiceL2Status objects, events and log lines."""
 from __future__ import annotations
 
 import json
@@ -16,7 +16,7 @@ from test.lab.process import NotYet
 EXCLUDE = "node.kubernetes.io/exclude-from-external-load-balancers"
 STATUSES = f"{METALLB}/namespaces/{NAMESPACE}/servicel2statuses"
 VARIANT = "tsan"
-SPEAKER_ARGS = ["--failback-delay=0"]  # a node takes what is its own as soon as it can
+SPEAKER_ARGS = ["--failback-delay=0"]  # the elected node announces immediately
 ALL = ["node1", "node2", "node3"]
 
 
@@ -25,7 +25,7 @@ def owner(lab: Lab, ip: str) -> str:
 
 
 def wait_sole_owner(lab: Lab, ip: str, name: str | None) -> None:
-    """This node and no other answers; None: nobody does."""
+    """Waits until only this node replies for the IP. With None, waits until no node replies."""
     want = [n.mac for n in lab.nodes if n.name == name]
     lab.wait_for(f"{name} answers for {ip}", lambda: (macs := lab.client.who_has(ip, 0.2)) == want or NotYet(macs))
 
@@ -48,7 +48,7 @@ def reset_node_labels(lab: Lab) -> Any:
 
 
 def set_endpoints(lab: Lab, service: str, *pods: tuple[Pod, dict[str, bool | None]]) -> None:
-    """Replaces the endpoints; each with its conditions."""
+    """Replaces the Service's endpoints with these (Pod, conditions) pairs."""
     made = lab.endpoint_slice_object(service, [p for p, _ in pods])
     for endpoint, (_, conditions) in zip(made["endpoints"], pods):
         endpoint["conditions"] = conditions
@@ -78,10 +78,10 @@ def test_policy_local_follows_the_endpoints(lab: Lab, pool: str) -> None:
 @pytest.mark.parametrize(("conditions", "usable"), [
     ({"ready": True, "serving": True, "terminating": False}, True),
     ({}, True),  # ready unset means ready
-    ({"ready": False, "serving": True, "terminating": True}, True),  # it still serves what it has
+    ({"ready": False, "serving": True, "terminating": True}, True),  # terminating but still serving
     ({"ready": False, "serving": False, "terminating": True}, False),
     ({"ready": False}, False),
-    ({"ready": True, "serving": True, "terminating": True}, True),  # publishNotReadyAddresses says so of all
+    ({"ready": True, "serving": True, "terminating": True}, True),  # with publishNotReadyAddresses every endpoint is ready
 ], ids=["ready", "unset", "draining", "terminated", "not-ready", "published"])
 def test_which_endpoints_count(lab: Lab, pool: str, conditions: dict[str, bool | None], usable: bool) -> None:
     lab.service("web", [])
@@ -93,12 +93,12 @@ def test_which_endpoints_count(lab: Lab, pool: str, conditions: dict[str, bool |
         wait_sole_owner(lab, ip, None)
     else:
         lab.service("other", lab.web)
-        owner(lab, lab.wait_address("other"))  # so the speakers have seen both
+        owner(lab, lab.wait_address("other"))  # proves that the speakers have seen both Services
         assert not lab.client.who_has(ip)
 
 
 def test_rolling_update_moves_no_ip(lab: Lab, pool: str) -> None:
-    """The last endpoint goes a moment before the next one comes."""
+    """The last endpoint disappears just before the next one appears."""
     lab.service("web", lab.web[:1])
     ip = lab.wait_address("web")
     name = wait_elected(lab, ip, ALL)
@@ -114,7 +114,7 @@ def test_the_exclude_label_and_the_network_condition(lab: Lab, pool: str) -> Non
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
     first = wait_elected(lab, ip, ALL)
-    label(lab, first, **{EXCLUDE: "false"})  # its presence counts, not its value
+    label(lab, first, **{EXCLUDE: "false"})  # the label applies whatever its value
     second = wait_elected(lab, ip, set(ALL) - {first})
     condition = {"type": "NetworkUnavailable", "status": "True", "reason": "NoRoute"}
     lab.api.patch(f"/api/v1/nodes/{second}/status", {"status": {"conditions": [condition]}}, STRATEGIC)
@@ -190,14 +190,14 @@ def test_service_selectors(lab: Lab, block: str) -> None:
     assert not lab.client.who_has(out)
     lab.api.patch("/api/v1/namespaces/default/services/out", {"metadata": {"labels": {"public": "yes"}}})
     wait_elected(lab, out, ALL)
-    # Sharing and such selectors exclude each other: the Services of one address could end on two nodes.
+    # IP sharing and serviceSelectors are incompatible, because Services that share an IP could be elected on different nodes.
     lab.api.patch("/api/v1/namespaces/default/services/in", {"metadata": {"annotations": {
         "metallb.io/allow-shared-ip": "x"}}})
     wait_sole_owner(lab, lab.wait_address("in"), None)
 
 
 def test_interfaces(lab: Lab, block: str) -> None:
-    """A name that no node has is told as a failure; another advertisement adds to it."""
+    """An interface that no node has causes an announceFailed event. A second L2Advertisement adds its interfaces to the set."""
     lab.pool("pool", block)
     lab.advertisement("wrong", interfaces=["eth7", "bond0"])
     lab.service("web", lab.web)
@@ -215,7 +215,7 @@ def test_interfaces(lab: Lab, block: str) -> None:
 
 
 def test_preferred_nodes(lab: Lab, block: str) -> None:
-    """Weights add up over selectors and advertisements, but only where the advertisement covers the node."""
+    """Weights add up across selectors and L2Advertisements, but only for nodes that the L2Advertisement selects."""
     lab.pool("pool", block)
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
@@ -238,7 +238,7 @@ def test_preferred_nodes(lab: Lab, block: str) -> None:
 
 
 def test_services_that_share_an_address(lab: Lab, pool: str, block: str) -> None:
-    """Elected as one; the address stays while one of them is left."""
+    """Services that share an IP have one owner, and the IP stays announced until the last Service is deleted."""
     ip = block.split("-")[1]
     for n, name in enumerate(("a", "b")):
         lab.service(name, lab.web, port=80 + n, loadBalancerIP=ip, annotations={"metallb.io/allow-shared-ip": "x"})
@@ -252,7 +252,7 @@ def test_services_that_share_an_address(lab: Lab, pool: str, block: str) -> None
     wait_sole_owner(lab, ip, None)
 
 
-# ---- what is told ----
+# ---- statuses, events and logs ----
 
 
 def statuses(lab: Lab, service: str | None = None) -> list[dict[str, Any]]:
@@ -267,7 +267,7 @@ def wait_status(lab: Lab, service: str, node: str) -> dict[str, Any]:
 
 
 def assigned(lab: Lab, service: str) -> list[str]:
-    """Messages of nodeAssigned, as often as each was said."""
+    """Returns the messages of the nodeAssigned events, each repeated by its count."""
     return sorted(e["message"] for e in lab.events(service) if e["reason"] == "nodeAssigned"
                   for _ in range(e.get("count") or 1))
 
@@ -284,7 +284,7 @@ def test_each_change_gives_one_status_event_and_log_line(lab: Lab, pool: str) ->
     template = 'announcing from node "{}" with protocol "layer2"'
     lab.wait_for("the event", lambda: assigned(lab, "web") == [template.format(first)])
 
-    # At rest: what changes nothing is not told, not written, not announced again.
+    # Updates that do not affect the election must cause no log line, write or announcement.
     since, lines = lab.audit.mark(), {n: len(p.log()) for n, p in lab.speakers.items()}
     for n in range(30):
         set_endpoints(lab, "web", *((p, READY) for p in lab.web[:1 + n % 3]))
@@ -292,7 +292,7 @@ def test_each_change_gives_one_status_event_and_log_line(lab: Lab, pool: str) ->
     lab.advertisement("same", nodeSelectors=[{"matchLabels": {"zone": "none"}}])
     new_logs = {n: [x for x in p.log()[lines[n]:].strip().split("\n") if x] for n, p in lab.speakers.items()}
     assert not any(new_logs.values()), new_logs
-    lab.service("clock", lab.web)  # when all is written for it, whatever else was on its way has been written, too
+    lab.service("clock", lab.web)  # a barrier: once its status is written, all earlier writes are done too
     wait_status(lab, "clock", wait_elected(lab, lab.wait_address("clock"), ALL))
     written = [(e.verb, e.resource) for e in lab.audit.writes(since, user="speaker")
                if e.resource.startswith("servicel2statuses")]
@@ -306,7 +306,7 @@ def test_each_change_gives_one_status_event_and_log_line(lab: Lab, pool: str) ->
     lab.wait_for("both have said so", lambda: lab.speakers[first].lines(event="serviceWithdrawn", ip=[ip]) and
                  lab.speakers[second].lines(event="serviceAnnounced", ip=ip))
     for n in ALL:
-        # The next owner may be heard before the news that it is the owner: not what is looked at here.
+        # Ignore addressConflict: a node may receive the new owner's announcement before it learns of the new election result.
         logged = [x for x in lab.speakers[n].log()[lines[n]:].strip().split("\n") if x and "addressConflict" not in x]
         assert len(logged) == (n != third), logged
     [withdrawn] = lab.speakers[first].lines(event="serviceWithdrawn", ip=[ip])
@@ -321,7 +321,7 @@ def test_each_change_gives_one_status_event_and_log_line(lab: Lab, pool: str) ->
 
 
 def only_node1(lab: Lab, block: str) -> str:
-    """So that nobody else takes over while its speaker is away."""
+    """Restricts announcing to node1, so that no other node takes over while its speaker is down."""
     lab.pool("pool", block)
     lab.advertisement("one", nodeSelectors=[{"matchLabels": {"kubernetes.io/hostname": "node1"}}])
     return "node1"
@@ -347,7 +347,7 @@ def test_speaker_restart_rewrites_no_status(lab: Lab, block: str) -> None:
 
 
 def test_stale_statuses_are_deleted(lab: Lab, block: str) -> None:
-    """Of a Service that went while the speaker was away, of one that never was, and second ones."""
+    """Covers statuses of a Service deleted while the speaker was down, of a Service that never existed, and duplicates."""
     name = only_node1(lab, block)
     lab.service("web", lab.web)
     stored = wait_status(lab, "web", name)
@@ -364,7 +364,7 @@ def test_stale_statuses_are_deleted(lab: Lab, block: str) -> None:
 
 
 def test_status_works_for_a_long_node_name(lab: Lab, block: str) -> None:
-    """Longer than a label value may be: its status objects are written and found again all the same."""
+    """The node name exceeds the length limit of a label value. The speaker must still write its statuses and find them after a restart."""
     long = "node3." + "a-very-long-host-name." * 4 + "example"
     assert len(long) > 63
     lab.pool("pool", block)

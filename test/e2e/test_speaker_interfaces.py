@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Interfaces of a node as they come, go, change and share a LAN: one answer at all times, announced at once, IPv6 as well
-as IPv4. One node; the API server is reached over a second link (which is a LAN of its own)."""
+"""Adds, removes and changes a node's interfaces, including several on one segment. For IPv4 and IPv6, exactly one interface must reply, and
+a change must be announced immediately. The lab has one node, which reaches the API server over a separate LAN."""
 from __future__ import annotations
 
 import contextlib
@@ -20,12 +20,12 @@ from test.lab.process import NotYet
 
 LAB = {"nodes": 1, "mgmt": True}
 PROGRAMS = False
-LIMIT_S = 10  # for what happens within milliseconds; the machine may be busy
+LIMIT_S = 10  # margin for a busy machine; the speaker normally reacts within milliseconds
 POOL4, POOL6 = "10.4.13.0/27", "fd00:10:4::13:0/120"
 
 
 class Web:
-    """A dual-stack Service of one node, and an ear on the client's link."""
+    """A dual-stack Service on the only node, and a sniffer on the client's link."""
 
     def __init__(self, lab: Lab, sniffer: RawSocket) -> None:
         self.lab, self.sniffer = lab, sniffer
@@ -35,7 +35,7 @@ class Web:
         self.ip4, self.ip6 = sorted(ips, key=lambda ip: ":" in ip)
 
     def answers(self) -> tuple[set[str], set[str]]:
-        """MAC addresses that answer ARP, and solicitations to the group as a switch would deliver them."""
+        """Returns the MACs that reply to an ARP request and to a multicast neighbour solicitation."""
         with RawSocket(self.lab.sandbox) as s:
             s.send(frames.arp(s.mac, s.ip, self.ip4))
             s.send(frames.solicitation(s.mac, s.ip6, self.ip6))
@@ -43,19 +43,20 @@ class Web:
         return {a.mac for a in claims if a.ip == self.ip4}, {a.mac for a in claims if a.ip == self.ip6}
 
     def wait_answers(self, *macs: str, timeout: float = 30) -> None:
-        """Exactly these, in both families (none: silence)."""
+        """Waits until exactly these MACs reply in both families. With no MACs, waits for silence."""
         self.lab.wait_for(f"{macs} answer, and only they", lambda: (a := self.answers()) == (set(macs), set(macs)) or
                           NotYet(a), timeout)
 
     def wait_bursts_over(self) -> None:
-        """The last burst is over: the next announcement is a refresh, half a minute away, or has a reason."""
+        """Waits until the announcement burst is over. The next announcement is then either caused by an event or a refresh 30 s later."""
         self.lab.wait_for("bursts are over", lambda: not self.sniffer.claims(1.5, self._is_announcement, enough=1), 30)
 
     def _is_announcement(self, s: Claim) -> bool:
         return s.unsolicited and s.ip in (self.ip4, self.ip6)
 
     def announced(self, event: Callable[[], None], mac: str) -> float:
-        """Seconds from the end of the event to the first announcement; both families follow."""
+        """Runs `event` and waits for announcements of both families from `mac`. Returns the seconds from the end of the event to the
+        first."""
         self.sniffer.drain()
         event()
         started = time.perf_counter()
@@ -86,7 +87,7 @@ def web(shared_lab: Lab) -> Iterator[Web]:
 
 @pytest.fixture(autouse=True)
 def reset_interfaces(web: Web) -> Iterator[None]:
-    """Every test begins and ends with eth0 as the lab makes it and no link beside it; the speaker is the same process."""
+    """Restores the lab's default eth0 and removes extra interfaces after each test. Asserts that the speaker did not restart."""
     web.wait_answers(web.node.mac)
     pid = web.speaker.pid
     yield
@@ -97,7 +98,7 @@ def reset_interfaces(web: Web) -> Iterator[None]:
 
 @pytest.fixture
 def lab(shared_lab: Lab) -> Lab:
-    """Instead of the one that removes everything after each test: the Service stays."""
+    """Overrides the conftest.py fixture so that the Service survives between tests."""
     return shared_lab
 
 
@@ -118,7 +119,7 @@ def void(_: object) -> None:
 
 
 def test_announces_when_the_carrier_returns(web: Web) -> None:
-    """Announced at once, and not at the next refresh; IPv6 is not deaf afterwards."""
+    """The speaker announces immediately rather than at the next refresh, and still receives solicitations afterwards."""
     web.wait_bursts_over()
     web.node.unplug()
     web.lab.wait_for("the metric says so", lambda: web.lab.metrics(web.speaker)[
@@ -129,7 +130,7 @@ def test_announces_when_the_carrier_returns(web: Web) -> None:
 
 
 def test_rejoins_multicast_groups_after_link_down_and_up(web: Web) -> None:
-    """A flap of no time, and one that lasts a second. The kernel forgets the groups each time."""
+    """Tests an instant flap and a one-second outage. The kernel drops the multicast memberships each time."""
     web.node.exec("sh", "-c", "ip link set eth0 down; ip link set eth0 up")
     web.wait_answers(web.node.mac)
     web.lab.wait_for("its group is joined again", web.joined_group)
@@ -149,7 +150,7 @@ def test_announces_after_a_mac_change(web: Web) -> None:
 
 
 def test_announces_after_an_interface_rename(web: Web) -> None:
-    """A rename needs the link down on older kernels; on newer ones it keeps answering all the time."""
+    """Older kernels rename only a link that is down. On newer kernels the speaker keeps replying during the rename."""
     web.node.exec("sh", "-c", "ip link set eth0 name lan9 || { ip link set eth0 down; ip link set eth0 name lan9; }")
     web.announced(ip(web, "link", "set", "lan9", "up"), web.node.mac)
     web.wait_answers(web.node.mac)
@@ -161,14 +162,14 @@ def test_replies_after_an_mtu_change(web: Web) -> None:
     for mtu in (9000, 576):
         web.node.exec("ip", "link", "set", "eth0", "mtu", str(mtu))
         assert web.answers()[0] == {web.node.mac}
-    # Below 1280 the kernel has no IPv6 there, and forgets the groups.
+    # With an MTU below 1280 the kernel disables IPv6 on the link and drops the multicast memberships.
     web.node.exec("ip", "link", "set", "eth0", "mtu", "1500")
     web.lab.wait_for("its group is joined again", web.joined_group)
     web.wait_answers(web.node.mac)
 
 
 def test_announces_on_a_new_interface(web: Web) -> None:
-    """The only one is removed; one that appears late is announced on as soon as it is up."""
+    """After the only interface is removed, the speaker announces on a new one as soon as that interface is up."""
     web.node.remove_link()
     web.wait_answers()
     mac = "02:00:0a:04:00:e9"
@@ -179,8 +180,8 @@ def test_announces_on_a_new_interface(web: Web) -> None:
 
 
 def test_only_one_of_two_nics_on_a_segment_replies(web: Web) -> None:
-    """The stated rule: the card with a subnet that holds the address speaks; the other takes over when that is gone, and
-    nobody hears two answers once the node knows, which takes one announcement."""
+    """The NIC whose subnet contains the IP replies, and the other NIC takes over when the first fails. One announcement is enough for the
+    speaker to detect the shared segment; after that there are no duplicate replies."""
     mac = "02:00:0a:04:00:e2"
     add_nic(web, "eth2", mac)
     shared = lambda: web.lab.metrics(web.speaker)["metallb_layer2_shared_interfaces"] == 2  # noqa: E731
@@ -206,7 +207,7 @@ def test_macvlan_is_detected_as_the_same_segment(web: Web) -> None:
 
 
 def test_bridge_replies_instead_of_its_port(web: Web) -> None:
-    """A port of a bridge is silent, the bridge speaks; and the other way round."""
+    """While eth0 is a bridge port, only the bridge replies. After eth0 leaves the bridge, eth0 replies again."""
     mac = "02:00:0a:04:00:eb"
     web.node.exec("sh", "-ec", f"ip link add br9 address {mac} type bridge stp_state 0 forward_delay 0 mcast_snooping 1; "
                   "ip link set br9 up")
@@ -222,7 +223,7 @@ def snooping(web: Web, on: bool) -> None:
 
 
 def test_ndp_works_through_an_mld_snooping_switch(web: Web) -> None:
-    """A switch that sends a group's frames only to those who reported that they are in it (RFC 4541)."""
+    """The switch forwards a multicast group only to ports that reported membership (RFC 4541)."""
     group = frames.solicited_group(web.ip6)
     snooping(web, True)
     try:
@@ -230,7 +231,7 @@ def test_ndp_works_through_an_mld_snooping_switch(web: Web) -> None:
             rows = web.lab.switch("bridge", "mdb", "show", "dev", "br0").split("\n")
             return any(f"port {web.node.name} " in row and f"grp {group} " in row for row in rows)
         web.lab.wait_for("the switch knows the port as a member", listed, 30)
-        unassigned_ip = "fd00:10:4::aa:bbcc"  # nobody's, so that nobody is in its group
+        unassigned_ip = "fd00:10:4::aa:bbcc"  # no host is in this IP's solicited-node group
         with RawSocket(web.lab.sandbox, web.node.host) as on_node, RawSocket(web.lab.sandbox) as s:
             def filters_multicast() -> bool:
                 on_node.drain()
@@ -247,7 +248,7 @@ def test_ndp_works_through_an_mld_snooping_switch(web: Web) -> None:
 
 
 def test_replies_on_a_vxlan_interface(web: Web) -> None:
-    """An overlay is a LAN like others: asked there, answered there, with its own address."""
+    """The speaker treats an overlay like any other LAN, and replies on the overlay with that interface's MAC."""
     mac, peer = "02:00:0a:04:00:ec", "02:00:0a:04:00:ed"
     web.node.exec("ip", "link", "add", "vx0", "address", mac, "type", "vxlan", "id", "42", "dstport", "4789", "remote",
                   CLIENT.ip, "local", web.node.ip, "dev", "eth0")
@@ -270,7 +271,7 @@ def test_replies_on_a_vxlan_interface(web: Web) -> None:
 
 
 def test_replies_while_container_interfaces_come_and_go(web: Web) -> None:
-    """Forty interfaces of containers come and go: the one that matters answers all the time."""
+    """Forty container interfaces are added and removed while eth0 keeps replying."""
     web.node.exec("sh", "-ec", "for i in $(seq 40); do ip link add lxc$i type veth peer name veth$i; "
                   "ip link set lxc$i up; ip link set veth$i up; done")
     assert web.answers() == ({web.node.mac}, {web.node.mac})
@@ -279,7 +280,7 @@ def test_replies_while_container_interfaces_come_and_go(web: Web) -> None:
 
 
 def test_resyncs_after_a_netlink_overflow(web: Web) -> None:
-    """More happens than a socket holds, while the speaker cannot read: it finds out and asks for everything again."""
+    """The netlink socket overflows while the speaker is paused. The speaker must detect the loss and list the interfaces again."""
     mac = "02:00:0a:04:00:e8"
     web.node.exec("ip", "link", "add", "lan0", "type", "veth", "peer", "name", "veth0")
     web.lab.wait_for("lan0 is known, and down", lambda: "lan0" in web.node.exec("ip", "-br", "link"))
@@ -297,7 +298,7 @@ def test_resyncs_after_a_netlink_overflow(web: Web) -> None:
 
 
 def exclude(web: Web, *patterns: str) -> None:
-    """As the kubelet does it when the ConfigMap changes: another file takes the name."""
+    """Replaces the exclusion file by a rename, as the kubelet does when the ConfigMap changes."""
     where = web.lab.dir / "pods" / web.speaker.pod_name / "metallb-excludel2"
     new = where / "..new"
     new.write_text("announcedInterfacesToExclude: [" + ", ".join(f"'{p}'" for p in patterns) + "]\n")
@@ -318,7 +319,7 @@ def test_exclusion_file_is_reloaded(web: Web) -> None:
 
 @contextlib.contextmanager
 def packet_socket(pid: int, device: str, protocol: int) -> Iterator[socket.socket]:
-    """The speaker's own, as one of ours."""
+    """Yields a duplicate of the speaker's packet socket for this device and protocol."""
     for name in os.listdir(f"/proc/{pid}/fd"):
         try:
             if not os.readlink(f"/proc/{pid}/fd/{name}").startswith("socket:"):
@@ -334,7 +335,8 @@ def packet_socket(pid: int, device: str, protocol: int) -> Iterator[socket.socke
 
 
 def test_dead_packet_socket_is_reopened(web: Web) -> None:
-    """Nothing but a kernel's mistake or a driver's reset does this; here we do it behind the speaker's back."""
+    """In production only a kernel bug or a driver reset kills the socket. The test rebinds the socket to an interface that it then
+    deletes."""
     count = lambda: web.lab.metrics(web.speaker)["metallb_layer2_socket_reopened_total"]  # noqa: E731
     before, pid = count(), web.speaker.pid
     web.node.exec("ip", "link", "add", "lan0", "type", "veth", "peer", "name", "veth0")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What speakers tell of themselves: the node report, and what asking the LAN for each other's addresses has shown."""
+"""Tests the speakers' node report, and the self-test in which speakers probe the LAN for each other's IPs."""
 from __future__ import annotations
 
 import json
@@ -20,7 +20,7 @@ def report(lab: Lab, node: str) -> dict[str, Any]:
 
 
 def self_test_failures(lab: Lab, ip: str) -> list[dict[str, Any]]:
-    """What any of the nodes reports of the address."""
+    """Returns the self-test failures that any node reports for the IP."""
     return [w for n in lab.nodes for w in report(lab, n.name).get("wrong", []) if w["ip"] == ip]
 
 
@@ -52,7 +52,7 @@ def client_mac(lab: Lab) -> str:
 
 
 def expect_condition(lab: Lab, reason: str, expected: str = "") -> None:
-    """metallb.io/Announced of the Service web."""
+    """Waits until the condition metallb.io/Announced of the Service web has this reason and contains `expected`."""
     def found() -> Any:
         conditions = lab.api.get("/api/v1/namespaces/default/services/web")["status"].get("conditions", [])
         got = next((c for c in conditions if c["type"] == "metallb.io/Announced"), {})

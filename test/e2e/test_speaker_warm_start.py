@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A speaker is killed and started again while there is no API server: it goes on with what it announced, where nobody
-else answers, and the API's return changes nothing that anybody could see.
+"""Kills and restarts a speaker while the API server is down. The speaker must resume its saved IPs unless another host replies for them,
+and the API server's return must cause no visible change.
 
-Speakers that form a ring take over for each other, which needs no file; so here they do not, but in the last test, where
-all of them are killed."""
+With memberlist, peers would take over and the state file would not matter. So memberlist is disabled, except in the last test, which kills
+all speakers."""
 from __future__ import annotations
 
 import json
@@ -26,11 +26,11 @@ POOL4, POOL6 = "10.4.13.0/27", "fd00:10:4:0:c::77:0/120"
 
 
 def start_without_memberlist(lab: Lab) -> None:
-    """All programs run, and no speaker knows of another."""
+    """Ensures that all programs run with memberlist disabled."""
     if not lab.controller:
         lab.start_programs(env=NO_MEMBERLIST)
     for s in lab.speakers.values():
-        if s.env.get("METALLB_ML_BIND_ADDR"):  # somebody revived it
+        if s.env.get("METALLB_ML_BIND_ADDR"):  # restarted with memberlist by an earlier test or its cleanup
             s.restart(env=NO_MEMBERLIST)
             lab.wait_for(f"{s.name} is ready", lambda s=s: lab.program_ready(s), 30)
 
@@ -49,7 +49,7 @@ def state_file_text(speaker: Program) -> str:
 
 
 def wait_state_saved(lab: Lab, web: Web) -> Program:
-    """The speaker that announces; its file says so."""
+    """Waits until the owner's state file lists both IPs, and returns that speaker."""
     speaker = lab.speakers[web.node.name]
     lab.wait_for("the file names both addresses", lambda: all(f"\n{ip} default/web" in state_file_text(speaker) for ip in web.both))
     return speaker
@@ -57,7 +57,7 @@ def wait_state_saved(lab: Lab, web: Web) -> Program:
 
 @pytest.fixture
 def owner_without_api(lab: Lab, web: Web) -> Iterator[Program]:
-    """The speaker that announces, when the API server has just died."""
+    """Kills the API server and yields the announcing speaker."""
     speaker = wait_state_saved(lab, web)
     lab.apiserver.kill()
     yield speaker
@@ -69,14 +69,14 @@ def kill_and_restart(speaker: Program, **kw: Any) -> None:
 
 
 def wait_owns_both_ips(lab: Lab, web: Web, node: Node, timeout: float = 20) -> None:
-    """Others may have them for a while, since a speaker that has just started leaves addresses where they are."""
+    """Waits until `node` owns both IPs. Other nodes may keep them during the failback delay of a restarted speaker."""
     lab.wait_for(f"{node.name} answers, and nobody else",
                  lambda: set(m := lab.client.who_has(web.ip4)) == {node.mac} or NotYet(m), timeout)
     lab.wait_for("IPv6 is answered", lambda: lab.client.solicit(web.ip6) == [node.mac], timeout)
 
 
 class Observer:
-    """Asks for these addresses every 5 ms, beside the test."""
+    """Queries these IPs every 5 ms in the background."""
 
     def __init__(self, lab: Lab, *ips: str) -> None:
         self.lab = lab
@@ -84,7 +84,7 @@ class Observer:
                                        netns=lab.client.host.name, text=True, stdout=-1)
 
     def stop(self) -> list[dict[str, Any]]:
-        self.child.terminate()  # it prints what it saw
+        self.child.terminate()  # the probe prints its result on SIGTERM
         return json.loads(self.child.communicate(timeout=20)[0])["targets"]
 
 
@@ -102,13 +102,13 @@ def test_speaker_resumes_saved_ips_without_the_api_server(lab: Lab, web: Web, ow
     assert owner_without_api.lines(kept=2, withdrawn=0)
     for seen in observer.stop():
         assert seen["asked"] > 100 and not seen["doubled"], seen
-        assert seen["longest_silence_ms"] < 500, seen  # a busy machine; nothing stopped
+        assert seen["longest_silence_ms"] < 500, seen  # margin for a busy machine; no outage is expected
         assert {e["mac"] for e in seen["events"]} == {web.node.mac}
     assert not owner_without_api.lines(event="serviceWithdrawn")
 
 
 def test_saved_ip_is_not_announced_while_another_host_answers(lab: Lab, web: Web, owner_without_api: Program) -> None:
-    """It stays silent as long as somebody is there, and then it does not."""
+    """The speaker stays silent while the other host replies, and announces once that host is gone."""
     other = next(n for n in lab.nodes if n is not web.node)
     owner_without_api.kill()
     other.exec("ip", "addr", "add", f"{web.ip4}/32", "dev", "eth0")
@@ -127,7 +127,7 @@ def test_saved_ip_is_not_announced_while_another_host_answers(lab: Lab, web: Web
 
 
 def test_saved_ip_of_a_deleted_service_is_withdrawn_after_sync(lab: Lab, web: Web) -> None:
-    """It was killed, the Service went, the API server died: the file is of a world that is no more."""
+    """The Service is deleted while the speaker is down, and then the API server dies, so the state file is stale."""
     speaker = wait_state_saved(lab, web)
     speaker.kill()
     lab.delete_service("web")
@@ -152,7 +152,7 @@ def test_nothing_is_announced_without_a_valid_state_file(lab: Lab, web: Web, own
             file.chmod(0o644)
         owner_without_api.start(args=["--announced-file="] if why == "off" else [], env=NO_MEMBERLIST)
         lab.wait_for("the speaker says that the API is gone", lambda: owner_without_api.lines(server=lambda _: True))
-        assert not lab.client.who_has(web.ip4, 4), why  # twice as long as it waits for the API
+        assert not lab.client.who_has(web.ip4, 4), why  # twice as long as the speaker waits for the API server
         assert not owner_without_api.lines(event="serviceAnnounced"), why
         assert len(owner_without_api.lines(msg=lambda m: "is not used" in m)) == (1 if why == "damaged" else 0), why
     lab.apiserver.start()
@@ -161,9 +161,9 @@ def test_nothing_is_announced_without_a_valid_state_file(lab: Lab, web: Web, own
 
 
 def test_all_speakers_resume_their_own_ips_without_the_api_server(lab: Lab, web: Web) -> None:
-    """A power failure, and the control plane is slow to come: each has its own again, and nobody anything else."""
+    """Simulates a power failure after which the control plane starts slowly. Each speaker resumes its own IPs and no others."""
     for s in lab.speakers.values():
-        s.restart()  # now they form a ring
+        s.restart()  # with memberlist enabled
         lab.wait_for("the speaker is ready", lambda s=s: lab.program_ready(s), 40)
     wait_owns_both_ips(lab, web, web.node, 40)
     wait_state_saved(lab, web)
@@ -185,7 +185,7 @@ def test_all_speakers_resume_their_own_ips_without_the_api_server(lab: Lab, web:
     for seen in observer.stop():
         assert seen["answered"] and not seen["doubled"], seen
         assert {e["mac"] for e in seen["events"]} == {web.node.mac}, seen
-    speaker = wait_state_saved(lab, web)  # for the next time
+    speaker = wait_state_saved(lab, web)  # the state is saved again for the next restart
     assert speaker.lines(msg="synced with the API server", announced=2)
     lab.wait_for("its status says so", lambda: [
         s["status"]["node"] for s in lab.api.items(f"{METALLB}/servicel2statuses")] == [web.node.name])

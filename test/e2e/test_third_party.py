@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Others who live on the same Services and addresses, the real ones: ExternalDNS, which publishes what we give out, and HAProxy
-on a host of the LAN, whose health-checked backend is an address of ours."""
+"""Tests with real third-party programs: ExternalDNS, which publishes the allocated IPs, and HAProxy on a LAN host, which uses a Service IP
+as a health-checked backend."""
 from __future__ import annotations
 
 import json
@@ -22,7 +22,7 @@ SERVICE = "/api/v1/namespaces/default/services/web"
 
 
 def external_dns(lab: Lab) -> Process:
-    """With the rights of its own chart, and a zone in its memory."""
+    """Starts ExternalDNS with the permissions of its own chart and an in-memory zone."""
     rbac: dict[str, Any] = {"apiVersion": "rbac.authorization.k8s.io/v1"}
     lab.apply([
         {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "external-dns", "namespace": "default"}},
@@ -70,13 +70,13 @@ def test_external_dns_publishes_allocated_ips(lab: Lab) -> None:
         assert annotations["metallb.io/ip-allocated-from-pool"] == "pool"
         managed_fields = [json.dumps(f["fieldsV1"]) for f in service["metadata"]["managedFields"] if f["manager"] == "controller"]
         assert managed_fields and not any("external-dns" in fields for fields in managed_fields), "we own none of its annotations"
-        # It takes its word back, and comes again: the address stays.
+        # Removing and restoring the hostname annotation must not change the IPs.
         lab.api.patch(SERVICE, {"metadata": {"annotations": {HOSTNAME: None}}})
         wait_record(lab, dns, "A", None)
         lab.api.patch(SERVICE, {"metadata": {"annotations": {HOSTNAME: f"web.{ZONE}"}}})
         wait_record(lab, dns, "A", ["10.4.11.9"])
         assert lab.addresses("web") == ["10.4.11.9", "fd00:10:4:0:cafe::9"]
-        # The Service goes, and so do the records.
+        # Deleting the Service deletes the records.
         lab.delete_service("web")
         wait_record(lab, dns, "A", None)
         wait_record(lab, dns, "AAAA", None)
@@ -107,7 +107,7 @@ backend metallb
 
 
 class ProxyClient:
-    """A user of the proxy: one request after another, until end()."""
+    """Sends requests through HAProxy, one at a time, until stop()."""
 
     def __init__(self, lab: Lab) -> None:
         self._lab, self._ending = lab, threading.Event()
@@ -128,7 +128,7 @@ class ProxyClient:
 
 
 def ip_announced_without_local_pod(lab: Lab) -> tuple[str, Node]:
-    """An address of a Service whose only pod is on node1, announced by another node."""
+    """Returns the IP of a Service whose only Pod is on node1 and that another node announces, and that node."""
     for n in range(16):
         lab.service(f"web{n}", lab.web[:1])
         ip = lab.wait_address(f"web{n}")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What passes in a moment moves nothing: slices that are empty for an instant, a Node object made anew, an API server
-that restarts, speakers that restart. Beside each test a client asks every 5 ms and sees one MAC address throughout."""
+"""Checks that brief disturbances move no IP: momentarily empty EndpointSlices, recreated Node objects, and restarts of the API server or of
+the speakers. During each test a client queries the IPs every 5 ms and records which MACs reply."""
 from __future__ import annotations
 
 import time
@@ -11,7 +11,7 @@ import pytest
 from test.e2e.test_speaker_warm_start import Observer, Web, kill_and_restart
 from test.lab.lab import Lab
 
-GRACE_ARGS = ["--api-hold-ms=20000"]  # as the default of one second, for a machine that may stand still for as long
+GRACE_ARGS = ["--api-hold-ms=20000"]  # the default is one second; a busy machine can stall that long
 LAB = {"mgmt": True}
 PROGRAMS = False
 
@@ -34,7 +34,7 @@ def ownership_logs(lab: Lab) -> list[dict[str, Any]]:
 
 
 class AssertNoFailover:
-    """Within it nobody announces or withdraws anything, and the client always gets the same answer."""
+    """Asserts that inside the block no speaker announces or withdraws an IP, and that the same MAC always replies."""
 
     def __init__(self, lab: Lab, web: Web) -> None:
         self.lab, self.web = lab, web
@@ -52,7 +52,7 @@ class AssertNoFailover:
         for target in seen:
             assert target["answered"] > 20 and not target["doubled"], target
             assert {e["mac"] for e in target["events"]} == {self.web.node.mac}, target
-            assert target["longest_silence_ms"] < 1000, target  # a busy machine; nothing stopped
+            assert target["longest_silence_ms"] < 1000, target  # margin for a busy machine; no outage is expected
 
 
 def endpoint_slice_path(family: int) -> str:
@@ -69,7 +69,7 @@ def test_briefly_empty_endpoint_slices_move_no_ip(lab: Lab, web: Web) -> None:
                 else:
                     lab.api.patch(endpoint_slice_path(family), {"endpoints": [] if how == "empty" else [
                         {**e, "conditions": {"ready": False, "serving": False}} for e in all_endpoints[family]]})
-            time.sleep(0.3)  # long enough to be seen
+            time.sleep(0.3)  # long enough for the speakers to see the change
             for family in (4, 6):
                 if how == "gone":
                     lab.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices",
@@ -93,13 +93,13 @@ def test_api_server_restart_moves_no_ip(lab: Lab, web: Web) -> None:
         lab.apiserver.kill()
         lab.apiserver.start()
         lab.wait_api()
-        for s in lab.speakers.values():  # they list or watch again
+        for s in lab.speakers.values():  # each speaker lists or watches again
             lab.wait_for("the speaker is back", lambda s=s: s.lines(msg="the API server can be used again"), 60)
 
 
 def test_ip_returns_to_its_owner_after_rolling_speaker_restarts(lab: Lab, web: Web) -> None:
-    """Killed or ended, whoever had the address has it again when it has been back for a while; in between another may have
-    it. Two answer only as long as a hand-over takes."""
+    """After a kill or a graceful stop, another node may take the IP until the failback delay ends. Two nodes reply only during a
+    handover."""
     args = [*GRACE_ARGS, "--failback-delay=2"]
     observer = Observer(lab, *web.both)
     for s in lab.speakers.values():
@@ -110,11 +110,11 @@ def test_ip_returns_to_its_owner_after_rolling_speaker_restarts(lab: Lab, web: W
         lab.wait_for("the speaker is ready", lambda s=s: lab.program_ready(s), 40)
     lab.wait_for("who had it has it again", lambda: lab.client.wait_owner(web.ip4, tails=lab.tails) == web.node.mac, 40)
     for target in observer.stop():
-        assert target["answered"] and target["longest_double_ms"] < 900, target  # a busy machine; a hand-over takes one or two
+        assert target["answered"] and target["longest_double_ms"] < 900, target  # margin for a busy machine; a handover takes 1-2 ms
 
 
 def test_simultaneous_speaker_start_causes_no_split_brain(lab: Lab, web: Web) -> None:
-    """Nothing is announced before all is known: at no time do two answer, and then the right one does."""
+    """No speaker announces before it has the full state, so two nodes never reply, and in the end the elected node does."""
     observer = Observer(lab, *web.both)
     for s in lab.speakers.values():
         s.kill()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The webhooks as the real API server calls them: denials, warnings, conversion, and certificates that are made, renewed
-and shared by two controllers."""
+"""Tests the webhooks through a real API server: denials, warnings, conversion, and the creation and renewal of certificates, including with
+two controllers."""
 from __future__ import annotations
 
 import base64
@@ -41,7 +41,7 @@ def denied(lab: Lab, plural: str, o: dict[str, Any], namespace: str = NAMESPACE,
 
 
 def apply(lab: Lab, o: dict[str, Any]) -> str:
-    """What kubectl prints, warnings included."""
+    """Runs `kubectl apply` and returns its output, including warnings."""
     o = {**o, "metadata": {"namespace": NAMESPACE, **o["metadata"]}}
     return lab.kubectl("apply", "-f", "-", input=json.dumps(o), check=False)
 
@@ -92,7 +92,7 @@ def test_invalid_pool_is_rejected(lab: Lab, spec: dict[str, Any], expected: str)
                                       {"matchExpressions": [{"key": "a", "operator": "Is"}]}]}}],
                          ids=["none", "bare", "two in one", "operator"])
 def test_schema_rejects_invalid_pools_without_the_webhook(lab: Lab, spec: dict[str, Any]) -> None:
-    """So that it holds without webhooks."""
+    """These errors are in the CRD schema, so they are rejected even when the webhooks are disabled."""
     with pytest.raises(ApiError) as e:
         lab.api.create(f"{METALLB_NS}/ipaddresspools", obj("IPAddressPool", "bad", spec))
     assert e.value.status == 422, e.value
@@ -116,7 +116,7 @@ def test_objects_in_other_namespaces_are_rejected(lab: Lab) -> None:
 
 
 def test_overlap_with_a_just_created_pool_is_rejected(lab: Lab) -> None:
-    """The second comes within milliseconds of the first."""
+    """The second pool is created within milliseconds of the first."""
     for n in range(10):
         lab.pool(f"first{n}", f"10.6.{n}.0/24")
         assert f'pool "first{n}"' in denied(lab, "ipaddresspools",
@@ -146,7 +146,7 @@ def test_shrinking_a_pool_warns_about_affected_services(lab: Lab) -> None:
 
 
 def test_renaming_a_pool_keeps_its_ips(lab: Lab) -> None:
-    """As helm upgrade sends it: the new one first. Tools that try everything dry before may ask for it, too."""
+    """Creates the new pool before deleting the old one, as `helm upgrade` does. A dry run of the new pool must also pass."""
     lab.pool("old", "10.7.2.0/28")
     lab.advertisement("all")
     lab.service("kept")
@@ -180,7 +180,7 @@ def test_stored_invalid_pool_blocks_no_other_change(lab: Lab) -> None:
 
 
 def restore_webhooks(lab: Lab, hooks: dict[str, Any]) -> None:
-    """As a chart brings it: without a bundle."""
+    """Recreates the webhook configuration without a caBundle, as the chart does."""
     for h in hooks["webhooks"]:
         h["clientConfig"].pop("caBundle", None)
     hooks["metadata"] = {"name": hooks["metadata"]["name"], "labels": hooks["metadata"].get("labels", {})}
@@ -190,7 +190,7 @@ def restore_webhooks(lab: Lab, hooks: dict[str, Any]) -> None:
 
 
 def webhook_is_called(lab: Lab) -> bool | NotYet:
-    """An object that only we would refuse is refused by us."""
+    """Returns True if an object that only the webhook would reject is rejected."""
     status, body = lab.api.exchange("POST", f"{METALLB_NS}/ipaddresspools?dryRun=All",
                                     obj("IPAddressPool", "probe", {"addresses": ["10.5.0.9-10.5.0.1"]}))
     return (status == 403 and "denied the request" in body["message"]) or NotYet(f"{status} {body}")
@@ -230,7 +230,7 @@ def test_bgp_objects_are_accepted_and_reported_as_unsupported(lab: Lab) -> None:
     assert "neither" in denied(lab, "communities", obj("Community", "x", {"communities": [
         {"name": "a", "value": "1:2:3"}]}))
     assert lab.controller
-    lab.controller.restart()  # the next look is ten minutes away
+    lab.controller.restart()  # otherwise the next periodic check is ten minutes away
     lab.wait_for("each is told so once", lambda: not_supported_events(lab) == {("BFDProfile", "fast"): 1, ("BGPPeer", "router"): 1}, 30)
     lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
     lab.kubectl("-n", NAMESPACE, "delete", "bgppeer", "router")
@@ -280,7 +280,7 @@ def test_webhook_survives_1000_idle_connections(lab: Lab) -> None:
 # ---- certificates ----
 
 def served_certificate(lab: Lab) -> str:
-    """What is served now."""
+    """Returns the certificate that the webhook currently serves."""
     seen = lab.sandbox.run(["openssl", "s_client", "-connect", "127.0.0.1:9443"], netns=lab.cp.name, input="", check=False)
     at = seen.stdout.find("-----BEGIN")
     return seen.stdout[at:seen.stdout.find("-----END")] if at >= 0 else ""
@@ -292,7 +292,7 @@ def served_is_stored(lab: Lab) -> bool:
 
 
 def test_an_emptied_secret_is_filled_again(lab: Lab) -> None:
-    """kubectl replace of the manifests empties it."""
+    """`kubectl replace` of the manifests empties the Secret."""
     before = served_certificate(lab)
     lab.api.patch(SECRET, {"data": None})
     lab.wait_for("another certificate is served", lambda: served_certificate(lab) not in ("", before))
@@ -310,7 +310,7 @@ def test_mismatched_key_and_certificate_are_replaced(lab: Lab) -> None:
 
 
 def test_upstream_certificate_is_reused(lab: Lab) -> None:
-    """Made by openssl as MetalLB's rotator makes it: used as it is."""
+    """The controller keeps a certificate that openssl created with the parameters of upstream MetalLB's rotator."""
     d = lab.dir / "theirs"
     d.mkdir()
 
@@ -333,8 +333,8 @@ def test_upstream_certificate_is_reused(lab: Lab) -> None:
 
 
 def test_renewal_and_two_controllers(lab: Lab) -> None:
-    """Certificates that live 16 seconds: both controllers always serve one that is good, and the Secret is written once
-    for each renewal. No call of the API server fails meanwhile."""
+    """With a certificate lifetime of 16 s, both controllers always serve a valid certificate, the Secret is written once per renewal, and
+    no webhook call fails."""
     assert lab.controller
     life = ["--cert-life=16s"]
     lab.controller.restart(args=life)
@@ -369,14 +369,14 @@ def test_renewal_and_two_controllers(lab: Lab) -> None:
         second.delete_pod()
         lab.controller.restart()
         lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
-        short = served_certificate(lab)  # those who come next need one that lives longer
+        short = served_certificate(lab)  # later tests need a certificate with a longer lifetime
         lab.api.patch(SECRET, {"data": None})
         lab.wait_for("another certificate is served", lambda: served_certificate(lab) not in ("", short))
         wait_bundle(lab)
 
 
 def test_certificate_files_are_used_when_rotation_is_disabled(lab: Lab) -> None:
-    """--disable-cert-rotation: files of somebody else's, which may come late and change; nothing is written."""
+    """With --disable-cert-rotation the controller uses external files, which may appear late or change, and writes nothing."""
     assert lab.controller
     directory = lab.dir / "files"
     directory.mkdir()
@@ -404,7 +404,7 @@ def test_webhook_modes(lab: Lab, mode: str) -> None:
         lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
         listens = "*:9443" in lab.sandbox.run(["ss", "-Hltn"], netns=lab.cp.name).stdout
         assert listens == (mode == "onlywebhook")
-        if mode == "onlywebhook":  # nobody's caches to look into: what is needed is listed
+        if mode == "onlywebhook":  # this mode has no informer caches, so the webhook lists what it needs
             lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
             lab.pool("pool", "10.7.2.0/28")
             lab.service("s")
@@ -418,7 +418,7 @@ def test_webhook_modes(lab: Lab, mode: str) -> None:
 
 
 def test_files_are_used_without_permission_to_read_the_secret(lab: Lab) -> None:
-    """The words say what is wrong; files do, if there are any; readiness is the truth."""
+    """The controller logs the missing permission, falls back to the certificate files, and is ready only if those files exist."""
     assert lab.controller
     role = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/roles/controller"
     rules = lab.api.get(role)["rules"]
@@ -429,7 +429,7 @@ def test_files_are_used_without_permission_to_read_the_secret(lab: Lab) -> None:
         lab.wait_for(description, lambda: lab.controller.lines(level="warn", secret="metallb-webhook-cert"), 90)
         status, body = lab.http(lab.cp, 17472, "/readyz")
         assert status == 503 and "tls.crt: No such file" in body
-        lab.controller.restart()  # the Secret's files are mounted
+        lab.controller.restart()  # now uses the Secret's mounted files
         lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller), 90)
         lab.controller.restart(args=[f"--cert-dir={lab.dir}/nothing"])
         lab.wait_for(description, lambda: lab.controller.lines(level="warn", secret="metallb-webhook-cert"), 90)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// argodiff - what Argo CD's own engine says of the objects on stdin (JSON, one after the other), compared with the live
-// ones: as `argocd app diff` does by default, with structured merge (the sync option ServerSideApply=true), and with
-// server-side diff. One JSON line for each object: the ways in which it differs, its health, and its sync wave.
+// argodiff compares a stream of JSON objects on stdin with the live objects, using Argo CD's diff engine in three modes:
+// the default of `argocd app diff`, structured merge (the sync option ServerSideApply=true), and server-side diff. It prints
+// one JSON line per object: the modes in which the object differs, its health, and its sync wave.
 package main
 
 import (
@@ -39,7 +39,7 @@ type engine struct {
 	mapper    meta.RESTMapper
 	namespace string
 	modes     map[string][]diff.Option
-	cleanup   func() // removes its files
+	cleanup   func() // removes temporary files
 }
 
 type result struct {
@@ -47,9 +47,9 @@ type result struct {
 	Name      string            `json:"name"`
 	Live      bool              `json:"live"`
 	Wave      int               `json:"wave"`
-	Health    string            `json:"health"` // "": Argo CD has no opinion, which counts as healthy
+	Health    string            `json:"health"` // "": Argo CD has no health check for this kind, which counts as healthy
 	Why       string            `json:"why"`
-	Different map[string]string `json:"different"` // way: what would change, as a merge patch
+	Different map[string]string `json:"different"` // by diff mode: the live and the predicted object
 }
 
 func newEngine(config *rest.Config, namespace string) (*engine, error) {
@@ -158,7 +158,7 @@ func run(kubeconfig, namespace string) error {
 
 func main() {
 	kubeconfig := flag.String("kubeconfig", os.Getenv("KUBECONFIG"), "")
-	namespace := flag.String("namespace", "metallb-system", "of objects that do not say theirs")
+	namespace := flag.String("namespace", "metallb-system", "namespace for objects that do not specify one")
 	flag.Parse()
 	if err := run(*kubeconfig, *namespace); err != nil {
 		log.Fatal(err)

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+"""Fixtures for the memberlist interoperability tests."""
 import os
 import subprocess
 from collections.abc import Iterator
@@ -24,8 +25,9 @@ def cluster(shared_cluster: MemberlistCluster) -> Iterator[MemberlistCluster]:
 
 @pytest.fixture(scope="session")
 def asan_member() -> str:
-    """Our member, built with AddressSanitizer."""
-    build = os.path.relpath(BUILD, ROOT)  # as make itself names it: under another name it knows no header of an object
+    """Builds the C member with AddressSanitizer and returns its path."""
+    # Use the same path as make does: under another path, make does not find the header dependencies of an object.
+    build = os.path.relpath(BUILD, ROOT)
     program = f"{build}/asan/interop/member"
     subprocess.run(["make", "-s", "-j2", f"BUILD={build}", "VARIANT=asan", program], cwd=ROOT, check=True)
     return str(ROOT / program)

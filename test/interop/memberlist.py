@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Rings of Go members (memberlist itself) and ours, in a network namespace of their own where every test has its own
-addresses. Both programs take orders by lines and answer in JSON lines, so a test does not care which is which.
-"""
+"""Runs memberlist clusters of Go members (hashicorp/memberlist) and C members in a private network namespace, with separate addresses for
+each test. Both programs read commands line by line and reply in JSON lines, so tests can treat them alike."""
 from __future__ import annotations
 
 import base64
@@ -25,16 +24,16 @@ BUILD = Path(os.environ.get("LAB_BUILD") or ROOT / "build")
 C_MEMBER = str(BUILD / "interop/member")
 PORT = 7946
 NETNS = "ring"
-WAIT = 30.0  # a safety limit: what is waited for takes about a second
+WAIT = 30.0  # a safety limit; most waits take about a second
 
 
 def until(what: str, done: Callable[[], Any], timeout: float = WAIT) -> Any:
-    """Asks again and again; what it said when it was true."""
+    """Polls `done` and returns its first true value."""
     return wait_until(done, what, timeout)
 
 
 class Member:
-    """One process. kind: "c" or "go"."""
+    """One member process. `kind` is "c" or "go"."""
 
     def __init__(self, cluster: Any, kind: str, name: str, addr: str, netns: str = NETNS, program: str = "", **flags: str) -> None:
         self.cluster, self.kind, self.name, self.addr = cluster, kind, name, addr
@@ -58,7 +57,7 @@ class Member:
             self._lock.notify_all()
 
     def wait(self, wanted: Callable[[dict], Any], since: int = 0, timeout: float = WAIT) -> dict:
-        """The first line of it, from number `since` on, that is wanted."""
+        """Returns the first output line from index `since` on that satisfies `wanted`."""
         end = time.monotonic() + timeout
         with self._lock:
             while True:
@@ -92,7 +91,7 @@ class Member:
         return {m["name"]: m for m in self.command("members")["members"]}
 
     def wait_members(self, *names: str, timeout: float = WAIT) -> None:
-        """Waits until exactly these are members, itself included."""
+        """Waits until the member list, including this member, is exactly `names`."""
         wait_until(lambda: (now := sorted(self.members())) == sorted(names) or NotYet(now), f"{self.name} sees {names}", timeout,
                    tails=lambda: [self.log])
 
@@ -114,14 +113,14 @@ class Member:
         self.child.wait()
 
     def stop(self) -> None:
-        """Ends it without leaving, in order; ours must then have freed everything."""
+        """Shuts the process down cleanly without leaving the cluster. A C member must have freed all memory."""
         self.child.stdin.close()
         code = self.child.wait(20)
         assert code == 0 and "ERROR" not in self.log, f"{self.name} ended with {code}\n{self.log}"
 
 
 class Serf:
-    """An agent of Debian's serf."""
+    """A Serf agent, from the Debian package."""
 
     def __init__(self, cluster: MemberlistCluster, name: str, addr: str, key: str) -> None:
         self.cluster, self.name, self.endpoint = cluster, name, f"{addr}:{PORT}"
@@ -134,7 +133,7 @@ class Serf:
         until("serf answers", self.members)
 
     def members(self) -> dict[str, str]:
-        """Name to status."""
+        """Returns the status of each member, by name."""
         r = self.cluster.sandbox.run([tool("serf"), "members", "-format=json", self._rpc], netns=NETNS, check=False)
         return {m["name"]: m["status"] for m in json.loads(r.stdout)["members"]} if r.returncode == 0 else {}
 
@@ -144,7 +143,7 @@ class Serf:
 
 
 class MemberlistCluster:
-    """Where members live."""
+    """The network namespace in which members run."""
 
     def __init__(self) -> None:
         self.sandbox, self.serial, self.go_binary = Sandbox(), itertools.count(), tool("memberlist-peer")
@@ -165,7 +164,7 @@ class MemberlistCluster:
         return addr
 
     def start(self, kind: str, name: str, addr: str | None = None, family: int = 4, **flags: str) -> Member:
-        """program: another binary than the usual one."""
+        """Starts a member. The flag `program` overrides the binary."""
         m = Member(self, kind, name, addr or self.address(family), **flags)
         self.members.append(m)
         return m
@@ -177,7 +176,7 @@ class MemberlistCluster:
 
     @contextlib.contextmanager
     def sniff(self) -> Iterator[list[int]]:
-        """Bytes that each datagram carries meanwhile."""
+        """Yields a list that collects the payload size of each UDP datagram."""
         sizes: list[int] = []
         with self.sandbox.in_netns(NETNS):
             s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x0800))
@@ -188,7 +187,7 @@ class MemberlistCluster:
             while not ended.is_set():
                 with contextlib.suppress(TimeoutError):
                     packet, where = s.recvfrom(65536)
-                    if packet[9] == socket.IPPROTO_UDP and where[2] != 4:  # 4: the same on its way out
+                    if packet[9] == socket.IPPROTO_UDP and where[2] != 4:  # 4 is PACKET_OUTGOING, a duplicate on loopback
                         sizes.append(int.from_bytes(packet[2:4], "big") - (packet[0] & 15) * 4 - 8)
         thread = threading.Thread(target=listen, daemon=True)
         thread.start()

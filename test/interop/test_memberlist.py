@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Members by memberlist 0.5.1 and ours in one ring. Where nothing else is said the probe interval is 200 ms, so a member
-that dies is suspected within a second and declared dead one to five seconds later."""
+"""Tests C members together with hashicorp/memberlist 0.5.1. Unless a test says otherwise, the probe interval is 200 ms, so a failed member
+is suspected within a second and declared dead one to five seconds later."""
 from __future__ import annotations
 
 import hashlib
@@ -16,7 +16,7 @@ import pytest
 from test.interop.memberlist import Member, MemberlistCluster, until
 
 K32, K16, OTHER = "6b" * 32, "0123456789abcdef" * 2, "6f" * 32
-METALLB_KEY = "41414543417751464267634943516f4c4441304f4477e3b0c44298fc1c149afb"  # of AAECAwQFBgcICQoLDA0ODw
+METALLB_KEY = "41414543417751464267634943516f4c4441304f4477e3b0c44298fc1c149afb"  # derived from the secret AAECAwQFBgcICQoLDA0ODw
 VSN = [1, 5, 2, 0, 0, 0]
 DECRYPTION = 'metallb_memberlist_dropped_total{reason="decryption"}'
 STREAM_DROPS = 'metallb_memberlist_dropped_total{reason="stream"}'
@@ -43,7 +43,7 @@ def pair(cluster: MemberlistCluster, mode: dict | None = None, family: int = 4) 
 
 
 def assert_healthy(*members: Member) -> None:
-    """Nobody was suspected and nobody feels unwell."""
+    """Asserts that no member was suspected and that every health score is 0."""
     for m in members:
         assert m.command("members")["health"] == 0, m.name
         assert not m.events("leave"), m.name
@@ -55,7 +55,7 @@ def assert_healthy(*members: Member) -> None:
 
 @pytest.mark.gate
 def test_go_member_joins_and_leaves(cluster: MemberlistCluster) -> None:
-    """As speakers of MetalLB do, in their own time: who has left answers pings all the same, so it is gone by its word alone."""
+    """Uses upstream MetalLB's key and default timing. A member that left still answers pings, so only its leave message removes it."""
     c, go = pair(cluster, {"both": {"key": METALLB_KEY, "usual_timing": "true"}})
     assert go.join(c) == {"joined": 1, "answer": "join"}
     c.wait_members("c1", "go1")
@@ -77,14 +77,15 @@ def test_join(cluster: MemberlistCluster, mode: str, direction: str) -> None:
     go.wait_members("c1", "go1")
     assert go.members()["c1"]["vsn"] == VSN and c.members()["go1"]["vsn"] == VSN
     assert go.members()["c1"]["addr"] == c.addr and c.members()["go1"]["addr"] == go.addr
-    time.sleep(1.5)  # several probes each way
+    time.sleep(1.5)  # several probes in each direction
     assert_healthy(c, go)
 
 
 @pytest.mark.parametrize("key_format", ["before", "now"])
 @pytest.mark.parametrize("direction", ["we-join", "they-join"])
 def test_both_key_derivations_of_a_secret(cluster: MemberlistCluster, key_format: str, direction: str) -> None:
-    """MetalLB 0.16.2 makes another key of it. Such a peer refuses our first word, and understands the second."""
+    """MetalLB 0.16.2 changed how the key is derived from the secret. A peer with the other derivation rejects the C member's first message
+    and accepts the second."""
     secret = "AAECAwQFBgcICQoLDA0ODw"
     key = METALLB_KEY if key_format == "before" else hashlib.sha256(secret.encode()).hexdigest()
     c, go = pair(cluster, {"c": {"key": f"secret:{secret}"}, "go": {"key": key}})
@@ -99,7 +100,7 @@ def test_both_key_derivations_of_a_secret(cluster: MemberlistCluster, key_format
         m.wait_members("c1", "go1", "go2")
     time.sleep(1)
     log_size = go.log_path.stat().st_size
-    time.sleep(1.5)  # several probes each way
+    time.sleep(1.5)  # several probes in each direction
     assert c.metric(SUSPICIONS) == 0 and c.metric(DECRYPTION) == 0
     for m in (c, go, go2):
         assert m.command("members")["health"] == 0 and not m.events("leave") and "Suspect" not in m.log, m.log
@@ -146,7 +147,7 @@ def test_meta_at_the_start(cluster: MemberlistCluster) -> None:
     until("theirs", lambda: c.members().get("go1", {}).get("meta") == "rack-7")
 
 
-# ---- ends ----
+# ---- leaving, failing and restarting ----
 
 
 def test_c_member_leaves(cluster: MemberlistCluster) -> None:
@@ -197,11 +198,11 @@ def test_go_member_dies(cluster: MemberlistCluster) -> None:
 
 @pytest.mark.parametrize("how", ["leave", "kill"])
 def test_c_member_restarts(cluster: MemberlistCluster, how: str) -> None:
-    """Our incarnation begins at 1 again; what they remember of us is contradicted by a higher one."""
+    """After a restart the incarnation is 1 again, so the C member must refute its peers' stale state with a higher incarnation."""
     c, go = pair(cluster)
     c.join(go)
     go.wait_members("c1", "go1")
-    for text in ("a", "b", "c"):  # several incarnations
+    for text in ("a", "b", "c"):  # raises the incarnation
         c.command("meta", text)
         until("they know", lambda text=text: go.members()["c1"]["meta"] == text)
     if how == "leave":
@@ -241,11 +242,11 @@ def test_paused_c_member_refutes_suspicion(cluster: MemberlistCluster) -> None:
     assert not go.events("leave") and not third.events("leave")
 
 
-# ---- networks ----
+# ---- network faults ----
 
 
 def test_udp_blocked(cluster: MemberlistCluster) -> None:
-    """TCP alone keeps a member in the ring, theirs and ours."""
+    """TCP fallback pings keep both Go and C members alive."""
     c, go = pair(cluster)
     c.join(go)
     go.wait_members("c1", "go1")
@@ -260,8 +261,8 @@ def test_udp_blocked(cluster: MemberlistCluster) -> None:
 
 
 def test_indirect_probes(cluster: MemberlistCluster) -> None:
-    """A path between two is cut, a third one reaches both: whoever is of which kind, nobody dies, and our nacks keep those
-    well who probe a dead one."""
+    """The path between two members is cut while a third reaches both. No member of either kind may be declared dead, and the C members'
+    nacks keep the probing members healthy."""
     kinds = {"c1": "c", "c2": "c", "go1": "go", "go2": "go"}
     ms = {n: cluster.start(k, n) for n, k in kinds.items()}
     for m in list(ms.values())[1:]:
@@ -279,12 +280,12 @@ def test_indirect_probes(cluster: MemberlistCluster) -> None:
 
 
 def test_partition_heals(cluster: MemberlistCluster) -> None:
-    """Halves forget each other and find back, without being told to."""
+    """After a partition the two halves declare each other dead, and rejoin on their own once the partition heals."""
     names = ["c1", "c2", "go1", "go2"]
     ms = {n: cluster.start(n.rstrip("12"), n) for n in names}
     for m in list(ms.values())[1:]:
         m.join(ms["c1"])
-    ms["c1"].join(*list(ms.values())[1:])  # peers are known to ours, as from the API
+    ms["c1"].join(*list(ms.values())[1:])  # the C member knows all peers, as it would from the API
     for m in ms.values():
         m.wait_members(*names)
     left, right = ("c1", "go1"), ("c2", "go2")
@@ -301,7 +302,7 @@ def test_partition_heals(cluster: MemberlistCluster) -> None:
 
 
 def test_packet_loss(cluster: MemberlistCluster) -> None:
-    """30% of the datagrams are lost: whoever was suspected contradicts in time."""
+    """With 30% of the datagrams lost, every suspected member refutes in time."""
     names = ["c1", "c2", "go1", "go2"]
     ms = [cluster.start(n.rstrip("12"), n) for n in names]
     for m in ms[1:]:
@@ -327,7 +328,7 @@ def test_wrong_key(cluster: MemberlistCluster, c_value: str, go_value: str) -> N
     c.wait(lambda m: "warning" in m)
     answer = go.join(c)
     assert answer["joined"] == 0 and answer["error"]
-    if not go_value:  # what we answer is encrypted, too
+    if not go_value:  # the C member's error reply is encrypted too
         assert "Remote state is encrypted and encryption is not configured" in answer["error"]
     assert list(c.members()) == ["c1"] and list(go.members()) == ["go1"]
     assert c.metric(STREAM_DROPS) >= 1
@@ -345,7 +346,7 @@ def test_wrong_label(cluster: MemberlistCluster, c_value: str, go_value: str) ->
 
 
 def test_key_rotation(cluster: MemberlistCluster) -> None:
-    """Add everywhere, use everywhere, remove everywhere, while the ring lives."""
+    """Rotates the key in a running cluster: add it everywhere, use it everywhere, remove the old key everywhere."""
     names = ["c1", "c2", "go1", "go2"]
     ms = [cluster.start(n.rstrip("12"), n, key=K32) for n in names]
     for m in ms[1:]:
@@ -366,7 +367,7 @@ def test_key_rotation(cluster: MemberlistCluster) -> None:
 
 
 def test_name_conflict(cluster: MemberlistCluster) -> None:
-    """A name that lives keeps its address, whoever claims it; once it has left, another address may have it."""
+    """A live member's name stays bound to its address. After that member leaves, another address may take the name."""
     c, go = pair(cluster)
     c.join(go)
     go.wait_members("c1", "go1")
@@ -388,13 +389,13 @@ def test_name_conflict(cluster: MemberlistCluster) -> None:
     until("the heir is in", lambda: c.members().get("go1", {}).get("addr") == successor.addr)
 
 
-# ---- what else a member has to do with ----
+# ---- other protocol features ----
 
 
 @pytest.mark.parametrize("kind", ["c", "go"])
 def test_name_of_a_reaped_member_can_be_reused(cluster: MemberlistCluster, kind: str) -> None:
-    """Who is dead keeps its address; once it is forgotten, another member may have the name, at another address and with an
-    incarnation that begins again. Both kinds forget."""
+    """A dead member's name stays bound to its address until both kinds of member reap the entry. A new member may then use the name with
+    another address and a new incarnation."""
     watchers = [cluster.start("c", "c1"), cluster.start("go", "go1")]
     watchers[0].join(watchers[1])
     first = cluster.start(kind, "x")
@@ -407,7 +408,7 @@ def test_name_of_a_reaped_member_can_be_reused(cluster: MemberlistCluster, kind:
     dead = 'metallb_memberlist_members{state="dead"}'
     until("we remember it", lambda: watchers[0].metric(dead) == 1)
     until("we have forgotten it", lambda: watchers[0].metric(dead) == 0)
-    time.sleep(2)  # they may be a round of probes later
+    time.sleep(2)  # the Go member may reap one probe round later
     successor = cluster.start(kind, "x")
     successor.join(watchers[1])
     for m in watchers:
@@ -416,8 +417,7 @@ def test_name_of_a_reaped_member_can_be_reused(cluster: MemberlistCluster, kind:
 
 
 def test_user_messages_and_state_are_ignored(cluster: MemberlistCluster) -> None:
-    """Applications of theirs send messages and state of their own through the ring. We have no use for them; they count, and
-    nothing breaks by them."""
+    """Go applications can send user messages and state through memberlist. The C member counts and ignores them without errors."""
     c = cluster.start("c", "c1", key=K32)
     go = cluster.start("go", "go1", key=K32, state="40000")
     go2 = cluster.start("go", "go2", key=K32, state="1")
@@ -432,7 +432,7 @@ def test_user_messages_and_state_are_ignored(cluster: MemberlistCluster) -> None
         until(f"messages by {how} are counted", lambda i=i: c.metric(user) >= 3 * i)
     until("they hear each other", lambda: {m["bytes"] for m in go2.events("user")} == {1, 200, 1000})
     for n in (0, 1, 200, 70000):
-        go.command("send", "stream", "c1", str(n))  # we may hang up before it was said
+        go.command("send", "stream", "c1", str(n))  # the C member may close the connection early
     until("a push/pull with their state later", lambda: len(go2.events("state")) >= 2)
     assert "bytes" in go.events("state")[0] and go.events("state")[0]["bytes"] in (0, 1)
     assert_healthy(c)
@@ -442,7 +442,8 @@ def test_user_messages_and_state_are_ignored(cluster: MemberlistCluster) -> None
 
 
 def test_ipv4_mapped_address_is_forwarded_unchanged(cluster: MemberlistCluster) -> None:
-    """Who listens everywhere tells its IPv4 address in IPv6's form. We pass it on as it came, or others would see two of a name."""
+    """A Go member bound to 0.0.0.0 advertises its IPv4 address in 16-byte form. The C member must forward that form unchanged, or other
+    members would report a name conflict."""
     for command in ("link add priv0 type veth peer name priv1", "link set priv0 up", "link set priv1 up"):
         cluster.run("ip", *command.split())
     cluster.run("ip", "addr", "add", "10.9.0.1/24", "dev", "priv0")
@@ -452,11 +453,11 @@ def test_ipv4_mapped_address_is_forwarded_unchanged(cluster: MemberlistCluster) 
     others = [cluster.start("go", f"go{i}") for i in (1, 2)]
     c.command("join", "10.9.0.1:7950")
     c.wait_members("c1", "go0")
-    for go in others:  # they know it from us alone
+    for go in others:  # these members learn of go0 only through the C member
         go.join(c)
     for m in (everywhere, c, *others):
         m.wait_members("c1", "go0", "go1", "go2")
-    time.sleep(3)  # push/pulls between all
+    time.sleep(3)  # time for push/pulls between all members
     for m in (everywhere, *others):
         assert not m.events("conflict") and "onflict" not in m.log, m.log
     assert not c.events("conflict")
@@ -465,7 +466,7 @@ def test_ipv4_mapped_address_is_forwarded_unchanged(cluster: MemberlistCluster) 
 
 
 def test_encryption_version_0(cluster: MemberlistCluster) -> None:
-    """A member of protocol 1 pads what it encrypts, and takes every port to be its own."""
+    """A member with protocol version 1 pads its encrypted messages, and assumes that every peer uses its own port."""
     c = cluster.start("c", "c1", key=K32)
     go = cluster.start("go", "go1", key=K32, protocol="1")
     c.join(go)
@@ -479,8 +480,8 @@ def test_encryption_version_0(cluster: MemberlistCluster) -> None:
 
 
 def test_datagrams_stay_small(cluster: MemberlistCluster) -> None:
-    """Twenty of ours with metas of 500 bytes: what they gossip fits, and arrives."""
-    rng = random.Random(1)  # what repeats itself would be compressed
+    """With 20 C members that each have 500 bytes of metadata, every gossip datagram stays within the size limit and all updates arrive."""
+    rng = random.Random(1)  # random, because repetitive text would be compressed
     metas = ["".join(rng.choices(string.ascii_letters + string.digits, k=500)) for _ in range(40)]
     first, second = ({f"c{i}": text for i, text in enumerate(part)} for part in (metas[:20], metas[20:]))
     with cluster.sniff() as sizes:
@@ -500,7 +501,7 @@ def test_datagrams_stay_small(cluster: MemberlistCluster) -> None:
 
 
 def test_member_churn_leaks_no_memory(cluster: MemberlistCluster, asan_member: str) -> None:
-    """A hundred of them, each once: lists stay small, and nothing is lost in memory (ours is built with AddressSanitizer)."""
+    """100 members join and go, each once. The member lists stay small, and AddressSanitizer finds no leak in the C member."""
     c = cluster.start("c", "c1", program=asan_member)
     go = cluster.start("go", "go1")
     c.join(go)
@@ -512,8 +513,8 @@ def test_member_churn_leaks_no_memory(cluster: MemberlistCluster, asan_member: s
         until("the guests are in", lambda: len(c.members()) == 22)
         with ThreadPoolExecutor(len(guests)) as pool:
             list(pool.map(lambda g, leaves=first < 80: (leaves and g.command("leave"), g.kill()), guests))
-        # Twenty that die at one moment, of 22: who asks one a second, and ever slower since it thinks that it is itself to blame
-        # (Lifeguard), takes half a minute to find them all, as memberlist does.
+        # When 20 of 22 members die at once, finding them all takes half a minute, as in Go memberlist. A member probes one peer a second,
+        # and Lifeguard slows the probes down because the member suspects its own health.
         c.wait_members("c1", "go1", timeout=150)
     until("all are forgotten", lambda: not any(c.metric(f'metallb_memberlist_members{{state="{s}"}}') for s in ("dead", "left")))
     go.wait_members("c1", "go1")
@@ -522,7 +523,7 @@ def test_member_churn_leaks_no_memory(cluster: MemberlistCluster, asan_member: s
 
 @pytest.mark.parametrize("key", ["", K32], ids=["plain", "aes256"])
 def test_serf(cluster: MemberlistCluster, key: str) -> None:
-    """Another program on memberlist, an older one, with messages, state and versions of its own."""
+    """Serf uses an older memberlist, with its own messages, state and delegate versions."""
     c = cluster.start("c", "c1", delegate="2:5:4", **({"key": key} if key else {}))
     serf = cluster.serf("serf1", key)
     c.command("join", serf.endpoint)
@@ -537,7 +538,7 @@ def test_serf(cluster: MemberlistCluster, key: str) -> None:
 
 
 def test_idle_cluster_has_no_suspicions(cluster: MemberlistCluster) -> None:
-    """Two and two at memberlist's own times, $STEADY_S seconds (make bench: half an hour): nobody is ever suspected."""
+    """Two Go and two C members run at default timing for $STEADY_S seconds (half an hour in `make bench`) without a suspicion."""
     assert_healthy(*idle(cluster, float(os.environ.get("STEADY_S", "12"))))
 
 
@@ -551,12 +552,12 @@ def idle(cluster: MemberlistCluster, seconds: float) -> list[Member]:
     return ms
 
 
-# ---- together ----
+# ---- combined ----
 
 
 def test_mixed_cluster_under_churn(cluster: MemberlistCluster) -> None:
-    """Five and five, encrypted; members come, leave and die in turn. In the end all have the same list and would choose the
-    same node for every address."""
+    """Five Go and five C members, with encryption, take turns leaving, dying and rejoining. In the end all have the same member list and
+    elect the same node for every IP."""
     rng, flags = random.Random(7), {"key": K32}
     ms: dict[str, Member] = {}
     for i in range(5):

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An independent judge of the controller: it watches Services and pools by itself, keeps every version that the API
-server ever had of them, and says which address was given twice or taken away without a reason.
+"""An independent check of the controller's allocations. The checker watches Services and pools, keeps every version, and reports IPs that
+were allocated twice or taken away without a reason.
 
-It shares no code and no idea with the allocator: only sets of addresses. Versions of Services and of pools are put in
-one order by their resourceVersion, which is etcd's revision of the whole cluster.
-"""
+The checker shares no code or design with the allocator and works on plain sets of addresses. It orders all versions of Services and pools
+by resourceVersion, which is etcd's cluster-wide revision."""
 from __future__ import annotations
 
 import bisect
@@ -25,13 +24,13 @@ POOLS = f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools"
 SERVICES = "/api/v1/services"
 METALLB_PREFIXES = ("metallb.io/", "metallb.universe.tf/")
 POOL_ANNOTATION = "metallb.io/ip-allocated-from-pool"
-LAG_S = 5.0  # a controller may act on what it saw so long ago; generous, for a busy machine
+LAG_S = 5.0  # how stale the controller's view may be; generous, for a busy machine
 
 
 @dataclass(frozen=True)
 class Version:
     rv: int
-    at: float  # time.monotonic() when we saw it
+    at: float  # time.monotonic() at receipt
     deleted: bool
     object: dict[str, Any]
 
@@ -41,7 +40,7 @@ def ips_of(service: dict[str, Any]) -> list[str]:
 
 
 def inputs_of(service: dict[str, Any]) -> str:
-    """Everything that its owner says and that an address may depend on."""
+    """Serializes the user-set fields of a Service that can affect its IP."""
     annotations = service["metadata"].get("annotations") or {}
     return json.dumps([service["spec"], service["metadata"].get("labels"),
                        {k: v for k, v in annotations.items() if k.startswith(METALLB_PREFIXES) and k != POOL_ANNOTATION}], sort_keys=True)
@@ -80,7 +79,7 @@ def pool_addresses(pool: dict[str, Any]) -> set[str]:
 
 
 class Watch(threading.Thread):
-    """Every version of a collection's objects from now on."""
+    """Records every version of a collection's objects from now on."""
 
     def __init__(self, lab: Lab, path: str) -> None:
         super().__init__(name=f"watch {path}", daemon=True)
@@ -95,11 +94,11 @@ class Watch(threading.Thread):
         self.start()
 
     def _record(self, v: Version) -> None:
-        v.object["metadata"].pop("managedFields", None)  # half of its bytes, and tens of thousands of versions are kept
+        v.object["metadata"].pop("managedFields", None)  # half of the object's size, and tens of thousands of versions are kept
         self.versions.append(v)
 
     def between(self, from_s: float, to_rv: int) -> tuple[int, int]:
-        """The first and the end of the versions that we saw from then on, up to that one. They stand in order of both."""
+        """Returns the index range of the versions received since `from_s` up to `to_rv`. The list is sorted by both time and version."""
         return (bisect.bisect_left(self.versions, from_s, key=lambda v: v.at),
                 bisect.bisect_right(self.versions, to_rv, key=lambda v: v.rv))
 
@@ -110,7 +109,7 @@ class Watch(threading.Thread):
             except (OSError, ValueError) as e:
                 if not self._stopped:
                     self.failure = repr(e)
-                    time.sleep(0.1)  # the API server may be the thing that a test kills
+                    time.sleep(0.1)  # the test may have killed the API server
 
     def _watch(self) -> None:
         c = self._api.connection(timeout=600)
@@ -138,12 +137,12 @@ class Watch(threading.Thread):
 
 
 class AllocationChecker:
-    """with Judge(lab) as judge: ... ; then judge.twice() and judge.taken() are lists of accusations."""
+    """Use as `with AllocationChecker(lab) as checker:`. Afterwards duplicates() and unjustified_losses() list the violations."""
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
         self._services, self._pools = Watch(lab, SERVICES), Watch(lab, POOLS)
-        self._pools_before: list[dict[str, dict[str, Any]]] = [{}]  # by name, before each version of one
+        self._pools_before: list[dict[str, dict[str, Any]]] = [{}]  # all pools by name, before each pool version
 
     def __enter__(self) -> AllocationChecker:
         return self
@@ -156,7 +155,7 @@ class AllocationChecker:
         self._pools.stop()
 
     def catch_up(self) -> None:
-        """Until we have seen everything that is there now."""
+        """Waits until the watches have seen the current version of every object."""
         for watch, path in ((self._services, SERVICES), (self._pools, POOLS)):
             rvs = {int(o["metadata"]["resourceVersion"]) for o in self.lab.api.get(path)["items"]}
             self.lab.wait_for(f"the judge has seen all of {path}",
@@ -166,7 +165,7 @@ class AllocationChecker:
         return sorted([*self._services.versions, *self._pools.versions], key=lambda v: v.rv)
 
     def wait_steady_state(self) -> None:
-        """Until nobody waits in vain and all counters are right; nothing is watched from then on."""
+        """Waits until steady_state_errors() is empty, then stops watching."""
         def is_steady() -> bool | NotYet:
             errors = self.steady_state_errors()
             return not errors or NotYet("; ".join(errors))
@@ -175,14 +174,15 @@ class AllocationChecker:
         self.catch_up()
         self.stop()
 
-    # ---- one address, two Services ----
+    # ---- IPs allocated twice ----
 
     def duplicates(self) -> list[str]:
-        """Each address that came to a Service while it still stood in the status of another one that may not share it.
-        (Owners can make two that share unlike each other, also while the second one's write is under way; that is healed, and
-        no case for here.)"""
+        """Reports each IP that was written to a Service while another Service that may not share it still had it in its status.
+
+        Users can make two sharing Services incompatible, even while the second one's write is in flight. The controller corrects that case,
+        and it is not reported."""
         now: dict[str, dict[str, Any]] = {}  # by uid
-        versions_of: dict[str, list[Version]] = {}  # by uid: all versions
+        versions_of: dict[str, list[Version]] = {}  # by uid
         found: list[str] = []
         for v in sorted(self._services.versions, key=lambda v: v.rv):
             uid = v.object["metadata"]["uid"]
@@ -200,13 +200,13 @@ class AllocationChecker:
                         found.append(f"rv {v.rv}: {ip} came to {describe(v.object)} and was {describe(o)}'s")
         return found
 
-    # ---- an address that somebody lost ----
+    # ---- IPs taken away ----
 
     def unjustified_losses(self, settled: set[str] | None = None) -> list[str]:
-        """Addresses that left a Service which had not changed, from pools that covered them all the time. For the
-        settled ones there is no excuse at all."""
+        """Reports each IP that an unchanged Service lost although a pool covered the IP throughout. For the Services named in `settled`,
+        every loss is reported."""
         last: dict[str, dict[str, Any]] = {}
-        since: dict[tuple[str, str], Version] = {}  # (uid, ip): the version that brought it
+        since: dict[tuple[str, str], Version] = {}  # by (uid, ip): the version that assigned the IP
         found: list[str] = []
         for v in sorted(self._services.versions, key=lambda v: v.rv):
             uid = v.object["metadata"]["uid"]
@@ -230,7 +230,7 @@ class AllocationChecker:
         return found
 
     def _timeline(self, ip: str, uid: str, v: Version) -> str:
-        """What happened to the address, its last owner and the pools until then, and shortly after."""
+        """Lists the changes to the IP, its last owner and the pools around version `v`."""
         near = [x for x in self.history() if v.at - LAG_S <= x.at <= v.at + 1]
         lines, before = [], ""
         for x in near:
@@ -247,7 +247,8 @@ class AllocationChecker:
         return "\n".join(lines)
 
     def _loss_is_justified(self, assigned: Version, v: Version, ip: str) -> bool:
-        """Its owner, or that of one with whom it shared, changed it, or a pool stopped to cover it, not too long before."""
+        """Returns True if the Service, or one that shared its IP, was edited, or if no pool covered the IP at some point. Considers the
+        time from LAG_S before the assignment until the loss."""
         inputs_by_uid: dict[str, set[str]] = {v.object["metadata"]["uid"]: set()}
         first, end = self._services.between(assigned.at - LAG_S, v.rv)
         for x in self._services.versions[first:end]:
@@ -261,7 +262,7 @@ class AllocationChecker:
                 any(not covered for covered in self._covered(ip, assigned.at - LAG_S, v.rv)))
 
     def _covered(self, ip: str, from_s: float, to_rv: int) -> list[bool]:
-        """Whether some pool had it, after each change of a pool in that time, and at its beginning."""
+        """Returns whether any pool covered the IP, at the start of the interval and after each pool change within it."""
         first, end = self._pools.between(from_s, to_rv)
         for p in self._pools.versions[len(self._pools_before) - 1:]:
             now, name = dict(self._pools_before[-1]), p.object["metadata"]["name"]
@@ -272,11 +273,11 @@ class AllocationChecker:
         states = self._pools_before[first:end + 1] if first < end else []
         return [any(pool_covers(x, ip) for x in now.values()) for now in states]
 
-    # ---- the end ----
+    # ---- steady state ----
 
     def steady_state_errors(self) -> list[str]:
-        """At rest: two Services with one address, Services that wait although an address is free that any of them may
-        have (plain Services, and pools without restrictions), and counters of pools that are wrong."""
+        """Reports IPs that two Services use, Services that are pending although a usable IP is free, and wrong pool counters. The pending
+        check covers only Services without requests and pools without restrictions."""
         services = self.lab.api.get(SERVICES)["items"]
         pools = self.lab.api.get(POOLS)["items"]
         assigned_ips = {ip for s in services for ip in ips_of(s)}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A small API client for the tests: a request takes a millisecond or two, where a kubectl process takes a hundred."""
+"""A small Kubernetes API client for the tests. A request takes 1-2 ms, whereas a kubectl process takes 100 ms."""
 from __future__ import annotations
 
 import http.client
@@ -25,7 +25,7 @@ class ApiError(RuntimeError):
 
 
 class _Connection(http.client.HTTPSConnection):
-    """Opens its socket in a network namespace of the box."""
+    """An HTTPS connection whose socket is opened in a network namespace of the sandbox."""
 
     def __init__(self, sandbox: Sandbox, netns: str, host: str, port: int, context: ssl.SSLContext, timeout: float) -> None:
         super().__init__(host, port, context=context, timeout=timeout)
@@ -39,7 +39,7 @@ class _Connection(http.client.HTTPSConnection):
 
 
 class Api:
-    """One user's view of the API. Safe to use from several threads: each has its own connection."""
+    """An API client for one user. Thread-safe: each thread has its own connection."""
 
     def __init__(self, sandbox: Sandbox, netns: str, host: str, port: int, ca_file: str, token: str) -> None:
         self._target = (sandbox, netns, host, port)
@@ -51,15 +51,14 @@ class Api:
         return {"Authorization": f"Bearer {self._token}", "Accept": "application/json"}
 
     def connection(self, timeout: float) -> _Connection:
-        """This thread's own; for what exchange() cannot do."""
+        """Returns the calling thread's connection, for requests that exchange() cannot make."""
         if getattr(self._local, "c", None) is None:
             self._local.c = _Connection(*self._target, self._tls, timeout)
         return self._local.c
 
     def exchange(self, method: str, path: str, body: Any = None, content_type: str = "application/json",
                  timeout: float = 30) -> tuple[int, Any]:
-        """(status, decoded body). OSError when the server cannot be reached. A connection that was closed while it
-        was idle is opened again."""
+        """Returns (status, decoded body). Raises OSError if the server is unreachable. Reopens a connection that was closed while idle."""
         data = None if body is None else body.encode() if isinstance(body, str) else json.dumps(body).encode()
         headers = self.headers()
         if data is not None:
@@ -95,7 +94,7 @@ class Api:
         return self.call("GET", path)
 
     def find(self, path: str) -> Any:
-        """As get(), but None for an object that does not exist."""
+        """Like get(), but returns None if the object does not exist."""
         try:
             return self.call("GET", path)
         except ApiError as e:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The API server's own account of who wrote what. This is how "one write per Service" is counted."""
+"""Reads the API server's audit log, so that tests can count requests, as in "one write per Service"."""
 from __future__ import annotations
 
 import json
@@ -9,7 +9,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-# Reads are only kept for the programs under test.
+# Reads are logged only for the programs under test.
 POLICY: dict[str, Any] = {
     "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": ["RequestReceived", "ResponseStarted"],
     "rules": [
@@ -24,15 +24,15 @@ LINE_MAX = 1 << 20
 
 @dataclass(frozen=True)
 class Entry:
-    user: str  # service accounts by their bare name
+    user: str  # for a service account, the name without the prefix
     verb: str
-    resource: str  # with "/status" where that is meant
+    resource: str  # includes the subresource, such as "/status"
     namespace: str
     name: str
     code: int
     source: str  # the client's address
-    at: float  # when it was answered, in seconds since 1970
-    group: str = ""  # of the resource: "" is core, and what has no resource
+    at: float  # time of the response, in seconds since 1970
+    group: str = ""  # API group; "" for the core group and for non-resource requests
 
     @property
     def is_write(self) -> bool:
@@ -54,7 +54,7 @@ class Audit:
         self._path = path
 
     def mark(self) -> int:
-        """A point in time: give it to entries() as since. The end of a line: what is just being written is of the time after."""
+        """Returns the current log position, for the `since` argument of entries(). A partly written line counts as after the mark."""
         if not self._path.exists():
             return 0
         with self._path.open("rb") as f:
@@ -63,7 +63,7 @@ class Audit:
             return offset + f.read(end - offset).rfind(b"\n") + 1
 
     def entries(self, since: int = 0, **fields: Any) -> list[Entry]:
-        """All entries whose fields have these values (a function is asked about the value)."""
+        """Returns the entries whose fields have these values. A value may be a predicate."""
         if not self._path.exists():
             return []
         with self._path.open("rb") as f:
@@ -81,5 +81,5 @@ class Audit:
         return [e for e in self.entries(since, **fields) if e.is_write]
 
     def counts(self, since: int = 0, **fields: Any) -> Counter[tuple[str, str, str, int]]:
-        """Writes by (user, verb, resource, code)."""
+        """Counts writes by (user, verb, resource, code)."""
         return Counter((e.user, e.verb, e.resource, e.code) for e in self.writes(since, **fields))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Everything that one host's link saw, dissected by Wireshark's tshark: an opinion on our frames that is not ours."""
+"""Captures the frames on one host's link and dissects them with Wireshark's tshark, as an independent check of the speaker's frames."""
 from __future__ import annotations
 
 import struct
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class DissectedFrame:
-    """One frame; the text of tshark's fields, empty where a frame has none. Several values are joined by commas."""
+    """One frame as tshark's field values. A missing field is empty, and multiple values are joined by commas."""
 
     time: str
     len: str
@@ -31,7 +31,7 @@ class DissectedFrame:
     hops: str
     type: str
     code: str
-    sum_status: str  # 1: good
+    sum_status: str  # "1": the checksum is valid
     r: str
     s: str
     o: str
@@ -42,7 +42,7 @@ class DissectedFrame:
 
     @property
     def kind(self) -> str:
-        """request, reply, solicit, advert or nothing of these."""
+        """"request", "reply", "solicit", "advert", or "" for any other frame."""
         return {"1": "request", "2": "reply"}.get(self.arp_op) or {
             "135": "solicit", "136": "advert"}.get(self.type, "")
 
@@ -58,7 +58,7 @@ TARGET_FIELDS = ("icmpv6.nd.ns.target_address", "icmpv6.nd.na.target_address")
 
 
 class Capture:
-    """Runs from its creation until stop()."""
+    """A packet capture that runs from its creation until stop()."""
 
     def __init__(self, lab: Lab, host: network.Host = network.CLIENT, device: str = "eth0", bpf_filter: str = "arp or ip6") -> None:
         self.lab = lab
@@ -73,7 +73,7 @@ class Capture:
         self._tcpdump.stop()
 
     def timed_frames(self) -> list[tuple[float, bytes]]:
-        """When the kernel saw them, in seconds, and the bytes captured so far: quick, without tshark."""
+        """Returns (kernel timestamp in seconds, bytes) for each frame so far. Fast, because it does not run tshark."""
         data, at, found = self.file.read_bytes(), 24, []
         while at + 16 <= len(data):
             seconds, micros, length = struct.unpack("<III", data[at:at + 12])
@@ -84,16 +84,16 @@ class Capture:
         return found
 
     def frames(self, since: int = 0) -> list[bytes]:
-        """From frame number `since` on."""
+        """Returns the frames from index `since` on."""
         return [frame for _, frame in self.timed_frames()[since:]]
 
     def dissect(self, want: Callable[[DissectedFrame], bool] = lambda _: True) -> list[DissectedFrame]:
-        """What was captured so far and is wanted, in order."""
+        """Dissects the frames so far with tshark and returns those that satisfy `want`, in order."""
         argv = ["tshark", "-n", "-r", str(self.file), "-T", "fields", "-E", "separator=|", "-E", "aggregator=,"]
         for name in TSHARK_FIELDS.values():
             for field in [name] if name else TARGET_FIELDS:
                 argv += ["-e", field]
-        # A file that is still written to may end in the middle of a frame: tshark says so and goes on.
+        # The file is still being written and may end within a frame. tshark then reports an error but prints the complete frames.
         out = self.lab.sandbox.run(argv, check=False, timeout=120).stdout
         at = list(TSHARK_FIELDS).index("target")
         found = []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Users at work, for tests of the controller: Services and pools that never rest, from one seed."""
+"""Seeded random edits of Services and pools, for the controller tests."""
 from __future__ import annotations
 
 import contextlib
@@ -15,7 +15,7 @@ from test.lab.lab import Lab
 
 SERVICES_PATH = "/api/v1/namespaces/default/services"
 STABLE_SERVICES = [f"s{i}" for i in range(8)]
-CONFLICT_CODES = {404, 409, 422}  # what a user may meet who edits what another one edits
+CONFLICT_CODES = {404, 409, 422}  # statuses that concurrent edits can cause
 
 
 @contextlib.contextmanager
@@ -28,7 +28,8 @@ def ignore_conflicts() -> Iterator[None]:
 
 
 def create_stable_services(lab: Lab) -> dict[str, str]:
-    """Pools keep and small, and eight Services that nothing will touch: name to address. The controller must run."""
+    """Creates the pools "keep" and "small" and eight Services that the churn never edits. Returns their IPs by name. The controller must be
+    running."""
     lab.pool("keep", "10.99.0.0-10.99.0.7")
     for name in STABLE_SERVICES:
         lab.api.create(SERVICES_PATH, lab.service_object(name, allocateLoadBalancerNodePorts=False))
@@ -38,8 +39,7 @@ def create_stable_services(lab: Lab) -> dict[str, str]:
 
 
 class Churn(threading.Thread):
-    """Users at work: two dozen Services and three pools that never rest. The pool "keep" changes, too, but never so
-    that its holders s0..s7 could be touched."""
+    """Continuously edits 24 Services and three pools. Edits to the pool "keep" never affect the IPs of the stable Services s0..s7."""
 
     def __init__(self, lab: Lab, seed: int) -> None:
         super().__init__(name="churn", daemon=True)
@@ -55,7 +55,7 @@ class Churn(threading.Thread):
                                       self.toggle_pool, self.edit_stable_pool], [30, 18, 14, 14, 10, 4, 5])[0]()
                 self.ops += 1
                 time.sleep(self.rng.uniform(0, 0.03))
-        except Exception as e:  # noqa: BLE001 - told by stop()
+        except Exception as e:  # noqa: BLE001 - stop() reports the error
             self.failure = repr(e)
 
     def stop(self) -> None:
@@ -94,7 +94,7 @@ class Churn(threading.Thread):
             "type": kind, "allocateLoadBalancerNodePorts": False if kind == "LoadBalancer" else None}})
 
     def request(self) -> None:
-        """Another address, no wish any more, another key, another port."""
+        """Changes or removes the requested IP, or changes the sharing key or a label."""
         self.lab.api.patch(f"{SERVICES_PATH}/{self.name()}", self.rng.choice([
             {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": self.ip()}}},
             {"metadata": {"annotations": {"metallb.io/loadBalancerIPs": None}}},

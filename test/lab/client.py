@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The host beside the cluster: it knows ARP, NDP, TCP and UDP, and that is all. No route leads it anywhere but to its
-own subnet, and nothing of Kubernetes runs there."""
+"""The client host outside the cluster. It uses only ARP, NDP, TCP and UDP, has no route beyond its own subnet, and runs no Kubernetes
+component."""
 from __future__ import annotations
 
 import json
@@ -19,7 +19,7 @@ from test.lab.process import NotYet, Violation, wait_until
 from test.lab.sandbox import Sandbox
 
 ETH_ARP = 0x0806
-SO_TIMESTAMPNS = 35  # socket(7); Python has no name for it
+SO_TIMESTAMPNS = 35  # socket(7); missing from Python's socket module
 BROADCAST = b"\xff" * 6
 
 
@@ -29,9 +29,9 @@ def mac_text(raw: bytes) -> str:
 
 @dataclass(frozen=True)
 class ArpReply:
-    mac: str  # the address that the reply names (sender hardware address)
-    source: str  # the Ethernet source it came from
-    seconds: float  # after the request
+    mac: str  # sender hardware address in the reply
+    source: str  # Ethernet source address
+    seconds: float  # time since the request
 
 
 def arp_request(my_mac: bytes, my_ip: str, ip: str) -> bytes:
@@ -60,28 +60,28 @@ class ArpSocket:
         return arp_request(self.mac, self.host.ip, ip)
 
     def reply_mac(self, frame: bytes, ip: bytes) -> bytes | None:
-        """The MAC that the frame names, if it is an answer to us about that address."""
+        """Returns the MAC in the frame if the frame is a reply to this host about `ip`."""
         return frame[22:28] if frame[20:22] == b"\0\2" and frame[28:32] == ip and frame[32:38] == self.mac else None
 
     def announcement_mac(self, frame: bytes, ip: bytes) -> bytes | None:
-        """The same of an announcement."""
+        """Returns the MAC in the frame if the frame is an unsolicited announcement of `ip`."""
         return frame[22:28] if frame[28:32] == frame[38:42] == ip else None
 
     def send_request(self, ip: str) -> float:
-        """When the request was given to the kernel: taken before, since a kernel may answer while we still send."""
+        """Sends a request and returns the time just before the send call, because a kernel may reply before that call returns."""
         request = self.request(ip)
         started = time.perf_counter()
         self._s.send(request)
         return started
 
     def frames(self, until: float, done: Callable[[], bool] = lambda: False) -> Any:
-        """(time, frame) of every frame seen until that perf_counter() time, or until done()."""
+        """Yields (time, frame) for each frame received until the perf_counter() time `until`, or until done() is true."""
         while (left := until - time.perf_counter()) > 0 and not done():
             if select.select([self._s], [], [], left)[0]:
                 yield time.perf_counter(), self._s.recv(128)
 
     def replies(self, ip: str, window: float, first_only: bool = False) -> list[ArpReply]:
-        """Asks once for ip and listens for the whole window: two answers mean two owners."""
+        """Sends one request and collects the replies within the window. Two replies mean two owners."""
         sent = self.send_request(ip)
         found: list[ArpReply] = []
         wanted = frames.ip(ip)
@@ -91,7 +91,7 @@ class ArpSocket:
         return found
 
     def reply_latency(self, ip: str, window: float) -> float | None:
-        """Asks once: the seconds until this host's kernel had the answer, however long this program then waited for its turn."""
+        """Sends one request and returns the seconds until the kernel received the reply, which excludes this process's scheduling delay."""
         self._s.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
         request, until = self.request(ip), time.perf_counter() + window
         started = time.time_ns()
@@ -105,7 +105,7 @@ class ArpSocket:
 
 
 class NdpSocket(ArpSocket):
-    """The same for neighbour discovery."""
+    """The NDP equivalent of ArpSocket."""
     KIND = frames.IPV6
 
     def request(self, ip: str) -> bytes:
@@ -134,11 +134,11 @@ class Client:
     def run(self, *argv: str, timeout: float = 30, check: bool = True) -> Any:
         return self.sandbox.run(list(argv), netns=self.host.name, timeout=timeout, check=check)
 
-    # ---- who owns an address ----
+    # ---- finding the owner of an IP ----
 
     def who_has(self, ip: str, window: float = 0.3) -> list[str]:
-        """MAC addresses that answer a request or solicitation, in the order of their answers. Nobody answers: nobody did three
-        times, since a busy machine may answer late."""
+        """Returns the MACs that reply to an ARP request or solicitation, in order. Tries three times, because a busy machine may reply
+        late."""
         with socket_for(self.sandbox, ip, self.host) as s:
             for _ in range(3):
                 if found := [r.mac for r in s.replies(ip, window)]:
@@ -146,7 +146,7 @@ class Client:
         return []
 
     def wait_owner(self, ip: str, timeout: float = 20, tails: Any = None) -> str:
-        """The one MAC address that answers for ip."""
+        """Waits until exactly one MAC replies for `ip`, and returns that MAC."""
         return wait_until(lambda: self._only_owner(ip), f"one host answers ARP for {ip}", timeout, tails=tails)
 
     def _only_owner(self, ip: str) -> str | NotYet:
@@ -158,12 +158,12 @@ class Client:
                    tails=tails)
 
     def arping(self, ip: str, count: int = 3) -> str:
-        """What the arping command says, as a user would see it."""
+        """Returns the output of the arping command."""
         return self.run("/usr/bin/arping", "-c", str(count), "-w", str(count + 1), "-I", "eth0", ip, check=False).stdout
 
     def solicit(self, ip6: str, timeout: float = 1) -> list[str]:
-        """Link-layer addresses that the kernel's own neighbour discovery finds. ndisc6 is not used: Debian's ignores
-        advertisements that come from another address than the one asked for."""
+        """Resolves the IP with the kernel's own neighbour discovery and returns the MACs. Debian's ndisc6 is not used, because it ignores
+        advertisements whose source differs from the target."""
         self.run("ip", "-6", "neigh", "flush", "to", ip6, "dev", "eth0")
         with self.sandbox.in_netns(self.host.name), socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as s:
             s.sendto(b"x", (ip6, 9))
@@ -176,25 +176,25 @@ class Client:
         return []
 
     def flush_neighbour(self, ip: str) -> None:
-        """Drops what the kernel remembers about an address."""
+        """Removes the IP from the kernel's neighbour table."""
         self.run("ip", "neigh", "flush", "to", ip, "dev", "eth0")
 
     def neighbour(self, ip: str) -> str | None:
-        """The MAC address the kernel has in its table."""
+        """Returns the IP's MAC from the kernel's neighbour table."""
         m = re.search(r"lladdr (\S+)", self.run("ip", "neigh", "show", "to", ip, "dev", "eth0").stdout)
         return m.group(1) if m else None
 
-    # ---- using it ----
+    # ---- connecting to an IP ----
 
     def curl(self, ip: str, port: int = 80, timeout: float = 3) -> str | None:
-        """The body, or None when there is no answer."""
+        """Returns the response body, or None if the request fails."""
         authority = f"[{ip}]" if ":" in ip else ip
         r = self.run("curl", "-sS", "--max-time", str(timeout), f"http://{authority}:{port}/", check=False,
                      timeout=timeout + 5)
         return r.stdout if r.returncode == 0 else None
 
     def tcp(self, ip: str, port: int = 80, timeout: float = 1) -> bytes | None:
-        """One HTTP exchange from inside this process: as curl(), ten times faster."""
+        """Like curl(), but in this process and ten times faster."""
         try:
             with self.sandbox.in_netns(self.host.name):
                 s = socket.create_connection((ip, port), timeout)
@@ -208,7 +208,7 @@ class Client:
         return data.partition(b"\r\n\r\n")[2]
 
     def udp(self, ip: str, port: int, payload: bytes = b"hello", timeout: float = 1) -> bytes | None:
-        """What a UDP pod answers."""
+        """Sends a datagram and returns the Pod's reply, or None."""
         family = socket.AF_INET6 if ":" in ip else socket.AF_INET
         with self.sandbox.in_netns(self.host.name):
             s = socket.socket(family, socket.SOCK_DGRAM)
@@ -222,7 +222,7 @@ class Client:
 
 
 class Observer:
-    """test/lab/probe.c on the client asks for each address every five milliseconds; account() waits for its end."""
+    """Runs test/lab/probe.c on the client for a fixed time, querying each IP every 5 ms. result() waits for the probe to exit."""
 
     def __init__(self, lab: Any, seconds: float, addresses: list[str]) -> None:
         argv = [str(lab.build / "lab/probe"), "watch", "eth0", str(seconds * 1000), "5", *addresses]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What somebody feels who uses an address while it moves: new connections, a stream of datagrams, a conversation."""
+"""Client traffic that measures the impact of a failover: new TCP connections, a UDP stream and one long-lived connection."""
 from __future__ import annotations
 
 import contextlib
@@ -21,27 +21,27 @@ def longest_gap(times: list[float], since: float = 0, until: float = float("inf"
     return max((b - a for a, b in zip(times, times[1:])), default=float("inf"))
 
 
-# Kernels on the way remember each connection for two minutes after its end, and pass nothing of another one from the same port: no
-# port is used again so soon. These are none that the kernel gives to others.
+# Connection tracking remembers a closed connection for two minutes and drops a new one from the same source port, so ports are not reused
+# that soon. This range is below the kernel's ephemeral ports.
 PORTS = itertools.cycle(range(1024, 32768))
 
 
 def bind_unused_port(s: socket.socket) -> None:
     while True:
-        with contextlib.suppress(OSError):  # taken, or not free yet
+        with contextlib.suppress(OSError):  # in use, or not released yet
             return s.bind(("", next(PORTS)))
 
 
 class TcpProber:
-    """A new TCP connection every 20 ms until end(): what a user of an address feels."""
+    """Opens a new TCP connection every 20 ms until stop()."""
 
-    INTERVAL, TIMEOUT = 0.02, 0.95  # seconds; less than the kernel waits before it sends a lost SYN again
+    INTERVAL, TIMEOUT = 0.02, 0.95  # seconds; the timeout is shorter than the kernel's SYN retransmission delay
 
     def __init__(self, sandbox: Sandbox, ip: str, port: int = 80, host: network.Host = network.CLIENT) -> None:
         self._sandbox, self._host, self._to, self._ended = sandbox, host, (ip, port), threading.Event()
-        self.good: list[float] = []  # when it was begun, of each connection that was made
+        self.good: list[float] = []  # start times of the established connections
         self.failed: list[float] = []
-        self.cut = 0  # of the good ones: a conversation that was told to end as it began
+        self.cut = 0  # established connections that were reset immediately
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
@@ -71,14 +71,14 @@ class TcpProber:
         assert isinstance(s, socket.socket)
         waiting.unregister(s)
         error = s.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) if ready else errno.ETIMEDOUT
-        # Made, and ended at once: what opened it went by the node that had the address, what acknowledges it by the one
-        # that has it now and knows nothing of it. One that cannot be made at all is refused, not reset.
+        # ECONNRESET means established and then reset: the SYN went to the old owner and the ACK to the new owner, which has no state for
+        # the connection. A connection that cannot be established is refused, not reset.
         self.cut += error == errno.ECONNRESET
         (self.good if error in (0, errno.ECONNRESET) else self.failed).append(key.data)
         s.close()
 
     def outage(self, since: float = 0, until: float = float("inf")) -> float:
-        """Seconds: the longest time between two connections that were made."""
+        """Returns the longest time between two established connections, in seconds."""
         return longest_gap(self.good, since, until)
 
     def stop(self) -> None:
@@ -87,13 +87,13 @@ class TcpProber:
 
 
 class UdpStream:
-    """A datagram every 5 ms until end(), of one flow, which the pod behind the address sends back."""
+    """Sends a datagram every 5 ms on one flow until stop(). The Pod behind the IP echoes each datagram."""
 
-    INTERVAL, TIMEOUT = 0.005, 1.5  # seconds; late is not lost
+    INTERVAL, TIMEOUT = 0.005, 1.5  # seconds; an echo within the timeout is not lost
 
     def __init__(self, sandbox: Sandbox, ip: str, port: int = 80, host: network.Host = network.CLIENT) -> None:
         self._ended = threading.Event()
-        self.sent: list[float] = []  # when, by number
+        self.sent: list[float] = []  # send times, by sequence number
         self._echoed: set[int] = set()
         with sandbox.in_netns(host.name):
             self._s = socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_DGRAM)
@@ -109,7 +109,7 @@ class UdpStream:
             if not self._ended.is_set() and now >= due:
                 due, last = max(due + self.INTERVAL, now), now
                 self.sent.append(now)
-                with contextlib.suppress(OSError):  # it counts as lost
+                with contextlib.suppress(OSError):  # a failed send counts as lost
                     self._s.send(b"%d" % (len(self.sent) - 1))
             if select.select([self._s], [], [], max(due - time.perf_counter(), 0) if not self._ended.is_set() else 0.05)[0]:
                 with contextlib.suppress(OSError):
@@ -125,20 +125,22 @@ class UdpStream:
         return len(self.sent) - len(self._echoed)
 
     def outage(self) -> float:
-        """Seconds: the longest time between two datagrams that came back."""
+        """Returns the longest time between two echoed datagrams, in seconds."""
         return longest_gap([self.sent[i] for i in self._echoed])
 
 
 class LongConnection:
-    """One connection over which a question is asked every 50 ms: who takes over an address knows nothing of it, so it has to
-    be told to end, by a reset, and not left to wait. Told is who sends: a question that was acknowledged, and whose answer was
-    lost with the node, is never sent again, so after a second without an answer the next one is asked."""
+    """One TCP connection that sends a request every 50 ms. After a failover the new owner has no state for the connection and must reset it
+    rather than let it hang.
+
+    Only a sender gets a reset. TCP does not resend an acknowledged request whose response was lost with the node, so the next request is
+    sent after one second without a response."""
 
     INTERVAL, RETRY, TIMEOUT, MAX_WAIT = 0.05, 1.0, 20.0, 60.0  # seconds
 
     def __init__(self, sandbox: Sandbox, ip: str, port: int = 80, host: network.Host = network.CLIENT) -> None:
         self._ended = threading.Event()
-        self.reset_after: float | None = None  # seconds, since the last answer
+        self.reset_after: float | None = None  # seconds from the last response to the reset
         self.hung = False
         with sandbox.in_netns(host.name):
             self._s = socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET)
@@ -165,7 +167,7 @@ class LongConnection:
         self._s.close()
 
     def wait(self) -> None:
-        """Until it is told, or has waited in vain; not for one that goes on."""
+        """Waits until the connection is reset or hangs. Do not call this for a connection that is expected to survive."""
         self._thread.join(self.MAX_WAIT)
 
     def stop(self) -> None:
@@ -175,15 +177,15 @@ class LongConnection:
 
 @dataclass(frozen=True)
 class ClientImpact:
-    """Times in milliseconds."""
+    """The impact of a failover on the clients of one IP. Times are in milliseconds."""
 
-    outage: float  # between two connections that were made
-    refused: int  # connections that were not
-    cut: int  # that were made in the very moment of a move, and told to end
+    outage: float  # longest time between two established connections
+    refused: int  # connections that failed
+    cut: int  # connections that were established during the failover and then reset
     stream_outage: float
     lost: int  # datagrams
-    reset_after: float | None  # how long a conversation waited until it was told to end; None: it went on
-    hung: bool  # it was not told
+    reset_after: float | None  # time until the long-lived connection was reset; None: no reset
+    hung: bool  # the long-lived connection got neither a response nor a reset
 
     def __str__(self) -> str:
         state = "told nothing" if self.hung else "went on" if self.reset_after is None else f"reset in {self.reset_after:.0f} ms"
@@ -192,7 +194,7 @@ class ClientImpact:
 
 
 class ClientTraffic:
-    """All of that, over some addresses at once, until end()."""
+    """Runs all three kinds of traffic against each IP until stop()."""
 
     def __init__(self, sandbox: Sandbox, *ips: str) -> None:
         self._flows = {ip: (TcpProber(sandbox, ip), UdpStream(sandbox, ip), LongConnection(sandbox, ip)) for ip in ips}

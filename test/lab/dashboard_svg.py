@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A Grafana dashboard drawn plainly as SVG, from its JSON and what Prometheus answered. Pure. Of Grafana's ways it knows what our
-dashboard uses."""
+"""Draws a Grafana dashboard as a simple SVG from its JSON and Prometheus query results. Does no I/O, and supports only the Grafana features
+that the chart's dashboard uses."""
 from __future__ import annotations
 
 import math
@@ -11,11 +11,11 @@ from html import escape
 from typing import Any
 
 Point = tuple[float, float]  # time, value
-Series = dict[str, list[Point]]  # by the name in the legend
+Series = dict[str, list[Point]]  # by legend name
 Labels = list[dict[str, str]]  # the rows of a table
 
 COLUMN, ROW, GAP = 50, 30, 4
-HEIGHT = 31  # of the dashboard, in its own units: to the first line of "Failover"
+HEIGHT = 31  # in grid units: down to the first row of "Failover"
 COLOURS = ("#3274d9", "#56a64b", "#e0752d", "#a352cc", "#c4162a", "#8f8f00", "#1f9c9c", "#7b7b7b")
 GOOD, BAD, INK, PALE = "#2e7d32", "#c4162a", "#24292f", "#6e7781"
 
@@ -35,7 +35,7 @@ def text(x: float, y: float, content: str, size: int = 11, colour: str = INK, mo
 
 
 def ticks(top: float) -> list[float]:
-    """Round numbers from 0 to at least `top`, three to six of them."""
+    """Returns three to six round axis values from 0 to at least `top`."""
     rough = top / 4 or 0.25
     power = 10 ** math.floor(math.log10(rough))
     step = next(s * power for s in (1, 2, 5, 10) if s * power >= rough * 0.999)
@@ -43,7 +43,7 @@ def ticks(top: float) -> list[float]:
 
 
 class PanelArea:
-    """Where a panel draws."""
+    """The position and size of a panel, in pixels."""
 
     def __init__(self, grid: dict[str, int]) -> None:
         self.x, self.y = grid["x"] * COLUMN + GAP, grid["y"] * ROW + GAP
@@ -70,7 +70,7 @@ def lines(b: PanelArea, unit: str, series: Series, start: float, end: float) -> 
     for i, (name, points) in enumerate(series.items()):
         colour, step = COLOURS[i % len(COLOURS)], min((q[0] - p[0] for p, q in zip(points, points[1:])), default=0)
         path, last = "", -math.inf
-        for t, v in points:  # a hole in the data is one in the line
+        for t, v in points:  # a gap in the data breaks the line
             path += ("M" if t - last > 1.5 * step else "L") + at(t, v)
             last = t
         out.append(f'<path d="{path}" fill="none" stroke="{colour}" stroke-width="1.5"/>')
@@ -125,7 +125,7 @@ def heading(panel: dict[str, Any]) -> list[str]:
 
 def draw(dashboard: dict[str, Any], query_series: Callable[[dict[str, Any]], Series], query_table: Callable[[dict[str, Any]], Labels],
          start: float, end: float) -> str:
-    """ask() has the answer to a target of a panel."""
+    """Returns the SVG. query_series() and query_table() return the data for one target of a panel."""
     out = []
     for panel in visible_panels(dashboard):
         b = PanelArea(panel["gridPos"])

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`make demo`: the whole way of a Service, from <pending> to an answer on the wire and back, told as it happens.
+"""`make demo`: narrates the life of a Service, from <pending> through allocation, announcement and failover to deletion.
 
-Nothing is acted: a real API server, real nodes with a real kube-proxy (each a network namespace), the two programs of
-this project as manifests/metallb.yaml installs them, and a client that knows nothing of Kubernetes.
-"""
+Nothing is simulated: the demo uses a real API server, nodes (network namespaces) with a real kube-proxy, the controller and speakers as
+manifests/metallb.yaml installs them, and a client outside the cluster."""
 from __future__ import annotations
 
 import argparse
@@ -43,7 +42,7 @@ FAILBACK_S = 2
 
 
 class Narrator:
-    """Prints what happens, with the time since the beginning."""
+    """Prints the demo's progress with the elapsed time."""
 
     def __init__(self) -> None:
         self.started = time.monotonic()
@@ -151,7 +150,7 @@ def step_ipv6(narrator: Narrator, lab: Lab, ip: str) -> str:
 
 
 def wait_takeover(lab: Lab, ip: str, node: Node | None, other_than: Node | None = None) -> Node:
-    """Until one node alone answers: the given one, or any other."""
+    """Waits until exactly one node replies: `node` if given, and never `other_than`. Returns that node."""
     def sole_owner() -> Node | None:
         owners = [lab.node_of_mac(m) for m in set(lab.client.who_has(ip))]
         return owners[0] if len(owners) == 1 and owners[0] is not other_than and node in (None, owners[0]) else None
@@ -159,7 +158,7 @@ def wait_takeover(lab: Lab, ip: str, node: Node | None, other_than: Node | None 
 
 
 class Clients:
-    """One a family, each with a new connection every 20 ms."""
+    """One client per IP family, each opening a new connection every 20 ms."""
 
     def __init__(self, lab: Lab, ips: list[str]) -> None:
         self._probers = {f"IPv{6 if ':' in ip else 4}": TcpProber(lab.sandbox, ip) for ip in ips}
@@ -167,7 +166,7 @@ class Clients:
         time.sleep(0.5)
 
     def impact(self) -> str:
-        """Since the last time this was asked."""
+        """Describes the lost connections and the longest outage since the previous call."""
         time.sleep(0.5)
         lines = []
         for family, k in self._probers.items():
@@ -188,13 +187,13 @@ class Clients:
 
 
 def remove_endpoints_on(lab: Lab, node: Node) -> None:
-    """The node's web server leaves the Services. Whom Kubernetes sends to a dead node's pods is not told here."""
+    """Removes the node's Pod from the Services, so that the measured outage excludes traffic that kube-proxy sends to a dead Pod."""
     rest, own = [p for p in lab.pods if p.node is not node], next(p for p in lab.pods if p.node is node)
     for service, family, ip in (("web", 4, own.ip), ("web6", 6, own.ip6)):
         lab.api.patch(f"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/{service}-v{family}",
                       {"endpoints": lab.endpoint_slice_object(service, rest, family=family)["endpoints"]})
         gone = re.compile(rf"goto endpoint-\S+__{re.escape(ip)}/")
-        for n in lab.nodes:  # each one's kube-proxy
+        for n in lab.nodes:  # wait for kube-proxy on every node
             lab.wait_for(f"{n.name} sends nobody there", lambda n=n, g=gone: not g.search(n.exec("nft", "list", "ruleset")))
 
 
@@ -263,7 +262,7 @@ def step_delete(narrator: Narrator, lab: Lab, ip: str) -> None:
     narrator.show("kubectl delete service web", lab.kubectl("delete", "service", "web"))
     lab.client.wait_silence(ip, tails=lab.tails)
     silent = took(started)
-    lab.delete_endpoint_slices("web")  # in a whole cluster, kube-controller-manager does that
+    lab.delete_endpoint_slices("web")  # in a full cluster kube-controller-manager does this
     lab.wait_for("the pool has the address back", lambda: lab.pool_status("primary").get("assignedIPv4") == 0)
     narrator.report(f"{silent} after the command was given, nobody answers for {ip} any more, and it is free again:")
     narrator.show(f"arping -c 2 -I eth0 {ip}        (on the client)", lab.client.arping(ip, 2))

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The commands of the documents, and a shell in which tests type them. Each is run by somebody, so that a new one needs no line of
-test: those that install by test/chart/test_install.py and test/cluster/test_install.py, what the API server alone can answer by
-test_docs_live.py, and whatever else there is by test/cluster/test_docs.py."""
+"""Extracts the helm and kubectl commands from the docs, and runs them in a shell.
+
+Every command is assigned to a test automatically. test/chart/test_install.py and test/cluster/test_install.py run the install commands,
+test/e2e/test_docs_live.py runs the queries that need only the API server, and test/cluster/test_docs.py runs the rest."""
 from __future__ import annotations
 
 import os
@@ -18,15 +19,15 @@ MARKDOWN_PART = re.compile(r"^#+ (?P<heading>[^\n]*)$|^```(?P<kind>\w*)\n(?P<bod
                            re.M | re.S)
 COMMAND_LINE = re.compile(r"^(?:kubectl|helm) (?:[^\n]*<<EOF\n.*?^EOF|[^\n]*)$", re.M | re.S)
 QUERY = re.compile(r"kubectl (get|describe|explain|label node|metallb)\b")
-PLACEHOLDERS = {"SERVICE": "web", "NODE": "node1", "REVISION": "1"}  # what a reader puts there
+PLACEHOLDERS = {"SERVICE": "web", "NODE": "node1", "REVISION": "1"}  # values that a reader would substitute
 
 
 class Command(NamedTuple):
     file: str
     heading: str
-    kind: str  # of its block: console or sh; "" in running text
+    kind: str  # the code block's language, console or sh; "" for running text
     text: str
-    expected_output: str = ""  # below it, in a console
+    expected_output: str = ""  # the lines below the command in a console block
 
     @property
     def is_install(self) -> bool:
@@ -38,7 +39,8 @@ class Command(NamedTuple):
 
 
 def commands() -> list[Command]:
-    """Those of helm and kubectl, in their order. In running text `kubectl drain` or `helm install --wait` is a name, not a command."""
+    """Returns the helm and kubectl commands in document order. Skips mentions without an argument, such as `kubectl drain` or `helm install
+    --wait`, in running text."""
     found = []
     for path in DOCS:
         heading = ""
@@ -55,7 +57,7 @@ def commands() -> list[Command]:
 
 
 def run_doc_command(lab: Lab, command: str, directory: Path, timeout: float = 60) -> subprocess.CompletedProcess[str]:
-    """As a reader types it, in a folder that has the files it names."""
+    """Runs a command as a reader would type it, in a directory that holds the files it names."""
     text = re.sub(r"\b[A-Z]+\b", lambda m: PLACEHOLDERS.get(m[0], m[0]), command)
     return lab.sandbox.run(["sh", "-c", f"cd {directory} && {text}"], netns=lab.cp.name, check=False, timeout=timeout, env={
         "KUBECONFIG": str(lab.kubeconfig), "PATH": f"{lab.build}:{tools_dir()}:{os.environ['PATH']}"})

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ways in which the announcing node fails, an observer who counts what the LAN sees of it, and a user who feels it. For tests and
-for the bench."""
+"""Faults for the announcing node, and helpers that measure their impact on the LAN and on clients. Used by tests and benchmarks."""
 from __future__ import annotations
 
 import ipaddress
@@ -25,9 +24,9 @@ Restore = Callable[[], Any]
 
 @dataclass(frozen=True)
 class Observation:
-    """Of some addresses over some time, in milliseconds."""
+    """Measurements for a set of IPs over one period, by IP. Times are in milliseconds."""
 
-    lan: dict[str, dict[str, Any]]  # the observer's
+    lan: dict[str, dict[str, Any]]  # the Observer's results
     clients: dict[str, ClientImpact]
 
     def worst(self, key: str) -> float:
@@ -46,7 +45,7 @@ class Observation:
 
 
 class Observer:
-    """test/lab/probe.c on the client, until end() gives its account."""
+    """Runs test/lab/probe.c on the client. stop() returns its results by IP."""
 
     def __init__(self, lab: Lab, *addresses: str, ms: float = 600000) -> None:
         argv = [str(lab.build / "lab/probe"), "watch", "eth0", f"{ms:g}", str(PROBE_INTERVAL_MS), *addresses]
@@ -60,7 +59,7 @@ class Observer:
 
 
 def start_programs(lab: Lab) -> None:
-    """The programs, with ARGS; until every speaker knows all others."""
+    """Starts the programs with SPEAKER_ARGS and waits until every speaker knows all the others."""
     lab.start_programs(SPEAKER_ARGS)
     for s in lab.speakers.values():
         lab.wait_for("all members are known", lambda s=s: members(lab, s) == len(lab.nodes) or NotYet(members(lab, s)), 30)
@@ -71,8 +70,8 @@ def members(lab: Lab, speaker: Any) -> float:
 
 
 def create_service(lab: Lab, name: str, pods: list[Pod], block4: str, block6: str) -> tuple[Node, list[str]]:
-    """A Service of both families whose addresses (of these sixteen each, named by their first) are one node's of which it has
-    no pod: whom kube-proxy sends to a dead node's pods is not told here. That node, and the addresses."""
+    """Creates a dual-stack Service whose elected node runs none of its Pods, so that measurements exclude traffic sent to dead Pods. The
+    IPs come from the 16-address blocks that start at `block4` and `block6`. Returns the node and the IPs."""
     free = {n.name for n in lab.nodes} - {p.node.name for p in pods}
     for n in range(1, 16):
         ips = [str(ipaddress.ip_address(block) + n) for block in (block4, block6)]
@@ -87,7 +86,7 @@ def create_service(lab: Lab, name: str, pods: list[Pod], block4: str, block6: st
 
 
 def responders(lab: Lab, ip: str) -> list[str]:
-    """The MACs that answer for an address now."""
+    """Returns the MACs that currently reply for the IP."""
     if ":" not in ip:
         return sorted(set(lab.client.who_has(ip)))
     result = Observer(lab, ip, ms=200).stop(now=False)[ip]
@@ -109,7 +108,7 @@ def wait_moved(lab: Lab, ip: str, primary: Node) -> None:
                  lambda: len(m := responders(lab, ip)) == 1 and m[0] != primary.mac or NotYet(m), 30)
 
 
-# ---- faults: each returns what mends it ----
+# ---- faults: each returns a function that undoes the fault ----
 
 def power_off(lab: Lab, node: Node) -> Restore:
     node.power_off()
@@ -128,13 +127,13 @@ def power_off_without_api(lab: Lab, node: Node) -> Restore:
 
 
 def link_pulled(lab: Lab, node: Node) -> Restore:
-    """Of the Services' LAN; the node lives and can tell the others."""
+    """Disconnects the node from the Service LAN. The node stays up and can inform its peers over the management LAN."""
     node.unplug()
     return node.plug
 
 
 def split(lab: Lab, node: Node) -> Restore:
-    """The switch passes nothing on, on both LANs, and no link loses its carrier: there are two halves, each with an owner."""
+    """Blocks the node's switch ports on both LANs without a carrier loss. Each side of the partition then has an owner."""
     def ports(state: int) -> None:
         for port in (node.name, f"{node.name}-m"):
             lab.switch("bridge", "link", "set", "dev", port, "state", str(state))
@@ -166,7 +165,7 @@ FAULTS = (power_off, power_off_without_api, link_pulled, split, killed, stopped,
 
 
 def cut_gossip(node: Node, *hooks: str) -> Restore:
-    """hooks: in, out."""
+    """Drops the node's memberlist traffic. `hooks` are the directions: "in", "out" or both."""
     node.exec("nft", "add", "table", "inet", "cut")
     for hook in hooks:
         node.exec("nft", "add", "chain", "inet", "cut", hook, f"{{ type filter hook {hook}put priority 0; }}")
@@ -177,7 +176,7 @@ def cut_gossip(node: Node, *hooks: str) -> Restore:
 
 
 def block_api_responses(node: Node) -> Restore:
-    """What the API server sends does not come in. It is sent again, later and later."""
+    """Drops packets from the API server to the node. TCP retransmits them with increasing delay."""
     node.exec("nft", "add", "table", "inet", "deaf")
     node.exec("nft", "add", "chain", "inet", "deaf", "in", "{ type filter hook input priority 0; }")
     node.exec("nft", "add", "rule", "inet", "deaf", "in", "tcp", "sport", str(API_PORT), "drop")
@@ -185,7 +184,7 @@ def block_api_responses(node: Node) -> Restore:
 
 
 def observe(lab: Lab, ips: list[str], during: Callable[[ClientTraffic], Any]) -> Observation:
-    """What is seen and felt while that is done; three tenths of a second before it, and half of one after it, too."""
+    """Measures LAN replies and client traffic from 0.3 s before `during` runs until 0.5 s after."""
     observer, traffic = Observer(lab, *ips), ClientTraffic(lab.sandbox, *ips)
     time.sleep(0.3)
     during(traffic)
@@ -194,8 +193,10 @@ def observe(lab: Lab, ips: list[str], during: Callable[[ClientTraffic], Any]) ->
 
 
 def fail_and_return(lab: Lab, ips: list[str], primary: Node, fault: Callable[[Lab, Node], Restore]) -> tuple[Observation, Observation]:
-    """Of the fault, and of what comes after it was mended, until the first node has the addresses again. A node from which a
-    conversation moved away never hears of its end, and remembers it for days: in many rounds its port comes again."""
+    """Injects the fault, then undoes it and waits for the failback. Returns one Observation for each phase.
+
+    Flushes conntrack first: a former owner never sees the end of a moved connection and tracks it for days, and over many rounds the same
+    source port recurs."""
     for node in lab.nodes:
         node.exec("conntrack", "-F")
     restore: Restore = lab.wait_api

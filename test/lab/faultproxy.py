@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A proxy in front of the real API server that makes things go wrong on request: cut, stall, slow bytes, 429, 5xx, 410,
-a reply lost after the write was done.
+"""A proxy in front of the real API server that injects faults: cut connections, stalls, slow responses, 429, 5xx, 410, and responses lost
+after the write was applied.
 
-Two doors. The HTTP door ends TLS with the lab's own certificate and speaks HTTP/1.1 to both sides, so a fault can be
-aimed at one request, at a byte of its answer, at a line of a watch. The raw door passes bytes and knows nothing of
-them, so HTTP/2 connections can be cut, frozen and slowed as they are.
+The proxy has two listeners. The HTTP listener terminates TLS with the lab's certificate and speaks HTTP/1.1 on both sides, so a fault can
+target one request, one byte of a response or one line of a watch. The raw listener forwards opaque bytes, so HTTP/2 connections can be cut,
+stalled and slowed.
 
-This file is both the proxy (a process in the control plane's namespace: `python3 -m test.lab.faultproxy`) and, as class
-FaultProxy, the handle by which a test commands it, one JSON line for one over a Unix socket.
-"""
+This file holds both the proxy (`python3 -m test.lab.faultproxy`, run in the control plane's namespace) and its client, class FaultProxy.
+They exchange single JSON lines over a Unix socket."""
 from __future__ import annotations
 
 import argparse
@@ -31,11 +30,11 @@ HTTP_PORT, RAW_PORT = 7443, 7444
 MAX_HEAD = 64 << 10
 
 
-# ---- the handle ----
+# ---- the client ----
 
 
 class FaultProxy:
-    """Commands one running proxy. http and raw are what Program.start(server=...) takes."""
+    """Starts and controls a proxy. Pass `http` or `raw` to Program.start(server=...)."""
 
     def __init__(self, lab: Lab) -> None:
         self.http, self.raw = (lab.cp.ip, HTTP_PORT), (lab.cp.ip, RAW_PORT)
@@ -58,54 +57,54 @@ class FaultProxy:
 
     def rule(self, *, method: str = ".*", path: str = ".*", skip: int = 0, count: int | None = None,
              **action: Any) -> int:
-        """From now on, requests whose method and path (with query) match are mistreated: the first `skip` are let
-        pass, then `count` of them (None: all) meet the fault. One of these actions; the rule's number is returned.
+        """Adds a rule for requests whose method and path (including the query) match, and returns the rule's number. The first `skip`
+        requests pass; the next `count` (None: all) get one of these actions:
 
-        status=503, headers={...}, body="..."   answered here, the server is not asked
-        cut="request"                           closed as soon as the request is read
-        cut="reply"                             the server does what it was asked for, the answer is lost
-        cut=N                                   closed after N bytes of the answer's body
-        stall=N                                 no byte after the Nth of the body, the connection stays open
-        slow=N, every=SECONDS                   N bytes of the body at a time
-        hold=True                               it reaches the server at release(), whatever became of the client
-        event="{...}"                           a watch: this line comes first, then the stream ends
+        status=503, headers={...}, body="..."   respond without contacting the server
+        cut="request"                           close as soon as the request is read
+        cut="reply"                             forward the request and drop the response
+        cut=N                                   close after N bytes of the response body
+        stall=N                                 send N bytes of the body, then nothing, and keep the connection open
+        slow=N, every=SECONDS                   send the body N bytes at a time
+        hold=True                               forward the request only at release(), even if the client is gone
+        event="{...}"                           for a watch: send this line, then end the stream
         """
         return self._do(do="rule", method=method, path=path, skip=skip, count=count, action=action)
 
     def release(self) -> list[int]:
-        """Sends the server all requests that are held; with which status each was answered."""
+        """Forwards all held requests to the server, and returns the response statuses."""
         return self._do(do="release")
 
     def hits(self, rule: int) -> int:
-        """How many requests met this rule's fault."""
+        """Returns the number of requests to which the rule applied its fault."""
         return self._do(do="hits", rule=rule)
 
     def clear(self) -> None:
-        """All rules and states away."""
+        """Disables all rules and ends any stall, trickle or refusal."""
         self._do(do="clear")
 
     def cut(self, reset: bool = True) -> int:
-        """Ends every open connection of both doors (TCP reset, or an orderly end); how many those were."""
+        """Closes every open connection on both listeners, with a TCP reset or gracefully. Returns the number of connections."""
         return self._do(do="cut", reset=reset)
 
     def stall(self, on: bool = True) -> None:
-        """Freezes both doors: bytes stay where they are, though TCP still acknowledges them."""
+        """Stops forwarding on both listeners. TCP still acknowledges incoming bytes."""
         self._do(do="stall", on=on)
 
     def refuse(self, on: bool = True) -> None:
-        """New connections are refused; open ones stay."""
+        """Refuses new connections and keeps the open ones."""
         self._do(do="refuse", on=on)
 
     def trickle(self, size: int, every: float) -> None:
-        """The raw door passes `size` bytes at a time from now on; 0: freely."""
+        """Makes the raw listener forward `size` bytes every `every` seconds. Size 0 removes the limit."""
         self._do(do="trickle", size=size, every=every)
 
     def connections(self) -> dict[str, int]:
-        """accepted (ever) and open (now)."""
+        """Returns the connection counts `accepted` (total) and `open` (current)."""
         return self._do(do="connections")
 
     def requests(self) -> list[dict[str, Any]]:
-        """Requests that the HTTP door saw: method, path, status (0: the client never got one)."""
+        """Returns the method, path and status of each request on the HTTP listener. Status 0 means that the client got no response."""
         return self._do(do="requests")
 
 
@@ -134,7 +133,7 @@ class Rule:
 
 
 class ConnectionCut(Exception):
-    """This connection ends now."""
+    """Raised to end the current connection."""
 
 
 @dataclass
@@ -161,7 +160,7 @@ async def read_head(reader: asyncio.StreamReader) -> Head | None:
 
 
 async def body_pieces(reader: asyncio.StreamReader, head: Head, no_body: bool) -> AsyncIterator[bytes]:
-    """The body, as it comes, without its framing."""
+    """Yields the body as it arrives, without chunk framing."""
     if no_body:
         return
     if "chunked" in head.get("transfer-encoding").lower():
@@ -218,7 +217,7 @@ class Proxy:
             self.open.discard(w)
             w.transport.abort() if w.transport.is_closing() else w.close()
 
-    # -- the raw door --
+    # -- the raw listener --
 
     async def raw(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.accepted += 1
@@ -248,7 +247,7 @@ class Proxy:
                 if self.size:
                     await asyncio.sleep(self.every)
 
-    # -- the HTTP door --
+    # -- the HTTP listener --
 
     async def http(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.accepted += 1
@@ -269,7 +268,7 @@ class Proxy:
 
     async def _exchange(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, up: list[Any], request: Head,
                         body: bytes, action: dict[str, Any], entry: dict[str, Any]) -> bool:
-        """True: the connection may carry another request."""
+        """Handles one request. Returns True if the connection can be reused."""
         if action.get("cut") == "request":
             abort(writer, True)
             raise ConnectionCut
@@ -318,7 +317,7 @@ class Proxy:
         return statuses
 
     async def _follow_client(self, reader: asyncio.StreamReader, up: asyncio.StreamWriter) -> None:
-        """A client that goes away in the middle of a watch ends the watch at the server, too."""
+        """Closes the upstream connection when the client disconnects during a watch."""
         while not reader.at_eof():
             await asyncio.sleep(0.1)
         up.transport.abort()
@@ -375,7 +374,7 @@ class Proxy:
                     await writer.drain()
                 sent += len(part)
                 if last and "stall" in action:
-                    await asyncio.Event().wait()  # until the client gives up
+                    await asyncio.Event().wait()  # blocks until the client gives up
                 if last:
                     writer.close()
                     raise ConnectionCut
@@ -407,7 +406,7 @@ class Proxy:
                 return self.rules[c["rule"]].hits
             case "clear":
                 for rule in self.rules.values():
-                    rule.count = 0  # numbers stay valid for hits()
+                    rule.count = 0  # the rule is kept so that hits() still works
                 self.size = 0
                 self.flow.set()
                 await self._refuse(False)

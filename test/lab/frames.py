@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ethernet frames with ARP and neighbour discovery, byte by byte, right or wrong as the test wants them; and a raw socket
-to send and hear them. Written from the RFCs (826, 4861), sharing nothing with the product."""
+"""Builds and parses valid and invalid ARP and NDP frames, and provides a raw socket for them. Written from RFC 826 and RFC 4861; shares no
+code with the product."""
 from __future__ import annotations
 
 import ctypes
@@ -20,7 +20,7 @@ BROADCAST = "ff:ff:ff:ff:ff:ff"
 ALL_NODES = "ff02::1"
 SO_ATTACH_FILTER, SO_RCVBUFFORCE = 26, 33  # Linux: asm-generic/socket.h, linux/if_packet.h
 SOL_PACKET, PACKET_STATISTICS = 263, 6
-# Classic BPF: the packet's type (SKF_AD_OFF + SKF_AD_PKTTYPE) is PACKET_HOST.
+# Classic BPF program that accepts packets whose type (SKF_AD_OFF + SKF_AD_PKTTYPE) is PACKET_HOST.
 UNICAST_FILTER = [(0x20, 0, 0, 0xFFFFF004), (0x15, 0, 1, 0), (0x06, 0, 0, 0xFFFF), (0x06, 0, 0, 0)]
 
 
@@ -50,7 +50,7 @@ def ethernet(dst: str, src: str, kind: int, payload: bytes) -> bytes:
 
 def arp(src: str, sender: str, target: str, *, op: int = 1, dst: str = BROADCAST, sha: str = "", tha: str = "",
         header: bytes = b"\0\1\x08\0\6\4", kind: int = ARP) -> bytes:
-    """A request, unless op says otherwise. `src` is the Ethernet source, `sha` the one that the ARP names."""
+    """Builds an ARP frame, by default a request. `src` is the Ethernet source; `sha` overrides the sender hardware address."""
     return ethernet(dst, src, kind, header + struct.pack("!H", op) + mac(sha or src) + ip(sender) +
                     mac(tha or "00:00:00:00:00:00") + ip(target))
 
@@ -65,7 +65,7 @@ def checksum(src: bytes, dst: bytes, icmp: bytes) -> int:
 
 def ipv6(eth_src: str, eth_dst: str, src: str, dst: str, icmp: bytes, *, hops: int = 255, bad_checksum: bool = False,
          before: bytes = b"", next_header: int = 58) -> bytes:
-    """`before`: extension headers, of which the first is `next_header`."""
+    """Builds an ICMPv6 frame. `before` holds extension headers, and `next_header` is the type of the first one."""
     value = checksum(ip(src), ip(dst), icmp) ^ (0x5555 if bad_checksum else 0)
     icmp = icmp[:2] + struct.pack("!H", value) + icmp[4:]
     head = struct.pack("!IHBB", 6 << 28, len(before) + len(icmp), next_header, hops) + ip(src) + ip(dst)
@@ -74,7 +74,7 @@ def ipv6(eth_src: str, eth_dst: str, src: str, dst: str, icmp: bytes, *, hops: i
 
 def solicitation(eth_src: str, src: str, target: str, *, dst: str = "", eth_dst: str = "", code: int = 0,
                  options: bytes | None = None, **kw: object) -> bytes:
-    """A neighbour solicitation as a kernel sends it, to the solicited-node group, unless told otherwise."""
+    """Builds a neighbour solicitation. By default it goes to the solicited-node group, like a kernel's."""
     dst = dst or solicited_group(target)
     if options is None:
         options = b"" if src == "::" else b"\1\1" + mac(eth_src)
@@ -96,13 +96,13 @@ def tagged(frame: bytes, vlan: int) -> bytes:
 
 @dataclass(frozen=True)
 class Claim:
-    """A frame that says where an address is: an ARP frame's sender, or an advertisement's target."""
+    """A frame that binds an IP to a MAC: the sender of an ARP frame, or the target of a neighbour advertisement."""
 
     at: float  # perf_counter()
     ip: str
     mac: str
-    source: str  # Ethernet
-    unsolicited: bool  # an announcement: not an answer to somebody
+    source: str  # Ethernet source
+    unsolicited: bool  # a gratuitous ARP or an unsolicited advertisement, not a reply
 
 
 def parse_claim(frame: bytes, at: float = 0) -> Claim | None:
@@ -121,9 +121,9 @@ class Request:
     """An ARP request or a neighbour solicitation."""
 
     ip: str
-    source: str  # Ethernet, as dst
+    source: str  # Ethernet source; dst is the Ethernet destination
     dst: str
-    probe: bool  # the sender has no address yet
+    probe: bool  # the sender IP is unspecified
 
 
 def parse_request(frame: bytes) -> Request | None:
@@ -138,7 +138,7 @@ def parse_request(frame: bytes) -> Request | None:
 
 
 def reported_groups(frame: bytes) -> list[str]:
-    """Of an MLDv2 report (RFC 3810): behind a hop-by-hop header of eight bytes, records without sources."""
+    """Returns the groups in an MLDv2 report (RFC 3810). Assumes an 8-byte hop-by-hop header."""
     if frame[12:14] != b"\x86\xdd" or frame[20] != 0 or len(frame) < 70 or frame[62] != 143:
         return []
     found, at = [], 70
@@ -151,8 +151,8 @@ def reported_groups(frame: bytes) -> list[str]:
 
 
 class RawSocket:
-    """A packet socket on a place's link. It sees every frame that arrives there, and none that leaves; `mine`: only those to
-    the place's own MAC, so that a flood of broadcasts does not fill it."""
+    """A packet socket on a host's link that receives incoming frames only. With `unicast_only` it receives only frames to the host's own
+    MAC, so that a broadcast flood cannot fill its buffer."""
 
     def __init__(self, sandbox: Sandbox, host: network.Host = network.CLIENT, device: str = "eth0", unicast_only: bool = False) -> None:
         with sandbox.in_netns(host.name):
@@ -160,7 +160,7 @@ class RawSocket:
             self.s.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)
             if unicast_only:
                 program = b"".join(struct.pack("HBBI", *i) for i in UNICAST_FILTER)
-                buffer = ctypes.create_string_buffer(program)  # the kernel copies it
+                buffer = ctypes.create_string_buffer(program)  # only needed until the kernel has copied the program
                 self.s.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(UNICAST_FILTER), ctypes.addressof(buffer)))
             self.s.bind((device, 3))
         self.mac, self.ip, self.ip6 = host.mac, host.ip, host.ip6
@@ -175,7 +175,7 @@ class RawSocket:
         self.s.send(frame)
 
     def lost(self) -> int:
-        """Frames that found no room in this socket since the last call."""
+        """Returns the number of frames dropped for lack of buffer space since the last call."""
         _, drops = struct.unpack("II", self.s.getsockopt(SOL_PACKET, PACKET_STATISTICS, 8))
         return int(drops)
 
@@ -188,7 +188,7 @@ class RawSocket:
                     yield time.perf_counter(), frame
 
     def claims(self, seconds: float, want: Callable[[Claim], bool] = lambda _: True, enough: int = 0) -> list[Claim]:
-        """What was said that is wanted; ends early at `enough`."""
+        """Collects the claims that satisfy `want` for `seconds`, or until there are `enough`."""
         found: list[Claim] = []
         for at, frame in self.frames(seconds):
             s = parse_claim(frame, at)
@@ -199,7 +199,7 @@ class RawSocket:
         return found
 
     def first_claims(self, seconds: float, addresses: Iterable[str], want: Callable[[Claim], bool]) -> dict[str, Claim]:
-        """The first wanted word of each address; ends early when all have been heard."""
+        """Returns the first claim that satisfies `want` for each IP. Returns early once every IP has one."""
         found: dict[str, Claim] = {}
         missing = set(addresses)
         for at, frame in self.frames(seconds):

@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Process 1 of a lab: everything a lab runs lives in this process's PID and mount namespaces.
+"""PID 1 of a lab. Every process of the lab runs in this process's PID and mount namespaces.
 
-When it ends, the kernel kills every process of the lab and frees every network namespace, whatever state the test
-run was in. It ends when its owner does: the owner holds the other end of standard input, so a crash or a kill -9 of
-pytest is seen here as end of file. A line "keep" there makes it stay until somebody terminates it (`demo --keep`).
+When PID 1 exits, the kernel kills all lab processes and frees all network namespaces, whatever state the test was in. PID 1 exits with its
+owner: the owner holds the other end of stdin, so a crash or kill -9 of pytest shows up as end of file. The line "keep" on stdin makes PID 1
+stay until it is terminated (`demo --keep`).
 
-Run as `python3 -m test.lab.init RUN_DIR HOSTNAME`; prints its pid as the owner sees it, then "ready".
-"""
+Run as `python3 -m test.lab.init RUN_DIR HOSTNAME`. Prints its PID in the owner's namespace, then "ready"."""
 from __future__ import annotations
 
 import contextlib
@@ -26,7 +25,7 @@ def mount(*args: str) -> None:
 
 
 def overlay_etc() -> None:
-    """/etc as it is, plus folders of our own: the places where pods find their ConfigMaps and Secrets."""
+    """Replaces /etc with symlinks to the real one, plus the directories where Pods mount their ConfigMaps and Secrets."""
     real = Path("/run/etc")
     real.mkdir()
     mount("--bind", "/etc", str(real))
@@ -39,8 +38,8 @@ def overlay_etc() -> None:
 
 
 def become_init(run_dir: Path, hostname: str) -> None:
-    """A view of the file system that nobody else has: /proc of the lab's processes, an empty /run (names of network
-    namespaces, locks, service account folders), etcd's data in memory."""
+    """Sets up private mounts: the lab's own /proc, an empty /run (network namespace names, locks, service account files), and a tmpfs for
+    etcd's data."""
     os.setsid()
     mount("--make-rprivate", "/")
     mount("-t", "proc", "proc", "/proc")
@@ -55,7 +54,7 @@ def become_init(run_dir: Path, hostname: str) -> None:
 
 
 def reap(*_: object) -> None:
-    """Orphans of the lab become our children."""
+    """Reaps orphaned lab processes, which become children of PID 1."""
     try:
         while os.waitpid(-1, os.WNOHANG)[0] > 0:
             pass
@@ -82,7 +81,7 @@ def clean_up(run_dir: Path) -> None:
     linux.remove_cgroups(run_dir.name)
     subprocess.run(["umount", "--lazy", str(run_dir / "etcd")], check=False)
     shutil.rmtree(run_dir, ignore_errors=True)
-    shutil.rmtree(run_dir, ignore_errors=True)  # again: a dying process may just have written a file
+    shutil.rmtree(run_dir, ignore_errors=True)  # twice, because a dying process may just have written a file
 
 
 def main() -> None:

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lab: one object that a test or the demo asks for a cluster, and for everything in it.
+"""The Lab class, through which the tests and the demo create and control a cluster.
 
-Nothing is taken from, or left on, the machine: see box.py. Every wait has a condition and a deadline, and one that
-fails shows the ends of all logs.
-"""
+A lab is isolated from the host and leaves nothing behind (see sandbox.py). Every wait has a condition and a deadline, and a failed wait
+shows the log tails."""
 from __future__ import annotations
 
 import ipaddress
@@ -30,7 +29,7 @@ NAMESPACE = "metallb-system"
 
 
 def tools_dir() -> Path:
-    """Where test/deps keeps what it built."""
+    """Returns the directory of the tools that test/deps built."""
     out = subprocess.run([ROOT / "test/deps", "--dir"], capture_output=True, text=True, check=True)
     return Path(out.stdout.strip())
 
@@ -54,14 +53,14 @@ class Node:
         return self.lab.sandbox.run(list(argv), netns=self.name, check=check, timeout=timeout).stdout
 
     def unplug(self) -> None:
-        """As when the machine loses power, for everybody on the LAN; the management LAN, if any, stays."""
+        """Takes the node's switch port down, which looks like a power loss to other hosts on the LAN. The management LAN stays up."""
         self.lab.switch("ip", "link", "set", self.name, "down")
 
     def plug(self) -> None:
         self.lab.switch("ip", "link", "set", self.name, "up")
 
     def power_off(self) -> None:
-        """All links go down at one moment, the speaker ends without a word, and the kernel forgets whom it talked with."""
+        """Simulates a power loss: takes all links down at once, kills the speaker and flushes conntrack."""
         self._links("down")
         self.lab.speakers[self.name].kill()
         self.exec("conntrack", "-F")
@@ -76,11 +75,11 @@ class Node:
                              input="".join(f"link set {port} {state}\n" for port in ports))
 
     def remove_link(self, device: str = "eth0") -> None:
-        """The network card is pulled out."""
+        """Deletes the interface, as if the NIC were removed."""
         self.exec("ip", "link", "delete", device)
 
     def add_link(self, device: str = "eth0") -> None:
-        """A network card with the old MAC address is put in, under this name."""
+        """Creates an interface with this name and the node's usual MAC address."""
         commands = network.lan_link(self.host, self.lab.hosts, device)
         self.lab.sandbox.run(["sh", "-s"], input="set -e\n" + "\n".join(commands) + "\n")
 
@@ -89,7 +88,7 @@ class Node:
 
 
 def range_contains(ip: str, addresses: str) -> bool:
-    """Is it in an entry of a pool's addresses, a range or a prefix? Not in one that is wrong."""
+    """Returns True if a pool entry (range or CIDR) contains the IP. An invalid entry contains nothing."""
     try:
         a, (first, _, last) = ipaddress.ip_address(ip), addresses.partition("-")
         if not last:
@@ -106,15 +105,18 @@ class Pod:
 
 
 class Lab:
-    """with Lab() as lab: a control plane and nodes with kube-proxy. The programs under test are started by
-    start_programs(). Options: mgmt gives every node a second link, to the API server; apart is that, and the nodes' own
-    traffic, gossip too, goes over the second link, so that the first one is the Services' alone; cp_proxy runs a kube-proxy
-    beside the API server, which webhooks need; webhooks leaves the ValidatingWebhookConfiguration in the manifests, where
-    it is otherwise taken out since nobody would answer; api_args are added to kube-apiserver's; build is where the
-    programs are (default: build/, or $LAB_BUILD); namespace and prefix say where a chart will put them, and with which
-    names."""
+    """A control plane and nodes with kube-proxy. Use as `with Lab() as lab:`; start_programs() starts the programs under test.
 
-    extra_users: dict[str, tuple[str, list[str]]] = {}  # of the API server: token name, user, groups
+    mgmt               gives every node a second link, to the API server
+    gossip_on_mgmt     implies mgmt and also moves node traffic, including gossip, to that link, leaving the first to the Services
+    cp_proxy           runs kube-proxy next to the API server, which webhooks need
+    webhooks           keeps the ValidatingWebhookConfiguration, which is otherwise removed because nothing would serve it
+    api_args           extra kube-apiserver arguments
+    build              directory of the programs (default: $LAB_BUILD or build/)
+    namespace, prefix  the namespace and name prefix under which a chart will install the programs
+    """
+
+    extra_users: dict[str, tuple[str, list[str]]] = {}  # static API users: token name -> (user, groups)
 
     def __init__(self, nodes: int = 3, *, mgmt: bool = False, gossip_on_mgmt: bool = False, cp_proxy: bool = False,
                  webhooks: bool = False, api_args: list[str] | None = None, build: Path | str | None = None,
@@ -125,14 +127,14 @@ class Lab:
         self.api_args, self.manifests = api_args or [], manifests
         self.webhooks = webhooks
         self.build = Path(build or os.environ.get("LAB_BUILD") or ROOT / "build")
-        self.seconds: dict[str, float] = {}  # how long the parts of the start took
+        self.seconds: dict[str, float] = {}  # duration of each startup phase
         self.processes: list[Process] = []
         self.pods: list[Pod] = []
         self.controller: Program | None = None
         self.speakers: dict[str, Program] = {}
         self.faults: FaultProxy | None = None
         self.web: list[Pod] = []  # for tests: one pod on each node
-        self.blocks = itertools.count()  # for tests: ranges of addresses already used
+        self.blocks = itertools.count()  # for tests: counts the address blocks used
         self.sandbox = Sandbox()
         try:
             self.dir, self.run_id = self.sandbox.dir, self.sandbox.run_id
@@ -154,7 +156,7 @@ class Lab:
         self.sandbox.close()
 
     def keep(self) -> str:
-        """The lab outlives this process. Returns how to use it and how to end it, for a person to read."""
+        """Lets the lab outlive this process. Returns instructions for using and ending the lab."""
         as_root = "U=''; [ $(id -u) = 0 ] || U='-U --preserve-credentials'\n"
         nsenter = f"exec nsenter $U -t {self.sandbox.init_pid} -m -u -i -p -n -r -w -- ip netns exec"
         hosts = " ".join(p.name for p in self.hosts)
@@ -197,7 +199,7 @@ class Lab:
                 self.api.create("/api/v1/nodes", self._node_object(node))
             for node in self.nodes:
                 node.kube_proxy = self._start_kube_proxy(node.name, node.name)
-            if self.cp_proxy:  # its own name must be a node's, else kube-proxy waits for one
+            if self.cp_proxy:  # kube-proxy needs the hostname of an existing Node, or it waits for one
                 self._start_kube_proxy(self.cp.name, self.nodes[0].name)
             install.result()
         self.seconds["all"] = time.monotonic() - started
@@ -215,7 +217,7 @@ class Lab:
         self.api = self.api_as("admin")
 
     def api_as(self, user: str, address: str = "127.0.0.1", port: int = API_PORT) -> Api:
-        """admin, controller, speaker, stranger (a service account without any role) or kube-proxy."""
+        """Returns an API client for "admin", "controller", "speaker", "kube-proxy" or "stranger" (a service account without roles)."""
         return Api(self.sandbox, self.cp.name, address, port, str(self.ca), self.tokens[user])
 
     def _apiserver_argv(self) -> list[str]:
@@ -228,7 +230,7 @@ class Lab:
             "--service-account-issuer=https://lab", f"--service-account-key-file={pki_dir}/sa.key",
             f"--service-account-signing-key-file={pki_dir}/sa.key", f"--token-auth-file={self.dir}/tokens.csv",
             "--authorization-mode=RBAC", "--endpoint-reconciler-type=none", "--allow-privileged=true",
-            # There is no controller that makes service account objects and their Secrets.
+            # No controller creates ServiceAccounts and their Secrets here.
             "--disable-admission-plugins=ServiceAccount",
             f"--audit-policy-file={self.dir}/audit-policy.json", f"--audit-log-path={self.dir}/audit.log",
             *self.api_args]
@@ -273,7 +275,7 @@ class Lab:
     # ---- the control plane ----
 
     def process(self, name: str, argv: list[str], **kw: Any) -> Process:
-        """A process whose log is shown when a wait fails, and that ends with the lab."""
+        """Creates a process that ends with the lab. A failed wait shows the log of a process that has died."""
         p = Process(self.sandbox, name, argv, **kw)
         self.processes.append(p)
         return p
@@ -297,7 +299,7 @@ class Lab:
         return r.stdout if check else r.stdout + r.stderr
 
     def apply(self, what: str | dict[str, Any] | list[dict[str, Any]]) -> str:
-        """kubectl apply of YAML text, an object, or several."""
+        """Runs `kubectl apply` on YAML text, one object or a list of objects."""
         if isinstance(what, list):
             what = {"apiVersion": "v1", "kind": "List", "items": what}
         return self.kubectl("apply", "-f", "-", input=what if isinstance(what, str) else json.dumps(what))
@@ -306,13 +308,13 @@ class Lab:
         return wait_until(condition, what, timeout, pause, self.tails)
 
     def tails(self) -> list[str]:
-        """The ends of the logs that tell most: the programs', the API server's, and those of processes that died."""
+        """Returns the log tails of the programs, the API server and any process that has died."""
         programs = [*([self.controller] if self.controller else []), *self.speakers.values()]
         others = [p for p in self.processes if p is self.apiserver or not p.alive]
         return [p.tail(12) for p in programs] + [p.tail(5) for p in others]
 
     def switch(self, *argv: str) -> str:
-        """A command on the switch: its ports bear the names of the places."""
+        """Runs a command in the switch's namespace. The bridge ports are named after the hosts."""
         return self.sandbox.run(list(argv), netns=network.SWITCH).stdout
 
     # ---- the programs under test ----
@@ -327,7 +329,7 @@ class Lab:
                        self.server_for(host), workload, pod_name, host, [host.mgmt_ip] if self.gossip_on_mgmt else None)
 
     def prepare_programs(self) -> None:
-        """Pods of the installed Deployment and DaemonSet, nothing started."""
+        """Creates the Pod objects of the installed Deployment and DaemonSet, without starting the programs."""
         apps = f"/apis/apps/v1/namespaces/{self.namespace}"
         deployment = self.api.get(f"{apps}/deployments/{self.prefix}controller")
         daemonset = self.api.get(f"{apps}/daemonsets/{self.prefix}speaker")
@@ -337,7 +339,7 @@ class Lab:
             p.create_pod()
 
     def second_controller(self, node: int = 1) -> Program:
-        """Another Pod of the Deployment, on a node; not started. It is not among programs()."""
+        """Creates a second controller Pod on a node, without starting it. programs() does not include this controller."""
         deployment = self.api.get(f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/controller")
         p = self._program(deployment, f"controller-{self.run_id}-x2", self.nodes[node - 1].host)
         p.create_pod()
@@ -349,7 +351,7 @@ class Lab:
         return [self.controller, *self.speakers.values()]
 
     def start_programs(self, speaker_args: list[str] | None = None, **kw: Any) -> None:
-        """The controller and a speaker on each node; waits until all say they are ready."""
+        """Starts the controller and a speaker on each node, and waits until all are ready."""
         if not self.controller:
             self.prepare_programs()
         for s in self.speakers.values():
@@ -361,21 +363,21 @@ class Lab:
             self.wait_for(f"{p.name} is ready", lambda p=p: self.program_ready(p), 30)
 
     def webhook_endpoints(self, name: str = "metallb-webhook-service", ip: str = "") -> None:
-        """What kube-controller-manager would write: where the webhook's Service leads, by default to the controller's own place."""
+        """Creates the webhook Service's EndpointSlice, as kube-controller-manager would. The default IP is the controller's host."""
         self.api.create(f"/apis/discovery.k8s.io/v1/namespaces/{self.namespace}/endpointslices", {
             "addressType": "IPv4", "metadata": {"name": "webhook", "labels": {"kubernetes.io/service-name": name}},
             "ports": [{"name": "", "port": 9443, "protocol": "TCP"}],
             "endpoints": [{"addresses": [ip or self.cp.ip], "conditions": {"ready": True}}]})
 
     def program_ready(self, program: Program, path: str = "/readyz", port: int = 17472) -> bool | NotYet:
-        """What the kubelet's readiness probe would find."""
+        """Returns the result of the kubelet's readiness probe."""
         if not program.alive:
             raise AssertionError(f"{program.name} ended\n" + program.tail(40))
         status, body = self.http(program.host, port, path)
         return status == 200 or NotYet(f"{status} {body}")
 
     def http(self, host: network.Host, port: int, path: str, timeout: float = 2) -> tuple[int, str]:
-        """Plain HTTP to a place's own loopback: (status, body), (0, why) without an answer."""
+        """Sends a plain HTTP GET to a host's loopback address. Returns (status, body), or (0, error) without a response."""
         import http.client
         import socket
         c = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout)
@@ -391,21 +393,21 @@ class Lab:
             c.close()
 
     def metrics(self, program: Program, port: int = 9120) -> dict[str, float]:
-        """What a program started with --metrics-plain-http counts: name and labels, as Prometheus writes them."""
+        """Scrapes a program started with --metrics-plain-http. The keys are series names with labels, in Prometheus text format."""
         status, body = self.http(program.host, port, "/metrics")
         assert status == 200, f"{program.name}: {status} {body}"
         rows = (line.rsplit(" ", 1) for line in body.split("\n") if line and line[0] != "#")
         return {name: float(value) for name, value in rows}
 
     def fault_proxy(self) -> FaultProxy:
-        """The one of this lab; it is started when first asked for."""
+        """Returns the lab's fault proxy, starting it on first use."""
         self.faults = self.faults or FaultProxy(self)
         return self.faults
 
-    # ---- what users make ----
+    # ---- user objects ----
 
     def pod(self, name: str, node: int = 1, port: int = 8080) -> Pod:
-        """A server on node number `node` (from 1), at an address of that node's pod range."""
+        """Starts a server on node number `node` (from 1), with IPs from that node's Pod CIDRs."""
         n = self.nodes[node - 1]
         n.pods += 1
         ip, ip6 = n.host.pod_ip(9 + n.pods), n.host.pod_ip6(9 + n.pods)
@@ -443,7 +445,7 @@ class Lab:
                 for p in ("TCP", "UDP")], **spec}}
 
     def service(self, name: str, pods: list[Pod] | None = None, *, namespace: str = "default", **kw: Any) -> None:
-        """A LoadBalancer Service on TCP and UDP, with the EndpointSlices of these pods."""
+        """Creates a LoadBalancer Service for TCP and UDP, and EndpointSlices with these Pods."""
         created = self.api.create(f"/api/v1/namespaces/{namespace}/services",
                                   self.service_object(name, namespace=namespace, **kw))
         for family in created["spec"].get("ipFamilies", ["IPv4"]):
@@ -455,18 +457,19 @@ class Lab:
         self.delete_endpoint_slices(name, namespace)
 
     def delete_endpoint_slices(self, name: str, namespace: str = "default") -> None:
-        """Which, in a whole cluster, is the work of kube-controller-manager."""
+        """Deletes a Service's EndpointSlices, as kube-controller-manager would in a full cluster."""
         for s in self.api.items(f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices",
                                 labels=f"kubernetes.io/service-name={name}"):
             self.api.delete(f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices/{s['metadata']['name']}")
 
     def addresses(self, name: str, namespace: str = "default") -> list[str]:
-        """The Service's load balancer addresses; empty while it is pending, or gone."""
+        """Returns the Service's load balancer IPs. Empty if the Service is pending or does not exist."""
         found = self.api.find(f"/api/v1/namespaces/{namespace}/services/{name}") or {}
         return [i["ip"] for i in found.get("status", {}).get("loadBalancer", {}).get("ingress", []) if "ip" in i]
 
     def wait_address(self, name: str, namespace: str = "default", timeout: float = 20) -> str:
-        """One of a pool that is there: the controller may hear of a Service before it hears what became of the pools."""
+        """Waits until the Service has an IP from an existing pool. The controller may see a Service before a pool change, and briefly
+        assign an IP from a deleted pool."""
         def allocated() -> list[str] | NotYet:
             found = self.addresses(name, namespace)
             ranges = [r for p in self.api.items(f"{METALLB}/ipaddresspools")
@@ -475,7 +478,7 @@ class Lab:
         return self.wait_for(f"Service {namespace}/{name} has an address", allocated, timeout)[0]
 
     def wait_announced(self, timeout: float = 20) -> None:
-        """Until every Service says that it is announced: then nothing more is to be written of any."""
+        """Waits until every Service has Announced=True. After that, the controller has nothing more to write to them."""
         def all_announced() -> bool:
             services = [s for s in self.api.items("/api/v1/services") if s["spec"]["type"] == "LoadBalancer"]
             return all(any(c["type"] == "metallb.io/Announced" and c["status"] == "True" for c in s["status"].get("conditions", []))
@@ -493,7 +496,7 @@ class Lab:
             "metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec})
 
     def remove(self, kind: str, name: str) -> None:
-        """kind is the plural: ipaddresspools, l2advertisements."""
+        """Deletes a MetalLB object. `kind` is the plural: ipaddresspools, l2advertisements."""
         self.api.delete(f"{METALLB}/namespaces/{NAMESPACE}/{kind}/{name}")
 
     def pool_status(self, name: str) -> dict[str, Any]:
@@ -503,8 +506,8 @@ class Lab:
         return next(n for n in self.nodes if n.mac == mac)
 
     def events(self, name: str, namespace: str = "default") -> list[dict[str, Any]]:
-        """Ours about a Service that exists; not those of an earlier one of its name, and not the API server's own: a busy one
-        warns of cluster IPs that its repair finds before it knows of them."""
+        """Returns MetalLB's events for an existing Service. Excludes events of an earlier Service with the same name, and the API server's
+        own: on a busy machine its repair loop warns about cluster IPs that it does not know yet."""
         service = self.api.get(f"/api/v1/namespaces/{namespace}/services/{name}")
         found = self.api.items(f"/api/v1/namespaces/{namespace}/events", fields=f"involvedObject.uid={service['metadata']['uid']}")
         return [e for e in found if e.get("source", {}).get("component", "").startswith("metallb-")]

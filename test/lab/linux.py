@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The few system calls that Python 3.11 lacks (os.setns and os.unshare came with 3.12), and facts from /proc."""
+"""System calls that Python 3.11 lacks (os.setns and os.unshare came with 3.12), and helpers for /proc and cgroups."""
 from __future__ import annotations
 
 import contextlib
@@ -33,7 +33,7 @@ def unshare(kinds: int) -> None:
 
 
 def copy_fd(pid: int, fd: int) -> int:
-    """Another process' open file as one of ours (pidfd_getfd, which has no name in Python)."""
+    """Duplicates another process's file descriptor into this process, with pidfd_getfd (which Python does not wrap)."""
     handle = os.pidfd_open(pid)
     try:
         got = _libc.syscall(438, handle, fd, 0)
@@ -52,14 +52,14 @@ def children(pid: int) -> list[int]:
 
 
 def pids_of(pid: int) -> list[int]:
-    """Its numbers in our PID namespace and in each further inside, down to its own."""
+    """Returns the process's PID in this PID namespace and in each nested one, down to its own."""
     lines = Path(f"/proc/{pid}/status").read_text().split("\n")
     return [int(field) for line in lines if line.startswith("NSpid:") for field in line.split()[1:]]
 
 
 def start_time(pid: int) -> int | None:
-    """When the process began, in clock ticks since boot: with the pid it names a process for ever. None when it is
-    gone or only waits to be reaped."""
+    """Returns the process's start time in clock ticks since boot, which together with the PID identifies the process uniquely. Returns None
+    if the process is gone or a zombie."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_text()
     except OSError:
@@ -69,7 +69,7 @@ def start_time(pid: int) -> int | None:
 
 
 def cgroup_roots() -> list[Path]:
-    """The top of each hierarchy that is mounted, of either version."""
+    """Returns the mount points of all cgroup v1 and v2 hierarchies."""
     found = []
     for line in Path("/proc/self/mounts").read_text().split("\n"):
         fields = line.split(" ")
@@ -79,7 +79,7 @@ def cgroup_roots() -> list[Path]:
 
 
 def remove_cgroups(name: str, timeout_s: float = 5) -> None:
-    """The groups of this name with all below them, as soon as nothing runs there any more."""
+    """Removes the cgroups with this name and their descendants, retrying until they are empty or the timeout expires."""
     deadline = time.monotonic() + timeout_s
     while left := [top / name for top in cgroup_roots() if (top / name).is_dir()]:
         for top in left:

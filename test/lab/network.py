@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lab's wires: one network namespace each for the switch, the control plane, every node and the client.
+"""The lab's network: one network namespace each for the switch, the control plane, every node and the client.
 
-    switch:  br0 = the LAN, 10.4.0.0/20 and fd00:10:4::/64      (br1 = a management LAN, where one is asked for)
+    switch:  br0 = the LAN, 10.4.0.0/20 and fd00:10:4::/64      (br1 = an optional management LAN)
     cp       10.4.0.2     the API server
-    node1..  10.4.0.11..  eth0 on the LAN; pods 10.244.N.0/24 and fd00:10:244:N::/64, held by lo
-    client   10.4.0.100   knows its own subnet and nothing else
+    node1..  10.4.0.11..  eth0 on the LAN; Pod IPs from 10.244.N.0/24 and fd00:10:244:N::/64, assigned to lo
+    client   10.4.0.100   has a route to its own subnet only
 
-MAC addresses end in the last number of the IPv4 address, so that a trace can be read.
-"""
+Each MAC address ends in the last octet of the host's IPv4 address, which makes packet traces readable."""
 from __future__ import annotations
 
 from dataclasses import dataclass
@@ -20,7 +19,7 @@ SWITCH = "switch"
 
 @dataclass(frozen=True)
 class Host:
-    """A namespace with a link into the LAN; its name is also the name of its port on the bridge."""
+    """A network namespace with a link to the LAN. Its bridge port has the same name."""
 
     name: str
     number: int
@@ -57,8 +56,8 @@ def nodes(count: int) -> list[Host]:
     return [Host(f"node{n}", 10 + n, True) for n in range(1, count + 1)]
 
 
-# Set before any link exists, so that new links inherit them: an address is usable at once (no duplicate address
-# detection), packets may come in on one path and leave on another, as Kubernetes wants it.
+# Set before any link exists, so that new links inherit the settings. Addresses are usable immediately (no duplicate address detection), and
+# asymmetric routing is allowed, as Kubernetes requires.
 SYSCTLS = """
 for f in all default; do
         echo 0 >/proc/sys/net/ipv4/conf/$f/rp_filter
@@ -83,7 +82,7 @@ def _link(host: Host, device: str, bridge: str, port: str, mac: str) -> list[str
 
 
 def lan_link(host: Host, hosts: list[Host], device: str = "eth0") -> list[str]:
-    """Commands that give a place its link into the LAN, with addresses and routes."""
+    """Returns the commands that create a host's LAN link, addresses and routes."""
     n = host.name
     commands = [*_link(host, device, "br0", n, host.mac), f"ip -n {n} addr add {host.ip}/20 dev {device}",
                 f"ip -n {n} addr add {host.ip6}/64 dev {device} nodad"]
@@ -111,7 +110,7 @@ def _host_commands(host: Host, hosts: list[Host], mgmt: bool) -> list[str]:
 
 
 def script(hosts: list[Host], mgmt: bool) -> str:
-    """A shell script that lays all wires; to be run inside the box."""
+    """Returns a shell script that creates the whole network. Run the script inside the sandbox."""
     commands = ["set -e", f"ip netns add {SWITCH}", f"ip netns exec {SWITCH} sh -e <<'EOF'", SYSCTLS, "EOF"]
     for bridge in ("br0", "br1") if mgmt else ("br0",):
         commands += [f"ip -n {SWITCH} link add {bridge} type bridge stp_state 0 mcast_snooping 0 forward_delay 0",

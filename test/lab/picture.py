@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`make picture`: docs/dashboard.svg, the chart's dashboard over some minutes of a real cluster: Services come and are used, a
-node loses power and comes back."""
+"""`make picture`: draws docs/dashboard.svg, the chart's dashboard over a few minutes of a real cluster in which Services are created and
+used, and a node loses power and returns."""
 from __future__ import annotations
 
 import json
@@ -24,7 +24,7 @@ NAMES = ("shop/web", "shop/api", "shop/search", "mail/smtp", "mail/imap", "git/s
 
 
 def clients(lab: Lab, ended: threading.Event) -> None:
-    """Each address is asked for now and then."""
+    """Sends ARP requests for every Service IP until `ended` is set."""
     while not ended.wait(0.2):
         for name in NAMES:
             namespace, service = name.split("/")
@@ -46,7 +46,7 @@ def run_scenario(lab: Lab) -> None:
     node.power_off()
     time.sleep(50)
     node.power_on()
-    time.sleep(70)  # it takes back what was its own after 30 s
+    time.sleep(70)  # the node takes its IPs back after 30 s
     lab.delete_service("hub", "home")
     time.sleep(10)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keys, certificates and tokens of one lab, made new for each run by the openssl command."""
+"""Creates the keys, certificates and tokens of a lab. Each run gets new ones, from the openssl command."""
 from __future__ import annotations
 
 import json
@@ -17,7 +17,7 @@ def _openssl(*args: str) -> None:
 
 
 def make_certificates(directory: Path, addresses: list[str]) -> None:
-    """ca.crt; server.crt and server.key for all these addresses; sa.key, which signs service account tokens."""
+    """Writes ca.crt, server.crt and server.key (valid for these addresses), and sa.key, which signs service account tokens."""
     directory.mkdir()
     names = ["localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"]
     san = ",".join([f"DNS:{n}" for n in names] + [f"IP:{a}" for a in addresses])
@@ -33,8 +33,8 @@ def make_certificates(directory: Path, addresses: list[str]) -> None:
 
 
 class Tokens:
-    """Static tokens: who a client is for the API server. Service accounts get exactly the groups they really have, so
-    the programs run under the RBAC that the manifests grant and nothing more."""
+    """Static tokens that identify clients to the API server. Service accounts get exactly their real groups, so the programs have only the
+    RBAC permissions that the manifests grant."""
 
     def __init__(self, path: Path, namespace: str, prefix: str = "",
                  more: dict[str, tuple[str, list[str]]] | None = None) -> None:

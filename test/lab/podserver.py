@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What runs in a pod of the lab: says its name over HTTP and UDP, on the pod's own addresses.
+"""The server in a lab Pod. Replies with its name over HTTP and UDP.
 
-Bound to those addresses and not to the wildcard: a UDP answer from a wildcard socket leaves with the node's address,
-and the client would never see it.
+Binds the Pod's own addresses rather than the wildcard, because a UDP reply from a wildcard socket would have the node's source address and
+never reach the client.
 
-Run as `python3 podserver.py NAME PORT ADDRESS...`.
-"""
+Run as `python3 podserver.py NAME PORT ADDRESS...`."""
 from __future__ import annotations
 
 import selectors
@@ -53,7 +52,7 @@ def forget(waiting: selectors.BaseSelector, pending: dict[socket.socket, bytes],
 
 
 def serve(waiting: selectors.BaseSelector, pending: dict[socket.socket, bytes], s: socket.socket, name: bytes) -> None:
-    """One request after another on a connection, so that a test can keep one open."""
+    """Serves the requests that have arrived on a connection. Supports keep-alive, so that a test can keep a connection open."""
     data = s.recv(4096)
     if not data:
         forget(waiting, pending, s)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A long-running process of the lab: start, stop, kill, freeze, and its log."""
+"""Controls a long-running lab process (start, stop, kill, freeze, read its log), and provides the lab's polling wait."""
 from __future__ import annotations
 
 import json
@@ -21,7 +21,7 @@ class Process:
         self.child: subprocess.Popen | None = None
         self._mark = 0
 
-    # ---- life ----
+    # ---- lifecycle ----
 
     def start(self) -> None:
         assert not self.alive, f"{self.name} runs already"
@@ -40,7 +40,7 @@ class Process:
 
     @property
     def exit_code(self) -> int | None:
-        """None while it runs; negative: ended by that signal."""
+        """None while the process runs. A negative value is the signal that killed the process."""
         return None if self.child is None else self.child.poll()
 
     def signal(self, number: int) -> None:
@@ -48,7 +48,7 @@ class Process:
         self.child.send_signal(number)
 
     def stop(self, timeout: float = 15) -> int:
-        """SIGTERM, as the kubelet does it; the exit code. Beyond the time-out: SIGKILL, and an exit code of -9."""
+        """Sends SIGTERM, as the kubelet does, and returns the exit code. After the timeout, sends SIGKILL and returns -9."""
         if self.child is None or not self.alive:
             return self.exit_code or 0
         self.signal(signal.SIGTERM)
@@ -71,14 +71,14 @@ class Process:
         self.signal(signal.SIGCONT)
 
     def memory_kib(self) -> int:
-        """Resident memory now."""
+        """Returns the current resident memory."""
         for line in Path(f"/proc/{self.pid}/status").read_text().split("\n"):
             if line.startswith("VmRSS:"):
                 return int(line.split()[1])
         raise RuntimeError(f"{self.name} has no memory: it ended")
 
     def cpu_seconds(self) -> float:
-        """User and system time used so far."""
+        """Returns the user and system CPU time used so far."""
         stat = Path(f"/proc/{self.pid}/stat").read_text()
         fields = stat[stat.rindex(")") + 2:].split()
         return (int(fields[11]) + int(fields[12])) / 100
@@ -86,7 +86,7 @@ class Process:
     # ---- log ----
 
     def log(self, *, all_runs: bool = False) -> str:
-        """What it wrote since its last start."""
+        """Returns the output since the last start, or of all runs."""
         if not self.log_path.exists():
             return ""
         with self.log_path.open("rb") as f:
@@ -94,7 +94,7 @@ class Process:
             return f.read().decode(errors="replace")
 
     def lines(self, *, all_runs: bool = False, **fields: Any) -> list[dict[str, Any]]:
-        """JSON log lines that have all these fields. A value may be a function of the value found."""
+        """Returns the JSON log lines that have all these fields. A value may be a predicate."""
         found = []
         for text in self.log(all_runs=all_runs).split("\n"):
             try:
@@ -113,23 +113,23 @@ class Process:
 
 
 class NotYet(str):
-    """What a condition may return instead of False: the words why, which a failed wait shows."""
+    """A false value that a wait condition can return instead of False. A failed wait shows its text as the reason."""
 
     def __bool__(self) -> bool:
         return False
 
 
 class Violation(NotYet):
-    """The same, for what must not be seen at the deadline, however long one waits: such a failure is not one of time."""
+    """A NotYet for an incorrect state. If the state persists at the deadline, the wait fails as an error rather than as Late."""
 
 
 class Late(AssertionError):
-    """What was waited for did not come in time. Nothing wrong was seen, so the test may be tried once more, alone (test/run.py)."""
+    """A wait timed out without seeing an incorrect state, so test/run.py may retry the test once on its own."""
 
 
 def wait_until(condition: Any, what: str, timeout: float, pause: float = 0.05, tails: Any = None) -> Any:
-    """The first true value that condition() returns. Every wait of the lab comes through here; one that fails says
-    what it waited for, the last value seen, and the ends of the logs that tails() gives."""
+    """Polls condition() and returns its first true value. All waits of the lab use this function. On a timeout, the error shows `what`, the
+    last value, and the logs from tails()."""
     deadline = time.monotonic() + timeout
     value: Any = None
     while True:

@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The controller and the speakers, run as the kubelet would run them: from the Deployment and the DaemonSet that
-manifests/metallb.yaml installed, with their arguments, environment, service account files, ConfigMaps, Secrets, user and
-capabilities. So the lab tests what users install, not a command line of its own.
+"""Runs the controller and the speakers as the kubelet would, from the Deployment and DaemonSet that manifests/metallb.yaml installed: the
+same arguments, environment, service account files, ConfigMaps, Secrets, user and capabilities. The lab therefore tests what users install.
 
-Pods are objects without a kubelet behind them: `kubectl logs` has nobody to ask. Logs are in Process.log().
-"""
+The Pods have no kubelet, so `kubectl logs` does not work. Use Process.log() instead."""
 from __future__ import annotations
 
 import base64
@@ -21,8 +19,8 @@ from test.lab.sandbox import Sandbox
 SA_DIR = "/run/secrets/kubernetes.io/serviceaccount"
 CORE = "/api/v1/namespaces"
 
-# place FOLDER: makes a folder for a mount without touching the machine's own: a writable copy of the folder that it
-# will be in, made of links.
+# The shell function `place DIR` creates a mount point without changing the host's file system. It covers the nearest existing parent with a
+# tmpfs that holds symlinks to the original entries.
 MOUNT = """
 ours=/etc
 place() {
@@ -42,23 +40,23 @@ place() {
 
 
 class Program(Process):
-    """One container of a workload in one place of the network."""
+    """One container of a workload, running on one lab host."""
 
     def __init__(self, sandbox: Sandbox, api: Api, binary: Path, token: str, ca: Path, server: tuple[str, int],
                  workload: dict[str, Any], pod_name: str, host: network.Host, ips: list[str] | None = None) -> None:
         super().__init__(sandbox, f"{workload['metadata']['name']}-{host.name}" if host.is_node
                          else workload["metadata"]["name"], [], netns=host.name)
         self.api, self.binary, self.host, self.pod_name, self.server = api, binary, host, pod_name, server
-        self.ips = ips or [host.ip, host.ip6]  # the Pod's, the first one before all
+        self.ips = ips or [host.ip, host.ip6]  # the Pod's IPs, primary first
         self.namespace: str = workload["metadata"]["namespace"]
         self._workload = workload["metadata"]["name"]
         self._template = workload["spec"]["template"]
         self._pod_spec = self._template["spec"]
         self._container = self._pod_spec["containers"][0]
         self._pod_dir = sandbox.dir / "pods" / pod_name
-        self.extra_args: list[str] = []  # of every start that does not say other ones
-        self.keep_restart_count = False  # a start remembers those before; else each is a new Pod's, however often a test does it
-        self.launcher: list[str] = []  # a command that runs the program, with its user and capabilities
+        self.extra_args: list[str] = []  # used by every start() that passes no args
+        self.keep_restart_count = False  # False: each start simulates a new Pod, without a restart history
+        self.launcher: list[str] = []  # optional wrapper command; runs with the program's user and capabilities
         account = self._pod_dir / "sa"
         account.mkdir(parents=True)
         self.token_file = account / "token"
@@ -67,7 +65,7 @@ class Program(Process):
         shutil.copy(ca, account / "ca.crt")
 
     def reload(self) -> None:
-        """From the workload as it is now, after an upgrade; the Pod object stays."""
+        """Rereads the Pod template from the workload, as needed after an upgrade. The Pod object is unchanged."""
         kind, name = ("daemonsets" if self.host.is_node else "deployments"), self._workload
         found = self.api.get(f"/apis/apps/v1/namespaces/{self.namespace}/{kind}/{name}")
         self._template = found["spec"]["template"]
@@ -75,7 +73,7 @@ class Program(Process):
         self._container = self._pod_spec["containers"][0]
 
     def create_pod(self) -> None:
-        """The Pod object, as the scheduler and the kubelet leave it."""
+        """Creates the Pod object with the fields that the scheduler and the kubelet would set."""
         ips = [{"ip": ip} for ip in self.ips]
         self.api.create(f"{CORE}/{self.namespace}/pods", {
             "metadata": {"name": self.pod_name, "labels": self._template["metadata"].get("labels", {})},
@@ -90,10 +88,10 @@ class Program(Process):
     def delete_pod(self) -> None:
         self.api.call("DELETE", f"{CORE}/{self.namespace}/pods/{self.pod_name}", {"gracePeriodSeconds": 0})
 
-    # ---- starting it ----
+    # ---- starting ----
 
     def _field(self, path: str) -> str:
-        """The downward API."""
+        """Resolves a field of the downward API."""
         return {"metadata.name": self.pod_name, "metadata.namespace": self.namespace, "spec.nodeName": self.host.name,
                 "status.podIP": self.ips[0], "status.hostIP": self.ips[0]}[path]
 
@@ -113,18 +111,20 @@ class Program(Process):
         return {}
 
     def secrets_exist(self) -> bool:
-        """A kubelet starts no container before; the controller makes the speakers' own, at its start."""
+        """Returns True if all required Secrets exist, which the kubelet waits for. The controller creates the speakers' Secret at
+        startup."""
         where = f"{CORE}/{self.namespace}/secrets"
         return all(self.api.find(f"{where}/{v['secret']['secretName']}") is not None
                    for v in self._pod_spec.get("volumes", []) if "secret" in v and not v["secret"].get("optional"))
 
     def _mount_points(self) -> list[tuple[Path, str]]:
-        """(folder, where the container sees it), outer ones first."""
+        """Returns (host directory, container path) for each volume mount, outer mounts first."""
         return [(self._pod_dir / m["name"], m["mountPath"]) for m in
                 sorted(self._container.get("volumeMounts", []), key=lambda m: m["mountPath"])]
 
     def _mounts(self) -> list[tuple[Path, str]]:
-        """The same, filled. Without an API server the files stay as they were, as in a kubelet's folders."""
+        """Fills the volume directories and returns the mounts. If the API server is down, the files keep their contents, as with a
+        kubelet."""
         volumes = {v["name"]: v for v in self._pod_spec.get("volumes", [])}
         mounts = [(self._pod_dir / "sa", SA_DIR)]
         for directory, where in self._mount_points():
@@ -134,40 +134,40 @@ class Program(Process):
             with contextlib.suppress(OSError):
                 for name, content in self._files_of(volumes[directory.name]).items():
                     (directory / name).write_bytes(content)
-            for outer, path in mounts:  # as the kubelet does it: the place of a mount within a mount
+            for outer, path in mounts:  # create the mount point of a nested mount, as the kubelet does
                 if where.startswith(path + "/"):
                     (outer / where[len(path) + 1:]).mkdir(parents=True, exist_ok=True)
             mounts.append((directory, where))
         return mounts
 
     def file(self, path: str) -> Path:
-        """Where a file of the container's is for us."""
+        """Returns the host path of a file in one of the container's volumes."""
         directory, mount = next((a, b) for a, b in reversed(self._mount_points()) if path.startswith(b + "/"))
         return directory / path[len(mount) + 1:]
 
     def _privileges(self) -> list[str]:
-        """User and capabilities of the container's securityContext. A file capability of the image and an ambient one
-        leave the program in the same state."""
+        """Returns the setpriv prefix for the user and capabilities of the container's securityContext. An ambient capability has the same
+        effect here as the image's file capability."""
         context = self._container.get("securityContext", {})
         user = context.get("runAsUser", self._pod_spec.get("securityContext", {}).get("runAsUser", 0))
         caps = context.get("capabilities", {}).get("add", [])
         keep = ",".join(["-all"] + [f"+{c.lower().removeprefix('cap_')}" for c in caps])
         argv = ["setpriv", "--no-new-privs", f"--bounding-set={keep}"]
-        if user and Path("/proc/self/uid_map").read_text().split()[2] != "1":  # 1: a user namespace with root alone
+        if user and Path("/proc/self/uid_map").read_text().split()[2] != "1":  # 1: a user namespace that maps only root
             return argv + [f"--reuid={user}", f"--regid={user}", "--clear-groups", f"--inh-caps={keep}",
                            f"--ambient-caps={keep}"]
         return argv + ["--inh-caps=-all"]
 
     def start(self, *, args: list[str] | None = None, env: dict[str, str] | None = None,
               server: tuple[str, int] | None = None) -> None:
-        """args come after those of the manifest; server is another way to the API (a fault proxy)."""
+        """Starts the program. `args` follow the manifest's arguments; `server` overrides the API server address, as for the fault proxy."""
         if server:
             self.server = server
         if not self.keep_restart_count:
             (self._pod_dir / "state/announced.starts").unlink(missing_ok=True)
         program = self._pod_dir / self.binary.name
         if not self.alive:
-            program.unlink(missing_ok=True)  # a copy: the build may change while we run
+            program.unlink(missing_ok=True)  # run a copy, because the build may change during the test
             shutil.copy(self.binary, program)
             program.chmod(0o755)
         script = MOUNT + "".join(f"place '{b}'\nmount --bind '{a}' '{b}'\n" for a, b in self._mounts())

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A real Prometheus beside the API server, told what to scrape by the chart's own ServiceMonitors or PodMonitors, as the
-Prometheus operator would put them into its configuration. Debian's Prometheus is built without the discovery of Kubernetes
-objects, so the test lists them in its stead, with the same rights, and hands over what discovery would: addresses and their
-meta labels. There is no controller that makes Endpoints or token Secrets here: the former come from endpoints(), tokens from
-the API's TokenRequest."""
+"""Runs a real Prometheus next to the API server, configured from the chart's ServiceMonitors or PodMonitors as the Prometheus operator
+would configure it.
+
+Debian's Prometheus lacks Kubernetes service discovery, so this module lists the objects with Prometheus's permissions and passes the same
+addresses and meta labels as static targets. No controller creates Endpoints or token Secrets here: endpoints() creates the Endpoints, and
+tokens come from the TokenRequest API."""
 from __future__ import annotations
 
 import json
@@ -24,14 +25,14 @@ Sample = tuple[dict[str, str], float]
 
 
 def token(lab: Lab, namespace: str, account: str) -> Path:
-    """A file with a fresh token of the service account, which must exist."""
+    """Writes a new token for an existing service account to a file, and returns the path."""
     path = lab.dir / f"token-{account}"
     path.write_text(lab.kubectl("create", "token", account, "-n", namespace).strip())
     return path
 
 
 def endpoints(lab: Lab, found: Objects) -> None:
-    """What kube-controller-manager would find behind the Services of the ServiceMonitors."""
+    """Creates the Endpoints of the ServiceMonitors' Services, as kube-controller-manager would."""
     for monitor in found.of("ServiceMonitor"):
         service = found.get("Service", monitor["spec"]["selector"]["matchLabels"]["name"])
         (port,) = service["spec"]["ports"]
@@ -48,7 +49,7 @@ def _meta(label: str) -> str:
 
 
 def _relabel(monitor: dict[str, Any], endpoint: dict[str, Any]) -> list[dict[str, Any]]:
-    """The operator's, as far as they concern who is scraped and under which labels."""
+    """Returns the operator's relabeling rules that select targets and set their labels."""
     role = "service" if monitor["kind"] == "ServiceMonitor" else "pod"
     port = "endpoint_port_name" if role == "service" else "pod_container_port_name"
     labels = monitor["spec"]["selector"]["matchLabels"]
@@ -69,11 +70,11 @@ def job_name(monitor: dict[str, Any]) -> str:
 
 
 def _targets(lab: Lab, found: Objects, monitor: dict[str, Any], account: Path) -> list[dict[str, Any]]:
-    """What discovery finds in the namespaces of the monitor, before any relabeling, with the rights of Prometheus."""
+    """Returns the targets that discovery would find in the monitor's namespace before relabeling, using Prometheus's permissions."""
     api = Api(lab.sandbox, lab.cp.name, "127.0.0.1", API_PORT, str(lab.ca), account.read_text())
     (namespace,) = monitor["spec"]["namespaceSelector"]["matchNames"]
     pods = {p["metadata"]["name"]: p for p in api.items(f"/api/v1/namespaces/{namespace}/pods")}
-    rows: list[tuple[dict[str, Any], str, dict[str, str]]] = []  # labels' owner, address, meta labels
+    rows: list[tuple[dict[str, Any], str, dict[str, str]]] = []  # the object that supplies the labels, address, meta labels
     if monitor["kind"] == "ServiceMonitor":
         services = {s["metadata"]["name"]: s for s in api.items(f"/api/v1/namespaces/{namespace}/services")}
         for e in api.items(f"/api/v1/namespaces/{namespace}/endpoints"):
@@ -98,7 +99,8 @@ def _targets(lab: Lab, found: Objects, monitor: dict[str, Any], account: Path) -
 
 def scrape_config(lab: Lab, found: Objects, monitor: dict[str, Any], account: Path,
                   secret: Path | None = None) -> dict[str, Any]:
-    """account is the token of Prometheus itself, secret the one of the PodMonitor's Secret."""
+    """Returns the scrape job for a monitor. `account` is Prometheus's own token file; `secret` is the token from the PodMonitor's
+    Secret."""
     (endpoint,) = monitor["spec"]["podMetricsEndpoints" if monitor["kind"] == "PodMonitor" else "endpoints"]
     config: dict[str, Any] = {
         "job_name": job_name(monitor), "honor_labels": endpoint.get("honorLabels", False),
@@ -144,7 +146,7 @@ class Prometheus:
         return [(r["metric"], float(r["value"][1])) for r in found]
 
     def value(self, expression: str) -> float:
-        """Of a query with one result."""
+        """Returns the value of a query that has exactly one result."""
         found = self.query(expression)
         assert len(found) == 1, f"{expression}: {found}"
         return found[0][1]
@@ -173,7 +175,7 @@ class Prometheus:
 
 def curl(program: Program, host: network.Host, *args: str, path: str = "/metrics", scheme: str = "https",
          port: int = 9120) -> tuple[int, str]:
-    """(status, body) as curl sees it from a place; 0 and its words without an answer."""
+    """Runs curl on a host and returns (status, body), or (0, error output) without a response."""
     address = program.ips[0]
     r = program.sandbox.run(["curl", "-sS", "--max-time", "10", "-w", "\n%{http_code}", *args,
                              f"{scheme}://{address}:{port}{path}"], netns=host.name, check=False)

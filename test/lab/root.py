@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lab makes namespaces, which takes root, or a user namespace in which we are root."""
+"""Gets the privileges that the lab needs to create namespaces: real root, or root in a user namespace."""
 from __future__ import annotations
 
 import os
@@ -9,21 +9,21 @@ import sys
 
 
 def prefix() -> list[str]:
-    """Words to put before a command so that it may run a lab; none when we are root already."""
+    """Returns the argv prefix that lets a command run a lab. Empty if this process is already root."""
     if os.geteuid() == 0:
         return []
-    # The network namespace too: one can only return to a namespace that belongs to the own user namespace.
+    # Also unshare the network namespace, because a process can only return to a namespace that its own user namespace owns.
     unshare = ["unshare", "--user", "--map-root-user", "--net"]
     if subprocess.run([*unshare, "true"], stderr=subprocess.DEVNULL, check=False).returncode == 0:
         return unshare
     if shutil.which("sudo"):
         cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
         return ["sudo", "env", f"XDG_CACHE_HOME={cache}"]
-    return []  # Box says what is missing
+    return []  # Sandbox reports the missing privileges
 
 
 def ensure(module: str) -> None:
-    """Starts this run of `python3 -m module` again as root, if it is not."""
+    """Re-executes `python3 -m module` as root, unless this process is already root."""
     argv = prefix()
     if argv:
         sys.stdout.flush()

@@ -1,14 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A box: PID, mount, UTS and IPC namespaces of one run, with any number of network namespaces inside.
+"""A sandbox: the PID, mount, UTS and IPC namespaces of one run, with any number of network namespaces inside.
 
-Why a box: nothing of a run may outlive it, and two runs must not meet. Both come from the kernel here. Names of network
-namespaces live in a /run that only the box sees, so they cannot collide. And every process of a box dies with the
-box's process 1 (init.py), which dies with us: no list of pids to kill, nothing that a kill -9 could leave behind but
-the run's folder, which init removes and the next run sweeps if even init was killed.
+The kernel guarantees that runs are isolated and leave nothing behind. Network namespace names are in a private /run, so they cannot
+collide. Every process dies with the sandbox's PID 1 (init.py), which exits with the test process, so there is no list of PIDs to kill. A
+kill -9 can leave only the run's directory: PID 1 removes it, or the next run does if PID 1 was killed too.
 
-Children are started from one thread of ours that has joined the box's PID namespace: so they are born inside, and yet
-are ordinary children (subprocess.Popen), with pids of our side to signal and wait for.
-"""
+One thread joins the sandbox's PID namespace and starts all children. They run inside the sandbox but remain ordinary subprocess.Popen
+children that the test can signal and wait for."""
 from __future__ import annotations
 
 import contextlib
@@ -34,7 +32,7 @@ PREFIX = "metallb-lab-"
 
 
 class SandboxError(RuntimeError):
-    """The machine does not let us build a box."""
+    """The machine does not allow creating a sandbox."""
 
 
 def runs_dir() -> Path:
@@ -42,7 +40,7 @@ def runs_dir() -> Path:
 
 
 def init_pid_of(run_dir: Path) -> int | None:
-    """Pid of the run's living process 1."""
+    """Returns the PID of the run's init process, or None if that process is not running."""
     try:
         pid, start_ticks = (int(field) for field in (run_dir / "init").read_text().split())
     except (OSError, ValueError):
@@ -51,7 +49,7 @@ def init_pid_of(run_dir: Path) -> int | None:
 
 
 def owner_is_alive(run_dir: Path) -> bool:
-    """For a run that is just being set up and has no process 1 yet."""
+    """Returns True if the process that created the run is alive. Protects a run that has no init process yet."""
     try:
         pid, start_ticks = (int(field) for field in (run_dir / "owner").read_text().split())
     except (OSError, ValueError):
@@ -60,11 +58,11 @@ def owner_is_alive(run_dir: Path) -> bool:
 
 
 def remove_stale_runs() -> list[Path]:
-    """Removes the folders of runs of which nothing lives any more."""
+    """Removes the directories of runs that have no live process."""
     removed = []
     for run_dir in runs_dir().glob(PREFIX + "*"):
         try:
-            is_new = time.time() - run_dir.stat().st_mtime < 5  # its owner is not written yet
+            is_new = time.time() - run_dir.stat().st_mtime < 5  # the owner file may not exist yet
         except OSError:
             continue
         if not is_new and init_pid_of(run_dir) is None and not owner_is_alive(run_dir):
@@ -75,7 +73,7 @@ def remove_stale_runs() -> list[Path]:
 
 
 def end_run(run_dir: Path, timeout: float = 20) -> bool:
-    """Ends a run that somebody else started (`demo --keep`). False when there is none."""
+    """Ends a run that another process started (`demo --keep`). Returns False if the run was not alive."""
     pid = init_pid_of(run_dir)
     if pid is not None:
         os.kill(pid, signal.SIGTERM)
@@ -118,11 +116,11 @@ class Sandbox:
         starter.stdout.close()
         starter.stderr.close()
         self.init_pid = int(first)
-        self._init_stdin = starter.stdin  # init ends when this closes, so also when we die in whatever way
+        self._init_stdin = starter.stdin  # init exits when this pipe closes, which includes any death of this process
         (self.dir / "init").write_text(f"{self.init_pid} {linux.start_time(self.init_pid)}\n")
 
     def env(self, **more: str) -> dict[str, str]:
-        """A small environment: what the tests' own one says must not change what the lab does."""
+        """Returns a minimal environment, so that the caller's environment cannot affect the lab."""
         path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
         return {"PATH": path, "LANG": "C.UTF-8", "HOME": str(self.dir / "home"), "LAB_RUN": self.run_id,
                 "PYTHONDONTWRITEBYTECODE": "1", **more}
@@ -131,17 +129,17 @@ class Sandbox:
 
     def _spawner(self) -> None:
         fd = os.open(f"/proc/{self.init_pid}/ns/pid", os.O_RDONLY)
-        linux.setns(fd, linux.CLONE_NEWPID)  # of this thread's children
+        linux.setns(fd, linux.CLONE_NEWPID)  # applies to this thread's future children
         os.close(fd)
         while (item := self._work.get()) is not None:
             work, future = item
             try:
                 future.set_result(work())
-            except BaseException as e:  # noqa: BLE001 - the caller gets it
+            except BaseException as e:  # noqa: BLE001 - the future raises it in the caller
                 future.set_exception(e)
 
     def enter_argv(self, netns: str | None = None) -> list[str]:
-        """The words before a command that make it run in the box, and in a network namespace of it."""
+        """Returns the argv prefix that runs a command in the sandbox, optionally in one of its network namespaces."""
         nsenter = ["nsenter", f"--target={self.init_pid}", "--mount", "--uts", "--ipc", "--net", "--root", "--wd"]
         return nsenter + (["ip", "netns", "exec", netns] if netns else [])
 
@@ -158,7 +156,7 @@ class Sandbox:
 
     def run(self, argv: list[str], *, netns: str | None = None, env: dict[str, str] | None = None, timeout: float = 30,
             check: bool = True, input: str | None = None) -> subprocess.CompletedProcess[str]:
-        """A command to its end; a failure says what the command said."""
+        """Runs a command to completion. With `check`, a failure raises an error that includes the command's output."""
         child = self.popen(argv, netns=netns, env=env, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                            stdin=subprocess.DEVNULL if input is None else subprocess.PIPE)
         try:
@@ -175,7 +173,7 @@ class Sandbox:
 
     @contextlib.contextmanager
     def in_netns(self, netns: str) -> Iterator[None]:
-        """Sockets that this thread opens here belong to the namespace, and stay there afterwards."""
+        """Switches this thread to the network namespace. Sockets opened in the block stay in that namespace afterwards."""
         original = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
         target = os.open(f"/proc/{self.init_pid}/root/run/netns/{netns}", os.O_RDONLY | os.O_CLOEXEC)
         try:
@@ -188,17 +186,17 @@ class Sandbox:
             os.close(target)
             os.close(original)
 
-    # ---- the end ----
+    # ---- teardown ----
 
     def keep(self) -> None:
-        """The box outlives us, until end_run()."""
+        """Lets the sandbox outlive this process, until end_run()."""
         self._init_stdin.write(b"keep\n")
         self._init_stdin.close()
         self._work.put(None)
         self.kept = True
 
     def close(self) -> None:
-        """Everything in the box is gone when this returns, unless it is to be kept."""
+        """Destroys the sandbox and waits until its processes are gone, unless keep() was called."""
         if self.kept:
             return
         if not self._init_stdin.closed:
@@ -206,7 +204,7 @@ class Sandbox:
         self._work.put(None)
         deadline = time.monotonic() + 20
         while True:
-            # Our children too wait for init's end, and init for them to be reaped.
+            # Reap the children here: they die with init, and init cannot finish exiting until they are reaped.
             self._children = [c for c in self._children if c.poll() is None]
             if linux.start_time(self.init_pid) is None or time.monotonic() > deadline:
                 break

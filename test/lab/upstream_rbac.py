@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The roles that MetalLB installs, for who swaps only the images."""
+"""Upstream MetalLB's RBAC roles, for testing installations in which only the images were swapped."""
 from __future__ import annotations
 
 from typing import Any
@@ -15,7 +15,7 @@ def rule(group: str, resources: list[str], verbs: list[str], *names: str) -> dic
     return {**found, "resourceNames": list(names)} if names else found
 
 
-# What the plain manifests of MetalLB 0.16 grant, as far as it concerns layer 2.
+# The layer 2 permissions in the plain manifests of MetalLB 0.16.
 CONTROLLER = [
     rule("", ["services", "namespaces"], READ), rule("", ["nodes"], ["list"]),
     rule("", ["services/status"], ["update"]), rule("", ["events"], ["create", "patch"]),
@@ -39,7 +39,7 @@ POD_LISTER = [
 
 
 def install_upstream_roles(lab: Lab) -> None:
-    """Replaces our roles by MetalLB's."""
+    """Replaces the installed roles with upstream MetalLB's."""
     rbac = "/apis/rbac.authorization.k8s.io/v1"
     for kind in ("clusterroles", "clusterrolebindings", f"namespaces/{NAMESPACE}/roles",
                  f"namespaces/{NAMESPACE}/rolebindings"):

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a running MetalLB leaves behind, for tests of coming from it: its speakers as memberlist itself with MetalLB's election
-and an ARP responder of their own (test/interop/peer), and the objects of a release."""
+"""Simulated upstream MetalLB speakers and related helpers, for the migration tests. A simulated speaker (test/interop/peer) is Go
+memberlist plus MetalLB's election and an ARP responder."""
 from __future__ import annotations
 
 import base64
@@ -13,11 +13,11 @@ from test.lab.failover import responders
 from test.lab.lab import Lab, Node, tool
 from test.lab.process import NotYet
 
-SERVICE_NAMES = [f"s{n}" for n in range(6)]  # Services, of which each of three nodes announces some
+SERVICE_NAMES = [f"s{n}" for n in range(6)]  # enough Services that each of three nodes announces some
 
 
 class UpstreamSpeakers:
-    """Where their speakers find each other: the ring of the lab's nodes, under the key that is in the Secret."""
+    """Starts simulated upstream speakers on the lab's nodes, using the memberlist key from the Secret."""
 
     def __init__(self, lab: Lab, secret: str, ips: list[str]) -> None:
         self.lab, self.sandbox, self.serial, self.ips = lab, lab.sandbox, itertools.count(), ips
@@ -27,8 +27,8 @@ class UpstreamSpeakers:
         self.started: list[Member] = []
 
     def speaker(self, node: Node, peers: list[Node], legacy_key: bool = False) -> Member:
-        """MetalLB's on a node. It announces once it has joined. before: of a release before 0.16.2, which makes another key of the
-        secret."""
+        """Starts a speaker on a node. The speaker announces after it has joined `peers`. `legacy_key` selects the key derivation of
+        releases before 0.16.2."""
         key = (legacy_key_of if legacy_key else key_of)(self.secret)
         m = Member(self, "go", node.name, node.ip, netns=node.name, key=key, **{"usual-timing": "true"})
         self.started.append(m)
@@ -41,12 +41,12 @@ class UpstreamSpeakers:
 
     @staticmethod
     def stop(m: Member) -> None:
-        """As on SIGTERM: it leaves, answers until that is done, and ends."""
+        """Stops a speaker as SIGTERM would: the speaker leaves the cluster, replies until the leave is done, and exits."""
         m.command("leave")
         m.kill()
 
     def clear(self) -> None:
-        """Their ports are free again, whatever became of a test."""
+        """Kills all speakers that this object started, to free their ports even after a failed test."""
         for m in self.started:
             m.kill()
 
@@ -56,12 +56,12 @@ def key_of(secret: bytes) -> str:
 
 
 def legacy_key_of(secret: bytes) -> str:
-    """Up to 0.16.1 MetalLB meant to hash the secret, and appended the hash of nothing instead."""
+    """Derives the key as MetalLB did up to 0.16.1, which appended the hash of an empty string instead of hashing the secret."""
     return (secret + hashlib.sha256(b"").digest())[:32].hex()
 
 
 def create_services(lab: Lab) -> list[str]:
-    """Our controller and Services with addresses; no speakers yet."""
+    """Starts the controller, creates the Services and returns their IPs. Starts no speaker."""
     lab.prepare_programs()
     for speaker in lab.speakers.values():
         speaker.extra_args = ["--failback-delay=2", "--metrics-plain-http", "--port=9120", "--ml-key-delay=8"]
@@ -80,7 +80,7 @@ def elected_node(lab: Lab, ip: str) -> Node:
 
 
 def wait_elected_owners(lab: Lab, ips: list[str]) -> None:
-    """Everybody answers for what the rule says is his, and nobody else."""
+    """Waits until, for each IP, only the elected node replies."""
     def all_elected() -> bool | NotYet:
         wrong = {ip: (macs, elected_node(lab, ip).mac) for ip in ips if (macs := responders(lab, ip)) != [elected_node(lab, ip).mac]}
         return not wrong or NotYet(wrong)

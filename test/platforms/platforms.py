@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The boards that images are made for, and qemu's user mode, which runs a program of another board on this one."""
+"""The CPU architectures for which images are built, and how to run their binaries here with QEMU user-mode emulation."""
 from __future__ import annotations
 
 import os
@@ -18,10 +18,10 @@ class Platform:
     qemu: str
     debian: str
     oci: tuple[str, str]  # architecture, variant
-    elf: tuple[int, int]  # class (32 bits: 1), machine
+    elf: tuple[int, int]  # ELF class (1: 32 bits, 2: 64 bits), machine
 
     def run(self, *command: str) -> list[str]:
-        """How to run a statically linked program of this board here."""
+        """Returns the argv that runs a statically linked binary of this platform on this machine."""
         machine = os.uname().machine
         return list(command) if {"x86_64": "amd64", "aarch64": "arm64"}.get(machine) == self.name else \
             [tool(f"qemu-{self.qemu}-static"), *command]
@@ -38,7 +38,7 @@ def foreign() -> list[Platform]:
     return [b for b in PLATFORMS if b.run("") != [""]]
 
 
-# What qemu's user mode cannot give: whole files, or tests of a file.
+# Tests that cannot run under QEMU user mode, as "file" or "file:test", with the reason.
 NO_PACKET_SOCKETS = "libpcap asks SIOCETHTOOL before it opens a packet socket, which qemu answers with ENOSYS"
 NOT_UNDER_QEMU: dict[str, str] = {
     "check_relist": NO_PACKET_SOCKETS,
@@ -58,7 +58,7 @@ def tools_dir() -> Path:
 
 
 def tool(name: str) -> str:
-    """A program that test/deps put into the cache, or that is installed."""
+    """Returns the path of a tool from the test/deps cache or from PATH."""
     built = tools_dir() / name
     return str(built) if built.exists() else shutil.which(name) or name
 
@@ -68,5 +68,5 @@ def unit_tests() -> list[str]:
 
 
 def is_unsupported(row: str) -> bool:
-    """Whether a row of results is of a test that qemu cannot run."""
+    """Returns True if this result name belongs to a test that cannot run under QEMU."""
     return any(f":{test}:" in row for file, _, test in (n.partition(":") for n in NOT_UNDER_QEMU) if test and row.startswith(file + ":"))

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The images that `make boards` left under build/images: each board's own program, small, with its licences, a list of what is in
-it that a validator takes, and the same bytes twice."""
+"""Tests the images that `make boards` writes to build/images. Each image is small, has a binary for its platform, licences and a valid
+SBOM, and builds reproducibly."""
 from __future__ import annotations
 
 import hashlib

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// peer - one member of a ring by memberlist itself, told what to do by lines on stdin, as test/interop/member.c is. It
-// says what happens as JSON lines.
+// peer runs one hashicorp/memberlist member. Like test/interop/member.c, it reads commands from stdin, one per line,
+// and prints replies and events as JSON lines.
 package main
 
 import (
@@ -28,10 +28,10 @@ var (
 	out        sync.Mutex
 	meta       []byte
 	broadcasts []*userMessage
-	size       int // of the state that goes with every push/pull
+	size       int // bytes of user state sent with every push/pull
 	lock       sync.Mutex
 
-	activeSpeaker *speaker // nil: a member and nothing else
+	activeSpeaker *speaker // nil: a plain member that announces nothing
 )
 
 func emit(v map[string]any) {
@@ -44,7 +44,7 @@ func emit(v map[string]any) {
 	fmt.Println(string(b))
 }
 
-// rumour is a message of our own that is gossiped a few times more.
+// userMessage is an application message that is gossiped `left` more times.
 type userMessage struct {
 	text []byte
 	left int
@@ -52,7 +52,7 @@ type userMessage struct {
 
 type events struct{}
 
-// changed is called with the list of members locked: whoever elects does it elsewhere.
+// notifyChange is called with the member list locked, so the election runs in another goroutine.
 func notifyChange(event, name string) {
 	emit(map[string]any{"event": event, "name": name})
 	lock.Lock()
@@ -107,7 +107,7 @@ func keys(list string) [][]byte {
 	return ks
 }
 
-// winner is MetalLB's election among all members, alive or suspected.
+// winner runs MetalLB's election among all alive and suspected members.
 func winner(m *memberlist.Memberlist, ip string) string {
 	var names []string
 	for _, n := range m.Members() {
@@ -153,7 +153,7 @@ func rotate(m *memberlist.Memberlist, keyring *memberlist.Keyring, list string) 
 	return nil
 }
 
-// send a message of our own to a member: by one datagram, on a stream, or with the gossip to all.
+// send sends a user message: to one member by UDP or TCP, or to all members by gossip.
 func send(m *memberlist.Memberlist, how, name string, length int) error {
 	text := bytes.Repeat([]byte("u"), length)
 	if how == "gossip" {
@@ -192,7 +192,7 @@ func execute(m *memberlist.Memberlist, keyring *memberlist.Keyring, args []strin
 		activeSpeaker = s
 		lock.Unlock()
 		if err == nil {
-			s.elect() // what changed meanwhile
+			s.elect() // covers membership changes during the setup
 		}
 		return map[string]any{}, err
 	case "leave":
@@ -205,7 +205,7 @@ func execute(m *memberlist.Memberlist, keyring *memberlist.Keyring, args []strin
 		meta = []byte(arg)
 		lock.Unlock()
 		return map[string]any{"meta": len(arg)}, m.UpdateNode(time.Second)
-	case "send": // how, to whom, bytes
+	case "send": // arguments: transport, recipient, size in bytes
 		n, err := strconv.Atoi(args[3])
 		if err == nil {
 			err = send(m, arg, args[2], n)
@@ -219,14 +219,14 @@ func execute(m *memberlist.Memberlist, keyring *memberlist.Keyring, args []strin
 
 func main() {
 	c := memberlist.DefaultLANConfig()
-	key := flag.String("key", "", "keys in hex, the first one sends")
+	key := flag.String("key", "", "keys in hex; the first is the primary key")
 	flag.StringVar(&c.Name, "name", "", "")
 	flag.StringVar(&c.BindAddr, "addr", "", "")
 	flag.IntVar(&c.BindPort, "port", 7946, "")
 	flag.StringVar(&c.Label, "label", "", "")
 	flag.BoolVar(&c.EnableCompression, "compress", true, "")
 	start := flag.String("meta", "", "")
-	usual := flag.Bool("usual-timing", false, "the profile's own times, not such as make tests quick")
+	usual := flag.Bool("usual-timing", false, "use memberlist's default timing instead of the fast test timing")
 	protocol := flag.Int("protocol", 2, "")
 	flag.IntVar(&size, "state", 0, "bytes of state with a push/pull")
 	flag.Parse()

@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// speaker is what a speaker of MetalLB's does on the LAN: whatever this node wins among the members of the ring it announces
-// and answers for, from the moment it knows of a change, and nothing else. Until its process ends: also while it leaves.
+// speaker imitates an upstream MetalLB speaker on the LAN. It announces and answers ARP for exactly the IPs that this node
+// wins in the election, as soon as it sees a membership change. It keeps answering while it leaves, until the process exits.
 type speaker struct {
 	sync.Mutex
 	m       *memberlist.Memberlist
@@ -55,7 +55,7 @@ func newSpeaker(m *memberlist.Memberlist, device string, ips []string) (*speaker
 	return s, nil
 }
 
-// elect is called after each event of the ring.
+// elect recomputes the owned IPs. It is called after each membership event.
 func (s *speaker) elect() {
 	s.Lock()
 	defer s.Unlock()
@@ -92,7 +92,7 @@ func (s *speaker) send(op byte, to, target net.HardwareAddr, sender, targetIP ne
 	}
 }
 
-// announce is a request and a reply that nobody asked for, now and every 1.1 s for five seconds.
+// announce sends a gratuitous ARP request and reply now, and every 1.1 s for five seconds.
 func (s *speaker) announce(ip netip.Addr) {
 	for end := time.Now().Add(5 * time.Second); s.owns(ip) && time.Now().Before(end); time.Sleep(1100 * time.Millisecond) {
 		s.send(1, broadcast, broadcast, ip, ip)

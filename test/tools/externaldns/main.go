@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// ExternalDNS without its forty DNS providers: its own source of Services, ownership registry, plan and in-memory provider,
-// put together as its controller does it. Prints the zone as a line of JSON whenever it has changed.
+// externaldns is ExternalDNS without its forty DNS providers: the real Service source, ownership registry, planner and in-memory
+// provider, wired as in its controller. It prints the zone as a JSON line after each change.
 //
 // usage: externaldns KUBECONFIG ZONE OWNER
 package main
