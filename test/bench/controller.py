@@ -52,7 +52,7 @@ def wait_assigned(lab: Lab, since: int, n: int) -> None:
     lab.wait_for(f"{n} Services have their status",
                  lambda: len(lab.audit.writes(since, user="controller", resource="services/status", code=200)) >= n,
                  300, pause=1)
-    lab.wait_for("all is written", lambda: quiet(lab), 300, pause=1)
+    lab.wait_for("the controller has stopped writing", lambda: quiet(lab), 300, pause=1)
 
 
 def memory_mib(lab: Lab, key: str) -> float:
@@ -75,7 +75,7 @@ def restart(lab: Lab) -> tuple[int, str]:
     lab.controller.stop()
     mark, started = lab.audit.mark(), time.monotonic()
     lab.controller.start()
-    lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller), 60, pause=0.02)
+    lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller), 60, pause=0.02)
     ready_s = time.monotonic() - started
     time.sleep(5)
     found = lab.audit.writes(mark, user="controller", resource=lambda r: r != "leases")
@@ -146,7 +146,7 @@ def controller_only_lab(upstream_roles: bool = False) -> Iterator[Lab]:
             disable_announced_condition(lab)
         assert lab.controller
         lab.controller.start()
-        lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller), 30)
+        lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller), 30)
         lab.pool("pool", "10.99.0.0/16")
         yield lab
 
@@ -185,18 +185,18 @@ def bench() -> Iterator[Row]:
         wait_assigned(lab, since, MANY)
         took, each = time.monotonic() - started, (lab.controller.cpu_seconds() - cpu) / max(MANY - FEW, 1)
         bare = bare_cpu_us(lab)
-        lab.wait_for("all is written", lambda: quiet(lab), 300, pause=1)
+        lab.wait_for("the controller has stopped writing", lambda: quiet(lab), 300, pause=1)
         yield Row(f"CPU to take in and assign {MANY:,} Services as they are created", each * MANY, 5, " s",
                   f"measured from the {FEW + 1:,}th on; they took {took:.0f} s to make")
         yield Row("CPU for one of them, two requests, against that of a bare PATCH by curl", each * 1e6 / bare, 3.0, "x",
                   f"{each * 1e6:.0f} to {bare:.0f} us")
         yield memory(lab, MANY, 20, "assigned")
 
-        lab.wait_for("all is written", lambda: quiet(lab), 300, pause=1)
+        lab.wait_for("the controller has stopped writing", lambda: quiet(lab), 300, pause=1)
         edit, bare = statistics.median(edits_ms(lab)), statistics.median(bare_ms(lab))
         yield Row(f"one edit among {MANY:,} Services to its status, against a bare PATCH, p50", edit / bare, 2.0, "x",
                   f"{edit:.1f} to {bare:.1f} ms")
-        lab.wait_for("all is written", lambda: quiet(lab), 300, pause=1)
+        lab.wait_for("the controller has stopped writing", lambda: quiet(lab), 300, pause=1)
         writes, detail = restart(lab)
         yield Row(f"writes after a restart with {MANY:,} settled Services, beside the Lease", writes, 0, "", detail)
         yield memory(lab, MANY, 20, "after that restart")

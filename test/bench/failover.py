@@ -100,12 +100,12 @@ def cut(lab: Lab, primary: Node, ips: list[str]) -> Observation:
     def during(_: Any) -> None:
         restore = failover.cut_gossip(primary, "in", "out")
         try:
-            lab.wait_for("the ring has given the owner up",
+            lab.wait_for("memberlist has declared the owner dead",
                          lambda: all(members(lab, s) == 2 for s in others) or NotYet([members(lab, s) for s in others]), 60)
             time.sleep(1)
         finally:
             restore()
-        lab.wait_for("the ring is whole again", lambda: all(members(lab, s) == 3 for s in lab.speakers.values()), 60)
+        lab.wait_for("all members are alive again", lambda: all(members(lab, s) == 3 for s in lab.speakers.values()), 60)
     return failover.observe(lab, ips, during)
 
 

@@ -35,7 +35,7 @@ def start_members(cluster: MemberlistCluster, n: int) -> list[Member]:
     for m in ms[1:]:
         m.join(*ms[:3])
     for m in ms:
-        until(f"{m.name} knows all", lambda m=m: len(m.members()) == n, 120)
+        until(f"{m.name} knows all members", lambda m=m: len(m.members()) == n, 120)
     return ms
 
 

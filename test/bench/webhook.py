@@ -50,7 +50,7 @@ def bench() -> Iterator[Row]:
         for first in range(0, POOLS, 100):
             lab.kubectl("create", "-f", "-", timeout=300, input=json.dumps(
                 {"apiVersion": "v1", "kind": "List", "items": items[first:first + 100]}))
-        lab.wait_for("the last pool counts", lambda: lab.pool_status("p0999").get("availableIPv4") == 128, 120, pause=0.5)
+        lab.wait_for("the last pool has a status", lambda: lab.pool_status("p0999").get("availableIPv4") == 128, 120, pause=0.5)
         context = ssl.create_default_context()
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         c = http.client.HTTPSConnection("127.0.0.1", 9443, timeout=30, context=context)

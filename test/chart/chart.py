@@ -77,7 +77,7 @@ def render(values: Any = None, *, release: str = "metallb", namespace: str = "me
 def render_error(values: Any, chart: Path = CHART) -> str:
     """Returns Helm's error output, and asserts that rendering fails."""
     r = _template(values, "metallb", "metallb-system", chart, False)
-    assert r.returncode != 0, "it renders"
+    assert r.returncode != 0, "rendering should have failed"
     return r.stderr
 
 

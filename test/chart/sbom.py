@@ -43,7 +43,7 @@ def check(image: Image, name: str, directory: Path) -> None:
     assert packages[name]["licenseDeclared"] == "Apache-2.0"
     for package, pattern in (("openssl", rb"OpenSSL (\d+\.\d+\.\d+) "), ("glibc", rb"GNU C Library \(Debian GLIBC ([^)-]+)-")):
         (found,) = set(re.findall(pattern, program))
-        assert packages[package]["versionInfo"].startswith(found.decode() + "-"), "another one is linked than is listed"
+        assert packages[package]["versionInfo"].startswith(found.decode() + "-"), "the linked version differs from the SBOM"
     for package in linked | {"ca-certificates"}:
         assert packages[package]["externalRefs"][0]["referenceLocator"].startswith(f"pkg:deb/debian/{package}@")
         assert image.bytes[f"licenses/{package}/copyright"], package
@@ -66,4 +66,4 @@ def check_same(old: Path, new: Path) -> None:
             for i in map(Image, (old, new)))
     assert a == b
     docker = shutil.which("docker") and subprocess.run(["docker", "version"], capture_output=True).returncode == 0
-    assert docker or old.read_bytes() == new.read_bytes(), "the same files, but other bytes around them"
+    assert docker or old.read_bytes() == new.read_bytes(), "the files are equal, but the archives differ"

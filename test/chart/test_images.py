@@ -85,7 +85,7 @@ def test_only_the_speaker_carries_a_capability(image: Any) -> None:
 def test_program_runs_in_an_empty_root(image: Any, tmp_path: Path) -> None:
     program = image.extract(image.name, tmp_path)
     headers = subprocess.run(["readelf", "-lW", str(program)], capture_output=True, text=True, check=True).stdout
-    assert "INTERP" not in headers, "it needs a dynamic linker"
+    assert "INTERP" not in headers, "the binary is not statically linked"
     assert "file type is DYN" in headers and "GNU_RELRO" in headers and "GNU_STACK" in headers
     r = subprocess.run(["chroot", str(tmp_path), f"/{image.name}", "--help"], capture_output=True, text=True, timeout=30)
     assert "--health-probe-port" in r.stdout + r.stderr, r.stderr

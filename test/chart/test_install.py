@@ -45,7 +45,7 @@ def lab(shared: Lab) -> Iterator[Lab]:
                 shared.api.delete(f"{path}/{o['metadata']['name']}")
     for o in shared.api.items(CRDS):
         shared.api.delete(f"{CRDS}/{o['metadata']['name']}")
-    shared.wait_for("the kinds are gone", lambda: not shared.api.items(CRDS))
+    shared.wait_for("the CRDs are deleted", lambda: not shared.api.items(CRDS))
     shared.api.delete("/api/v1/namespaces/default/services?fieldSelector=metadata.name!%3Dkubernetes")
     for ns in ("metallb", "metallb-system"):  # no namespace controller runs here, so delete the contents explicitly
         for path in ("/api/v1/{}/pods", "/api/v1/{}/secrets", "/api/v1/{}/configmaps", "/api/v1/{}/serviceaccounts",
@@ -238,7 +238,7 @@ def test_helm_upgrade_from_upstream_and_rollback(lab: Lab, tmp_path: Path) -> No
     args_now = lab.api.get(deployment)["spec"]["template"]["spec"]["containers"][0]["args"]
     assert "--metrics-plain-http" in args_now and "--port=7472" in args_now
     helm(lab, tmp_path, "uninstall", "metallb", *where)
-    lab.wait_for("the kinds are gone", lambda: not lab.api.items(CRDS))
+    lab.wait_for("the CRDs are deleted", lambda: not lab.api.items(CRDS))
 
 
 # ---- commands from the docs ----
@@ -262,7 +262,7 @@ def test_the_commands_of_install_md(lab: Lab, tmp_path: Path, heading: str) -> N
     for command in (c.text for c in INSTALL_COMMANDS if c.kind == "sh" and c.heading == heading):
         assert "error" not in run(lab, tmp_path, command).lower(), command
     if heading == "Remove it":
-        lab.wait_for("the kinds are gone", lambda: not lab.api.items(CRDS))
+        lab.wait_for("the CRDs are deleted", lambda: not lab.api.items(CRDS))
     else:
         assert lab.api.items("/apis/apps/v1/namespaces/metallb-system/daemonsets")
 

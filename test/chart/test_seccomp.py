@@ -75,7 +75,7 @@ def test_profile_is_a_subset_of_the_runtime_default(component: str) -> None:
              if not allowed_by_default(call, r.get("args"))]
     assert not wider, wider
     refused = {call: r["errnoRet"] for r in profile["syscalls"] if r["action"] == "SCMP_ACT_ERRNO" for call in r["names"]}
-    assert refused == {"clone3": ENOSYS}, "with any other error the C library makes no thread"
+    assert refused == {"clone3": ENOSYS}, "libc falls back to clone() only on ENOSYS"
 
 
 @pytest.mark.parametrize("call,op,value,allowed", [

@@ -53,7 +53,7 @@ def answered(lab: Lab, service: str, port: int) -> str:
     lab.wait_for(f"{ip}:{port} answers", lambda: lab.client.tcp(ip, port) is not None or NotYet("no answer"), 20)
     assert lab.client.neighbour(ip) in {n.mac for n in lab.nodes}
     refused = [e for e in lab.audit.entries() if e.code == 403]
-    assert not refused, f"the roles grant what the programs ask for: {refused[:5]}"
+    assert not refused, f"requests were forbidden: {refused[:5]}"
     return ip
 
 
@@ -121,5 +121,5 @@ def test_umbrella_chart_user(tmp_path: Path) -> None:
             output = lab.kubectl("describe", "svc", "jellyfin")
             return all(w in output for w in ("AllocationFailed", "192.168.1.231", "default")) or NotYet(output)
 
-        lab.wait_for("the reason is said, and names the nearest pool", why)
+        lab.wait_for("an event gives the reason and names the nearest pool", why)
         assert lab.addresses("jellyfin") == []

@@ -87,7 +87,7 @@ def test_default_values_of_an_upstream_version(version: str) -> None:
     for kind, component in (("Deployment", "controller"), ("DaemonSet", "speaker")):
         container = found.container(kind)
         assert container["name"] == component
-        assert container["image"] == f"metallb-c/{component}:v0.16.1", "MetalLB's default image means ours"
+        assert container["image"] == f"metallb-c/{component}:v0.16.1", "upstream's default image maps to the metallb-c image"
         plain = version.startswith("0.14")
         assert ("--metrics-plain-http" in container["args"]) == plain
         assert ("--port=7472" in container["args"]) == plain
@@ -232,7 +232,7 @@ def test_labels_for_all_objects() -> None:
             assert (labels["cost"], labels["inject"]) == (("1", "false") if o["kind"] == "DaemonSet" else ("42", "true"))
     for kind in ("Deployment", "DaemonSet"):
         spec, before = found.get(kind)["spec"], plain.get(kind)["spec"]
-        assert spec["selector"] == before["selector"], "it cannot be changed"
+        assert spec["selector"] == before["selector"], "the selector is immutable"
         assert before["template"]["metadata"]["labels"].items() <= spec["template"]["metadata"]["labels"].items()
         assert spec["template"]["metadata"]["labels"]["team"] == "net"
 
@@ -441,7 +441,8 @@ def test_values_reach_the_pods() -> None:
     assert len(speaker["tolerations"]) == 3
     assert speaker["containers"][0]["securityContext"] == {
         "allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "runAsUser": 0,
-        "capabilities": {"drop": ["ALL"], "add": ["NET_RAW"]}, "seccompProfile": {"type": "RuntimeDefault"}}, "root, and no more rights"
+        "capabilities": {"drop": ["ALL"], "add": ["NET_RAW"]},
+        "seccompProfile": {"type": "RuntimeDefault"}}, "root, with no further privileges"
     flags = {"--ignore-exclude-lb", "--ml-wan-config", "--refresh-interval=0", "--gratuitous-arp-interval=60"}
     assert flags <= set(speaker["containers"][0]["args"])
     env = {e["name"]: e.get("value") for e in speaker["containers"][0]["env"]}
@@ -647,7 +648,7 @@ def test_parts_can_be_left_out() -> None:
     alone = render({"rbac": {"findOthers": False}})
     assert not [r for o in alone.of("ClusterRole") for r in o["rules"] if "pods" in r["resources"]]
     pods = [r["verbs"] for r in alone.get("Role", "metallb-controller")["rules"] if r["resources"] == ["pods"]]
-    assert pods == [["get", "list", "watch"]], "whether speakers live"
+    assert pods == [["get", "list", "watch"]], "needed to check that speakers are running"
     rules = found.get("Role", "metallb-controller")["rules"]
     assert {"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]} in rules, "its own Pod"
     found = render({"controller": {"enabled": False}})

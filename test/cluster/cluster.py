@@ -179,7 +179,7 @@ class Cluster(Lab):
                 [p["metadata"]["name"] for p in left]), 180, 0.1)
             self.api.delete(f"{CORE}/{n}")
         self.wait_for("the namespaces are gone", lambda: not any(self.api.find(f"{CORE}/{n}") for n in spaces), 60, 0.1)
-        self.wait_for("the kinds are gone", lambda: not [
+        self.wait_for("the CRDs are deleted", lambda: not [
             o for o in self.api.items("/apis/apiextensions.k8s.io/v1/customresourcedefinitions")
             if "metallb" in o["metadata"]["name"]], 60, 0.1)
 
@@ -206,7 +206,7 @@ class Cluster(Lab):
     def delete_endpoint_slices(self, name: str, namespace: str = "default") -> None:
         """Waits for kube-controller-manager to delete the EndpointSlices of a deleted Service."""
         path = f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices"
-        self.wait_for(f"the slices of {name} are gone", lambda: not (
+        self.wait_for(f"the EndpointSlices of {name} are deleted", lambda: not (
             left := self.api.items(path, labels=f"kubernetes.io/service-name={name}")) or NotYet(left), 180, 0.2)
 
     def program_pods(self, component: str, terminating: bool = False) -> list[dict[str, Any]]:

@@ -14,9 +14,9 @@ from test.lab.lab import NAMESPACE
 from test.lab.sandbox import ROOT
 
 SKIPPED = {
-    "helm dependency update": "is for a chart of the reader's own, as in test/chart/test_values.py",
-    "helm template charts/metallb -f values.yaml": "our helm must be told for which Kubernetes, as in test/chart/test_values.py",
-    "kubectl edit configmap kube-proxy -n kube-system": "kube-proxy is no pod here, and has no ConfigMap",
+    "helm dependency update": "needs the reader's own chart; covered by test/chart/test_values.py",
+    "helm template charts/metallb -f values.yaml": "this helm build needs --kube-version; covered by test/chart/test_values.py",
+    "kubectl edit configmap kube-proxy -n kube-system": "kube-proxy is not a Pod here and has no ConfigMap",
     "kubectl rollout restart daemonset/kube-proxy -n kube-system": "as above",
 }
 REMAINING = list(dict.fromkeys(c.text for c in commands() if not c.is_install and not c.is_query))
@@ -42,7 +42,7 @@ def ensure_installed(cluster: Cluster, name: str) -> None:
 @pytest.mark.parametrize("name", ["metallb-controller", "controller"])
 def test_commands_work(cluster: Cluster, name: str) -> None:
     """Runs the commands against a Helm release and against the plain manifests."""
-    assert SKIPPED.keys() <= set(REMAINING), "it is in no document any more"
+    assert SKIPPED.keys() <= set(REMAINING), "a skipped command is no longer in the docs"
     work_dir = cluster.dir / f"reader-of-{name}"
     work_dir.mkdir()
     for file, target in (("charts", CHART.parent), ("manifests", ROOT / "manifests"),

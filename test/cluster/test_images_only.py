@@ -63,7 +63,7 @@ def test_images_work_with_upstream_manifests(cluster: Cluster, version: str) -> 
             found = [json.dumps(line) for line in warnings(cluster, component)]
             left = [text for text in EXPECTED_WARNINGS[component] if not any(text in line for line in found)]
             return NotYet((left, found)) if left else found
-        found = cluster.wait_for(f"the {component} says what is missing", all_logged, 60, 0.5)
+        found = cluster.wait_for(f"the {component} logs what is missing", all_logged, 60, 0.5)
         assert len(found) < 20 * count, found
     node = cluster.nodes[0]
     status, page = cluster.http(node.host, 9120 if release.is_0_16 else 7472, "/metrics")
@@ -72,7 +72,7 @@ def test_images_work_with_upstream_manifests(cluster: Cluster, version: str) -> 
     # The new Pod may start before the old one is gone, because the upstream grace period is zero or two seconds.
     (pod,) = [p for p in cluster.program_pods("speaker") if p["spec"]["nodeName"] == node.name]
     cluster.api.delete(f"{CORE}/{NAMESPACE}/pods/{pod['metadata']['name']}")
-    cluster.wait_for("it is replaced", lambda: pod["metadata"]["uid"] not in {
+    cluster.wait_for("the speaker Pod is replaced", lambda: pod["metadata"]["uid"] not in {
         p["metadata"]["uid"] for p in cluster.program_pods("speaker")} and all_ready(cluster, "speaker", 3), 60, 0.5)
     for ip in cluster.addresses("web"):
         assert cluster.wait_response(ip, 80).startswith("web-")

@@ -41,7 +41,7 @@ def assert_least_privilege(cluster: Cluster, component: str, capabilities: int) 
         assert int(found["CapEff"], 16) & ~capabilities == 0 and int(found["CapBnd"], 16) == capabilities, found
         assert found["NoNewPrivs"] == "1" and found["Seccomp"] == "2", found
     if component == "speaker":
-        assert int(found["CapPrm"], 16) == NET_RAW, "from the file, since a runtime gives no ambient one"
+        assert int(found["CapPrm"], 16) == NET_RAW, "NET_RAW must come from the file capability; runtimes set no ambient one"
 
 
 def assert_dual_stack_service_works(cluster: Cluster) -> None:

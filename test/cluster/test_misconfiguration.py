@@ -43,7 +43,7 @@ def wait_warning(cluster: Cluster, component: str, expected: str, **kw: Any) -> 
         found = lines(cluster, component, **kw)
         return [line for line in found if line["level"] in ("warn", "error") and expected in json.dumps(line)] or NotYet(
             [line for line in found if line["level"] in ("warn", "error")])
-    found = cluster.wait_for(f"the {component} says {expected!r}", reported, 60, 0.5)
+    found = cluster.wait_for(f"the {component} logs {expected!r}", reported, 60, 0.5)
     assert len(found) < 20, found
     first: dict[str, Any] = found[0]
     return first
@@ -54,7 +54,7 @@ def wait_readiness(cluster: Cluster, component: str, want: bool, count: int) -> 
         pods = cluster.program_pods(component)
         found = [s["ready"] for p in pods for s in p["status"].get("containerStatuses", [])]
         return found == [want] * count or NotYet(found)
-    cluster.wait_for(f"{count} of {component} say ready={want}", state, 90, 0.5)
+    cluster.wait_for(f"{count} {component} Pods have ready={want}", state, 90, 0.5)
 
 
 def test_works_with_crds_of_an_older_release(cluster: Cluster) -> None:
@@ -71,7 +71,7 @@ def test_works_with_crds_of_an_older_release(cluster: Cluster) -> None:
     since = cluster.audit.mark()
     time.sleep(5)
     pool_writes = [e for e in cluster.audit.writes(since) if "metallb" in e.user and e.resource.startswith("ipaddresspools")]
-    assert len(pool_writes) <= 1, "what is pruned is not written again and again"
+    assert len(pool_writes) <= 1, "pruned fields must not be rewritten repeatedly"
 
 
 def test_recovers_when_missing_roles_are_added(cluster: Cluster) -> None:
@@ -94,7 +94,7 @@ def test_deleted_memberlist_secret_is_recreated(cluster: Cluster) -> None:
     old = cluster.api.get(f"{CORE}/{NAMESPACE}/secrets/metallb-memberlist")["metadata"]["uid"]
     cluster.kubectl("delete", "secret", "metallb-memberlist", "-n", NAMESPACE)
     wait_warning(cluster, "controller", "memberlist secret was deleted")
-    new = cluster.wait_for("it is there again", lambda: cluster.api.find(f"{CORE}/{NAMESPACE}/secrets/metallb-memberlist"), 30)
+    new = cluster.wait_for("the Secret is recreated", lambda: cluster.api.find(f"{CORE}/{NAMESPACE}/secrets/metallb-memberlist"), 30)
     assert new["metadata"]["uid"] != old
     cluster.kubectl("rollout", "restart", "daemonset/metallb-speaker", "-n", NAMESPACE)
     cluster.kubectl("rollout", "status", "daemonset/metallb-speaker", "-n", NAMESPACE, "--timeout=120s", timeout=130)

@@ -120,7 +120,7 @@ def test_renaming_a_pool_in_one_upgrade_loses_no_packet(live: Cluster) -> None:
     live.wait_response(kept, 80)
     with traffic(live, kept) as impact:
         upgrade(["new"])
-        live.wait_for("the new pool has it", lambda: pool() == "new" or NotYet(pool()))
+        live.wait_for("the IP belongs to the new pool", lambda: pool() == "new" or NotYet(pool()))
     assert_no_loss(impact)
     assert live.addresses("kept") == [kept]
     live.delete_service("kept")
@@ -178,12 +178,12 @@ def test_disruption_budget_keeps_one_controller(live: Cluster, ip: str) -> None:
     live.helm("upgrade", "metallb", str(CHART), "-n", NAMESPACE, "--wait", *RELEASE_ARGS, "--set", "controller.replicas=2")
     where = {p["metadata"]["name"]: p["spec"]["nodeName"] for p in live.program_pods("controller")}
     assert len(set(where.values())) == 2, f"on two nodes: {where}"
-    first = live.wait_for("one of them leads", lambda: leader(live) in where and leader(live), 60, 0.3)
+    first = live.wait_for("a controller is leader", lambda: leader(live) in where and leader(live), 60, 0.3)
     (other,) = where.keys() - {first}
     live.kubectl("cordon", *(n.name for n in live.nodes))
     drain = ["--ignore-daemonsets", "--pod-selector=app.kubernetes.io/component=controller"]
     live.kubectl("drain", where[first], *drain, "--timeout=60s", timeout=70)
-    live.wait_for("the other one leads", lambda: leader(live) == other or NotYet(leader(live)), 60, 0.3)
+    live.wait_for("the other controller is leader", lambda: leader(live) == other or NotYet(leader(live)), 60, 0.3)
     output = live.kubectl("drain", where[other], *drain, "--timeout=3s", check=False)
     assert "would violate the pod's disruption budget" in output, output
     live.apply(live.service_object("late", selector={"app": "web"}))
@@ -208,21 +208,21 @@ def test_upstream_speaker_can_replace_one_speaker(live: Cluster, ip: str) -> Non
             ready = [p["spec"]["nodeName"] for p in pods if "deletionTimestamp" not in p["metadata"]
                      and all(s["ready"] for s in p["status"].get("containerStatuses", [{"ready": False}]))]
             return len(pods) == len(ready) == count or NotYet([p["metadata"]["name"] for p in pods])
-        live.wait_for(f"{count} of our speakers run", there, 60, 0.2)
+        live.wait_for(f"{count} metallb-c speakers run", there, 60, 0.2)
 
     with traffic(live, ip) as impact:
         label(live, node, None)
         speakers(2)
         assert_one_owner(live, ip)
         go_speaker = upstream.speaker(node, [n for n in live.nodes if n is not node])
-        live.wait_for("it announces", lambda: responders(live, ip) == [node.mac] or NotYet(responders(live, ip)), 60)
+        live.wait_for("the upstream speaker announces", lambda: responders(live, ip) == [node.mac] or NotYet(responders(live, ip)), 60)
         assert_one_owner(live, ip)
         upstream.stop(go_speaker)
         label(live, node, "true")
         speakers(3)
-        live.wait_for("ours announces", lambda: responders(live, ip) == [node.mac] or NotYet(responders(live, ip)), 90)
+        live.wait_for("the metallb-c speaker announces", lambda: responders(live, ip) == [node.mac] or NotYet(responders(live, ip)), 90)
     assert impact.lost == impact.refused == 0 and impact.silent_ms < SILENT_MS and impact.double_ms < SILENT_MS, impact
-    assert len(impact.owners) > 2, "it moved, twice there and twice back"
+    assert len(impact.owners) > 2, "the IP should have moved away and back twice"
     wait_elected_owner(live, ip)
 
 
@@ -237,7 +237,7 @@ def test_failover_and_failback_after_a_node_power_loss(live: Cluster, ip: str) -
         def not_ready() -> bool | NotYet:
             state = {c["type"]: c["status"] for c in live.api.get(node.path())["status"]["conditions"]}
             return state["Ready"] != "True" or NotYet(state)
-        live.wait_for("the cluster sees it, too", not_ready, 60, 0.5)
+        live.wait_for("the Node is no longer Ready", not_ready, 60, 0.5)
         live.wait_for("the pods went elsewhere", lambda: all(
             p["spec"]["nodeName"] != node.name or "deletionTimestamp" in p["metadata"]
             for p in live.program_pods("controller")), 60, 0.5)
@@ -247,7 +247,7 @@ def test_failover_and_failback_after_a_node_power_loss(live: Cluster, ip: str) -
     live.power_on(machine)
     live.wait_nodes()
     rollout(live)
-    live.wait_for("it announces again", lambda: responders(live, ip) == [node.mac] or NotYet(responders(live, ip)), 90)
+    live.wait_for("the node announces again", lambda: responders(live, ip) == [node.mac] or NotYet(responders(live, ip)), 90)
     assert_one_owner(live, ip)
 
 
@@ -267,7 +267,7 @@ def test_speakers_reach_the_api_server_despite_stale_kube_proxy_rules(live: Clus
         live.api.patch(node.path(), {"metadata": {"labels": {EXCLUDE: ""}}})
         wait_moved(live, ip, node)
         for pod in live.program_pods("speaker"):
-            live.wait_for("it says so", lambda pod=pod: "the server is asked directly" in (
+            live.wait_for("the speaker logs its direct connection to the API server", lambda pod=pod: "the server is asked directly" in (
                 output := live.kubectl("logs", "-n", NAMESPACE, pod["metadata"]["name"], check=False)) or NotYet(output[-1000:]), 30, 0.5)
     finally:
         for p in proxies:
@@ -297,9 +297,9 @@ def test_memberlist_key_rotation_moves_no_ip(live: Cluster, ip: str) -> None:
         for name in before:
             live.wait_for(f"{name} sends under the new key", lambda name=name: "the new key sends" in (
                 output := live.kubectl("logs", "-n", NAMESPACE, name, "--tail=-1")) or NotYet(output[-1000:]), 180, 1)
-        live.wait_for("all are in the ring", all_are_members, 30, 0.5)
+        live.wait_for("all speakers are members", all_are_members, 30, 0.5)
     assert_no_loss(impact)
     assert len(set(impact.owners)) == 1 and running() == before, impact
     live.kubectl("delete", "pod", next(iter(before)), "-n", NAMESPACE)
     rollout(live)
-    live.wait_for("the one that knows only the new key is in the ring", all_are_members, 60, 0.5)
+    live.wait_for("the speaker that has only the new key is a member", all_are_members, 60, 0.5)

@@ -27,7 +27,7 @@ def as_argo_cd(cluster: Cluster, found: Objects, namespace: str) -> None:
     def synced() -> bool | NotYet:
         output = cluster.kubectl("apply", "--server-side", "-n", namespace, "-f", "-", input=rest, check=False)
         return "rror" not in output or NotYet(output)
-    cluster.wait_for("all of it is applied", synced, 90, 1)
+    cluster.wait_for("all objects are applied", synced, 90, 1)
     for name in ("deployment/metallb-controller", "daemonset/metallb-speaker"):
         cluster.kubectl("rollout", "status", name, "-n", namespace, "--timeout=90s", timeout=100)
 
@@ -48,13 +48,13 @@ def wait_kubectl_output(cluster: Cluster, expected: str, *args: str) -> str:
     def matches() -> str | NotYet:
         text = cluster.kubectl(*args, check=False)
         return text if expected in text else NotYet(text)
-    found: str = cluster.wait_for(f"kubectl {' '.join(args)} says {expected!r}", matches, 30, 0.3)
+    found: str = cluster.wait_for(f"kubectl {' '.join(args)} prints {expected!r}", matches, 30, 0.3)
     return found
 
 
 def assert_no_forbidden_requests(cluster: Cluster) -> None:
     refused = [e for e in cluster.audit.entries(cluster.audit_start) if e.code == 403 and "metallb" in e.user]
-    assert not refused, f"the roles grant what the programs ask for: {refused[:5]}"
+    assert not refused, f"requests were forbidden: {refused[:5]}"
 
 
 @pytest.fixture
@@ -165,7 +165,7 @@ def test_umbrella_chart_user_with_helm_install(apps: Cluster, tmp_path: Path) ->
     def installed() -> bool | NotYet:  # retry until the webhooks are reachable
         output = apps.helm(*args, check=False)
         return "STATUS: deployed" in output or NotYet(output)
-    apps.wait_for("helm has installed it", installed, 120, 1)
+    apps.wait_for("helm has installed the release", installed, 120, 1)
     apps.apply(apps.service_object("ingress", selector={"app": "web-app"}))
     assert answered(apps, "ingress", 80) == "192.168.1.240"
 

@@ -92,7 +92,7 @@ def test_changes_made_while_disconnected_are_applied(lab: Lab, faults: FaultProx
     faults.cut()
     lab.delete_service("web")
     lab.service("new", lab.web, loadBalancerIP=other)
-    assert lab.client.who_has(web), "what is known is kept while the server cannot be reached"
+    assert lab.client.who_has(web), "announcements must continue while the server is unreachable"
     faults.refuse(False)
     lab.client.wait_silence(web, timeout=40, tails=lab.tails)
     assert lab.wait_address("new", timeout=40) == other
@@ -116,7 +116,7 @@ def test_frozen_api_server_is_detected(lab: Lab, raw: FaultProxy, web: str) -> N
     known = {p.name: len(api_error_logs(p)) for p in lab.programs()}
     lab.apiserver.signal(signal.SIGSTOP)
     for p in lab.programs():
-        lab.wait_for(f"{p.name} says so", lambda p=p: len(api_error_logs(p)) > known[p.name] or not lab.program_ready(p),
+        lab.wait_for(f"{p.name} reports the frozen server", lambda p=p: len(api_error_logs(p)) > known[p.name] or not lab.program_ready(p),
                      NOTICED_S + SLACK_S)
         assert lab.program_ready(p, "/healthz"), "a program without an API server is alive"
     assert lab.client.who_has(web)
@@ -135,10 +135,10 @@ def test_dropped_packets_are_detected(lab: Lab, raw: FaultProxy, web: str) -> No
     node.exec("nft", f"add table inet fault; add chain inet fault out {{ type filter hook output priority -300; }}; "
                      f"add rule inet fault out tcp dport {port} drop")
     try:
-        lab.wait_for("the speaker says so", lambda: len(api_error_logs(speaker)) > known, NOTICED_S + SLACK_S)
+        lab.wait_for("the speaker logs the connection failure", lambda: len(api_error_logs(speaker)) > known, NOTICED_S + SLACK_S)
     finally:
         node.exec("nft", "delete table inet fault")
-    lab.wait_for("the speaker says that it is over",
+    lab.wait_for("the speaker logs the recovery",
                  lambda: speaker.lines(msg="the API server can be used again")[known:], 40)
     assert_new_service_works(lab)
 
@@ -187,7 +187,7 @@ def test_relist_loses_no_delete_and_invents_none(lab: Lab, http: FaultProxy, web
     http.refuse(False)
     lab.client.wait_silence(web, timeout=60, tails=lab.tails)
     assert_new_service_works(lab)
-    lab.wait_for("watches met the fault", lambda: http.hits(rule) >= 4, 60)  # the last programs to reconnect may hit the rule later
+    lab.wait_for("watches hit the fault", lambda: http.hits(rule) >= 4, 60)  # the last programs to reconnect may hit the rule later
     assert lab.addresses("stays") == [stays] and lab.client.who_has(stays)
     for p in lab.speakers.values():
         assert not p.lines(event="serviceWithdrawn", ip=[stays]), "a relist is no reason to withdraw"
@@ -211,7 +211,7 @@ def test_5xx_is_retried(lab: Lab, http: FaultProxy, web: str, status: int) -> No
     reads = http.rule(method="GET", path=r"^/(api|apis)/", count=10, status=status)
     http.cut()
     assert_new_service_works(lab)
-    lab.wait_for("all reads met the fault", lambda: http.hits(reads) == 10, 60)  # the last programs to reconnect may hit the rule later
+    lab.wait_for("all reads hit the fault", lambda: http.hits(reads) == 10, 60)  # the last programs to reconnect may hit the rule later
     assert http.hits(writes) == 3
 
 
@@ -238,7 +238,7 @@ def test_programs_wait_for_an_unreachable_api_server_at_startup(lab: Lab, raw: F
     for p in lab.programs():
         lab.wait_for(f"{p.name} is alive", lambda p=p: lab.http(p.host, 17472, "/healthz")[0] == 200)
         assert not lab.program_ready(p)
-        lab.wait_for(f"{p.name} says that it cannot reach the API", lambda p=p: api_error_logs(p))
+        lab.wait_for(f"{p.name} logs that the API server is unreachable", lambda p=p: api_error_logs(p))
     time.sleep(5)  # long enough to show that the error is not logged repeatedly
     for p in lab.programs():
         assert len(api_error_logs(p)) <= 3

@@ -46,7 +46,7 @@ def wait_why(lab: Lab, *expected: str) -> str:
     def matches() -> str | NotYet:
         text = plugin_output(lab, "why", "web")
         return text if all(w in text.split("\n")[0] for w in expected) else NotYet(text)
-    return lab.wait_for(f"why says {expected}", matches, 40, 0.3)
+    return lab.wait_for(f"`why` prints {expected}", matches, 40, 0.3)
 
 
 @pytest.fixture
@@ -74,7 +74,7 @@ def wait_condition_matches_why(lab: Lab) -> None:
         message = {c["type"]: c["message"] for c in status["conditions"]}.get("metallb.io/Announced", "")
         line = plugin_output(lab, "why", "web").split("\n")[0]
         return f"default/web: {message}" == line or NotYet(f"{message}\n{line}")
-    lab.wait_for("the condition says what why says", same, 40, 0.3)
+    lab.wait_for("the condition matches `why`", same, 40, 0.3)
 
 
 # ---- injected faults ----
@@ -116,7 +116,7 @@ def test_why_reports_a_full_pool(web: Lab) -> None:
     web.service("second", web.web)
     web.wait_address("second")
     web.service("third", web.web)
-    text = web.wait_for("it is refused", lambda: plugin_output(web, "why", "third", "-n", "default"), 20)
+    text = web.wait_for("`why` explains the pending Service", lambda: plugin_output(web, "why", "third", "-n", "default"), 20)
     assert text.startswith('default/third: no address: pool "lan" is full (2 of 2 addresses in use)\n'), text
 
 
@@ -171,7 +171,7 @@ def test_why_golden(web: Lab) -> None:
     assert got.startswith(want), got
     assert 'nodeAssigned' in got and 'Assigned IP ["10.4.8.70"]' in got
     for name in ("svc/web", "default/web"):
-        assert normalize(web, plugin_output(web, "why", name)).startswith(want), "as kubectl names it"
+        assert normalize(web, plugin_output(web, "why", name)).startswith(want), "kubectl's name forms are accepted"
     assert "announced by" in plugin_output(web, "who", "10.4.8.70")
     assert plugin_output(web, "who", "10.4.8.71") == f"10.4.8.71 is in pool lan ({POOL}) and no Service holds it\n"
 
@@ -195,7 +195,7 @@ def test_why_includes_other_pools_and_sharing_services(web: Lab) -> None:
     def rows(*want: str) -> bool | NotYet:
         text = plugin_output(web, "why", "web")
         return all(re.search(rf"(?m)^{row}$", text) for row in want) or NotYet(text)
-    web.wait_for("what pools have", lambda: rows(
+    web.wait_for("`why` lists the pools", lambda: rows(
         r"lan +\S+ +1 of 2 +gave the address", r"one +\S+ +1 of 1 +has no free address", r"more +\S+ +0 of 2 +could give one too"), 20)
     annotations = {"metallb.io/allow-shared-ip": "k", "metallb.io/address-pool": "more"}
     for port, name in ((81, "a"), (82, "b")):
@@ -240,7 +240,7 @@ def test_plan_predicts_the_effect_of_a_pool_change(web: Lab) -> None:
     assert plugin_output(web, "plan", "-f", "-", input=same) == "no Service would change\n"
     assert json.loads(plugin_output(web, "plan", "-f", "-", "-o", "json", input=change, code=2))["summary"]["renumbered"] == 1
     web.apply(change)
-    web.wait_for("it is renumbered", lambda: web.addresses("web") == ["10.4.8.78"])
+    web.wait_for("the Service is renumbered", lambda: web.addresses("web") == ["10.4.8.78"])
     for wrong in (("/32", "/33"), (NAMESPACE, "default"), ("addresses", "address"), ("IPAddressPool", "IPAdressPool")):
         assert "would be refused" in plugin_output(web, "plan", "-f", "-", input=change.replace(*wrong), code=1), wrong
     saved.write_text("error: the server is gone\n")
@@ -284,7 +284,7 @@ def test_namespace_tenant_gets_the_service_conditions(web: Lab) -> None:
         r = run(web, "why", "web", user="stranger")  # the new role takes a moment to apply
         return r.stdout.startswith("default/web: 10.4.8.70: announced by node ") or NotYet(r.stdout + r.stderr)
     try:
-        web.wait_for("the condition is told", shows_condition, 30)
+        web.wait_for("`why` prints the condition", shows_condition, 30)
         text = plugin_output(web, "why", "web", user="stranger")
         assert '  Assigned IP ["10.4.8.70"] from pool ' in text and "(not allowed to read nodes: " in text, text
         assert "there is no Service nobody" in plugin_output(web, "why", "nobody", user="stranger", code=1)
@@ -348,7 +348,7 @@ def test_status_watch_prints_only_changes(web: Lab) -> None:
         return (web.dir / "watched").read_text().split("---\n")
 
     def wait_output(expected: str) -> None:
-        web.wait_for(f"it shows {expected!r}", lambda: expected in parts()[-1] or NotYet(parts()[-1]), 60, 0.3)
+        web.wait_for(f"the watch prints {expected!r}", lambda: expected in parts()[-1] or NotYet(parts()[-1]), 60, 0.3)
     try:
         wait_output("no problems\n")
         web.remove("l2advertisements", "ad")
@@ -379,7 +379,7 @@ def test_status_watch_as_json_prints_only_documents(web: Lab) -> None:
     try:
         web.wait_for("there is a document", lambda: has("problems"), 60, 0.3)
         web.remove("l2advertisements", "ad")
-        web.wait_for("it shows the change", lambda: has("no L2Advertisement covers"), 60, 0.3)
+        web.wait_for("the watch prints the change", lambda: has("no L2Advertisement covers"), 60, 0.3)
     finally:
         p.kill()
         p.wait()

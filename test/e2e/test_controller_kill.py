@@ -34,7 +34,7 @@ def start(lab: Lab) -> float:
     assert lab.controller
     started = time.monotonic()
     lab.controller.start()
-    lab.wait_for("it leads", lambda: lab.controller.lines(event="leader") or not lab.controller.alive, 30, pause=0.02)
+    lab.wait_for("the controller is leader", lambda: lab.controller.lines(event="leader") or not lab.controller.alive, 30, pause=0.02)
     return time.monotonic() - started
 
 
@@ -76,4 +76,4 @@ def test_allocations_survive_three_kills(lab: Lab, checker: AllocationChecker) -
 
 def test_allocations_survive_kills_at_random_moments(lab: Lab, checker: AllocationChecker) -> None:
     times_to_lead = kill_repeatedly(lab, checker, KILLS)
-    assert max(times_to_lead) < 8, "the same identity takes its own lease again at once; another one waits for twelve seconds"
+    assert max(times_to_lead) < 8, "a restarted holder must reacquire its Lease at once; only another identity waits 12 s"

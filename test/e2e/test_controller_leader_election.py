@@ -58,7 +58,7 @@ def start_both(lab: Lab, a: Program, b: Program) -> None:
     a.start()
     wait_leader(lab, a)
     b.start()
-    lab.wait_for("the other one is ready, as a standby", lambda: lab.program_ready(b), 20)
+    lab.wait_for("the second controller is ready as a standby", lambda: lab.program_ready(b), 20)
     assert "standby" in lab.http(b.host, 17472, "/readyz?verbose")[1] or not b.lines(event="leader")
 
 
@@ -89,7 +89,7 @@ def test_standby_takes_over_after_shutdown_and_after_a_crash(lab: Lab, pair: tup
         clean_s = acquired(lab, b, since) - released
 
         a.start()
-        lab.wait_for("the other one is a standby again", lambda: lab.program_ready(a), 20)
+        lab.wait_for("the first controller is a standby again", lambda: lab.program_ready(a), 20)
         since, started = lab.audit.mark(), time.time()
         b.kill()
         wait_leader(lab, a)
@@ -125,7 +125,7 @@ def test_cut_off_leader_writes_nothing_after_losing_the_lease(lab: Lab, pair: tu
         back = lab.audit.mark()
         proxy.clear()
         a.resume()
-        lab.wait_for("the first one is a standby", lambda: lab.program_ready(a) and not is_leader(lab, a), 30)
+        lab.wait_for("the first controller is a standby", lambda: lab.program_ready(a) and not is_leader(lab, a), 30)
         time.sleep(2)  # both run now; long enough to show that only one writes
     finally:
         churn.stop()
@@ -156,11 +156,11 @@ def test_late_write_of_the_old_leader_is_corrected(lab: Lab, pair: tuple[Program
     ip = lab.wait_address("holder")
     time.sleep(1.1)  # creation timestamps have a resolution of one second
     lab.api.create(SERVICES_PATH, lab.service_object("late", **spec))
-    lab.wait_for("it is told to wait", lambda: condition(lab, "late").get("status") == "False")
+    lab.wait_for("the Service is reported as pending", lambda: condition(lab, "late").get("status") == "False")
 
     rule = proxy.rule(method="PATCH", path="services/late/status", count=1, hold=True)
     lab.api.delete(f"{SERVICES_PATH}/holder")
-    lab.wait_for("the write is on its way", lambda: proxy.hits(rule) == 1)
+    lab.wait_for("the proxy holds the write", lambda: proxy.hits(rule) == 1)
     proxy.refuse()
     proxy.cut()
     lab.api.patch(f"{SERVICES_PATH}/older", {"spec": {"type": "LoadBalancer", **spec}})
@@ -168,13 +168,14 @@ def test_late_write_of_the_old_leader_is_corrected(lab: Lab, pair: tuple[Program
     assert lab.wait_address("older") == ip and not lab.addresses("late")
 
     assert proxy.release() == [200], "the late write is carried out"
-    lab.wait_for("it is healed", lambda: not lab.addresses("late"))
-    lab.wait_for("it is said", lambda: [e for e in lab.events("late") if e["reason"] == "ClearAssignment"])
+    lab.wait_for("the duplicate IP is removed", lambda: not lab.addresses("late"))
+    lab.wait_for("the change is reported in an event or log line",
+                 lambda: [e for e in lab.events("late") if e["reason"] == "ClearAssignment"])
     assert lab.addresses("older") == [ip]
     proxy.clear()
-    lab.wait_for("the first one is a standby", lambda: lab.program_ready(a) and not is_leader(lab, a), 30)
+    lab.wait_for("the first controller is a standby", lambda: lab.program_ready(a) and not is_leader(lab, a), 30)
     checker.wait_steady_state()
-    assert len(checker.duplicates()) == 1, "the one that we let through, and no more"
+    assert len(checker.duplicates()) == 1, "only the injected late write may cause a duplicate"
     assert lab.addresses("older") == [ip] and condition(lab, "late")["status"] == "False"
 
 
@@ -197,4 +198,4 @@ def test_stalled_watch_is_reopened(lab: Lab, pair: tuple[Program, Program]) -> N
     started = time.monotonic()
     lab.wait_address("x", timeout=15 + SLACK_S + 10)
     print(f"noticed after {time.monotonic() - started:.1f} s")
-    assert lab.program_ready(a), "nobody needs to hear of it"
+    assert lab.program_ready(a), "a stalled watch must not affect readiness"

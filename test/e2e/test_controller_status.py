@@ -34,7 +34,7 @@ def wait_service_condition(lab: Lab, name: str, expected: str, status: str = "Fa
     def matches() -> str | NotYet:
         c = condition_at(lab, service_path(name), "metallb.io/IPAllocated")
         return c["message"] if c.get("status") == status and expected in c["message"] else NotYet(c)
-    return lab.wait_for(f"{name} says {expected}", matches)
+    return lab.wait_for(f"the condition of {name} contains {expected}", matches)
 
 
 def wait_pool_condition(lab: Lab, name: str, kind: str, reason: str) -> dict[str, Any]:
@@ -101,12 +101,12 @@ def test_node_ips_are_not_allocated(lab: Lab) -> None:
     kept = [a for a in addresses if a["address"] != lab.nodes[1].ip]
     lab.api.patch(lab.nodes[1].path() + "/status", {"status": {"addresses": kept}})
     try:
-        assert lab.wait_address("waits") == str(two), "given back by the node, offered to who waits"
+        assert lab.wait_address("waits") == str(two), "an IP that a node gave up goes to a pending Service"
         wait_counters(lab, "lan", assignedIPv4=3, withheldIPv4=1)
     finally:
         lab.api.patch(lab.nodes[1].path() + "/status", {"status": {"addresses": addresses}})
     wait_counters(lab, "lan", assignedIPv4=3, withheldIPv4=1)
-    assert lab.addresses("waits") == [str(two)], "who has one keeps it"
+    assert lab.addresses("waits") == [str(two)], "an allocated IP is kept"
 
 
 def test_reserved_addresses(lab: Lab, block: str) -> None:
@@ -124,7 +124,7 @@ def test_reserved_addresses(lab: Lab, block: str) -> None:
     wait_service_condition(lab, "asks", f'{first} is reserved in pool "pool"')
     lab.api.patch(where, {"metadata": {"annotations": {"metallb.io/reserved-addresses": "printer"}}})
     wait_pool_condition(lab, "pool", "Valid", "InvalidSpec")
-    assert lab.addresses("a"), "who has an address keeps it"
+    assert lab.addresses("a"), "an allocated IP is kept"
     lab.api.patch(where, {"metadata": {"annotations": {"metallb.io/reserved-addresses": None}}})
     assert lab.wait_address("asks") == str(first)
     wait_counters(lab, "pool", assignedIPv4=3, availableIPv4=13, withheldIPv4=0)
@@ -140,7 +140,7 @@ def test_reuse_delay(lab: Lab, block: str) -> None:
     lab.service("b")
     wait_service_condition(lab, "b", "the rest is withheld")
     wait_counters(lab, "pool", assignedIPv4=0, availableIPv4=0, withheldIPv4=1)
-    assert lab.wait_address("b") == first, "and then it is offered"
+    assert lab.wait_address("b") == first, "the IP is allocated after the reuse delay"
     wait_counters(lab, "pool", assignedIPv4=1, withheldIPv4=0)
     restart_controller(lab)
 
@@ -187,7 +187,7 @@ def test_l2advertisement_conditions_explain_why_it_has_no_effect(lab: Lab, block
     assert c["status"] == "False" and "nobody answers" in c["message"]
     lab.advertisement("ad", ipAddressPools=["pool"], nodeSelectors=[{"matchLabels": {"rack": "7"}}])
     assert "no node" in wait_l2adv_condition(lab, "ad", "NoNodes")["message"]
-    lab.wait_for("the pool names it", lambda: 'without a node: "ad"' in wait_pool_condition(
+    lab.wait_for("the pool's condition names the L2Advertisement", lambda: 'without a node: "ad"' in wait_pool_condition(
         lab, "pool", "Advertised", "NotAdvertised")["message"])
     lab.api.patch(lab.nodes[1].path(), {"metadata": {"labels": {"rack": "7"}}})
     assert wait_l2adv_condition(lab, "ad", "Effective")["status"] == "True"
@@ -251,7 +251,7 @@ def test_announced_condition_names_the_node_or_the_reason(lab: Lab, pool: str) -
         def matches() -> str | NotYet:
             c = condition_at(lab, service_path("web"), "metallb.io/Announced")
             return c["message"] if c.get("status") == status and all(w in c["message"] for w in expected) else NotYet(c)
-        return lab.wait_for(f"it says {expected}", matches)
+        return lab.wait_for(f"the condition contains {expected}", matches)
 
     def writes(since: int) -> int:
         return len(lab.audit.writes(since, user="controller", resource="services/status"))
@@ -276,7 +276,7 @@ def test_announced_condition_names_the_node_or_the_reason(lab: Lab, pool: str) -
             lab.api.patch(node.path(), {"metadata": {"labels": {label: None}}})
     announced("True", "announced by")
     lab.api.patch(service_path("web"), {"spec": {"type": "ClusterIP"}})
-    lab.wait_for("the condition goes", lambda: not condition_at(lab, service_path("web"), "metallb.io/Announced"))
+    lab.wait_for("the condition is removed", lambda: not condition_at(lab, service_path("web"), "metallb.io/Announced"))
 
 
 def test_type_change_removes_only_metallb_conditions(lab: Lab, pool: str) -> None:
@@ -295,7 +295,7 @@ def test_type_change_removes_only_metallb_conditions(lab: Lab, pool: str) -> Non
         types = [c["type"] for c in o["status"].get("conditions", [])]
         left = "metallb.io/ip-allocated-from-pool" in o["metadata"].get("annotations", {})
         return types == ["example.com/Mine"] and not left and not o["status"]["loadBalancer"] or NotYet(o)
-    lab.wait_for("all of ours is off, and nothing else", cleared)
+    lab.wait_for("only MetalLB's fields are removed", cleared)
     wait_counters(lab, pool, assignedIPv4=0)
 
 
@@ -333,12 +333,12 @@ def test_metrics(lab: Lab, pool: str) -> None:
     lab.service("a", annotations={KEY: "k"})
     ip = lab.wait_address("a")
     lab.service("b", annotations={KEY: "k"}, port=81)
-    assert lab.wait_address("b") == ip, "beside its partner"
+    assert lab.wait_address("b") == ip, "the Services should share the IP"
     lab.service("c", annotations={POOL: "nine"})
     wait_service_condition(lab, "c", "does not exist")
     assert scrape(lab, None)[0] == 401
     assert scrape(lab, "speaker")[0] == 403, "known, but not allowed"
-    assert scrape(lab, "stranger", "--tls-max", "1.2")[0] == 0, "TLS 1.3 is the least"
+    assert scrape(lab, "stranger", "--tls-max", "1.2")[0] == 0, "the default minimum is TLS 1.3"
     code, text = scrape(lab, "stranger")
     assert code == 200
     rows = dict(line.rsplit(" ", 1) for line in text.split("\n") if line and line[0] != "#")
@@ -366,14 +366,14 @@ def test_plain_metrics_and_health(lab: Lab) -> None:
         assert lab.http(lab.controller.host, 17472, path) == (200, "ok"), path
     lab.apiserver.kill()
     try:
-        lab.wait_for("it is not ready", lambda: not lab.program_ready(lab.controller), 30)
+        lab.wait_for("the program is not ready", lambda: not lab.program_ready(lab.controller), 30)
         status, body = lab.http(lab.controller.host, 17472, "/readyz")
         assert status != 200 and body.strip() not in ("", "ok"), (status, body)
-        assert lab.http(lab.controller.host, 17472, "/healthz")[0] == 200, "it is alive all the same"
+        assert lab.http(lab.controller.host, 17472, "/healthz")[0] == 200, "liveness must not depend on the API server"
     finally:
         lab.apiserver.start()
         lab.wait_api()
-    lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller), 40)
+    lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller), 40)
     restart_controller(lab)
 
 
@@ -399,11 +399,11 @@ def test_memberlist_secret_is_created_once(lab: Lab) -> None:
     lab.api.patch(where, {"data": {"secretkey": base64.b64encode(b"mine").decode()}})
     since = lab.audit.mark()
     restart_controller(lab)
-    lab.wait_for("it has looked", lambda: [e for e in lab.audit.entries(since, user="controller", resource="secrets")])
+    lab.wait_for("the controller has read the Secret", lambda: [e for e in lab.audit.entries(since, user="controller", resource="secrets")])
     assert base64.b64decode(lab.api.get(where)["data"]["secretkey"]) == b"mine"
     lab.api.delete(where)
     restart_controller(lab)
-    again = lab.wait_for("it is made again", lambda: lab.api.find(where))
+    again = lab.wait_for("the Secret is recreated", lambda: lab.api.find(where))
     assert again["data"]["secretkey"] != o["data"]["secretkey"]
 
 
@@ -438,13 +438,14 @@ def test_controller_works_with_upstream_crds(lab: Lab, block: str, upstream_crds
         return "withheldIPv4" not in o["status"] and "conditions" not in o["status"] or NotYet(o["status"])
     assert lab.controller
     lab.controller.stop()
-    lab.wait_for("the old definition counts", pruned)
+    lab.wait_for("the upstream CRD is in effect", pruned)
     mark = lab.audit.mark()
     restart_controller(lab)
     lab.service("web")
     lab.wait_address("web")
     wait_counters(lab, "pool", assignedIPv4=1, availableIPv4=15)
-    lab.wait_for("its first write has shown it", lambda: lab.controller.lines(level="warn", resource="l2advertisements") and
+    lab.wait_for("the controller detects the pruning on its first write",
+                 lambda: lab.controller.lines(level="warn", resource="l2advertisements") and
                  lab.audit.writes(mark, resource="l2advertisements/status"))
     since = lab.audit.mark()
     for n in range(3):

@@ -56,7 +56,7 @@ def test_one_write_per_service_and_none_after_a_restart(lab: Lab) -> None:
     since, started = lab.audit.mark(), time.monotonic()
     create_services(lab, [f"s{i:03d}" for i in range(N)])
     lab.wait_for("all have an address", lambda: assigned(lab) == N, 60, pause=0.3)
-    lab.wait_for("the pool counts them", lambda: lab.pool_status("pool").get("assignedIPv4") == N, 20)
+    lab.wait_for("the pool counts all Services", lambda: lab.pool_status("pool").get("assignedIPv4") == N, 20)
     lab.wait_for("all events are written", lambda: writes(lab, since)[("create", "events")] == N, 30, pause=0.3)
     found = writes(lab, since)
     pools = found.pop(("patch", "ipaddresspools/status"))
@@ -167,12 +167,12 @@ def test_controller_backs_off_from_a_competing_writer(lab: Lab) -> None:
             r.stop()
     print(f"in the first 4 s {dict(early)}, in the next 8 s {dict(late)}")
     for name in COMPETING_WRITERS:
-        assert early[name] >= 3, "a rewrite now and then is no war"
+        assert early[name] >= 3, "the first rewrites must not be delayed"
         assert early[name] + late[name] <= (45 if name == "torn" else 10)
     for name in COMPETING_WRITERS:
-        lab.wait_for(f"{name} is as it should be", lambda name=name: is_reconciled(lab, name), 60, pause=0.5)
+        lab.wait_for(f"{name} is reconciled", lambda name=name: is_reconciled(lab, name), 60, pause=0.5)
         events = [e for e in lab.events(name) if e["reason"] == "StatusConflict"]
-        assert len(events) == 1, "its owner is told, once"
+        assert len(events) == 1, "expected exactly one StatusConflict event"
     since = lab.audit.mark()
     time.sleep(2)
     assert not writes(lab, since), "quiet afterwards"
@@ -194,8 +194,8 @@ def test_foreign_conditions_and_annotations_cause_no_write(lab: Lab) -> None:
     lab.pool("pool", "10.99.0.0/24")
     lab.api.create(SERVICES_PATH, lab.service_object("x", allocateLoadBalancerNodePorts=False))
     ip = lab.wait_address("x")
-    lab.wait_for("the pool counts it", lambda: lab.pool_status("pool").get("assignedIPv4") == 1, 20)
-    lab.wait_for("it is said", lambda: lab.events("x"))
+    lab.wait_for("the pool counts the Service", lambda: lab.pool_status("pool").get("assignedIPv4") == 1, 20)
+    lab.wait_for("the change is reported in an event or log line", lambda: lab.events("x"))
     since = lab.audit.mark()
     for i in range(100):
         lab.api.patch(f"{SERVICES_PATH}/x/status", {

@@ -57,7 +57,7 @@ def test_documented_output_matches(example: Lab) -> None:
     """Covers operate.md and every other page that needs neither a fault nor another Service."""
     assert len(CONSOLE_COMMANDS["operate.md"]) >= 13
     for c in (c for name in CONSOLE_COMMANDS.keys() - {"README.md", "troubleshoot.md"} for c in CONSOLE_COMMANDS[name]):
-        example.wait_for(f"it is as shown: {c.text}", lambda c=c: output_matches(example, c.text, c.expected_output), 20, 0.5)
+        example.wait_for(f"the output matches the docs: {c.text}", lambda c=c: output_matches(example, c.text, c.expected_output), 20, 0.5)
 
 
 # ---- one fault for each section of docs/troubleshoot.md ----
@@ -107,7 +107,7 @@ def ip_conflict(lab: Lab) -> Iterator[None]:
     address = ["ip", "addr", "add", "10.4.8.201/32", "dev", "eth0"]
     lab.sandbox.run(address, netns=CLIENT.name)
     lab.delete_service("web")
-    lab.wait_for("it is gone", lambda: not lab.client.who_has(FIRST))
+    lab.wait_for("the IP is withdrawn", lambda: not lab.client.who_has(FIRST))
     lab.service("web", lab.web, annotations={"metallb.io/loadBalancerIPs": "10.4.8.201"})
     try:
         yield
@@ -134,7 +134,7 @@ def broadcasts_dropped(lab: Lab) -> Iterator[None]:
     lab.switch("nft", "add table bridge wifi; add chain bridge wifi f { type filter hook forward priority 0; }; "
                f"add rule bridge wifi f iifname {CLIENT.name} ether daddr ff:ff:ff:ff:ff:ff drop")
     try:
-        assert lab.client.who_has(FIRST) == [], "its broadcasts do not arrive"
+        assert lab.client.who_has(FIRST) == [], "the client's broadcasts should be dropped"
         yield
     finally:
         lab.switch("nft", "delete table bridge wifi")
@@ -149,10 +149,10 @@ def flapping(lab: Lab) -> Iterator[None]:
         lab.api.call("PATCH", first.path(), {"metadata": {"labels": {EXCLUDE: value}}}, MERGE)
     label("")
     try:
-        lab.wait_for("it moves away", lambda: lab.client.who_has(FIRST) not in ([], [first.mac]))
+        lab.wait_for("the IP moves to another node", lambda: lab.client.who_has(FIRST) not in ([], [first.mac]))
     finally:
         label(None)
-    lab.wait_for("it moves back", lambda: lab.client.who_has(FIRST) == [first.mac])
+    lab.wait_for("the IP moves back", lambda: lab.client.who_has(FIRST) == [first.mac])
     yield
 
 
@@ -171,7 +171,8 @@ def test_every_troubleshooting_section_has_a_fault() -> None:
 def test_troubleshoot(example: Lab, heading: str) -> None:
     with FAULTS[heading](example):
         for c in (c for c in CONSOLE_COMMANDS["troubleshoot.md"] if c.heading == heading):
-            example.wait_for(f"it is as shown: {c.text}", lambda c=c: output_matches(example, c.text, c.expected_output), 60, 0.5)
+            example.wait_for(f"the output matches the docs: {c.text}", lambda c=c: output_matches(example, c.text, c.expected_output), 60,
+                             0.5)
 
 
 # ---- the README, and commands without documented output ----
@@ -186,7 +187,8 @@ def test_readme(lab: Lab) -> None:
     (lab.dir / "pools.yaml").write_text(lab.kubectl("get", "-n", NAMESPACE, "-o", "yaml", "ipaddresspools"))
     assert len(CONSOLE_COMMANDS["README.md"]) >= 5
     for c in CONSOLE_COMMANDS["README.md"]:
-        lab.wait_for(f"it is as shown: {c.text}", lambda c=c: output_matches(lab, with_lab_ip(c.text), with_lab_ip(c.expected_output)), 20,
+        lab.wait_for(f"the output matches the docs: {c.text}",
+                     lambda c=c: output_matches(lab, with_lab_ip(c.text), with_lab_ip(c.expected_output)), 20,
                      0.5)
         assert run_doc_command(lab, with_lab_ip(c.text), lab.dir).returncode in (0, 2), c.text
 
@@ -200,4 +202,4 @@ def test_commands_without_documented_output_succeed(example: Lab) -> None:
     others = dict.fromkeys(c.text for c in QUERIES if c.kind != "console")
     assert len(others) >= 18, others
     for command in others:
-        example.wait_for(f"it works: {command}", lambda c=command: works(c), 20, 0.5)
+        example.wait_for(f"the command succeeds: {command}", lambda c=command: works(c), 20, 0.5)

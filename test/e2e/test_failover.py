@@ -78,7 +78,8 @@ def test_node_that_lost_its_link_hands_over(lab: Lab, service: tuple[Node, list[
     died, handed = takeovers(lab, "died"), takeovers(lab, "handed")
     check_failover_and_failback(lab, service, failover.link_pulled)
     primary, ips = service
-    assert lab.speakers[primary.name].lines(event="serviceWithdrawn", ip=[ips[0]]), "it must not go on as soon as the link is back"
+    assert lab.speakers[primary.name].lines(event="serviceWithdrawn",
+                                            ip=[ips[0]]), "the node must withdraw the IP, or it would resume when the link returns"
     assert takeovers(lab, "died") == died
     assert takeovers(lab, "handed") > handed
 
@@ -173,14 +174,14 @@ def cut_and_restore_gossip(lab: Lab, service: tuple[Node, list[str]], hooks: tup
     def cut_and_restore(_: Any) -> None:
         restore = failover.cut_gossip(primary, *hooks)
         try:
-            lab.wait_for("the next in line sees that the owner answers on the LAN",
-                         lambda: blocked_count(ips[0], others) > before or NotYet("nobody holds"), 30)
-            lab.wait_for("the ring has given the owner up",
+            lab.wait_for("the standby sees the owner reply on the LAN",
+                         lambda: blocked_count(ips[0], others) > before or NotYet("no standby is blocked yet"), 30)
+            lab.wait_for("memberlist has declared the owner dead",
                          lambda: all(members(lab, s) == 2 for s in others) or NotYet([members(lab, s) for s in others]), 60)
             time.sleep(1)
         finally:
             restore()
-        lab.wait_for("the ring is whole again", lambda: all(members(lab, s) == 3 for s in lab.speakers.values()), 60)
+        lab.wait_for("all members are alive again", lambda: all(members(lab, s) == 3 for s in lab.speakers.values()), 60)
     return observe(lab, ips, cut_and_restore)
 
 
@@ -215,7 +216,7 @@ def test_ips_return_to_their_owners_after_all_speakers_restart(lab: Lab, service
             list(pool.map(lambda s: s.start(), lab.speakers.values()))
         for ip in ips:
             owner(lab, ip)
-        lab.wait_for("all are where they were, once each",
+        lab.wait_for("each IP has its previous owner and no other",
                      lambda: (now := [[lab.node_of_mac(m).name for m in responders(lab, ip)] for ip in ips]) ==
                      [[name] for name in before] or NotYet(now), 40)
 

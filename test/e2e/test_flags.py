@@ -59,7 +59,7 @@ def test_upstream_command_line_is_accepted(lab: Lab, command_line: tuple[str, li
 def test_bgp_flags_log_one_warning_each(lab: Lab) -> None:
     p = prepared(lab, "speaker")
     p.start(args=BGP, env={"METALLB_BGP_TYPE": "frr"})
-    lab.wait_for("it is ready", lambda: lab.program_ready(p))
+    lab.wait_for("the program is ready", lambda: lab.program_ready(p))
     for flag in ("bgp-debounce-timeout", "frrk8s-namespace"):
         warnings = [x for x in p.lines(level="warn") if flag in str(x)]
         assert len(warnings) == 1, p.lines(level="warn")

@@ -115,7 +115,7 @@ def runtime_fields(lab: Lab) -> list[str]:
 @pytest.mark.gate
 def test_nothing_drifts(argo: tuple[Lab, Objects]) -> None:
     lab, found = argo
-    assert all(runtime_fields(lab)), "the programs have written what people suffer from"
+    assert all(runtime_fields(lab)), "the programs should have filled in the fields that commonly cause drift"
     assert drifted(lab, found) == {}
 
 
@@ -210,4 +210,4 @@ def test_nothing_drifts_with_server_side_apply(argo: tuple[Lab, Objects]) -> Non
     user_owned = [o for o in found if "metallb.io" in o["apiVersion"] or o["metadata"].get("namespace") == "default"]
     assert drifted(lab, [*defaults, *user_owned]) == {}
     apply_like_argo(lab, defaults, "--server-side")
-    assert runtime_fields(lab) == before, "nobody wrote anything anew"
+    assert runtime_fields(lab) == before, "the runtime fields must not be rewritten"

@@ -119,7 +119,7 @@ def stored(shared_lab: Lab) -> Iterator[Lab]:
         schema = lab.api.get(f"{CRDS}/{crd}.metallb.io")["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
         strict[crd] = schema["properties"]["spec"]
         replace_schema(lab, crd, loosened(copy.deepcopy(strict[crd])))
-    lab.wait_for("the looser definition counts", lambda: accepts_anything(lab))
+    lab.wait_for("the loosened CRD is in effect", lambda: accepts_anything(lab))
     for i, (text, _) in enumerate(RANGES):
         lab.pool(f"range-{i:02}", text, autoAssign=False)
         if i == 1:
@@ -169,7 +169,7 @@ def check_pool(lab: Lab, name: str, expected: str | None, counts: tuple[int, int
 
 
 def wait_no_mismatch(lab: Lab, mismatches: Callable[[], list[str]]) -> None:
-    lab.wait_for("everything is judged", lambda: NotYet(found) if (found := "; ".join(mismatches())) else True, 40, 0.5)
+    lab.wait_for("all objects have the expected status", lambda: NotYet(found) if (found := "; ".join(mismatches())) else True, 40, 0.5)
 
 
 def test_every_range_is_validated(stored: Lab) -> None:

@@ -55,7 +55,7 @@ def start_child(program: str = CHILD) -> tuple[subprocess.Popen, str]:
     run_id = child.stdout.readline().strip()
     try:
         assert run_id
-        wait_until(lambda: len(processes_of(run_id)) >= 4, "its processes run", 10)
+        wait_until(lambda: len(processes_of(run_id)) >= 4, "the run's processes have started", 10)
     except BaseException:
         child.kill()
         raise
@@ -71,7 +71,7 @@ def test_killed_run_leaves_nothing_behind(program: str, number: signal.Signals) 
     child.send_signal(number)
     child.wait(20)
     wait_until(lambda: not processes_of(run_id), "all processes of the run are gone", 20)
-    wait_until(lambda: not (sandbox.runs_dir() / (sandbox.PREFIX + run_id)).exists(), "its folder is gone", 20)
+    wait_until(lambda: not (sandbox.runs_dir() / (sandbox.PREFIX + run_id)).exists(), "the run's directory is removed", 20)
     assert subprocess.run(["ip", "-o", "link"], capture_output=True, text=True).stdout == links
     assert run_id not in Path("/proc/mounts").read_text()
 
@@ -89,7 +89,7 @@ def test_next_run_cleans_up_after_init_was_killed() -> None:
     wait_until(lambda: not processes_of(run_id), "all processes of the run are gone", 20)
     assert run_dir.exists()
     os.utime(run_dir, (time.time() - 60,) * 2)
-    wait_until(lambda: [sandbox.remove_stale_runs(), not run_dir.exists()][1], "the next run sweeps the folder", 20)
+    wait_until(lambda: [sandbox.remove_stale_runs(), not run_dir.exists()][1], "the next run removes the directory", 20)
 
 
 def test_concurrent_runs_are_isolated() -> None:
@@ -103,7 +103,7 @@ def test_concurrent_runs_are_isolated() -> None:
             assert len(lab.api.items("/api/v1/nodes")) == 2
             second_run = lab.run_id
         assert not processes_of(second_run)
-        assert len(processes_of(run_id)) >= 4, "ending one leaves the other"
+        assert len(processes_of(run_id)) >= 4, "ending one run must not affect the other"
     finally:
         child.kill()
         child.wait()

@@ -49,12 +49,12 @@ def test_announces_again_after_carrier_loss(lab: Lab, pool: str) -> None:
     pid = speaker.pid
     node.unplug()
     lab.client.wait_silence(ip, tails=lab.tails)
-    [line] = lab.wait_for("it is said", lambda: speaker.lines(event="announceFailed", ip=ip))
+    [line] = lab.wait_for("the change is reported in an event or log line", lambda: speaker.lines(event="announceFailed", ip=ip))
     assert "no carrier" in line["reason"]
     lab.wait_for("also on the Service", lambda: any(e["reason"] == "announceFailed" for e in lab.events("web")))
     node.plug()
     assert_announced_again(lab, ip, node, pid)
-    lab.wait_for("it is said again to be announced",
+    lab.wait_for("the speaker logs the announcement again",
                  lambda: len(speaker.lines(event="serviceAnnounced", ips=[ip])) == 2)
 
 
@@ -73,7 +73,7 @@ def test_replies_use_the_new_mac(lab: Lab, pool: str) -> None:
     new = "02:00:0a:04:00:ee"
     node.exec("ip", "link", "set", "eth0", "address", new)
     try:
-        lab.wait_for("the new MAC answers, and only it", lambda: lab.client.who_has(ip) == [new], 30)
+        lab.wait_for("only the new MAC replies", lambda: lab.client.who_has(ip) == [new], 30)
         assert lab.speakers[node.name].pid == pid
     finally:
         node.exec("ip", "link", "set", "eth0", "address", node.mac)
@@ -119,7 +119,7 @@ def test_speaker_is_not_ready_without_net_raw(lab: Lab) -> None:
     speaker.launcher = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all"]
     try:
         speaker.restart()
-        lab.wait_for("it knows the cluster", lambda: speaker.lines(msg="synced with the API server"))
+        lab.wait_for("the speaker has synced", lambda: speaker.lines(msg="synced with the API server"))
         assert not lab.program_ready(speaker)
         assert "NET_RAW" in speaker.log()
     finally:

@@ -228,7 +228,7 @@ def test_alert_fires_when_speakers_cannot_reach_each_other(monitored: MonitoredL
         monitored.prometheus.wait_firing("MetalLBSpeakerWithoutPeers")
     finally:
         node.exec("nft", "delete", "table", "inet", "cut")
-    monitored.lab.wait_for("they meet again", lambda: "MetalLBSpeakerWithoutPeers" not in monitored.prometheus.firing(), 40)
+    monitored.lab.wait_for("the speakers reconnect", lambda: "MetalLBSpeakerWithoutPeers" not in monitored.prometheus.firing(), 40)
 
 
 def test_every_query_of_the_dashboard_finds_data(monitored: MonitoredLab, web: str) -> None:
@@ -290,7 +290,7 @@ def test_custom_certificates_are_reloaded_without_a_restart(monitored: Monitored
 
     second = certificate(tmp_path, "second", program.ips[0], 3)
     install_certificate(program, second)
-    lab.wait_for("the new one is shown", lambda: "CN = second" in s_client(lab, program))
+    lab.wait_for("the new certificate is served", lambda: "CN = second" in s_client(lab, program))
     assert curl(program, lab.cp, "--cacert", str(second[0]), *good)[0] == 200
     assert curl(program, lab.cp, "--cacert", str(tmp_path / "first"), *good)[0] == 0
     p.wait_firing("MetalLBCertificateExpires")
@@ -302,10 +302,10 @@ def test_custom_certificates_are_reloaded_without_a_restart(monitored: Monitored
     status, body = lab.http(program.host, 17472, "/readyz")
     assert status == 200 and "metrics certificate" in body and "cannot be used" in body, body
     assert program.lines(msg="certificate not loaded, trying again")
-    assert "CN = second" in s_client(lab, program), "the last good one stays"
+    assert "CN = second" in s_client(lab, program), "the last valid certificate stays in use"
 
     install_certificate(program, certificate(tmp_path, "expired", program.ips[0], -1))
-    lab.wait_for("it says that it has expired", lambda: "expired" in lab.http(program.host, 17472, "/readyz")[1])
+    lab.wait_for("/readyz reports the expired certificate", lambda: "expired" in lab.http(program.host, 17472, "/readyz")[1])
     assert program.lines(msg="the certificate in use is not valid")
     p.wait_value(f'metallb_tls_certificate_expiry_seconds{{pod="{program.pod_name}"}} < bool time()', 1)
 
@@ -322,13 +322,13 @@ def test_speaker_is_not_ready_without_a_usable_certificate(monitored: MonitoredL
     own.mkdir()
     crt, key = certificate(tmp_path, "late", program.ips[0])
     program.restart(args=[f"--metrics-cert-dir={own}"])
-    lab.wait_for("it is not ready", lambda: "tls.crt: No such file" in lab.http(program.host, 17472, "/readyz")[1])
+    lab.wait_for("the program is not ready", lambda: "tls.crt: No such file" in lab.http(program.host, 17472, "/readyz")[1])
     (own / "tls.key").write_bytes(program.file(f"{CERTS}/tls.key").read_bytes())
     (own / "tls.crt").write_bytes(crt.read_bytes())
-    lab.wait_for("it says that they differ", lambda: "private key" in lab.http(program.host, 17472, "/readyz")[1])
+    lab.wait_for("/readyz reports the key mismatch", lambda: "private key" in lab.http(program.host, 17472, "/readyz")[1])
     assert lab.http(program.host, 17472, "/readyz")[0] == 503 and curl(program, lab.cp, "-k")[0] == 0
     (own / "tls.key").write_bytes(key.read_bytes())
-    lab.wait_for("it is ready", lambda: lab.http(program.host, 17472, "/readyz") == (200, "ok"))
+    lab.wait_for("the program is ready", lambda: lab.http(program.host, 17472, "/readyz") == (200, "ok"))
     program.restart()
     monitored.prometheus.wait_up(3)
 
@@ -337,7 +337,7 @@ def test_tls_options(monitored: MonitoredLab) -> None:
     lab, program = monitored.lab, monitored.speaker(2)
     suite = "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
     program.restart(args=["--tls-min-version=VersionTLS12", f"--tls-cipher-suites={suite}", "--tls-curve-preferences=24"])
-    lab.wait_for("it is ready", lambda: lab.program_ready(program))
+    lab.wait_for("the program is ready", lambda: lab.program_ready(program))
     assert "ECDHE-RSA-AES256-GCM-SHA384" in s_client(lab, program, "-tls1_2")
     assert "Cipher is (NONE)" in s_client(lab, program, "-tls1_2", "-cipher", "ECDHE-RSA-AES128-GCM-SHA256")
     assert "ECDH, secp384r1" in s_client(lab, program, "-tls1_3")
@@ -395,12 +395,12 @@ def test_every_documented_metric_is_exported(monitored: MonitoredLab, web: str) 
     other.restart(args=["--self-test-interval=1"])
     monitored.prometheus.wait_value("count(metallb_layer2_selftests_total) > bool 0", 1, 40)
     saved = owner.file("/var/lib/metallb/announced")
-    lab.wait_for("the owner has it in its file", lambda: saved.exists() and f"\n{web} " in saved.read_text())
+    lab.wait_for("the owner has saved the IP", lambda: saved.exists() and f"\n{web} " in saved.read_text())
     lab.apiserver.kill()
     try:
         owner.kill()
         owner.start()
-        lab.wait_for("it goes on from its file", lambda: owner.lines(event="savedAnnouncements"))
+        lab.wait_for("the speaker resumes from its state file", lambda: owner.lines(event="savedAnnouncements"))
     finally:
         lab.apiserver.start()
         lab.wait_api()
@@ -410,7 +410,7 @@ def test_every_documented_metric_is_exported(monitored: MonitoredLab, web: str) 
         missing = [n for n, (kind, _) in documented().items() if (f"{n}_count" if kind == "histogram" else n) not in names]
         return not missing or NotYet(missing)
     try:
-        lab.wait_for("Prometheus has seen all of them", seen, 60, 0.5)
+        lab.wait_for("Prometheus has all documented metrics", seen, 60, 0.5)
     finally:
         lab.delete_service("waits")
         other.restart()

@@ -144,7 +144,7 @@ def test_helm_upgrade_and_rollback_keep_services_unchanged(lab: Lab, namespace: 
     lab.kubectl("delete", "ipaddresspools,l2advertisements,servicel2statuses", "--all", "-n", NAMESPACE)
     helm(lab, "uninstall", "metallb")
     lab.kubectl("delete", "secret", "metallb-memberlist", "-n", NAMESPACE)
-    lab.wait_for("the kinds are gone", lambda: not lab.api.items("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"))
+    lab.wait_for("the CRDs are deleted", lambda: not lab.api.items("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"))
 
 
 def test_leftover_upstream_controller_is_reported(lab: Lab, namespace: None) -> None:
@@ -162,7 +162,8 @@ def test_leftover_upstream_controller_is_reported(lab: Lab, namespace: None) -> 
         p.reload()
     lab.start_programs()
     assert lab.controller
-    lab.wait_for("the log says so", lambda: lab.controller.lines(level="warn", whose="MetalLB", namespace="old"), 30)
+    lab.wait_for("the controller logs the other controller", lambda: lab.controller.lines(level="warn", whose="MetalLB", namespace="old"),
+                 30)
     for ns in ("old", NAMESPACE):
         lab.wait_for(f"an event in {ns}", lambda ns=ns: [e for e in lab.api.items(f"/api/v1/namespaces/{ns}/events")
                                                         if e["reason"] == "AnotherController"])

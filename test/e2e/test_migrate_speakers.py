@@ -104,10 +104,10 @@ def test_upstream_owner_keeps_its_ips_when_its_gossip_is_cut(lab_and_ips: tuple[
     observer = Observer(lab, *go_ips)
     restore = cut_gossip(third, "in", "out")
     try:
-        lab.wait_for("ours have given it up",
+        lab.wait_for("the metallb-c speakers have declared the upstream speaker dead",
                      lambda: all(members(lab, p) == 2 for p in c_speakers) or NotYet([members(lab, p) for p in c_speakers]), 60)
         for ip in go_ips:
-            lab.wait_for(f"{ip} is left to it", lambda ip=ip: any(
+            lab.wait_for(f"{ip} is left to the upstream speaker", lambda ip=ip: any(
                 p.lines(event="announceHeld", mac=third.mac, announcer=third.name) for p in c_speakers), 30)
         time.sleep(3)  # longer than a block lasts without a new reply
         for ip, t in observer.stop().items():
@@ -149,7 +149,7 @@ def test_memberlist_key_rotation_moves_no_ip(lab_and_ips: tuple[Lab, list[str]],
     wait_elected_owners(lab, ips)
     for ip, t in observer.stop().items():
         assert t["doubled"] == 0 and t["longest_silence_ms"] < SILENT_MS, (ip, t)
-        assert len({e["mac"] for e in t["events"]}) == 1, "it has not moved"
+        assert len({e["mac"] for e in t["events"]}) == 1, "the IP must not move"
     for p in c_speakers:
         assert members(lab, p) == 3, p.tail()
     assert sorted(go.members()) == [n.name for n in lab.nodes]
@@ -161,11 +161,11 @@ def test_node_with_another_key_causes_no_lasting_split_brain(lab_and_ips: tuple[
     for node in lab.nodes[:2]:
         start_c_speaker(lab, node)
     a, b = (lab.speakers[n.name] for n in lab.nodes[:2])
-    lab.wait_for("they have met", lambda: members(lab, a) == members(lab, b) == 2, 40)
+    lab.wait_for("both speakers are members", lambda: members(lab, a) == members(lab, b) == 2, 40)
     observer = Observer(lab, *ips)
     lab.api.patch(f"/api/v1/namespaces/{NAMESPACE}/secrets/memberlist", {"stringData": {"secretkey": "of some other cluster"}})
     b.restart()
-    lab.wait_for("both say so", lambda: all(
+    lab.wait_for("both speakers log the key mismatch", lambda: all(
         "No installed keys could decrypt" in p.log() or "no key fits" in p.log() for p in (a, b)), 60)
     counted = lab.metrics(a)
     assert any(counted.get(f'metallb_memberlist_dropped_total{{reason="{r}"}}', 0) > 0 for r in ("decryption", "stream"))

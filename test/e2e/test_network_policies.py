@@ -60,10 +60,10 @@ def test_policies_allow_only_what_the_controller_needs(lab: Lab) -> None:
         return outside.exec("curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}", "--max-time", "3", "-H",
                             f"Authorization: Bearer {lab.tokens['admin']}", url, check=False)
 
-    assert all(gossip_port_replies()), "without policies it comes through"
+    assert all(gossip_port_replies()), "without policies the traffic should pass"
     lab.sandbox.run(["nft", "-f", "-"], netns=pod.name, input=nft_rules(found, "Deployment"))
     controller.start(server=KUBERNETES)
-    lab.wait_for("a probe finds it ready", lambda: get(f"http://{pod.ip}:17472/readyz") == "200" or NotYet(controller.tail()), 30)
+    lab.wait_for("the readiness probe succeeds", lambda: get(f"http://{pod.ip}:17472/readyz") == "200" or NotYet(controller.tail()), 30)
     pool = {"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "bad"},
             "spec": {"addresses": ["10.5.0.9-10.5.0.1"]}}
 
@@ -71,7 +71,7 @@ def test_policies_allow_only_what_the_controller_needs(lab: Lab) -> None:
         status, body = lab.api.exchange("POST", f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools", pool)
         return status == 403 and "denied the request" in body["message"] or NotYet(body)
 
-    lab.wait_for("the API server asks the webhook", refused, 30, 0.5)
+    lab.wait_for("the API server calls the webhook", refused, 30, 0.5)
     assert get(f"https://{pod.ip}:9120/metrics") == "200", "Prometheus, whose token the API server is asked about"
     lab.pool("pool", "10.4.11.0/28")
     lab.service("web")

@@ -114,7 +114,7 @@ def writes(lab: Lab, since: int) -> int:
 
 
 def wait_event(lab: Lab, name: str, reason: str) -> str:
-    return lab.wait_for(f"{name} is told {reason}", lambda: next(
+    return lab.wait_for(f"{name} has the event {reason}", lambda: next(
         (e["message"] for e in lab.events(name) if e["reason"] == reason), None) or NotYet([e["message"] for e in lab.events(name)]))
 
 
@@ -133,12 +133,12 @@ def test_controller_backs_off_when_another_lb_overwrites_its_service(lab: Lab, p
     time.sleep(10)
     late = writes(lab, middle)
     print(f"{early} writes in 5 s, {late} in the next 10 s, {other.writes} by the other one")
-    assert 3 <= early <= 8 and late <= 3, "less and less"
+    assert 3 <= early <= 8 and late <= 3, "the write rate must decrease"
     message = wait_event(lab, "web", "StatusConflict")
     assert all(x in message for x in ips_of_other_lb(name, lab)) and name in message, message
     if name == "k3s":
         other.stop()
-        lab.wait_for("ours is back", lambda: lab.addresses("web") == [ip] or NotYet(lab.addresses("web")), 70, 0.5)
+        lab.wait_for("the MetalLB IP is restored", lambda: lab.addresses("web") == [ip] or NotYet(lab.addresses("web")), 70, 0.5)
 
 
 @BOTH
@@ -149,8 +149,9 @@ def test_service_of_another_lb_is_ignored_until_a_pool_applies(lab: Lab, block: 
     lab.pool("asked", block, autoAssign=False)
     other = start_other_lb(name, reconcile)
     create_service(lab, "web")
-    lab.wait_for("it has their address", lambda: lab.addresses("web") == ips_of_other_lb(name, lab) or NotYet(lab.addresses("web")))
-    lab.wait_for("we say no more that it waits", lambda: "conditions" not in lab.api.get(f"{SERVICES_PATH}/web")["status"])
+    lab.wait_for("the Service has the other load balancer's IP",
+                 lambda: lab.addresses("web") == ips_of_other_lb(name, lab) or NotYet(lab.addresses("web")))
+    lab.wait_for("the pending condition is removed", lambda: "conditions" not in lab.api.get(f"{SERVICES_PATH}/web")["status"])
     since = lab.audit.mark()
     time.sleep(3)
     assert not writes(lab, since) and lab.addresses("web") == ips_of_other_lb(name, lab)
@@ -170,7 +171,7 @@ def test_service_with_another_class_is_ignored(lab: Lab, pool: str, start_other_
     since = lab.audit.mark()
     start_other_lb("kube-vip", kube_vip_with_provider)
     create_service(lab, "web", loadBalancerClass=CLASS)
-    lab.wait_for("it has their address", lambda: lab.addresses("web") == [VIP])
+    lab.wait_for("the Service has the other load balancer's IP", lambda: lab.addresses("web") == [VIP])
     time.sleep(3)
     assert not writes(lab, since) and not lab.events("web")
 
@@ -179,9 +180,10 @@ def test_kube_vip_adding_ports_causes_no_write(lab: Lab, pool: str, start_other_
     """Without its cloud provider kube-vip allocates nothing and only adds ports to the status, which the controller accepts."""
     create_service(lab, "web")
     ip = lab.wait_address("web")
-    lab.wait_for("the pool counts it", lambda: lab.pool_status(pool).get("assignedIPv4") == 1)
+    lab.wait_for("the pool counts the Service", lambda: lab.pool_status(pool).get("assignedIPv4") == 1)
     since = lab.audit.mark()
     other = start_other_lb("kube-vip", kube_vip)
-    lab.wait_for("its ports are there", lambda: "ports" in lab.api.get(f"{SERVICES_PATH}/web")["status"]["loadBalancer"]["ingress"][0])
+    lab.wait_for("kube-vip has added the ports",
+                 lambda: "ports" in lab.api.get(f"{SERVICES_PATH}/web")["status"]["loadBalancer"]["ingress"][0])
     time.sleep(3)
     assert not writes(lab, since) and other.writes == 2 and lab.addresses("web") == [ip]

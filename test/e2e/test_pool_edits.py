@@ -87,7 +87,7 @@ def test_service_keeps_its_ip_when_the_controller_starts_while_the_pool_is_missi
     observer = Observer(lab, 8, ["10.4.12.33"])
     lab.remove("ipaddresspools", "lan")
     lab.controller.start()
-    lab.wait_for("it has begun", lambda: "configLoaded" in lab.controller.log(), 20)
+    lab.wait_for("the controller has loaded its configuration", lambda: "configLoaded" in lab.controller.log(), 20)
     time.sleep(1)  # a withdrawal would now exceed SILENCE_MS
     lab.wait_for("the pool is accepted", lambda: "created" in lab.kubectl(
         "apply", "-f", "-", input=json.dumps(pool("lan", "10.4.12.32/28")), check=False), 20)
@@ -99,6 +99,6 @@ def test_ip_is_released_when_its_pool_stays_deleted(lab: Lab) -> None:
     lab.advertisement("all")
     serve(lab, "10.4.12.49")
     lab.remove("ipaddresspools", "lan")
-    lab.wait_for("it has no address", lambda: not lab.addresses("db"), 10)
+    lab.wait_for("the Service has no IP", lambda: not lab.addresses("db"), 10)
     lab.client.wait_silence("10.4.12.49", tails=lab.tails)
     assert lab.api.items(f"{METALLB}/ipaddresspools") == []

@@ -129,7 +129,8 @@ def test_upgrade_keeps_ips_conditions_and_metrics(running: Lab, how: str) -> Non
     lab.client.wait_owner(lab.wait_address("new"), tails=lab.tails)
     assert persistent_state(lab) == before
     assert conditions_before - conditions(lab) == set()
-    lab.wait_for("all that was counted still is", lambda: not (lost := series_before - series(lab, lab.programs())) or NotYet(lost))
+    lab.wait_for("all previous metrics are still exported",
+                 lambda: not (lost := series_before - series(lab, lab.programs())) or NotYet(lost))
     lab.wait_for("each Service has one status", lambda: (names := sorted(
         s.get("status", {}).get("serviceName", "") for s in lab.api.items(f"{METALLB}/servicel2statuses"))) == sorted([*SERVICES, "new"])
         or NotYet(names), 40)

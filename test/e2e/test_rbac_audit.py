@@ -137,19 +137,19 @@ def exercise_all_features(lab: Lab) -> None:
     # A repeated event has its count patched a minute later.
     lab.service("full", lab.web, annotations={WANTED: "10.9.9.9"})
     for other in ("10.9.9.8", "10.9.9.9", "10.9.9.8"):
-        lab.wait_for("its event", lambda: len(lab.events("full")) >= 1)
+        lab.wait_for("the first event", lambda: len(lab.events("full")) >= 1)
         lab.api.patch("/api/v1/namespaces/default/services/full", {"metadata": {"annotations": {WANTED: other}}})
         lab.wait_for("both events", lambda: len(lab.events("full")) == 2)
     lab.service("idle", [])
-    lab.wait_for("why nobody announces it", lambda: any(
+    lab.wait_for("the controller watches EndpointSlices to explain the unannounced Service", lambda: any(
         (e.user, e.verb, e.resource) == ("controller", "watch", "endpointslices") for e in requests(lab)), 90, 0.5)
     # Delete a Service, make a speaker adopt an ownerless status, and replace a speaker Pod.
     lab.delete_service("b")
-    lab.wait_for("its status is removed", lambda: len(lab.api.items(statuses)) == 1)
+    lab.wait_for("the deleted Service's status is removed", lambda: len(lab.api.items(statuses)) == 1)
     (status,) = lab.api.items(statuses)
     lab.api.patch(f"{METALLB}/namespaces/{NAMESPACE}/servicel2statuses/{status['metadata']['name']}",
                   {"metadata": {"ownerReferences": None}})
-    lab.wait_for("it has an owner", lambda: lab.api.items(statuses)[0]["metadata"].get("ownerReferences"))
+    lab.wait_for("the status has an owner reference", lambda: lab.api.items(statuses)[0]["metadata"].get("ownerReferences"))
     speaker = lab.speakers[lab.api.items(statuses)[0]["status"]["node"]]
     speaker.kill()
     speaker.delete_pod()
@@ -173,7 +173,7 @@ def exercise_all_features(lab: Lab) -> None:
     lab.wait_for("an event is counted", lambda: any(
         (e.user, e.verb, e.resource) == ("controller", "patch", "events") for e in requests(lab)), 120, 0.5)
     # The periodic checks first run five seconds after the controller becomes leader.
-    lab.wait_for("the looks beside", lambda: {"communities", "configmaps"} <= {
+    lab.wait_for("the periodic checks have run", lambda: {"communities", "configmaps"} <= {
         e.resource for e in requests(lab) if (e.user, e.verb) == ("controller", "watch")}, 90, 0.5)
     for p in (second, *lab.speakers.values()):
         p.stop()
@@ -194,7 +194,7 @@ def audited(shared_lab: Lab) -> Iterator[tuple[set[Permission], list[Entry]]]:
 def test_no_request_is_forbidden(audited: tuple[set[Permission], list[Entry]]) -> None:
     permissions, api_requests = audited
     assert not [e for e in api_requests if e.code == 403]
-    assert not [e for e in api_requests if not any(r.grants(e) for r in permissions)], "this test judges as the API server does"
+    assert not [e for e in api_requests if not any(r.grants(e) for r in permissions)], "Permission.grants() must agree with the API server"
 
 
 def test_every_permission_is_needed(audited: tuple[set[Permission], list[Entry]]) -> None:

@@ -32,28 +32,28 @@ def test_at_most_one_leader_while_roles_change(lab: Lab) -> None:
     a, b = lab.controller, lab.second_controller()
     assert a
     a.start()
-    lab.wait_for("the first one leads", lambda: is_leader(a), DENIAL_CONFIRMED_S)
+    lab.wait_for("the first controller is leader", lambda: is_leader(a), DENIAL_CONFIRMED_S)
     assert a.pod_name in lock_annotation(lab)
     b.start()
-    lab.wait_for("the second one is ready, as a standby", lambda: lab.program_ready(b), 20)
+    lab.wait_for("the second controller is ready as a standby", lambda: lab.program_ready(b), 20)
     assert is_leader(a) and not is_leader(b)
     assert a.stop() == 0
-    lab.wait_for("the second one leads", lambda: is_leader(b), 10)
+    lab.wait_for("the second controller is leader", lambda: is_leader(b), 10)
 
     for path, rules in chart_rules.items():
         lab.api.patch(path, {"rules": rules})
     a.start()
-    lab.wait_for("the new one is ready, as a standby", lambda: lab.program_ready(a), 20)
+    lab.wait_for("the new controller is ready as a standby", lambda: lab.program_ready(a), 20)
     assert is_leader(b) and not is_leader(a)
     assert b.stop() == 0
-    lab.wait_for("the new one leads", lambda: is_leader(a), 10)
+    lab.wait_for("the new controller is leader", lambda: is_leader(a), 10)
     assert lock_annotation(lab) == "leases/metallb-controller"
 
     for path, rules in upstream_rules.items():
         lab.api.patch(path, {"rules": rules})
     b.start()
-    lab.wait_for("the old one cannot keep its Lease", lambda: not is_leader(a), 20)
+    lab.wait_for("the old controller loses its Lease", lambda: not is_leader(a), 20)
     assert not is_leader(b)
-    lab.wait_for("the new one leads", lambda: is_leader(b), DENIAL_CONFIRMED_S)
+    lab.wait_for("the new controller is leader", lambda: is_leader(b), DENIAL_CONFIRMED_S)
     assert not is_leader(a) and b.pod_name in lock_annotation(lab)
     assert b.stop() == 0

@@ -41,7 +41,7 @@ def test_allocation_and_announcement_work_with_upstream_roles(lab: Lab, block: s
     assert sorted((e.verb, e.name) for e in written) == [("update", n) for n in names]
     refused = [e for e in lab.audit.entries(user=lambda u: u in ("controller", "speaker")) if e.code == 403]
     assert len([e for e in refused if e.resource == "services/status"]) <= len(names)
-    assert len(refused) < 60, "what is refused is not asked for again and again"
+    assert len(refused) < 60, "forbidden requests must not be retried endlessly"
 
 
 def test_each_missing_permission_logs_one_warning(lab: Lab) -> None:
@@ -53,7 +53,7 @@ def test_each_missing_permission_logs_one_warning(lab: Lab) -> None:
     for what in ("may not write the status", "services get no condition metallb.io/Announced"):
         def matching_lines() -> list[dict[str, Any]]:
             return [line for line in lab.controller.lines(level="warn") if what in line["msg"]]
-        lab.wait_for(f"a line: {what}", matching_lines, 60)  # a denial is confirmed after 30 s
+        lab.wait_for(f"a warning is logged: {what}", matching_lines, 60)  # a denial is confirmed after 30 s
         assert len(matching_lines()) <= 2, lab.controller.lines(level="warn")  # one for pools, one for L2Advertisements
 
 

@@ -32,14 +32,14 @@ def test_service_is_allocated_announced_and_released(lab: Lab, block: str) -> No
     lab.wait_for("TCP reaches a pod", lambda: lab.client.tcp(ip))
     assert (lab.client.curl(ip) or "").startswith("web")
     lab.wait_for("UDP reaches a pod", lambda: (lab.client.udp(ip, 80) or b"").endswith(b"hello"))
-    lab.wait_for("the owner's log says that it announces", lambda: lab.speakers[name].lines(
+    lab.wait_for("the owner logs the announcement", lambda: lab.speakers[name].lines(
         msg=lambda m: "announcing" in m, ips=lambda ips: ip in ips))
     others = [s for n, s in lab.speakers.items() if n != name]
     assert not any(s.lines(msg="service has IP, announcing", ips=lambda ips: ip in ips) for s in others)
 
     lab.delete_service("web")
     lab.client.wait_silence(ip, tails=lab.tails)
-    lab.wait_for("the pool has it back", lambda: lab.pool_status("pool").get("assignedIPv4") == 0)
+    lab.wait_for("the IP is released", lambda: lab.pool_status("pool").get("assignedIPv4") == 0)
 
 
 def test_allocation_shows_in_annotation_event_and_pool_status(lab: Lab, pool: str) -> None:
@@ -106,7 +106,7 @@ def test_invalid_pool_does_not_affect_other_pools(lab: Lab, block: str) -> None:
     lab.api.patch(f"/apis/metallb.io/v1beta1/namespaces/{NAMESPACE}/ipaddresspools/bad-1",
                   {"spec": {"addresses": [f"{fixed}/32"]}})
     lab.service("web", lab.web)
-    assert lab.wait_address("web") == str(fixed), "a pool works as soon as it is mended"
+    assert lab.wait_address("web") == str(fixed), "a pool must work as soon as it is fixed"
 
 
 def test_writes_and_events_per_service_are_bounded(lab: Lab, block: str) -> None:

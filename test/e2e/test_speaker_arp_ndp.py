@@ -69,7 +69,7 @@ def test_arping_and_ndisc6(lab: Lab, web: Web) -> None:
     assert output.lower().count(f"[{web.node.mac}]") == 3, output
     assert "Received 3 response(s)" in output
     taken = lab.client.run("/usr/bin/arping", "-D", "-c", "2", "-w", "2", "-I", "eth0", web.ip4, check=False)
-    assert taken.returncode == 1 and web.node.mac in taken.stdout.lower(), "RFC 5227: a probe hears that it is taken"
+    assert taken.returncode == 1 and web.node.mac in taken.stdout.lower(), "RFC 5227: a probe must get a reply"
     for extra in ([], ["-m"]):  # -m keeps listening, so ndisc6 would report a second owner; it also receives announcements
         r = lab.client.run("ndisc6", *extra, "-q", "-r", "2", "-w", "500", web.ip6, "eth0", check=False)
         assert r.returncode == 0 and set(r.stdout.lower().split()) == {web.node.mac}, r.stdout + r.stderr
@@ -102,7 +102,7 @@ def test_neighbour_unreachability_probes_are_answered(lab: Lab, web: Web, captur
 
     def used() -> bool:
         for ip in web.both:
-            assert lab.client.udp(ip, 80), "it is in use all the time"
+            assert lab.client.udp(ip, 80), "the IP must stay reachable"
             state = lab.client.run("ip", "neigh", "show", "to", ip, "dev", "eth0").stdout
             assert web.node.mac in state, state
         return all(sum(q.dst == web.node.mac for q in requests_for(ip)) >= CYCLES for ip in web.both)
@@ -132,7 +132,7 @@ def test_duplicate_address_detection_fails_on_a_client(lab: Lab, web: Web, captu
     for name, value in (("accept_dad", "1"), ("dad_transmits", "2")):
         lab.client.run("sysctl", "-q", "-w", f"net.ipv6.conf.eth0.{name}={value}")
     try:
-        lab.wait_for("it asks, and hears that the address is taken", lambda: dad_fails(lab, web, capture), 60)
+        lab.wait_for("the client's DAD probe gets a reply", lambda: dad_fails(lab, web, capture), 60)
     finally:
         for name in ("accept_dad", "dad_transmits"):
             lab.client.run("sysctl", "-q", "-w", f"net.ipv6.conf.eth0.{name}=0")
@@ -168,7 +168,7 @@ def test_solicited_node_group_is_joined_and_left(lab: Lab, web: Web, capture: Ca
                        and group in reported_groups(f)]
     lab.wait_for("a report went out", reports)
     lab.delete_service("web")
-    lab.wait_for("it is left", lambda: not member())
+    lab.wait_for("the group is left", lambda: not member())
 
 
 def test_zz_tshark_finds_no_malformed_frame(lab: Lab, capture: Capture) -> None:

@@ -289,7 +289,7 @@ def test_many_announcements_are_paced_and_fair(lab: Lab) -> None:
         seen[address] += 1
         if seen[address] == 2:
             break
-    assert len(seen) == want, f"one was announced again when {want - len(seen)} had not been at all"
+    assert len(seen) == want, f"an IP was announced twice while {want - len(seen)} had not been announced"
     first: dict[tuple[str, bytes], float] = {}  # time of the first announcement, by IP and ARP operation
     later = []
     for at, f in capture.timed_frames():
@@ -300,6 +300,6 @@ def test_many_announcements_are_paced_and_fair(lab: Lab) -> None:
             last = next((k for k in range(i, len(times)) if times[k] > at + 1), None)
             if last is None:
                 break
-            assert last - i <= rate * 1.2 + rate * 0.1, "in one second: the rate, a fifth at once, and the clock's slack"
+            assert last - i <= rate * 1.2 + rate * 0.1, "limit per second: the rate, a 20% burst and 10% clock slack"
         print(f"{len(times)} frames in {times[-1] - times[0]:.2f} s")
     assert lab.metrics(lab.speakers["node1"])["metallb_layer2_owned_addresses"] >= want

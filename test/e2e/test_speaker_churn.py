@@ -115,5 +115,5 @@ def test_each_ip_has_one_owner_under_churn(lab: Lab) -> None:
         wrong = [t for ip, t in last.items() if ip in owned and (
             t["doubled"] or t["answered"] < t["asked"] * 0.9 or {e["mac"] for e in t["events"]} != {elected_mac[ip]})]
         return not wrong or NotYet(wrong[:2])
-    lab.wait_for("all is as the rule says", settled, 20)
+    lab.wait_for("only the elected nodes reply", settled, 20)
     assert all(s.alive for s in lab.speakers.values())

@@ -72,7 +72,7 @@ def test_policy_local_follows_the_endpoints(lab: Lab, pool: str) -> None:
     for nodes in (["node1"], ["node2"], ["node3"], ["node1", "node3"], ["node2", "node3"]):
         set_endpoints(lab, "web", *((web[n], READY) for n in nodes))
         wait_elected(lab, ip, nodes)
-        lab.wait_for("and it is served there", lambda: lab.client.tcp(ip))
+        lab.wait_for("the Service is reachable", lambda: lab.client.tcp(ip))
 
 
 @pytest.mark.parametrize(("conditions", "usable"), [
@@ -207,7 +207,7 @@ def test_interfaces(lab: Lab, block: str) -> None:
     assert not lab.client.who_has(ip)
     lab.advertisement("right", interfaces=["eth0"])
     name = wait_elected(lab, ip, ALL)
-    lab.wait_for("the status lists them, sorted", lambda: [
+    lab.wait_for("the status lists the interfaces in order", lambda: [
         [i["name"] for i in s["status"].get("interfaces", [])] for s in statuses(lab, "web")] == [["bond0", "eth0", "eth7"]])
     lab.remove("l2advertisements", "right")
     wait_sole_owner(lab, ip, None)
@@ -246,7 +246,7 @@ def test_services_that_share_an_address(lab: Lab, pool: str, block: str) -> None
     name = wait_elected(lab, ip, ALL)
     lab.wait_for("one status each", lambda: [len(statuses(lab, s)) for s in ("a", "b")] == [1, 1])
     lab.delete_service("a")
-    lab.wait_for("the status goes with it", lambda: not statuses(lab, "a"))
+    lab.wait_for("the deleted Service's status is removed", lambda: not statuses(lab, "a"))
     wait_sole_owner(lab, ip, name)
     lab.delete_service("b")
     wait_sole_owner(lab, ip, None)
@@ -303,7 +303,7 @@ def test_each_change_gives_one_status_event_and_log_line(lab: Lab, pool: str) ->
     label(lab, first, **{EXCLUDE: ""})
     second = wait_elected(lab, ip, set(ALL) - {first})
     third = next(n for n in ALL if n not in (first, second))
-    lab.wait_for("both have said so", lambda: lab.speakers[first].lines(event="serviceWithdrawn", ip=[ip]) and
+    lab.wait_for("both speakers have logged the move", lambda: lab.speakers[first].lines(event="serviceWithdrawn", ip=[ip]) and
                  lab.speakers[second].lines(event="serviceAnnounced", ip=ip))
     for n in ALL:
         # Ignore addressConflict: a node may receive the new owner's announcement before it learns of the new election result.
@@ -338,7 +338,7 @@ def test_speaker_restart_rewrites_no_status(lab: Lab, block: str) -> None:
     lab.speakers[first].kill()
     lab.speakers[first].start()
     wait_sole_owner(lab, ip, first)
-    lab.wait_for("it is said", lambda: lab.speakers[first].lines(event="serviceAnnounced", ip=ip))
+    lab.wait_for("the change is reported in an event or log line", lambda: lab.speakers[first].lines(event="serviceAnnounced", ip=ip))
     lab.service("clock", lab.web)
     wait_status(lab, "clock", first)
     assert wait_status(lab, "web", first)["metadata"]["uid"] == uid
@@ -360,7 +360,7 @@ def test_stale_statuses_are_deleted(lab: Lab, block: str) -> None:
             "metadata": {"generateName": "l2-", "namespace": NAMESPACE, "labels": {
                 **stored["metadata"]["labels"], "metallb.io/node": node, "metallb.io/service-name": service}}})
     lab.speakers[name].start()
-    lab.wait_for("all are gone", lambda: not (left := statuses(lab)) or NotYet(json.dumps(left)), 30)
+    lab.wait_for("all statuses are deleted", lambda: not (left := statuses(lab)) or NotYet(json.dumps(left)), 30)
 
 
 def test_status_works_for_a_long_node_name(lab: Lab, block: str) -> None:
@@ -383,7 +383,7 @@ def test_status_works_for_a_long_node_name(lab: Lab, block: str) -> None:
         wait_sole_owner(lab, ip, "node3")
         assert wait_status(lab, "web", long)["metadata"]["uid"] == uid
         lab.delete_service("web")
-        lab.wait_for("it is deleted", lambda: not statuses(lab, "web"))
+        lab.wait_for("the status is deleted", lambda: not statuses(lab, "web"))
     finally:
         lab.api.delete(f"/api/v1/nodes/{long}")
         speaker.restart()

@@ -44,7 +44,7 @@ class Web:
 
     def wait_answers(self, *macs: str, timeout: float = 30) -> None:
         """Waits until exactly these MACs reply in both families. With no MACs, waits for silence."""
-        self.lab.wait_for(f"{macs} answer, and only they", lambda: (a := self.answers()) == (set(macs), set(macs)) or
+        self.lab.wait_for(f"exactly {macs} reply", lambda: (a := self.answers()) == (set(macs), set(macs)) or
                           NotYet(a), timeout)
 
     def wait_bursts_over(self) -> None:
@@ -122,7 +122,7 @@ def test_announces_when_the_carrier_returns(web: Web) -> None:
     """The speaker announces immediately rather than at the next refresh, and still receives solicitations afterwards."""
     web.wait_bursts_over()
     web.node.unplug()
-    web.lab.wait_for("the metric says so", lambda: web.lab.metrics(web.speaker)[
+    web.lab.wait_for("the metric shows the interface down", lambda: web.lab.metrics(web.speaker)[
         'metallb_layer2_interface_up{interface="eth0"}'] == 0)
     web.announced(web.node.plug, web.node.mac)
     web.wait_answers(web.node.mac)
@@ -133,13 +133,13 @@ def test_rejoins_multicast_groups_after_link_down_and_up(web: Web) -> None:
     """Tests an instant flap and a one-second outage. The kernel drops the multicast memberships each time."""
     web.node.exec("sh", "-c", "ip link set eth0 down; ip link set eth0 up")
     web.wait_answers(web.node.mac)
-    web.lab.wait_for("its group is joined again", web.joined_group)
+    web.lab.wait_for("the solicited-node group is joined again", web.joined_group)
     web.wait_bursts_over()
     web.node.exec("ip", "link", "set", "eth0", "down")
     time.sleep(1)
     web.announced(ip(web, "link", "set", "eth0", "up"), web.node.mac)
     web.wait_answers(web.node.mac)
-    web.lab.wait_for("its group is joined again", web.joined_group)
+    web.lab.wait_for("the solicited-node group is joined again", web.joined_group)
 
 
 def test_announces_after_a_mac_change(web: Web) -> None:
@@ -164,7 +164,7 @@ def test_replies_after_an_mtu_change(web: Web) -> None:
         assert web.answers()[0] == {web.node.mac}
     # With an MTU below 1280 the kernel disables IPv6 on the link and drops the multicast memberships.
     web.node.exec("ip", "link", "set", "eth0", "mtu", "1500")
-    web.lab.wait_for("its group is joined again", web.joined_group)
+    web.lab.wait_for("the solicited-node group is joined again", web.joined_group)
     web.wait_answers(web.node.mac)
 
 
@@ -185,7 +185,7 @@ def test_only_one_of_two_nics_on_a_segment_replies(web: Web) -> None:
     mac = "02:00:0a:04:00:e2"
     add_nic(web, "eth2", mac)
     shared = lambda: web.lab.metrics(web.speaker)["metallb_layer2_shared_interfaces"] == 2  # noqa: E731
-    web.lab.wait_for("it is known that both hang on one LAN", shared)
+    web.lab.wait_for("the speaker detects the shared segment", shared)
     web.wait_answers(web.node.mac)
     for _ in range(20):
         assert web.answers() == ({web.node.mac}, {web.node.mac}), "one answer, always the same"
@@ -202,7 +202,8 @@ def test_only_one_of_two_nics_on_a_segment_replies(web: Web) -> None:
 def test_macvlan_is_detected_as_the_same_segment(web: Web) -> None:
     web.node.exec("ip", "link", "add", "mv0", "link", "eth0", "address", "02:00:0a:04:00:e3", "type", "macvlan", "mode", "bridge")
     web.node.exec("ip", "link", "set", "mv0", "up")
-    web.lab.wait_for("both are known", lambda: web.lab.metrics(web.speaker)["metallb_layer2_shared_interfaces"] == 2)
+    web.lab.wait_for("the speaker detects the shared segment",
+                     lambda: web.lab.metrics(web.speaker)["metallb_layer2_shared_interfaces"] == 2)
     web.wait_answers(web.node.mac)
 
 
@@ -239,7 +240,7 @@ def test_ndp_works_through_an_mld_snooping_switch(web: Web) -> None:
                 s.send(frames.solicitation(s.mac, s.ip6, web.ip6))
                 received = {q.ip for _, f in on_node.frames(0.2) if (q := frames.parse_request(f)) and q.source == s.mac}
                 return received == {web.ip6}
-            web.lab.wait_for("it does what it is there for", filters_multicast, 30)
+            web.lab.wait_for("the switch filters multicast", filters_multicast, 30)
         web.wait_answers(web.node.mac)
         web.node.exec("sh", "-c", "ip link set eth0 down; ip link set eth0 up")
         web.wait_answers(web.node.mac)
@@ -258,13 +259,13 @@ def test_replies_on_a_vxlan_interface(web: Web) -> None:
         web.lab.client.run("ip", "link", "set", "vx0", "up")
         with RawSocket(web.lab.sandbox, CLIENT, "vx0") as sniffer:
             web.node.exec("ip", "link", "set", "vx0", "up")
-            assert sniffer.claims(LIMIT_S, lambda s: s.ip == web.ip4 and s.mac == mac, enough=1), "announced on it"
+            assert sniffer.claims(LIMIT_S, lambda s: s.ip == web.ip4 and s.mac == mac, enough=1), "not announced on the VXLAN interface"
 
             def answered() -> bool:
                 sniffer.send(frames.arp(peer, CLIENT.ip, web.ip4))
                 sniffer.send(frames.solicitation(peer, CLIENT.ip6, web.ip6))
                 return {s.ip for s in sniffer.claims(0.3, lambda s: not s.unsolicited and s.mac == mac)} == {web.ip4, web.ip6}
-            web.lab.wait_for("it answers on the overlay", answered)
+            web.lab.wait_for("the speaker replies on the overlay", answered)
         web.wait_answers(web.node.mac)
     finally:
         web.lab.client.run("ip", "link", "del", "vx0", check=False)
@@ -310,7 +311,7 @@ def test_exclusion_file_is_reloaded(web: Web) -> None:
     web.wait_answers()
     where = web.lab.dir / "pods" / web.speaker.pod_name / "metallb-excludel2/excludel2.yaml"
     where.write_text("announcedInterfacesToExclude: ['(']\n")
-    web.lab.wait_for("a broken file is told and changes nothing", lambda: web.speaker.lines(
+    web.lab.wait_for("the invalid file is logged", lambda: web.speaker.lines(
         level="warn", msg=lambda _: True) and "excludel2.yaml" in web.speaker.log())
     assert web.answers() == (set(), set())
     web.announced(lambda: exclude(web, "^lo$"), web.node.mac)
@@ -343,5 +344,5 @@ def test_dead_packet_socket_is_reopened(web: Web) -> None:
     with web.lab.sandbox.in_netns(web.node.name), packet_socket(pid, "eth0", frames.ARP) as s:
         s.bind(("lan0", frames.ARP))
     web.node.exec("ip", "link", "del", "lan0")
-    web.lab.wait_for("it is opened again, and counted", lambda: count() == before + 1)
+    web.lab.wait_for("the socket is reopened and counted", lambda: count() == before + 1)
     web.wait_answers(web.node.mac)

@@ -44,7 +44,8 @@ def wait_self_test_failure(lab: Lab, ip: str, what: str, node: str, mac: str | N
 
 
 def wait_self_test_ok(lab: Lab, ip: str) -> None:
-    lab.wait_for(f"nobody reports anything wrong of {ip}", lambda: not (got := self_test_failures(lab, ip)) or NotYet(got), 60, pause=0.5)
+    lab.wait_for(f"no node reports a self-test failure for {ip}", lambda: not (got := self_test_failures(lab, ip)) or NotYet(got), 60,
+                 pause=0.5)
 
 
 def client_mac(lab: Lab) -> str:
@@ -57,7 +58,7 @@ def expect_condition(lab: Lab, reason: str, expected: str = "") -> None:
         conditions = lab.api.get("/api/v1/namespaces/default/services/web")["status"].get("conditions", [])
         got = next((c for c in conditions if c["type"] == "metallb.io/Announced"), {})
         return got.get("reason") == reason and expected in got["message"] or NotYet(got)
-    lab.wait_for(f"the Service says {reason}", found, 60, pause=0.5)
+    lab.wait_for(f"the condition has the reason {reason}", found, 60, pause=0.5)
 
 
 def test_members_and_links_are_reported(lab: Lab) -> None:
@@ -76,20 +77,20 @@ def test_members_and_links_are_reported(lab: Lab) -> None:
                                                         if m["n"] == "node2"] == ["dead"] or NotYet(report(lab, "node1")), 60)
     assert report(lab, "node1")["ring"]["dead"] == 1
     speaker.start()
-    lab.wait_for("it is ready again", lambda: lab.program_ready(speaker))
+    lab.wait_for("the speaker is ready again", lambda: lab.program_ready(speaker))
 
 
 def test_self_test_reports_an_ipv4_conflict(lab: Lab, pool: str) -> None:
     lab.service("web", lab.web)
     ip = lab.wait_address("web")
     node = owner(lab, ip)
-    lab.wait_for("the LAN was asked, and all was well", lambda: self_test_count(lab, "ok") > 0, 60, pause=0.5)
+    lab.wait_for("a self-test has passed", lambda: self_test_count(lab, "ok") > 0, 60, pause=0.5)
     assert not self_test_failures(lab, ip)
     mac = client_mac(lab)
     lab.client.run("ip", "addr", "add", f"{ip}/32", "dev", "eth0")
     try:
         wait_self_test_failure(lab, ip, "more", node.name, mac)
-        lab.wait_for("an event names it",
+        lab.wait_for("an event names the conflicting MAC",
                      lambda: any(mac in m and ip in m for m in self_test_events(lab, "web")) or NotYet(self_test_events(lab, "web")))
         expect_condition(lab, "AnotherAnswers", mac)
         assert self_test_count(lab, "more") >= 2
@@ -107,7 +108,7 @@ def test_self_test_reports_an_ipv6_conflict(lab: Lab) -> None:
     ip = lab.wait_address("web6")
     node = lab.node_of_mac(lab.wait_for("somebody answers", lambda: lab.client.solicit(ip))[0])
     before = self_test_count(lab, "ok")
-    lab.wait_for("the LAN was asked, and all was well", lambda: self_test_count(lab, "ok") > before, 60, pause=0.5)
+    lab.wait_for("a self-test has passed", lambda: self_test_count(lab, "ok") > before, 60, pause=0.5)
     lab.client.run("ip", "addr", "add", f"{ip}/128", "dev", "eth0", "nodad")
     try:
         wait_self_test_failure(lab, ip, "more", node.name, client_mac(lab))
@@ -124,7 +125,7 @@ def test_self_test_reports_an_unreachable_owner(lab: Lab, pool: str) -> None:
                f"add rule bridge hush f arp saddr ip {ip} drop")
     try:
         wait_self_test_failure(lab, ip, "silent", node.name)
-        lab.wait_for("an event says so",
+        lab.wait_for("an event reports the missing reply",
                      lambda: any("nobody answered" in m for m in self_test_events(lab, "web")) or NotYet(self_test_events(lab, "web")))
     finally:
         lab.switch("nft", "delete table bridge hush")

@@ -116,7 +116,8 @@ def test_saved_ip_is_not_announced_while_another_host_answers(lab: Lab, web: Web
     try:
         owner_without_api.start(env=NO_MEMBERLIST)
         for ip in web.both:
-            lab.wait_for("it heard who is there", lambda ip=ip: owner_without_api.lines(event="savedElsewhere", ip=ip, mac=other.mac))
+            lab.wait_for("the speaker logs the other host",
+                         lambda ip=ip: owner_without_api.lines(event="savedElsewhere", ip=ip, mac=other.mac))
         assert lab.client.who_has(web.ip4, 1) == [other.mac]
         assert lab.client.solicit(web.ip6) == [other.mac]
         assert not owner_without_api.lines(event="serviceAnnounced")
@@ -138,7 +139,7 @@ def test_saved_ip_of_a_deleted_service_is_withdrawn_after_sync(lab: Lab, web: We
     lab.wait_api()
     lab.client.wait_silence(web.ip4, timeout=40, tails=lab.tails)
     assert speaker.lines(kept=0, withdrawn=2)
-    lab.wait_for("and forgotten", lambda: "\nend 0 " in state_file_text(speaker) or NotYet(state_file_text(speaker)))
+    lab.wait_for("the state file is empty", lambda: "\nend 0 " in state_file_text(speaker) or NotYet(state_file_text(speaker)))
 
 
 def test_nothing_is_announced_without_a_valid_state_file(lab: Lab, web: Web, owner_without_api: Program) -> None:
@@ -151,7 +152,7 @@ def test_nothing_is_announced_without_a_valid_state_file(lab: Lab, web: Web, own
             file.write_text(text)
             file.chmod(0o644)
         owner_without_api.start(args=["--announced-file="] if why == "off" else [], env=NO_MEMBERLIST)
-        lab.wait_for("the speaker says that the API is gone", lambda: owner_without_api.lines(server=lambda _: True))
+        lab.wait_for("the speaker logs that the API server is unreachable", lambda: owner_without_api.lines(server=lambda _: True))
         assert not lab.client.who_has(web.ip4, 4), why  # twice as long as the speaker waits for the API server
         assert not owner_without_api.lines(event="serviceAnnounced"), why
         assert len(owner_without_api.lines(msg=lambda m: "is not used" in m)) == (1 if why == "damaged" else 0), why
@@ -167,7 +168,7 @@ def test_all_speakers_resume_their_own_ips_without_the_api_server(lab: Lab, web:
         lab.wait_for("the speaker is ready", lambda s=s: lab.program_ready(s), 40)
     wait_owns_both_ips(lab, web, web.node, 40)
     wait_state_saved(lab, web)
-    lab.wait_for("nobody else's file names them", lambda: all(
+    lab.wait_for("no other speaker has saved the IPs", lambda: all(
         web.ip4 not in state_file_text(s) or NotYet(state_file_text(s)) for n, s in lab.speakers.items() if n != web.node.name))
     lab.apiserver.kill()
     for s in lab.speakers.values():
@@ -187,5 +188,5 @@ def test_all_speakers_resume_their_own_ips_without_the_api_server(lab: Lab, web:
         assert {e["mac"] for e in seen["events"]} == {web.node.mac}, seen
     speaker = wait_state_saved(lab, web)  # the state is saved again for the next restart
     assert speaker.lines(msg="synced with the API server", announced=2)
-    lab.wait_for("its status says so", lambda: [
+    lab.wait_for("the ServiceL2Status names the node", lambda: [
         s["status"]["node"] for s in lab.api.items(f"{METALLB}/servicel2statuses")] == [web.node.name])

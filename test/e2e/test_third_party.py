@@ -69,7 +69,8 @@ def test_external_dns_publishes_allocated_ips(lab: Lab) -> None:
         assert {k: v for k, v in annotations.items() if not k.startswith("metallb.io/")} == DNS_ANNOTATIONS
         assert annotations["metallb.io/ip-allocated-from-pool"] == "pool"
         managed_fields = [json.dumps(f["fieldsV1"]) for f in service["metadata"]["managedFields"] if f["manager"] == "controller"]
-        assert managed_fields and not any("external-dns" in fields for fields in managed_fields), "we own none of its annotations"
+        assert managed_fields and not any("external-dns" in fields
+                                          for fields in managed_fields), "the controller must not manage ExternalDNS's annotations"
         # Removing and restoring the hostname annotation must not change the IPs.
         lab.api.patch(SERVICE, {"metadata": {"annotations": {HOSTNAME: None}}})
         wait_record(lab, dns, "A", None)
@@ -157,7 +158,7 @@ def test_haproxy_loses_no_request_during_a_failover(lab: Lab, pool: str) -> None
         user.stop()
         assert {status for status, _ in user.rows} == {"200"}, "no request was lost"
         assert max(seconds for _, seconds in user.rows) < 10
-        assert "is DOWN" not in proxy.log(), "and its health check saw too little of it to give the address up"
+        assert "is DOWN" not in proxy.log(), "HAProxy's health check must not mark the backend down"
     finally:
         if user:
             user.stop()

@@ -108,7 +108,7 @@ def test_ip_returns_to_its_owner_after_rolling_speaker_restarts(lab: Lab, web: W
     for s in lab.speakers.values():
         s.restart(args=args)
         lab.wait_for("the speaker is ready", lambda s=s: lab.program_ready(s), 40)
-    lab.wait_for("who had it has it again", lambda: lab.client.wait_owner(web.ip4, tails=lab.tails) == web.node.mac, 40)
+    lab.wait_for("the previous owner has the IP again", lambda: lab.client.wait_owner(web.ip4, tails=lab.tails) == web.node.mac, 40)
     for target in observer.stop():
         assert target["answered"] and target["longest_double_ms"] < 900, target  # margin for a busy machine; a handover takes 1-2 ms
 

@@ -70,7 +70,7 @@ def test_openssl_and_curl_verify_the_certificate(lab: Lab) -> None:
     assert got.stdout.endswith(" 400"), got.stdout
     old = lab.sandbox.run(["curl", "-sS", "--tls-max", "1.2", "--cacert", str(ca), "--resolve", f"{DNS}:9443:127.0.0.1",
                            f"https://{DNS}:9443/"], netns=lab.cp.name, check=False)
-    assert old.returncode == 35, "TLS 1.3 is the least, unless told otherwise"
+    assert old.returncode == 35, "the default minimum is TLS 1.3"
 
 
 @pytest.mark.gate
@@ -160,7 +160,7 @@ def test_renaming_a_pool_keeps_its_ips(lab: Lab) -> None:
         metadata = lab.api.get("/api/v1/namespaces/default/services/kept")["metadata"]
         assert lab.addresses("kept") == [address]
         return str(metadata["annotations"]["metallb.io/ip-allocated-from-pool"])
-    lab.wait_for("the new pool has it", lambda: pool() == "new" or NotYet(pool()))
+    lab.wait_for("the IP belongs to the new pool", lambda: pool() == "new" or NotYet(pool()))
 
 
 def test_stored_invalid_pool_blocks_no_other_change(lab: Lab) -> None:
@@ -231,8 +231,9 @@ def test_bgp_objects_are_accepted_and_reported_as_unsupported(lab: Lab) -> None:
         {"name": "a", "value": "1:2:3"}]}))
     assert lab.controller
     lab.controller.restart()  # otherwise the next periodic check is ten minutes away
-    lab.wait_for("each is told so once", lambda: not_supported_events(lab) == {("BFDProfile", "fast"): 1, ("BGPPeer", "router"): 1}, 30)
-    lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
+    lab.wait_for("each BGP object has one NotSupported event",
+                 lambda: not_supported_events(lab) == {("BFDProfile", "fast"): 1, ("BGPPeer", "router"): 1}, 30)
+    lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller))
     lab.kubectl("-n", NAMESPACE, "delete", "bgppeer", "router")
     lab.kubectl("-n", NAMESPACE, "delete", "bfdprofile", "fast")
 
@@ -271,7 +272,7 @@ def test_webhook_survives_1000_idle_connections(lab: Lab) -> None:
     with lab.sandbox.in_netns(lab.cp.name):
         for _ in range(1000):
             idle.append(socket.create_connection(("127.0.0.1", 9443), 5))
-    assert webhook_is_called(lab), "the API server is served all the same"
+    assert webhook_is_called(lab), "the webhook must still answer the API server"
     assert lab.controller.memory_kib() < before + 24 * 1024
     for s in idle:
         s.close()
@@ -326,7 +327,7 @@ def test_upstream_certificate_is_reused(lab: Lab) -> None:
     data = {k: base64.b64encode((d / k).read_bytes()).decode() for k in ("ca.crt", "ca.key", "tls.crt", "tls.key")}
     lab.api.patch(SECRET, {"data": data})
     upstream_cert = (d / "tls.crt").read_text()
-    lab.wait_for("theirs is served", lambda: served_certificate(lab) and served_certificate(lab) in upstream_cert)
+    lab.wait_for("the upstream certificate is served", lambda: served_certificate(lab) and served_certificate(lab) in upstream_cert)
     wait_bundle(lab)
     assert lab.api.get(SECRET)["data"] == data
     lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
@@ -349,7 +350,7 @@ def test_renewal_and_two_controllers(lab: Lab) -> None:
         for p, port in both:
             lab.wait_for(f"{p.pod_name} is ready", lambda p=p, port=port: lab.program_ready(p, port=port), 30)
         wait_bundle(lab)
-        lab.wait_for("the new one is served", lambda: served_is_stored(lab))
+        lab.wait_for("the new certificate is served", lambda: served_is_stored(lab))
         lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
         seen, started, failures = set(), time.monotonic(), []
         while len(seen) < 4 and time.monotonic() - started < 60:
@@ -368,7 +369,7 @@ def test_renewal_and_two_controllers(lab: Lab) -> None:
         second.stop()
         second.delete_pod()
         lab.controller.restart()
-        lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
+        lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller))
         short = served_certificate(lab)  # later tests need a certificate with a longer lifetime
         lab.api.patch(SECRET, {"data": None})
         lab.wait_for("another certificate is served", lambda: served_certificate(lab) not in ("", short))
@@ -384,16 +385,16 @@ def test_certificate_files_are_used_when_rotation_is_disabled(lab: Lab) -> None:
     mark = lab.audit.mark()
     lab.controller.restart(args=["--disable-cert-rotation", f"--cert-dir={directory}"])
     try:
-        lab.wait_for("it says what is missing", lambda: "tls.crt: No such file" in lab.http(lab.cp, 17472, "/readyz")[1])
+        lab.wait_for("/readyz names the missing file", lambda: "tls.crt: No such file" in lab.http(lab.cp, 17472, "/readyz")[1])
         (directory / "tls.key").write_bytes(data["tls.key"])
         (directory / "tls.crt").write_bytes(data["tls.crt"])
-        lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
+        lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller))
         lab.wait_for("the API server calls the webhook", lambda: webhook_is_called(lab))
         assert not [e for e in lab.audit.writes(mark, user="controller") if e.resource in (
             "secrets", "validatingwebhookconfigurations", "customresourcedefinitions")]
     finally:
         lab.controller.restart()
-        lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
+        lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller))
 
 
 @pytest.mark.parametrize("mode", ["disabled", "onlywebhook"])
@@ -401,7 +402,7 @@ def test_webhook_modes(lab: Lab, mode: str) -> None:
     assert lab.controller
     lab.controller.restart(args=[f"--webhook-mode={mode}"])
     try:
-        lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
+        lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller))
         listens = "*:9443" in lab.sandbox.run(["ss", "-Hltn"], netns=lab.cp.name).stdout
         assert listens == (mode == "onlywebhook")
         if mode == "onlywebhook":  # this mode has no informer caches, so the webhook lists what it needs
@@ -414,7 +415,7 @@ def test_webhook_modes(lab: Lab, mode: str) -> None:
             assert "takes the address from Service default/s" in output, output
     finally:
         lab.controller.restart()
-        lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller))
+        lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller))
 
 
 def test_files_are_used_without_permission_to_read_the_secret(lab: Lab) -> None:
@@ -425,14 +426,14 @@ def test_files_are_used_without_permission_to_read_the_secret(lab: Lab) -> None:
     lab.api.patch(role, {"rules": [r for r in rules if r.get("resourceNames") != ["metallb-webhook-cert"]]})
     try:
         lab.controller.restart(args=[f"--cert-dir={lab.dir}/nothing"])
-        description = "it is said, once it cannot be an API server that has just started"
+        description = "the missing permission is logged once the denial is confirmed"
         lab.wait_for(description, lambda: lab.controller.lines(level="warn", secret="metallb-webhook-cert"), 90)
         status, body = lab.http(lab.cp, 17472, "/readyz")
         assert status == 503 and "tls.crt: No such file" in body
         lab.controller.restart()  # now uses the Secret's mounted files
-        lab.wait_for("it is ready", lambda: lab.program_ready(lab.controller), 90)
+        lab.wait_for("the program is ready", lambda: lab.program_ready(lab.controller), 90)
         lab.controller.restart(args=[f"--cert-dir={lab.dir}/nothing"])
         lab.wait_for(description, lambda: lab.controller.lines(level="warn", secret="metallb-webhook-cert"), 90)
     finally:
         lab.api.patch(role, {"rules": rules})
-    lab.wait_for("the right is used once it is there", lambda: lab.program_ready(lab.controller), 60)
+    lab.wait_for("the controller uses the restored permission", lambda: lab.program_ready(lab.controller), 60)

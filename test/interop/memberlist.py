@@ -67,7 +67,7 @@ class Member:
                 assert not any(m.get("ended") for m in self.output), f"{self.name} ended:\n{self.log}"
                 left = end - time.monotonic()
                 if left <= 0:
-                    raise Late(f"not within {timeout:g} s: the word of {self.name}; it said {self.output[since:][-10:]}\n{self.log}")
+                    raise Late(f"not within {timeout:g} s: expected output from {self.name}; got {self.output[since:][-10:]}\n{self.log}")
                 self._lock.wait(left)
 
     @property

@@ -104,7 +104,7 @@ def test_both_key_derivations_of_a_secret(cluster: MemberlistCluster, key_format
     assert c.metric(SUSPICIONS) == 0 and c.metric(DECRYPTION) == 0
     for m in (c, go, go2):
         assert m.command("members")["health"] == 0 and not m.events("leave") and "Suspect" not in m.log, m.log
-    assert b"ERR" not in go.log_path.read_bytes()[log_size:], "whatever we say now it understands"
+    assert b"ERR" not in go.log_path.read_bytes()[log_size:], "the Go member must accept all later messages"
 
 
 def test_ipv6(cluster: MemberlistCluster) -> None:
@@ -130,11 +130,11 @@ def test_meta(cluster: MemberlistCluster, n: int) -> None:
     c_value, c_value2, go_value = "o" * n, "p" * n, "t" * n
     for text in (c_value, c_value2):
         c.command("meta", text)
-        until("our meta arrives", lambda text=text: go.members()["c1"]["meta"] == text)
+        until("the C member's metadata arrives", lambda text=text: go.members()["c1"]["meta"] == text)
     go.command("meta", go_value)
-    until("their meta arrives", lambda: c.members()["go1"]["meta"] == go_value)
+    until("the Go member's metadata arrives", lambda: c.members()["go1"]["meta"] == go_value)
     if n:
-        until("both updates are said", lambda: len(go.events("update", "c1")) == 2)
+        until("both updates are reported", lambda: len(go.events("update", "c1")) == 2)
         assert len(c.events("update", "go1")) == 1
 
 
@@ -144,7 +144,7 @@ def test_meta_at_the_start(cluster: MemberlistCluster) -> None:
     go.join(c)
     go.wait_members("c1", "go1")
     assert go.members()["c1"]["meta"] == "links"
-    until("theirs", lambda: c.members().get("go1", {}).get("meta") == "rack-7")
+    until("the Go member's metadata arrives", lambda: c.members().get("go1", {}).get("meta") == "rack-7")
 
 
 # ---- leaving, failing and restarting ----
@@ -156,7 +156,7 @@ def test_c_member_leaves(cluster: MemberlistCluster) -> None:
     go.wait_members("c1", "go1")
     started = time.monotonic()
     assert c.command("leave")["left"]
-    until("they say so", lambda: go.events("leave", "c1"))
+    until("the Go member reports the event", lambda: go.events("leave", "c1"))
     assert time.monotonic() - started < 5, "a leave is not a death that has to be found out"
     assert "Suspect" not in go.log
     go.wait_members("go1")
@@ -167,7 +167,7 @@ def test_go_member_leaves(cluster: MemberlistCluster) -> None:
     c.join(go)
     go.wait_members("c1", "go1")
     assert go.command("leave") == {"left": True, "answer": "leave"}
-    until("we say so", lambda: c.events("leave", "go1"))
+    until("the C member reports the event", lambda: c.events("leave", "go1"))
     assert c.metric(SUSPICIONS) == 0
     assert c.metric('metallb_memberlist_members{state="dead"}') == 0
     c.wait_members("c1")
@@ -178,7 +178,7 @@ def test_c_member_dies(cluster: MemberlistCluster) -> None:
     c.join(go)
     go.wait_members("c1", "go1")
     c.kill()
-    until("they notice", lambda: go.events("leave", "c1"))
+    until("the Go member detects the failure", lambda: go.events("leave", "c1"))
     assert "Suspect c1" in go.log
     go.wait_members("go1")
 
@@ -204,7 +204,7 @@ def test_c_member_restarts(cluster: MemberlistCluster, how: str) -> None:
     go.wait_members("c1", "go1")
     for text in ("a", "b", "c"):  # raises the incarnation
         c.command("meta", text)
-        until("they know", lambda text=text: go.members()["c1"]["meta"] == text)
+        until("the Go member has the metadata", lambda text=text: go.members()["c1"]["meta"] == text)
     if how == "leave":
         c.command("leave")
     c.kill()
@@ -235,9 +235,9 @@ def test_paused_c_member_refutes_suspicion(cluster: MemberlistCluster) -> None:
         m.join(c)
     go.wait_members("c1", "go1", "go2")
     c.signal(signal.SIGSTOP)
-    until("they suspect us", lambda: "Suspect c1" in go.log + third.log)
+    until("the Go members suspect the C member", lambda: "Suspect c1" in go.log + third.log)
     c.signal(signal.SIGCONT)
-    until("we contradict", lambda: c.events("refuted"))
+    until("the C member refutes", lambda: c.events("refuted"))
     c.wait_members("c1", "go1", "go2")
     assert not go.events("leave") and not third.events("leave")
 
@@ -252,9 +252,9 @@ def test_udp_blocked(cluster: MemberlistCluster) -> None:
     go.wait_members("c1", "go1")
     cluster.cut(f"ip daddr {c.addr} meta l4proto udp")
     cluster.cut(f"ip saddr {c.addr} meta l4proto udp")
-    until("they say so", lambda: "over TCP but UDP probes failed" in go.log)
+    until("the Go member reports the event", lambda: "over TCP but UDP probes failed" in go.log)
     tcp = 'metallb_memberlist_messages_total{direction="in",type="ack"}'
-    until("our pings over TCP are answered", lambda: c.metric(tcp) >= 3)
+    until("the C member's TCP pings are answered", lambda: c.metric(tcp) >= 3)
     time.sleep(2)
     assert not c.events("leave") and not go.events("leave")
     c.wait_members("c1", "go1")
@@ -340,8 +340,8 @@ def test_wrong_label(cluster: MemberlistCluster, c_value: str, go_value: str) ->
     go = cluster.start("go", "go1", label=go_value)
     c.join(go)
     answer = go.join(c)
-    assert answer["joined"] == 0 and "remote error" not in answer["error"], "a stranger is not answered"
-    until("we have seen it", lambda: c.metric(STREAM_DROPS) >= 1)
+    assert answer["joined"] == 0 and "remote error" not in answer["error"], "a member with another label must get no reply"
+    until("the C member counts the dropped stream", lambda: c.metric(STREAM_DROPS) >= 1)
     assert list(c.members()) == ["c1"] and list(go.members()) == ["go1"]
 
 
@@ -374,19 +374,19 @@ def test_name_conflict(cluster: MemberlistCluster) -> None:
     for kind in ("c", "go"):
         duplicate = cluster.start(kind, "c1")
         duplicate.join(go)
-        until("they say so", lambda: go.events("conflict", "c1"))
+        until("the Go member reports the event", lambda: go.events("conflict", "c1"))
         assert go.members()["c1"]["addr"] == c.addr
         duplicate.kill()
     duplicate = cluster.start("go", "go1")
     duplicate.join(c)
-    until("we say so", lambda: c.events("conflict", "go1"))
+    until("the C member reports the event", lambda: c.events("conflict", "go1"))
     assert c.members()["go1"]["addr"] == go.addr
     duplicate.kill()
     go.command("leave")
     until("left", lambda: c.events("leave", "go1"))
     successor = cluster.start("go", "go1")
     successor.join(c)
-    until("the heir is in", lambda: c.members().get("go1", {}).get("addr") == successor.addr)
+    until("the new member has the name", lambda: c.members().get("go1", {}).get("addr") == successor.addr)
 
 
 # ---- other protocol features ----
@@ -406,8 +406,8 @@ def test_name_of_a_reaped_member_can_be_reused(cluster: MemberlistCluster, kind:
     for m in watchers:
         m.wait_members("c1", "go1")
     dead = 'metallb_memberlist_members{state="dead"}'
-    until("we remember it", lambda: watchers[0].metric(dead) == 1)
-    until("we have forgotten it", lambda: watchers[0].metric(dead) == 0)
+    until("the C member lists the dead member", lambda: watchers[0].metric(dead) == 1)
+    until("the C member has reaped the dead member", lambda: watchers[0].metric(dead) == 0)
     time.sleep(2)  # the Go member may reap one probe round later
     successor = cluster.start(kind, "x")
     successor.join(watchers[1])
@@ -430,10 +430,10 @@ def test_user_messages_and_state_are_ignored(cluster: MemberlistCluster) -> None
         for n in (1, 200, 1000):
             assert "error" not in go.command("send", how, "c1", str(n))
         until(f"messages by {how} are counted", lambda i=i: c.metric(user) >= 3 * i)
-    until("they hear each other", lambda: {m["bytes"] for m in go2.events("user")} == {1, 200, 1000})
+    until("the Go members receive each other's messages", lambda: {m["bytes"] for m in go2.events("user")} == {1, 200, 1000})
     for n in (0, 1, 200, 70000):
         go.command("send", "stream", "c1", str(n))  # the C member may close the connection early
-    until("a push/pull with their state later", lambda: len(go2.events("state")) >= 2)
+    until("another push/pull has carried the user state", lambda: len(go2.events("state")) >= 2)
     assert "bytes" in go.events("state")[0] and go.events("state")[0]["bytes"] in (0, 1)
     assert_healthy(c)
     for m in (c, go, go2):
@@ -474,7 +474,7 @@ def test_encryption_version_0(cluster: MemberlistCluster) -> None:
         m.wait_members("c1", "go1")
     assert c.members()["go1"]["vsn"] == [1, 5, 1, 0, 0, 0]
     c.command("meta", "links")
-    until("our meta arrives", lambda: go.members()["c1"]["meta"] == "links")
+    until("the C member's metadata arrives", lambda: go.members()["c1"]["meta"] == "links")
     time.sleep(1.5)
     assert_healthy(c, go)
 
@@ -492,11 +492,11 @@ def test_datagrams_stay_small(cluster: MemberlistCluster) -> None:
         for m in ms:
             m.wait_members(*first, "go1")
         known = {**first, "go1": ""}
-        until("theirs knows all metas", lambda: {n: m["meta"] for n, m in go.members().items()} == known)
+        until("the Go member has all metadata", lambda: {n: m["meta"] for n, m in go.members().items()} == known)
         for m in ms:
             m.command("meta", second[m.name])
         known |= second
-        until("and the next ones", lambda: {n: m["meta"] for n, m in go.members().items()} == known)
+        until("the Go member has all updated metadata", lambda: {n: m["meta"] for n, m in go.members().items()} == known)
     assert len(sizes) > 200 and 1000 < max(sizes) <= 1400 + 5, (len(sizes), max(sizes, default=0))
 
 
@@ -516,7 +516,8 @@ def test_member_churn_leaks_no_memory(cluster: MemberlistCluster, asan_member: s
         # When 20 of 22 members die at once, finding them all takes half a minute, as in Go memberlist. A member probes one peer a second,
         # and Lifeguard slows the probes down because the member suspects its own health.
         c.wait_members("c1", "go1", timeout=150)
-    until("all are forgotten", lambda: not any(c.metric(f'metallb_memberlist_members{{state="{s}"}}') for s in ("dead", "left")))
+    until("all departed members are reaped",
+          lambda: not any(c.metric(f'metallb_memberlist_members{{state="{s}"}}') for s in ("dead", "left")))
     go.wait_members("c1", "go1")
     c.stop()
 
@@ -527,14 +528,14 @@ def test_serf(cluster: MemberlistCluster, key: str) -> None:
     c = cluster.start("c", "c1", delegate="2:5:4", **({"key": key} if key else {}))
     serf = cluster.serf("serf1", key)
     c.command("join", serf.endpoint)
-    until("serf knows us", lambda: serf.members().get("c1") == "alive")
+    until("serf lists the C member", lambda: serf.members().get("c1") == "alive")
     c.wait_members("c1", "serf1")
     c.command("meta", "")
     time.sleep(2)
     assert c.metric(SUSPICIONS) == 0 and c.metric(DECRYPTION) == 0 and not c.events("leave")
     assert serf.members() == {"c1": "alive", "serf1": "alive"}
     c.command("leave")
-    until("serf knows that we have gone", lambda: serf.members().get("c1") != "alive")
+    until("serf sees the C member leave", lambda: serf.members().get("c1") != "alive")
 
 
 def test_idle_cluster_has_no_suspicions(cluster: MemberlistCluster) -> None:

@@ -123,7 +123,7 @@ class Watch(threading.Thread):
         while not self._stopped and (line := response.readline()):
             event = json.loads(line)
             if event["type"] == "ERROR":
-                raise AssertionError(f"the judge lost its history: {event}")
+                raise AssertionError(f"the checker's watch failed: {event}")
             self._rv = int(event["object"]["metadata"]["resourceVersion"])
             if event["type"] != "BOOKMARK":
                 self._record(Version(self._rv, time.monotonic(), event["type"] == "DELETED", event["object"]))
@@ -158,7 +158,7 @@ class AllocationChecker:
         """Waits until the watches have seen the current version of every object."""
         for watch, path in ((self._services, SERVICES), (self._pools, POOLS)):
             rvs = {int(o["metadata"]["resourceVersion"]) for o in self.lab.api.get(path)["items"]}
-            self.lab.wait_for(f"the judge has seen all of {path}",
+            self.lab.wait_for(f"the checker has seen all of {path}",
                               lambda w=watch, r=rvs: r <= {v.rv for v in w.versions} or w.failure, 20)
 
     def history(self) -> list[Version]:
@@ -170,7 +170,7 @@ class AllocationChecker:
             errors = self.steady_state_errors()
             return not errors or NotYet("; ".join(errors))
 
-        self.lab.wait_for("nobody waits in vain, and pools count right", is_steady, 30, pause=0.3)
+        self.lab.wait_for("no Service is needlessly pending and the pool counters are correct", is_steady, 30, pause=0.3)
         self.catch_up()
         self.stop()
 
@@ -197,7 +197,7 @@ class AllocationChecker:
                 for o in conflicts_with(ip, v.object, list(now.values())):
                     seen = [x.object for x in versions_of[o["metadata"]["uid"]] if x.at >= v.at - LAG_S and ip in ips_of(x.object)]
                     if all(conflicts_with(ip, v.object, [x]) for x in seen):
-                        found.append(f"rv {v.rv}: {ip} came to {describe(v.object)} and was {describe(o)}'s")
+                        found.append(f"rv {v.rv}: {ip} was given to {describe(v.object)} while {describe(o)} had it")
         return found
 
     # ---- IPs taken away ----
@@ -289,7 +289,7 @@ class AllocationChecker:
         for p in pools:
             in_use = len([ip for ip in assigned_ips if pool_covers(p, ip)])
             if p.get("status", {}).get("assignedIPv4", 0) != in_use:
-                found.append(f"pool {p['metadata']['name']} says {p.get('status')}, and {in_use} are in use")
+                found.append(f"pool {p['metadata']['name']} reports {p.get('status')}, but {in_use} are in use")
         return found
 
 

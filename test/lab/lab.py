@@ -483,7 +483,7 @@ class Lab:
             services = [s for s in self.api.items("/api/v1/services") if s["spec"]["type"] == "LoadBalancer"]
             return all(any(c["type"] == "metallb.io/Announced" and c["status"] == "True" for c in s["status"].get("conditions", []))
                        for s in services)
-        self.wait_for("every Service says that it is announced", all_announced, timeout)
+        self.wait_for("every Service has Announced=True", all_announced, timeout)
 
     def pool(self, name: str, *addresses: str, **spec: Any) -> None:
         self.api.create(f"{METALLB}/namespaces/{NAMESPACE}/ipaddresspools", {

@@ -85,10 +85,10 @@ def wait_elected_owners(lab: Lab, ips: list[str]) -> None:
         wrong = {ip: (macs, elected_node(lab, ip).mac) for ip in ips if (macs := responders(lab, ip)) != [elected_node(lab, ip).mac]}
         return not wrong or NotYet(wrong)
 
-    lab.wait_for("both kinds agree who announces", all_elected, 60)
+    lab.wait_for("only the elected node replies for each IP", all_elected, 60)
 
 
 def start_c_speaker(lab: Lab, node: Node) -> None:
     speaker = lab.speakers[node.name]
     speaker.start()
-    lab.wait_for(f"our speaker on {node.name} is ready", lambda: lab.program_ready(speaker), 30)
+    lab.wait_for(f"the metallb-c speaker on {node.name} is ready", lambda: lab.program_ready(speaker), 30)
