@@ -315,8 +315,8 @@ def soak(cluster: Cluster, seed: int, disruptive_s: float, calm_s: float) -> Soa
         wait_rollout(cluster)
         churn.rng.seed(f"calm {seed}")  # makes the calm phase independent of how many actions the disruptive phase completed
         run_churn(WARM_S, False)
-        result.early, since, calm_from, result.calm_count = minimum_usage(cluster), cluster.audit.mark(), time.monotonic(), -len(
-            churn.history)
+        result.early, since, calm_from, result.calm_count = (
+            minimum_usage(cluster), cluster.audit.mark(), time.monotonic(), -len(churn.history))
         run_churn(calm_s - WARM_S, False)
         result.calm_count += len(churn.history)
         result.late, result.calm_s = minimum_usage(cluster), time.monotonic() - calm_from

@@ -60,7 +60,7 @@ def kill_repeatedly(lab: Lab, checker: AllocationChecker, kills: int) -> list[fl
     checker.wait_steady_state()
     print(
         f"{churn.ops} operations, {len(checker.history())} versions; leading after {sorted(times_to_lead)[len(times_to_lead) // 2]:.2f} s "
-          f"(at most {max(times_to_lead):.2f})")
+        f"(at most {max(times_to_lead):.2f})")
     violations = checker.duplicates() + checker.unjustified_losses(set(STABLE_SERVICES))
     assert not violations, "\n".join(violations)
     assert {name: lab.addresses(name)[0] for name in STABLE_SERVICES} == before

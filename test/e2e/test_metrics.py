@@ -53,7 +53,7 @@ def certificate(directory: Path, name: str, host: str, days: int = 30) -> tuple[
                         "-subj", f"/CN={name}"], check=True, capture_output=True)
         (directory / "ca.cnf").write_text(
             f"[ca]\ndefault_ca=d\n[d]\ndatabase={directory}/index\nnew_certs_dir={directory}\nserial={directory}/serial\n"
-                                          "default_md=sha256\npolicy=p\n[p]\ncommonName=supplied\n")
+            "default_md=sha256\npolicy=p\n[p]\ncommonName=supplied\n")
         (directory / "index").write_text("")
         (directory / "serial").write_text("01\n")
         subprocess.run(["openssl", "ca", "-batch", "-selfsign", "-config", str(directory / "ca.cnf"), "-keyfile", str(key),

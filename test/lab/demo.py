@@ -145,7 +145,7 @@ def step_ipv6(narrator: Narrator, lab: Lab, ip: str) -> str:
                   lab.client.run("ip", "-6", "neigh", "show", "to", ip6, "dev", "eth0").stdout)
     narrator.report(
         f"The client's own kernel has learnt it from {lab.node_of_mac(macs[0]).name}: the Service asks for an address of which\n"
-                    "the rule by which nodes are chosen says that the same node has it, so that both move together from here on.")
+        "the rule by which nodes are chosen says that the same node has it, so that both move together from here on.")
     return ip6
 
 
