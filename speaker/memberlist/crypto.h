@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* envelope - AES-GCM as memberlist wraps it: version, nonce, ciphertext, tag. Pure (OpenSSL only computes). Version 1 is
- * written; version 0, whose plaintext is padded to 16 bytes, is read too. */
+/* crypto - AES-GCM encryption in memberlist's format: version byte, nonce, ciphertext, tag. Pure (OpenSSL is
+ * used for computation only).
+ *
+ * Encryption version 1 is written. Version 0, whose plaintext is padded to a multiple of 16 bytes, is also
+ * read. */
 #include "common/base/buf.h"
 #include "speaker/memberlist/keyring.h"
 
@@ -9,17 +12,22 @@
 #define ENVELOPE_TAG      16
 #define ENVELOPE_OVERHEAD (1 + ENVELOPE_NONCE + ENVELOPE_TAG)
 
-struct envelope_aad { /* bound to the bytes, but not in them: the frame's head, then the label */
+/* Additional authenticated data, which the tag covers but the ciphertext does not contain: the stream header,
+ * then the label. */
+struct envelope_aad {
         const void *head;
         size_t n_head;
         const void *label;
         size_t n_label;
 };
 
-/* Appends. @newer: under the key's newer form, if it has one. 0, -ENOMEM, -EIO. */
+/* Encrypts @plain and appends the result to @out. With @use_sha256, the SHA-256 variant of @key is used if
+ * the key has one. Returns 0, -ENOMEM, -EIO, or -EINVAL if @plain is empty or too long. */
 int envelope_seal(struct buf *out, const struct keyring_key *key, bool newer, const struct envelope_aad *aad,
         const uint8_t nonce[static ENVELOPE_NONCE], const uint8_t *plain, size_t n) MUST_CHECK;
-/* Appends the plaintext of @bytes under the first key of @keys that fits. 0, or KEYRING_NEWER and KEYRING_NEXT as they apply;
- * -EBADMSG: none does, or it is no envelope; -ENOMEM, -EIO. On failure @out is as it was. */
+/* Decrypts @bytes with the first matching key of @keys and appends the plaintext to @out. Returns the
+ * KEYRING_VARIANT_SHA256 and KEYRING_VARIANT_NEXT flags that describe that key (0 if neither applies).
+ * Returns -EBADMSG if no key matches or the format is invalid, -ENOMEM or -EIO. On failure @out is
+ * unchanged. */
 int envelope_open(struct buf *out, const struct keyring *keys, const struct envelope_aad *aad,
         const uint8_t *bytes, size_t n) MUST_CHECK;

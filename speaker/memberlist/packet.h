@@ -1,27 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* packet - the layers around the messages of a ring: label, AES-GCM envelope, CRC, LZW. Pure (OpenSSL only computes; nonces
- * are an argument).
+/* packet - the layers around memberlist messages: label, AES-GCM encryption, CRC and LZW compression. Pure
+ * (OpenSSL is used for computation only, and nonces are passed in).
  *
- * Datagram, outermost first: label header, envelope, CRC header, compress message, message or compound. Stream: label header
- * (from the dialer only), then either a message or 0x0A, length and envelope. Source: hashicorp/memberlist 0.5. */
+ * A datagram has these layers, outermost first: label header, encryption, CRC header, compress message, and
+ * then a single or compound message. A stream starts with the label header (sent only by the side that
+ * connects), followed by either a plain message or the byte 0x0A, a length and the encrypted message. Source:
+ * hashicorp/memberlist 0.5. */
 #include "speaker/memberlist/keyring.h"
 #include "speaker/memberlist/msg.h"
 
 #define PACKET_NONCE_LEN 12
 #define PACKET_LABEL_MAX 255
-#define PACKET_PLAIN_MAX (1 << 20) /* bytes a datagram may unfold to */
-#define PACKET_NESTING   4 /* compounds and compressions inside each other */
+#define PACKET_PLAIN_MAX (1 << 20) /* maximum decompressed size of a datagram, in bytes */
+#define PACKET_NESTING   4 /* maximum nesting depth of compound and compress messages */
 
 struct packet_conf {
-        const char *label; /* NULL or "": none; at most PACKET_LABEL_MAX */
-        const struct keyring *keys; /* borrowed; NULL or empty: plain */
-        bool verify_incoming, verify_outgoing; /* accept, send nothing that is not encrypted */
+        const char *label; /* At most PACKET_LABEL_MAX bytes. NULL or "": no label. */
+        const struct keyring *keys; /* borrowed; NULL or empty: no encryption */
+        /* Require encryption of incoming and of outgoing messages, respectively. */
+        bool verify_incoming, verify_outgoing;
         bool compress;
-        unsigned form; /* to seal for a peer that seals like this: KEYRING_NEWER, KEYRING_NEXT */
+        /* KEYRING_VARIANT_* flags that select the key to encrypt with, matching what the peer sends. */
+        unsigned form;
 };
 
-enum packet_drop { /* why a datagram is not for us: a metric label each */
+enum packet_drop { /* Why a datagram was dropped. Each reason is a metric label value. */
         PACKET_OK,
         PACKET_BAD_LABEL,
         PACKET_UNDECRYPTABLE,
@@ -29,36 +33,48 @@ enum packet_drop { /* why a datagram is not for us: a metric label each */
         PACKET_MALFORMED,
         PACKET_N_DROPS,
 };
-const char *packet_drop_name(enum packet_drop d); /* static */
+const char *packet_drop_name(enum packet_drop d); /* returns a static string */
 
-/* Bytes that label, envelope and length fields add to a message: what memberlist keeps free in a datagram. */
+/* Returns the bytes that the label, encryption and length fields add to a message. memberlist reserves this
+ * much space in a datagram. */
 unsigned packet_overhead(const struct packet_conf *c);
 
-/* Wraps a plain datagram of at least one byte. 0, -EINVAL (none), -ENOMEM, -EIO (OpenSSL). */
+/* Wraps a plaintext datagram in the configured layers and appends it to @out. Returns 0, -EINVAL if @n is 0,
+ * -ENOMEM, or -EIO if OpenSSL fails. */
 int packet_seal(struct buf *out, const struct packet_conf *c, const uint8_t *plain, size_t n, bool crc,
         const uint8_t nonce[static PACKET_NONCE_LEN]) MUST_CHECK;
-/* Label, envelope, CRC off again: *ret_plain, never empty, points into @scratch or @bytes. Compression and compounds are
- * left to packet_each(). 0 or more as envelope_open(); -EBADMSG with the reason; -ENOMEM. */
+/* Removes the label, encryption and CRC layers from a datagram. *ret_plain is never empty and points into
+ * @scratch or @bytes. Compress and compound messages are left to packet_for_each_message(). Returns the key
+ * variant (0 or more) as memberlist_decrypt() does, -EBADMSG with the reason in *ret_reason, or -ENOMEM. */
 int packet_open(struct gossip_bytes *ret_plain, const struct packet_conf *c, const uint8_t *bytes, size_t n,
         struct buf *scratch, enum packet_drop *why) MUST_CHECK;
-/* Every single message in a plain datagram, compounds and compressions opened, in order; their bytes are borrowed for the
- * call. What is broken is counted in *bad and the rest goes on. 0 or -ENOMEM. */
+/* Calls @on_message for each message in a plaintext datagram, in order, unpacking compound and compress
+ * messages. The message bytes are valid only during the call. A malformed part is counted in *n_malformed and
+ * skipped. Returns 0 or -ENOMEM. */
 int packet_each(const uint8_t *plain, size_t n, void (*on_message)(void *ctx, const uint8_t *bytes, size_t n),
         void *ctx, unsigned *bad) MUST_CHECK;
 
-/* A stream's message of at least one byte; the dialer's begins with the label. Codes as packet_seal(). */
+/* Like packet_encode(), for a stream message. The label is included only if @outbound, meaning that this side
+ * opened the connection. */
 int packet_seal_stream(struct buf *out, const struct packet_conf *c, bool dialer, const uint8_t *plain,
         size_t n, const uint8_t nonce[static PACKET_NONCE_LEN]) MUST_CHECK;
 
-struct packet_stream { /* what was seen of one stream; begins as zero, but for dialer */
-        bool dialer; /* we dialled: what comes is an answer, and has no label */
-        bool in_list; /* a plain push/pull: its head was read, */
-        size_t at, n_left, user_len; /* entries up to byte at too, and so many are to come */
+struct packet_stream { /* Parser state of one stream. Initialise it to zero, except for outbound. */
+        bool dialer; /* This side opened the connection, so incoming data is a response and has no label. */
+        bool in_list; /* The header of an unencrypted push/pull has been parsed. */
+        /* Push/pull progress: bytes parsed, entries remaining, and length of the user state after the
+         * entries. */
+        size_t at, n_left, user_len;
 };
-/* What has arrived on a stream so far, always from its beginning. 0 or more as envelope_open(): *ret_plain is the whole message,
- * type byte first, uncompressed, never empty, in @scratch or @bytes; -EAGAIN: more is needed (never beyond PACKET_STREAM_MAX);
- * -EBADMSG: it is not for us, *words is what an error reply says, NULL: close without one; -ENOMEM. A message that was wrapped is
- * not looked into: it may be anything. */
+/* Decodes a stream message. @bytes must hold everything received so far, from the start of the stream.
+ *
+ * On success, returns the key variant (0 or more) as memberlist_decrypt() does. *ret_plain is then the whole
+ * decompressed message, starting with its type byte. It is never empty and points into @scratch or @bytes.
+ * The content of an encrypted or compressed message is not validated.
+ *
+ * Returns -EAGAIN if more bytes are needed (never beyond PACKET_STREAM_MAX), -ENOMEM, or -EBADMSG if the
+ * stream is rejected. In that case *ret_error is the text for an error reply, or NULL to close without a
+ * reply. */
 int packet_open_stream(struct gossip_bytes *ret_plain, const struct packet_conf *c, struct packet_stream *s,
         const uint8_t *bytes, size_t n, struct buf *scratch, const char **words) MUST_CHECK;
 #define PACKET_STREAM_MAX (GOSSIP_STATE_MAX + 1024)
