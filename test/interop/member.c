@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member - one member of a ring by speaker/gossip, told what to do by lines on stdin, as test/interop/peer is (memberlist
- * itself). It says what happens as JSON lines. Ends with its stdin. */
+/* A test program that runs one member on speaker/memberlist. It is the counterpart of test/interop/peer,
+ * which uses Go's memberlist. It reads commands from stdin, one per line, prints events and results as JSON
+ * lines, and exits at end of input. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,7 +36,7 @@ static void say(struct buf *b)
         buf_reset(b);
 }
 
-/* ---- what happens ---- */
+/* ---- Events ---- */
 
 static void on_event(void *ctx, const struct swim_event *ev)
 {
@@ -70,7 +71,7 @@ static void on_left(void *ctx)
         say(&b);
 }
 
-/* ---- orders ---- */
+/* ---- Commands ---- */
 
 static void say_members(struct program *p, struct buf *b)
 {
@@ -107,7 +108,7 @@ static void say_metrics(struct program *p, struct buf *b)
         buf_add_json(b, buf_str(&page));
 }
 
-/* As the speaker elects, with a speaker on each member's node. */
+/* Runs the speaker's election for @ip, assuming that every member's node has a speaker. */
 static int say_winner(struct program *p, const char *ip, struct buf *b)
 {
         static struct elect_node nodes[MEMBERS_MAX];
@@ -138,7 +139,7 @@ static int parse_addr(struct swim_addr *ret, char *text)
         if (!colon)
                 return -EINVAL;
         *colon = '\0';
-        if (*ip == '[') { /* [::1]:7946 */
+        if (*ip == '[') { /* an IPv6 address, such as [::1]:7946 */
                 ip++;
                 colon[-1] = '\0';
         }
@@ -148,7 +149,8 @@ static int parse_addr(struct swim_addr *ret, char *text)
 
 static int parse_keys(struct keyring *ret, const char *text)
 {
-        static const char secret[] = "secret:"; /* else keys in hex, the first one sends */
+        /* Without this prefix, the text is a list of hex keys, primary key first. */
+        static const char secret[] = "secret:";
         struct keyring ring = { .n = 0 };
 
         if (strncmp(text, secret, strlen(secret)) == 0) {
@@ -187,7 +189,7 @@ static int join(struct program *p, char *words)
         return gossip_peers(p->g, p->peers, p->n_peers);
 }
 
-/* As the speaker watches the owners of addresses. */
+/* Starts fast pings with the settings that the speaker uses for VIP owners. */
 static int watch(struct program *p, char *words)
 {
         const char *names[256];
@@ -245,7 +247,7 @@ static void obey(struct program *p, char *line)
         say(&b);
 }
 
-/* ---- life ---- */
+/* ---- Startup and shutdown ---- */
 
 static void stop(struct program *p)
 {
@@ -283,13 +285,13 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
         }
 }
 
-/* Of serf, say: "2:5:4". */
+/* Parses delegate versions, such as Serf's "2:5:4". */
 static int parse_delegate(uint8_t ret[static 3], const char *text)
 {
         return sscanf(text, "%hhu:%hhu:%hhu", &ret[0], &ret[1], &ret[2]) == 3 ? 0 : -EINVAL;
 }
 
-/* The times of peer/main.go: everything takes seconds. */
+/* Returns the short timings of peer/main.go, with which every test takes only seconds. */
 static struct tuning quick(void)
 {
         struct tuning t = tuning_lan;

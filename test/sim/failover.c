@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Connects the failover state machine to the simulator's SWIM members and LAN, in place of the speaker's
+ * dataplane and control loop. */
 #include "test/sim/failover.h"
 
 #include <stdio.h>
@@ -8,7 +10,7 @@
 #include "speaker/net/announce.h"
 #include "test/sim/internal.h"
 
-/* As in speaker/dataplane/membership.c and speaker/dataplane/failover_io.c. */
+/* These timings mirror speaker/dataplane/membership.c, failover_io.c and engine.c. */
 #define WATCH_MS         100
 #define WATCH_TIMEOUT_MS 80
 #define WATCH_PER_S      200
@@ -18,8 +20,8 @@
 #define STALL_MS         250
 #define BEAT_MS          100
 #define REFRESH_MS       30000
-#define TOLD_MS          20 /* one is told of a change before the other */
-#define API_MS           200 /* what the control loop may take once it knows the ring */
+#define TOLD_MS          20 /* spread of the times at which members see an API change */
+#define API_MS           200 /* maximum delay of the control loop after it learns the membership */
 
 struct lan_frame {
         enum { QUESTION, CLAIM } what;
@@ -42,7 +44,7 @@ static void mac_of(uint8_t mac[static 6], unsigned k)
         memcpy(mac, (uint8_t[]){ 2, 0, 0, 0, (uint8_t)(k >> 8), (uint8_t)k }, 6);
 }
 
-/* ---- what duty wants ---- */
+/* ---- Callbacks from the failover state machine ---- */
 
 static void tell_lan(struct duties_member *m, int to, int what, size_t vip)
 {
@@ -90,7 +92,7 @@ static void on_duty_event(void *ctx, const struct duty_event *ev)
                         ev->detected_ms, ev->asked_ms);
 }
 
-/* ---- between the ring and duty ---- */
+/* ---- Between SWIM and failover ---- */
 
 static void publish(struct duties_member *m)
 {
@@ -147,7 +149,8 @@ static void tell(struct duties_member *m, const struct swim_member *about)
 
         if (about->self)
                 return;
-        if (!m->set || m->set_ms == UINT64_MAX) { /* it knows the ring now; the control loop reads it next */
+        if (!m->set || m->set_ms == UINT64_MAX) {
+                /* The membership has changed, so the control loop publishes a new desired state shortly. */
                 known_ms = now + rng_below(&m->all->rng, API_MS);
                 m->set_ms = MIN(m->set_ms, known_ms);
         }
@@ -176,7 +179,7 @@ static void on_event(void *layer, const struct swim_event *ev)
         m->soon = true;
 }
 
-/* Before each frame and each decision, as in speaker/dataplane/failover_io.c. */
+/* Detects a stall before each frame and each tick, as speaker/dataplane/failover_io.c does. */
 static void check_stall(struct duties_member *m, uint64_t now_ms)
 {
         if (now_ms - m->alive_ms < STALL_MS)
@@ -209,15 +212,16 @@ static void on_frame(void *layer, unsigned from, const void *bytes, size_t n)
         duty_asked(m->duty, f.vip, mac, true, own, now);
 }
 
-/* ---- time ---- */
+/* ---- Timers ---- */
 
 static bool is_out(unsigned out, unsigned k)
 {
         return out == k + 1;
 }
 
-/* The control loop takes whom the ring has for dead out of the lines, and who is to announce nothing. A line that nobody is left
- * in does not exist; here, where an address is its place in the set, it has a dead node. */
+/* Builds the desired state as the control loop does, leaving dead and excluded nodes out of the candidate
+ * lists. The real control loop drops a VIP whose list is empty. Here a VIP is identified by its index, so
+ * such a list keeps one dead node instead. */
 static struct desired *lines(struct duties_member *m)
 {
         struct duties *d = m->all;
@@ -254,7 +258,8 @@ static struct desired *lines(struct duties_member *m)
         return set;
 }
 
-/* The same addresses, with other lines: those that differ, one by one. Takes @set. */
+/* Applies the changed candidate lists of @set one VIP at a time. The VIPs must be the same as before. Takes
+ * ownership of @set. */
 static void put_changes(struct duties_member *m, struct desired *set, uint64_t now_ms)
 {
         must(duty_reserve(m->duty, set));
@@ -299,7 +304,7 @@ static void on_tick(void *layer, uint64_t now_ms)
         for (size_t v = 0; m->set && v < m->all->n_vips; v++) {
                 if (now_ms < m->again_ms[v])
                         continue;
-                if (duty_state(m->duty, v) == DUTY_OWN) /* as answer_wants() */
+                if (duty_state(m->duty, v) == DUTY_OWN) /* the same condition as answer_wants() */
                         tell_lan(m, -1, CLAIM, v);
                 m->again_ms[v] = now_ms +
                         (++m->announced[v] < ANNOUNCE_ROUNDS ? ANNOUNCE_GAP_MS
@@ -327,7 +332,7 @@ static uint64_t on_deadline(const void *layer)
         return at;
 }
 
-/* ---- lives ---- */
+/* ---- Starting and stopping members ---- */
 
 static void *on_start(struct sim *s, unsigned k)
 {
@@ -348,7 +353,7 @@ static void *on_start(struct sim *s, unsigned k)
                 .ctx = m,
         };
 
-        d->s = s; /* it begins before sim_new() returns */
+        d->s = s; /* Members start before sim_new() returns. */
         *m = (struct duties_member){ .all = d,
                 .k = k,
                 .alive_ms = s->now_ms,
@@ -358,7 +363,9 @@ static void *on_start(struct sim *s, unsigned k)
         for (size_t v = 0; v < DUTIES_VIPS; v++)
                 m->again_ms[v] = UINT64_MAX;
         must(duty_new(&m->duty, &conf, s->now_ms));
-        if (s->mute) { /* it has been there for long, and has nothing new to say */
+        if (s->mute) {
+                /* The cluster starts fully formed, so this member is already established and has no failback
+                 * delay. */
                 m->set = lines(m);
                 must(duty_desired(m->duty, m->set, s->now_ms));
         } else {
@@ -461,7 +468,7 @@ void duties_init(struct duties *d, unsigned n, unsigned vips, uint64_t seed)
         d->n_line = MIN(n, (unsigned)LINE_PLACES);
         d->of = sim_alloc(n, sizeof(struct duties_member *));
         for (size_t v = 0; v < vips; v++) {
-                for (unsigned i = 0; i < n; i++) { /* Fisher and Yates */
+                for (unsigned i = 0; i < n; i++) { /* Fisher-Yates shuffle */
                         unsigned j = (unsigned)rng_below(&d->rng, i + 1);
 
                         all[i] = all[j];

@@ -1,30 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* duties - the take-over core (speaker/failover/failover.h) of every member of a simulated ring, joined to it by the rules of
- * speaker/dataplane/membership.c and engine_duty.c, and the LAN on which they ask, answer and announce. The same addresses and lines for all, but
- * that one node may announce nothing for a while (`out`), of which each member hears when the API tells it. */
+/* failover - runs the failover state machine (speaker/failover/failover.h) on every member of a simulated
+ * cluster.
+ *
+ * It is connected to SWIM in the same way as in speaker/dataplane/membership.c and failover_io.c, and to a
+ * simulated LAN for probes, replies and announcements. All members have the same VIPs and candidate lists,
+ * with one exception: a node can be excluded from announcing for a while, and each member learns this from
+ * the API at a different time. */
 #include "speaker/failover/failover.h"
 #include "test/sim/sim.h"
 
 #define DUTIES_VIPS     4
-#define DUTIES_LANS     4 /* cuts of the LAN at a time */
+#define DUTIES_LANS     4 /* maximum simultaneous LAN partitions */
 #define DUTIES_SEGMENTS (1u << DUTIES_LANS)
-#define DUTIES_MANY \
-        100 /* so many do not all join in the same moment; they have been there for long when it begins */
+/* From this size on, the cluster starts fully formed, because so many members would not all join at the same
+ * moment. */
+#define DUTIES_MANY 100
 
-struct duties_member { /* what runs on one node */
+struct duties_member { /* The failover state of one simulated node. */
         struct duties *all;
         struct duty *duty;
-        struct desired *set; /* NULL: the control loop has not spoken */
+        struct desired *set; /* NULL: the control loop has not published a desired state yet */
         unsigned k;
         struct duty_flags flags;
-        bool soon; /* something was told: decide at the end of this millisecond */
-        uint64_t set_ms; /* when the control loop speaks */
-        unsigned out; /* what it knows, ... */
-        uint64_t told_ms; /* ... and when it is told what is so; UINT64_MAX: it knows */
+        bool soon; /* Input has arrived, so tick at the end of this millisecond. */
+        uint64_t set_ms; /* when the control loop next publishes the desired state */
+        unsigned out; /* this member's view of sim_failover.excluded */
+        uint64_t told_ms; /* When that view is updated. UINT64_MAX: it is up to date. */
         uint64_t alive_ms, leaving_ms;
-        uint64_t leave_ms; /* its good-bye, at the latest; 0: none is due */
-        uint64_t again_ms[DUTIES_VIPS]; /* next announcement */
+        uint64_t leave_ms; /* Latest time to send the memberlist leave. 0: none is pending. */
+        uint64_t again_ms[DUTIES_VIPS]; /* time of the next announcement */
         unsigned announced[DUTIES_VIPS];
 };
 
@@ -32,32 +37,38 @@ struct duties {
         struct sim *s;
         unsigned n_vips, n_line;
         unsigned line[DUTIES_VIPS][LINE_PLACES];
-        unsigned out; /* number and 1 of who may announce nothing; 0: nobody */
-        bool says_out; /* that is by its Node's label, of which it tells the ring; else by advertisements */
+        unsigned out; /* index of the excluded node plus 1; 0: none */
+        /* The exclusion is by Node label, which the node also publishes through memberlist. Otherwise it is
+         * by L2Advertisement. */
+        bool says_out;
         uint32_t failback_ms;
-        struct lines known; /* shared by all members */
+        struct lines known; /* candidate lists shared by all members */
         struct rng rng;
-        struct duties_member **of; /* [n]; NULL: down */
-        bool changed; /* who answers, since the owner of this cleared it */
-        uint64_t taken; /* addresses, by whomever, since the owner of this cleared it */
+        struct duties_member **of; /* one per node; NULL: the node is down */
+        bool changed; /* Set when the nodes that answer for a VIP may have changed. The caller clears it. */
+        uint64_t taken; /* Counts VIP takeovers by any node. The caller resets it. */
 };
 
-extern const struct sim_layer duties_layer; /* conf.ctx is a struct duties, conf.event NULL */
+/* Needs conf.ctx to be a struct sim_failover and conf.event to be NULL. */
+extern const struct sim_layer duties_layer;
 
-/* @d's failback_ms is the caller's. A ring of @n, of fewer than DUTIES_MANY one that forms by joins, with lines by a permutation
- * each. */
+/* Creates a cluster of @n members; the caller sets d->failback_ms first. A cluster smaller than
+ * SIM_FAILOVER_LARGE forms by joining. Each VIP's candidate list comes from a random permutation of the
+ * nodes. */
 void duties_init(struct duties *d, unsigned n, unsigned vips, uint64_t seed);
 void duties_fini(struct duties *d);
-void duties_leave(struct duties *d, unsigned k); /* SIGTERM */
-bool duties_left(const struct duties *d, unsigned k); /* the process would end now */
-bool duties_answers(const struct duties *d, unsigned k, size_t vip); /* and runs */
-bool duties_ready(
-        const struct duties *d, unsigned k); /* it runs, has the lines, is in them and does not leave */
-/* @k may announce nothing from now on, or may again. Those of @late, a bit for every 64th, hear it @late_ms after the others. */
+void duties_leave(struct duties *d, unsigned k); /* starts a graceful shutdown, as SIGTERM does */
+bool duties_left(const struct duties *d, unsigned k); /* true if the process would exit now */
+/* True if node @k is running and answers for the VIP. */
+bool duties_answers(const struct duties *d, unsigned k, size_t vip);
+/* True if node @k is running, has the candidate lists, is not excluded and is not leaving. */
+bool duties_ready(const struct duties *d, unsigned k);
+/* Excludes node @k from announcing, or ends the exclusion. Node i learns of it @late_ms after the others if
+ * bit i % 64 of @late is set. */
 void duties_exclude(struct duties *d, unsigned k, bool out, uint64_t late, uint64_t late_ms);
-unsigned duties_segment(const struct duties *d,
-        unsigned k); /* who has the same number shares a LAN, until the next cut or heal */
+/* Nodes with the same result share a LAN segment, until the next cut or heal. */
+unsigned duties_segment(const struct duties *d, unsigned k);
 
-/* One random schedule. 0, or 1 after saying what is wrong. */
+/* Runs one random fault schedule. Returns 0, or 1 after printing the violated invariant. */
 int duties_round(uint64_t seed, unsigned members, bool trace);
 unsigned duties_round_members(uint64_t seed);

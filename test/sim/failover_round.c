@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* dutyround - one random schedule of faults for a ring of 3 to 1,000 members that announces addresses, and what must hold at every
- * millisecond:
+/* Runs one random fault schedule on a cluster of 3 to 1,000 members that announces VIPs, and checks these
+ * invariants every millisecond:
  *
- *  - on each LAN segment at most one node answers for an address, but for DOUBLE bounds after a fault or a heal;
- *  - on each LAN segment somebody answers, as long as a node in the address's line runs there, but for SILENT bounds;
- *  - a good-bye while all is well leaves no silence at all;
- *  - in the end, the first in line that takes part answers, alone.
+ * - On each LAN segment at most one node answers for a VIP, except within the SPLIT_BRAIN bounds after a
+ *   fault or heal.
+ * - On each LAN segment with a running candidate, some node answers for the VIP, except within the OUTAGE
+ *   bounds.
+ * - A graceful leave in a healthy cluster causes no outage.
+ * - At the end, only the highest-ranked eligible candidate answers.
  *
- * The short bounds hold where one fault comes to a ring that has been well for a while, the long ones always. */
+ * The short bounds apply to a single fault in a cluster that has been stable for a while. The long bounds
+ * always apply. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -17,17 +20,20 @@
 #include "test/sim/failover.h"
 #include "test/sim/internal.h"
 
-#define SETTLED_MS 45000 /* nothing of a fault is left after this */
-#define SILENT_MS  1000 /* one node is lost: missing it and asking the LAN */
-#define SILENT_LONG_MS \
-        30000 /* several are: ordinary probing finds the next one, after that much suspicion ... */
-#define PROBE_MS       8000 /* ... and, by a node that hears nobody, probes that are this far apart */
-#define STRANGER_MS    6000 /* one that has an address is asked again so often, three times */
-#define DOUBLE_MS      500 /* after a heal of the LAN */
+#define SETTLED_MS 45000 /* the effects of a fault are over after this time */
+#define SILENT_MS  1000 /* Outage after one node fails: the time to detect it and probe the LAN. */
+/* Outage after several nodes fail: regular SWIM probing must find the successor, and its suspicion must
+ * expire. */
+#define SILENT_LONG_MS 30000
+/* Additional outage per member: a node that reaches no peer sends its probes this far apart. */
+#define PROBE_MS       8000
+#define STRANGER_MS    6000 /* The time to probe a foreign host that has a VIP three more times. */
+#define DOUBLE_MS      500 /* split brain after a LAN partition heals */
 #define DOUBLE_LONG_MS 12000
 #define REFRESH_MAX_MS 33000
-#define HAND_OVER_MS \
-        20 /* between the successor's announcement and the last owner's silence; also the hole left */
+/* Maximum time from the successor's announcement until the previous owner stops answering. Also the maximum
+ * outage in a handover. */
+#define HAND_OVER_MS 20
 
 enum fault { CRASH, LEAVE, PAUSE, GOSSIP, LAN, LOSS, N_FAULTS, EXCLUDE = N_FAULTS, N_NAMES };
 static const char *const names[N_NAMES] = { "crash", "leave", "pause", "gossip cut", "LAN cut", "loss",
@@ -36,21 +42,25 @@ static const char *const names[N_NAMES] = { "crash", "leave", "pause", "gossip c
 struct action {
         uint64_t at_ms;
         enum fault fault;
-        unsigned k; /* of a cut: who is on its own, if anybody is */
+        unsigned k; /* The affected node. For a cut with node_mask 0, the isolated node. */
         bool ends;
-        bool both_ways, streams; /* GOSSIP */
-        bool blind; /* LAN: gossip goes on */
-        uint64_t side; /* of a cut: a bit for every 64th node, 0: k alone; EXCLUDE: who hears of it ... */
-        uint64_t late_ms; /* ... so much later */
-        size_t id; /* actions that make up one fault share it */
-        size_t begun; /* of an end: the action that it ends */
+        bool both_ways, streams; /* GOSSIP_CUT only */
+        bool blind; /* LAN_CUT only: gossip is not cut */
+        /* Selects node i if bit i % 64 is set. For a cut: one side, or 0 for node k alone. For EXCLUDE: the
+         * nodes that learn of it late. */
+        uint64_t side;
+        uint64_t late_ms; /* EXCLUDE only: how much later those nodes learn of it */
+        size_t id; /* shared by the actions that make up one fault */
+        size_t begun; /* for an ending action, the index of the action that it ends */
         int cut;
 };
 
-#define FAULTS_MAX  4
-#define ACTIONS_MAX (4 * FAULTS_MAX + 2) /* a cut of the LAN has one of gossip beside it; and an exclusion */
-#define SKEW_MS     400 /* between the two */
-#define LOSSY_MAX   300 /* members */
+#define FAULTS_MAX 4
+/* A LAN cut may come with a gossip cut, and each has a start and an end. An exclusion adds two more
+ * actions. */
+#define ACTIONS_MAX (4 * FAULTS_MAX + 2)
+#define SKEW_MS     400 /* range of the offset between a LAN cut and its gossip cut */
+#define LOSSY_MAX   300 /* largest cluster that gets LOSS faults */
 
 struct round {
         struct duties d;
@@ -59,13 +69,17 @@ struct round {
         uint64_t seed;
         struct action actions[ACTIONS_MAX];
         size_t n_actions;
-        uint64_t fault_ms, calm_ms; /* of the last fault or heal, and for how long all was well before it */
+        /* The time of the last fault or heal, and how long the cluster was stable before it. */
+        uint64_t fault_ms, calm_ms;
         const struct action *last;
-        unsigned n_cuts, n_blind; /* that are there now */
-        bool newcomer; /* somebody began during one, who has never heard of the other side */
-        bool excluded_blind; /* while the LAN was in two and gossip was not, so that each half had an owner that knew of the other */
+        unsigned n_cuts, n_blind; /* cuts that are active now */
+        bool newcomer; /* A node started during a cut, so it does not know the members on the other side. */
+        /* An exclusion changed while only the LAN was cut, so each half had an owner that knew of the other
+         * owner. */
+        bool excluded_blind;
         unsigned base_loss, base_late;
-        uint64_t double_ms[DUTIES_VIPS][DUTIES_SEGMENTS]; /* since when; 0: not */
+        /* start time of the condition; 0: it does not hold */
+        uint64_t double_ms[DUTIES_VIPS][DUTIES_SEGMENTS];
         uint64_t silent_ms[DUTIES_VIPS][DUTIES_SEGMENTS];
         uint64_t worst_double, worst_silent;
         bool bad;
@@ -91,9 +105,9 @@ static bool is_large(const struct round *r)
         return r->s->conf.n >= DUTIES_MANY;
 }
 
-/* ---- what must hold ---- */
+/* ---- Invariants ---- */
 
-/* One fault that came to a ring in which nothing had happened for long; an older one may still be there. */
+/* True if the cluster was stable for SETTLED_MS before the last fault. An older fault may still be active. */
 static bool single(const struct round *r)
 {
         return r->calm_ms >= SETTLED_MS;
@@ -104,8 +118,10 @@ static uint64_t weather_ms(const struct round *r)
         return 12 * r->s->delay_max + (r->s->loss || r->s->late || r->base_loss ? 3000 : 0);
 }
 
-/* Where two nodes are lost at once, the one next in line may be among them, and nobody watches that one closely. Where most of a
- * large ring is left, somebody probes it soon all the same. Where the LAN is in two and gossip is not, nobody can know. */
+/* Returns the longest outage allowed on @segment. If two nodes fail at once, the successor may be one of
+ * them, and no node fast-pings the successor. If most of a large cluster remains, regular probing still finds
+ * it soon. If the LAN is partitioned but gossip is not, no node can detect the outage, so there is no
+ * bound. */
 static uint64_t may_be_silent(const struct round *r, unsigned segment)
 {
         unsigned elsewhere = 0;
@@ -119,13 +135,14 @@ static uint64_t may_be_silent(const struct round *r, unsigned segment)
                         (is_large(r) && elsewhere < r->s->conf.n / 2 ? 0 : PROBE_MS * r->s->conf.n);
         if (r->last && r->last->fault == LEAVE && !r->last->ends && r->n_cuts == 0)
                 return HAND_OVER_MS + weather_ms(r);
-        /* Who cannot hear the owner in the ring sees it on the LAN, and gives that up after a second; whom it never met it
-         * takes for a stranger. */
+        /* A node that cannot reach the owner by gossip but sees it on the LAN waits for one more second of
+         * silence. An owner that it never knew as a member is treated as a foreign host. */
         return SILENT_MS + (r->n_cuts > 0 ? (r->newcomer ? STRANGER_MS : DUTY_HOLD_MS) + SILENT_MS : 0) +
                 weather_ms(r);
 }
 
-/* Two who never heard of each other, in the ring or out of it, meet on the LAN by what they announce now and then. */
+/* Returns the longest split brain allowed. Two owners that do not know of each other discover the conflict
+ * only through their periodic announcements on the LAN. */
 static uint64_t may_be_double(const struct round *r)
 {
         bool part_healed = r->last && r->last->ends && (r->n_cuts > 0 || r->newcomer);
@@ -170,7 +187,8 @@ static void look_at_all(struct round *r)
                 }
 }
 
-/* Who said good-bye while all was well has been relieved by then, and knows it. */
+/* Checks that a node that left a healthy cluster has handed over its VIPs in time and has stopped
+ * answering. */
 static void check_leaver(struct round *r)
 {
         const struct action *a = r->last;
@@ -241,7 +259,7 @@ static void check_end(struct round *r)
         }
 }
 
-/* ---- faults ---- */
+/* ---- Fault injection ---- */
 
 static void cut(struct round *r, struct action *a)
 {
@@ -329,7 +347,7 @@ static void act(struct round *r, struct action *a)
         look_at_all(r);
 }
 
-/* ---- the plan ---- */
+/* ---- Schedule generation ---- */
 
 static int by_time(const void *a, const void *b)
 {
@@ -338,7 +356,8 @@ static int by_time(const void *a, const void *b)
         return x->at_ms < y->at_ms ? -1 : x->at_ms > y->at_ms;
 }
 
-/* Half of the time, and always in a large ring, the owner of an address: with others less happens. */
+/* Picks a VIP's owner half of the time, and always in a large cluster, because faults on other nodes exercise
+ * less code. */
 static unsigned victim(struct round *r)
 {
         if (is_large(r) || rng_below(&r->rng, 2))
@@ -361,8 +380,8 @@ static uint64_t skew(struct round *r)
         return rng_below(&r->rng, 2) ? 0 : rng_below(&r->rng, SKEW_MS);
 }
 
-/* Gossip goes over the LAN, and is cut with it, or over a network of its own, which is cut a little sooner or later, or not. Of a
- * large ring a node is cut off, or every 64th. */
+/* Adds a cut. Gossip may share the LAN and be cut with it, or use a separate network that is cut slightly
+ * earlier, slightly later or not at all. In a large cluster the cut isolates one node or every 64th node. */
 static void put_cut(struct round *r, struct action a, uint64_t lasts)
 {
         bool with_gossip = a.fault == LAN && rng_below(&r->rng, 3) > 0;
@@ -383,7 +402,8 @@ static void put_cut(struct round *r, struct action a, uint64_t lasts)
         put(r, a, MAX(longer, a_bit_later + 1) - a_bit_later);
 }
 
-/* The API server may die when it has told some. */
+/* Adds an exclusion. Some nodes may learn of it late, as if the API server failed after notifying the
+ * others. */
 static void put_exclusion(struct round *r, uint64_t at)
 {
         struct action a = { .at_ms = at, .fault = EXCLUDE, .id = FAULTS_MAX, .k = victim(r), .cut = -1 };
@@ -399,8 +419,8 @@ static bool is_cut(enum fault f)
         return f == GOSSIP || f == LAN;
 }
 
-/* In half of the plans each fault comes to a ring that has settled after the last one, or into a long cut. A large ring, whose seconds
- * are long, has settled when it begins, and sees one fault. */
+/* In half of the schedules, each fault starts after the cluster has settled from the previous one, or during
+ * a long cut. A large cluster is slow to simulate, so it starts settled and gets only one fault. */
 static void plan(struct round *r)
 {
         bool large = is_large(r);
@@ -418,8 +438,9 @@ static void plan(struct round *r)
                 bool around = !large && apart && is_cut(a.fault) && rng_below(&r->rng, 2);
 
                 a.k = victim(r);
-                /* In a cut, who never met may find no answer, and each takes the other for a stranger; and a thousand who suspect
-                 * each other take minutes of ours. */
+                /* Avoid packet loss in two cases. During a cut, nodes that never met may fail to join and
+                 * treat each other as foreign hosts. In a very large cluster, mutual suspicion takes minutes
+                 * of real time to simulate. */
                 if (a.fault == LOSS && (in_cut || r->s->conf.n > LOSSY_MAX))
                         a.fault = PAUSE;
                 in_cut |= around;
@@ -461,8 +482,8 @@ static void weather(struct round *r)
                 r->s->late = r->base_late = 20;
 }
 
-/* Most are small, since those show most in the same time. Of the gate's 125 seeds one has a large ring, and of those of `make test-all`
- * one has a thousand members. */
+/* Most clusters are small, because they find the most bugs per CPU second. One of the 125 seeds in `make
+ * test` has a large cluster, and one seed in `make test-all` has 1,000 members. */
 unsigned duties_round_members(uint64_t seed)
 {
         struct rng rng = { seed * 31 + 11 };

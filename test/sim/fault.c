@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fault - breaks the core on demand: the linker's --wrap sends calls between its files through here. A simulator that does
- * not notice would prove nothing. */
+/* Injects bugs into the SWIM and failover code on request, to prove that the simulator detects them. The
+ * linker's --wrap option routes calls between source files through the wrappers here. */
 #include <string.h>
 
 #include "speaker/failover/internal.h"
@@ -62,7 +62,7 @@ bool sim_fault(const char *name)
         ret __wrap_##name(__VA_ARGS__); \
         ret __wrap_##name(__VA_ARGS__)
 
-/* Whatever a member is accused of, it only says what it said before. */
+/* A member never raises the incarnation in its alive message, so it cannot refute. */
 WRAP(struct gossip_msg, swim_self_msg, const struct swim *s)
 {
         struct gossip_msg m = __real_swim_self_msg(s);
@@ -91,7 +91,7 @@ WRAP(void, swim_watch_missed, struct swim *s, struct swim_ping *p)
                 __real_swim_watch_missed(s, p);
 }
 
-/* Alive messages count whatever their incarnation. */
+/* Alive messages are accepted regardless of their incarnation. */
 WRAP(void, swim_alive, struct swim *s, const struct gossip_msg *m)
 {
         struct swim_node *n = swim_node_find(s, m->node.p, m->node.n);
@@ -110,7 +110,7 @@ WRAP(void, swim_dead, struct swim *s, const struct gossip_msg *m)
         __real_swim_dead(s, &changed);
 }
 
-/* Suspects are dead at once. */
+/* A suspect member is declared dead immediately. */
 WRAP(void, swim_suspect, struct swim *s, const struct gossip_msg *m)
 {
         if (planted == NO_SUSPICION)
@@ -119,7 +119,7 @@ WRAP(void, swim_suspect, struct swim *s, const struct gossip_msg *m)
                 __real_swim_suspect(s, m);
 }
 
-/* The dead are not pinged. */
+/* Dead members get no fast pings. */
 WRAP(void, swim_watch_due, struct swim *s, struct swim_watched *w)
 {
         if (planted == NO_HEALING && (!w->of || swim_is_gone(w->of)))
@@ -128,9 +128,9 @@ WRAP(void, swim_watch_due, struct swim *s, struct swim_watched *w)
                 __real_swim_watch_due(s, w);
 }
 
-/* ---- in duty ---- */
+/* ---- Bugs in the failover code ---- */
 
-/* Who misses three pings is gone, whatever the LAN would say. */
+/* A node that misses three pings is considered down without probing the LAN. */
 WRAP(void, inquest, struct duty *d, struct node *n, uint64_t now_ms)
 {
         if (planted != DUTY_NO_QUESTIONS) {
@@ -153,14 +153,14 @@ WRAP(void, duty_missed, struct duty *d, const char *name, unsigned in_a_row, uin
                 __real_duty_missed(d, name, in_a_row, now_ms);
 }
 
-/* What is heard on the LAN makes nobody stop. */
+/* A claim seen on the LAN never makes a node release a VIP. */
 WRAP(void, post_lose, struct duty *d, size_t vip, enum duty_cause why, struct node *to, uint64_t now_ms)
 {
         if (planted != DUTY_NEVER_LOSES)
                 __real_post_lose(d, vip, why, to, now_ms);
 }
 
-/* Who yields and hears no successor does nothing about it. */
+/* A node that hands over a VIP does nothing if the successor never announces it. */
 WRAP(void, post_tick, struct duty *d, size_t vip, uint64_t now_ms)
 {
         if (planted == DUTY_NO_SECOND_LOOK && d->posts[vip].state == DUTY_YIELD)
@@ -169,7 +169,7 @@ WRAP(void, post_tick, struct duty *d, size_t vip, uint64_t now_ms)
                 __real_post_tick(d, vip, now_ms);
 }
 
-/* An address is kept for nobody for long. */
+/* Nodes never appear to share a subnet, so an owner does not wait long for its successor. */
 WRAP(bool, meta_meets, const struct meta *m, const char *const *interfaces, size_t n,
         const struct meta *other)
 {

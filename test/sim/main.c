@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sim - random schedules for a ring of gossip members; see sim.h. Ends with 1 at the first schedule that breaks a rule. */
+/* The simulator's command line; see sim.h. It runs random fault schedules on a simulated cluster, and exits
+ * with status 1 at the first schedule that violates an invariant. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ring - the members of a simulation: their lives, and what the shell around the core does in the product: exchanges over
- * streams, and joining peers that are missing. */
+/* The simulated members: starting, stopping and pausing them, and the work that the transport does in the
+ * real speaker (stream exchanges, and joining missing peers). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 #include "common/base/buf.h"
 #include "test/sim/internal.h"
 
-struct owner { /* context of a core's callbacks */
+struct owner { /* The context of a member's SWIM callbacks. */
         struct sim *s;
         unsigned k;
 };
@@ -53,14 +53,14 @@ void sim_wake(struct sim *s, unsigned k)
         rewake(s, &s->nodes[k]);
 }
 
-/* ---- what a core asks for ---- */
+/* ---- Callbacks from the SWIM state machine ---- */
 
 static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
 {
         const struct owner *o = ctx;
         unsigned k = number_at(to);
 
-        (void)crc; /* the layers of packets have tests of their own */
+        (void)crc; /* The packet layers are not simulated; they have their own tests. */
         if (k < o->s->conf.n)
                 sim_datagram(o->s, o->k, k, bytes, n);
 }
@@ -87,7 +87,7 @@ static void on_stream_ping(
 {
         const struct owner *o = ctx;
 
-        (void)node; /* addresses do not move here */
+        (void)node; /* The name is not checked, because an address never moves to another member here. */
         (void)timeout_ms;
         if (number_at(to) < o->s->conf.n)
                 sim_stream(o->s, SIM_PROBE, o->k, number_at(to), seq, NULL, 0);
@@ -129,7 +129,7 @@ static void on_event(void *ctx, const struct swim_event *ev)
                 s->conf.layer->event(n->layer, ev);
 }
 
-/* ---- peers, as the API server would name them: all others, running or not ---- */
+/* ---- Joining (the peers are all other nodes, running or not, as the API server would list them) ---- */
 
 struct seeker {
         struct sim *s;
@@ -193,7 +193,7 @@ static void set_peers(struct sim *s, struct sim_node *n)
         n->peer_ms = s->now_ms + rng_below(&s->rng, JOINS_LOOK_MS);
 }
 
-/* ---- time and arrivals ---- */
+/* ---- Packet delivery and timers ---- */
 
 void sim_deliver(struct sim *s, struct sim_node *n, struct sim_packet *p)
 {
@@ -202,7 +202,8 @@ void sim_deliver(struct sim *s, struct sim_node *n, struct sim_packet *p)
         switch (p->kind) {
         case SIM_DATAGRAM: swim_packet(n->swim, &from, p->bytes, p->n, s->now_ms); break;
         case SIM_STATE:
-                send_state(s, SIM_REPLY, p->to, p->from, false); /* as it is before merging */
+                /* Reply with the state from before the merge. */
+                send_state(s, SIM_REPLY, p->to, p->from, false);
                 if (swim_merge(n->swim, p->bytes, p->n, s->now_ms) < 0)
                         abort();
                 break;
@@ -231,7 +232,7 @@ void sim_tick(struct sim *s, struct sim_node *n)
         rewake(s, n);
 }
 
-/* ---- lives ---- */
+/* ---- Starting and stopping members ---- */
 
 static void begin(struct sim *s, struct sim_node *n)
 {
@@ -293,7 +294,7 @@ void sim_crash(struct sim *s, unsigned k)
         n->swim = swim_free(n->swim);
         n->paused = false;
         n->disturbed_ms = s->now_ms;
-        sim_inbox(s, n); /* nobody is there to read it */
+        sim_inbox(s, n); /* discards the queued packets, because the process is down */
         rewake(s, n);
 }
 
@@ -314,7 +315,7 @@ void sim_pause(struct sim *s, unsigned k, bool paused)
         n->disturbed_ms = s->now_ms;
         if (paused)
                 n->silent_ms = s->now_ms;
-        if (!paused) { /* a loop runs its timers before it reads */
+        if (!paused) { /* Like a libuv loop, run the timers before reading input. */
                 swim_tick(n->swim, s->now_ms);
                 sim_inbox(s, n);
         }
@@ -339,9 +340,10 @@ void sim_watch(struct sim *s, unsigned k, const unsigned *targets, unsigned n)
         rewake(s, at);
 }
 
-/* ---- the whole ---- */
+/* ---- Creating and freeing the simulation ---- */
 
-/* Everybody knows everybody and has nothing left to tell: what minutes of running would come to. */
+/* Creates a converged cluster, as after minutes of running: every member knows all others and has no pending
+ * broadcasts. */
 static void form(struct sim *s)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;

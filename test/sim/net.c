@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* net - the clock and the network between members: datagrams in a wheel of milliseconds, streams as one exchange each. */
+/* The simulator's virtual clock and network. Packets in flight are kept in a timing wheel with one slot per
+ * millisecond. A TCP connection is modelled as one request packet and one response packet. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,8 +28,9 @@ bool sim_reaches(const struct sim *s, unsigned from, unsigned to, bool stream)
         for (size_t i = 0; i < SIM_CUTS; i++) {
                 const struct sim_cut *c = &s->cuts[i];
 
+                /* A stream needs both directions, so a one-way cut blocks it too. */
                 if (c->on && (stream ? c->streams : c->datagrams) && c->a[from] != c->a[to] &&
-                        (c->both_ways || c->a[from] || stream)) /* a stream needs both ways */
+                        (c->both_ways || c->a[from] || stream))
                         return false;
         }
         return true;
@@ -95,7 +97,7 @@ void sim_datagram(struct sim *s, unsigned from, unsigned to, const void *bytes, 
                         fly(s, packet_new(s, SIM_DATAGRAM, from, to, bytes, n), delay(s));
 }
 
-/* What is lost of a stream comes a little later. */
+/* Packet loss delays a stream instead of dropping it, as a TCP retransmission would. */
 static uint64_t stream_delay(struct sim *s)
 {
         return delay(s) + (rng_below(&s->rng, 1000) < 3 * s->loss ? 200 : 0);
@@ -149,16 +151,16 @@ void sim_heal(struct sim *s, int cut)
         s->net_ms = s->now_ms;
 }
 
-/* ---- arrival ---- */
+/* ---- Packet arrival ---- */
 
 static void arrive(struct sim *s, struct sim_packet *p)
 {
         struct sim_node *n = &s->nodes[p->to];
         bool answer = p->kind == SIM_REPLY || p->kind == SIM_PONG;
 
-        if (!n->swim ||
-                (answer &&
-                        p->life != n->life)) { /* a new process at the address gets datagrams, not streams */
+        if (!n->swim || (answer && p->life != n->life)) {
+                /* A restarted process receives datagrams sent to its predecessor, but not stream
+                 * responses. */
                 free(p);
                 return;
         }
@@ -189,7 +191,7 @@ void sim_inbox(struct sim *s, struct sim_node *n)
         }
 }
 
-/* ---- who wakes when ---- */
+/* ---- Scheduling of node wake-ups ---- */
 
 static void heap_put(struct sim *s, size_t at, struct sim_node *n)
 {

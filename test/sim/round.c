@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* round - one random schedule of faults, and what must hold whatever happens:
+/* Runs one random fault schedule on a SWIM cluster and checks these invariants:
  *
- *  - incarnations: in nobody's view does a member's go down (until it was forgotten), nor is it higher than it ever was;
- *  - no false death: who runs and is reachable is not declared dead once the network has been well for a while;
- *  - nor is who falls silent, before its time to answer for itself is over;
- *  - a watched member that falls silent is missed within the bound, three times in a row soon after;
- *  - a watched member that is believed dead and comes back is a member again within the bound;
- *  - a ring that was in two, however long, is one soon after the network is;
- *  - who says good-bye is seen as gone, not as dead;
- *  - in the end, all views are equal and true. */
+ * - No member sees another's incarnation decrease (unless that member was reaped) or exceed its real value.
+ * - A running, reachable member is not declared dead once the network has been stable for a while.
+ * - A member that goes silent is not declared dead before the minimum suspicion timeout.
+ * - A fast ping target that goes silent is missed within a bound, and three times in a row soon after.
+ * - A fast ping target that is considered dead and comes back is a member again within a bound.
+ * - A partitioned cluster merges soon after the network heals, however long the partition lasted.
+ * - A member that leaves is seen as left, not as dead.
+ * - At the end, all members have the same, correct view. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -25,13 +25,14 @@ struct action {
         enum fault fault;
         unsigned k;
         bool ends;
-        size_t id, pair; /* the other half has the same id */
+        /* A fault's begin and end actions share an id. pair is the index of the begin action. */
+        size_t id, pair;
         int cut;
 };
 
 enum promise_kind { MISSED, MISSED_THRICE, HEALED, SEEN_AS_LEFT, WHOLE };
 
-struct promise { /* about what must have come by a time, unless something else happens before */
+struct promise { /* Something that must have happened by due_ms, unless another fault intervenes. */
         enum promise_kind kind;
         uint64_t since_ms, due_ms;
         unsigned y, x, slot;
@@ -40,7 +41,7 @@ struct promise { /* about what must have come by a time, unless something else h
 #define ACTIONS_MAX  32
 #define PROMISES_MAX 1024
 
-struct view { /* of one member by another, as events told it */
+struct view { /* One member's view of another, according to its events. */
         uint32_t incarnation;
         uint64_t gone_ms;
 };
@@ -52,7 +53,7 @@ struct round {
         struct action actions[ACTIONS_MAX];
         size_t n_actions, n_promises;
         struct promise promises[PROMISES_MAX];
-        struct view *views; /* [y * n + x] */
+        struct view *views; /* indexed by observer * n + subject */
         unsigned base_loss, base_late;
         bool bad;
 };
@@ -61,7 +62,7 @@ static void PRINTF_LIKE(2, 3) wrong(struct round *r, const char *fmt, ...)
 {
         va_list ap;
 
-        if (r->bad) /* the first one tells most */
+        if (r->bad) /* Report only the first failure, which is the most informative. */
                 return;
         r->bad = true;
         printf("FAILED: seed %" PRIu64 ", %u members, at %.3f s: ", r->seed, r->s->conf.n,
@@ -72,11 +73,11 @@ static void PRINTF_LIKE(2, 3) wrong(struct round *r, const char *fmt, ...)
         printf("\n  replay: sim --seed %" PRIu64 " --trace\n", r->seed);
 }
 
-/* ---- what must hold at every event ---- */
+/* ---- Invariants checked at every event ---- */
 
-#define LEFT_MS  4000 /* so long who said good-bye may still run */
-#define WHOLE_MS 2500 /* from a split to one ring, in a small one */
-#define GRACE_MS 15000 /* from the end of a fault to when no death may follow from it */
+#define LEFT_MS  4000 /* how long a member may keep running after it starts to leave */
+#define WHOLE_MS 2500 /* time for a small cluster to merge after a partition heals */
+#define GRACE_MS 15000 /* after a fault ends, it may cause a death for this long */
 
 static uint32_t highest(struct sim *s, unsigned x)
 {
@@ -87,7 +88,7 @@ static uint32_t highest(struct sim *s, unsigned x)
         return s->nodes[x].incarnation;
 }
 
-/* Who said good-bye may still run, but is not told anything any more. */
+/* A member that has left may still be running, but it no longer receives gossip. */
 static bool takes_part(const struct sim *s, unsigned k)
 {
         struct swim_member self;
@@ -148,7 +149,7 @@ static void on_event(void *ctx, struct sim *s, struct sim_node *y, const struct 
                 wrong(r, "%s sees a conflict about n%u", y->name, x);
 }
 
-/* ---- promises ---- */
+/* ---- Expectations with a deadline ---- */
 
 static void promise(
         struct round *r, enum promise_kind kind, unsigned y, unsigned x, unsigned slot, uint64_t within_ms)
@@ -188,7 +189,8 @@ static void check_left(struct round *r, const struct promise *p)
                         status_of(s, y, p->x, &known) != SWIM_LEFT && known)
                         others++;
         }
-        if (others > (s->conf.n <= 4 ? 0 : MAX(1u, s->conf.n / 50))) /* gossip may pass by one or the other */
+        /* In a larger cluster, gossip may miss a few members. */
+        if (others > (s->conf.n <= 4 ? 0 : MAX(1u, s->conf.n / 50)))
                 wrong(r, "n%u said good-bye %.3f s ago, and %u do not know", p->x,
                         (double)(s->now_ms - p->since_ms) / 1000, others);
 }
@@ -260,19 +262,21 @@ static uint64_t run_to_promises(struct round *r, uint64_t until_ms)
         }
 }
 
-/* Each watcher of @x promises something. */
+/* Adds expectations for each member that fast-pings @x, after @x went silent (@silent) or came back. */
 static void promise_watchers(struct round *r, unsigned x, bool silent)
 {
         struct sim *s = r->s;
-        uint64_t slow = MAX(SIM_TIMEOUT, 4 * s->delay_max + 20); /* what a watch gives a far member */
+        /* the fast ping timeout for a distant target */
+        uint64_t slow = MAX(SIM_TIMEOUT, 4 * s->delay_max + 20);
         uint64_t first = SIM_EVERY + slow + s->delay_max + 60 + (s->late || s->loss ? 400 : 0);
 
         for (unsigned y = 0; y < s->conf.n; y++) {
                 const struct sim_node *n = &s->nodes[y];
 
                 for (unsigned i = 0; i < n->n_watches && takes_part(s, y); i++) {
-                        bool known =
-                                false; /* not by who began while it was not to be reached: nothing is watched yet */
+                        /* A member that started while @x was unreachable does not know @x, and so does not
+                         * ping it yet. */
+                        bool known = false;
                         enum swim_status status = n->watches[i] == x ? status_of(s, y, x, &known) : SWIM_LEFT;
 
                         if (silent && (status == SWIM_ALIVE || status == SWIM_SUSPECT)) {
@@ -288,14 +292,15 @@ static void promise_watchers(struct round *r, unsigned x, bool silent)
         }
 }
 
-/* ---- faults ---- */
+/* ---- Fault injection ---- */
 
 static void cut_off(struct round *r, struct action *a)
 {
         struct sim *s = r->s;
         bool *side = sim_alloc(s->conf.n, sizeof(bool));
         bool alone = a->fault == ISOLATE, lan = rng_below(&r->rng, 2);
-        /* One way only, or datagrams only: what stays open keeps members alive; nothing is promised about it. */
+        /* A cut may be one-way or block only datagrams. The open path then keeps members alive, so no
+         * expectation is added. */
         bool both = alone || rng_below(&r->rng, 3) > 0, streams = alone || rng_below(&r->rng, 3) > 0;
 
         for (unsigned k = 0; k < s->conf.n; k++)
@@ -314,10 +319,11 @@ static void accuse(struct round *r, unsigned x)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct sim *s = r->s;
         struct gossip_bytes name = { (const uint8_t *)s->nodes[x].name, strlen(s->nodes[x].name) };
+        /* a forged leave message or a replayed suspicion */
         const struct gossip_msg m = { .type = rng_below(&r->rng, 2) ? GOSSIP_SUSPECT : GOSSIP_DEAD,
                 .incarnation = highest(s, x),
                 .node = name,
-                .from = name }; /* a forged good-bye, or a replayed suspicion */
+                .from = name };
 
         if (gossip_msg_put(&out, &m) == 0)
                 sim_datagram(s, x, (unsigned)rng_below(&r->rng, s->conf.n), out.p, out.len);
@@ -384,7 +390,8 @@ static void end(struct round *r, const struct action *a)
                 sim_crash(s, a->k);
                 forget_views(r, a->k);
                 sim_start(s, a->k);
-                r->calm_ms = s->now_ms; /* what it does not know any more may be held against it */
+                /* The restarted member has lost its state, so old accusations may still take effect. */
+                r->calm_ms = s->now_ms;
                 promise_watchers(r, a->k, false);
                 break;
         case PAUSE:
@@ -417,7 +424,7 @@ static void end(struct round *r, const struct action *a)
         }
 }
 
-/* ---- the plan ---- */
+/* ---- Schedule generation ---- */
 
 static int by_time(const void *a, const void *b)
 {
@@ -426,7 +433,7 @@ static int by_time(const void *a, const void *b)
         return x->at_ms < y->at_ms ? -1 : x->at_ms > y->at_ms;
 }
 
-/* Half of the time somebody who is watched: about others less is promised. */
+/* Picks a fast ping target half of the time, because fewer expectations apply to other members. */
 static unsigned victim(struct round *r)
 {
         const struct sim *s = r->s;
@@ -453,16 +460,17 @@ static void plan(struct round *r, uint64_t span_ms)
                 unsigned k = victim(r);
 
                 if (f == CUT && span_ms > 10000 && rng_below(&r->rng, 3) == 0) {
-                        until = at + 30000 +
-                                rng_below(&r->rng, 60000); /* the dead are forgotten meanwhile, */
-                        for (unsigned y = 0; y < r->s->conf.n; y++) /* and nobody looks for them closely */
+                        /* The cut lasts long enough for dead members to be reaped. */
+                        until = at + 30000 + rng_below(&r->rng, 60000);
+                        /* Turn off fast pings, so that only joins can merge the cluster. */
+                        for (unsigned y = 0; y < r->s->conf.n; y++)
                                 sim_watch(r->s, y, NULL, 0);
                 }
                 if (f == LEAVE && !for_good)
                         until = MAX(until, at + 2000);
                 r->actions[r->n_actions++] =
                         (struct action){ .at_ms = at, .fault = f, .k = k, .id = i, .cut = -1 };
-                if (f == LEAVE && for_good) /* the program ends */
+                if (f == LEAVE && for_good) /* The process exits after leaving. */
                         r->actions[r->n_actions++] = (struct action){
                                 .at_ms = at + LEFT_MS, .fault = CRASH, .k = k, .id = i, .cut = -1
                         };
@@ -510,9 +518,9 @@ static void set_watches(struct round *r)
         }
 }
 
-/* ---- the end ---- */
+/* ---- Final checks ---- */
 
-/* Longer than any suspicion can last: nothing of the past is undecided afterwards. */
+/* Returns a time longer than any suspicion, after which all earlier faults are resolved. */
 static uint64_t quiet_ms(const struct sim *s)
 {
         struct swim_suspicion longest;
@@ -521,7 +529,8 @@ static uint64_t quiet_ms(const struct sim *s)
         return swim_suspicion_ends(&longest) + MIN(2 * s->conf.n, 20u) * s->tuning.probe_interval + 20000;
 }
 
-/* What a member thinks of the others at the end. @there: who takes part; @seen: room for as many. */
+/* Checks member @y's final view of the others. @participating marks the members that should be alive. @seen
+ * is scratch space with one element per member. */
 static void check_view(struct round *r, unsigned y, const bool *there, bool *seen)
 {
         const struct swim *swim = r->s->nodes[y].swim;
@@ -543,8 +552,9 @@ static void check_view(struct round *r, unsigned y, const bool *there, bool *see
                         wrong(r, "in the end n%u does not know n%u", y, x);
 }
 
-/* What a member says of itself, meta too, has come to all: what gossip missed, a push/pull brings. What it said in an earlier
- * life nobody may have heard. */
+/* Returns whether every member has the current incarnation, and so the current metadata, of every other.
+ * Push/pull delivers whatever gossip missed. Incarnations from before a restart are not checked, because they
+ * may never have reached any member. */
 static bool views_are_fresh(const struct sim *s, const bool *there)
 {
         for (unsigned x = 0; x < s->conf.n; x++) {

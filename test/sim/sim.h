@@ -1,21 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* sim - a whole ring in one process under a virtual clock: the shipped core of every member, a network that loses, delays,
- * doubles and reorders, cuts, pauses, crashes. Everything follows from the seed, so that a run replays exactly.
+/* sim - simulates a whole memberlist cluster in one process, on a virtual clock.
  *
- * A layer may sit on every member (struct sim_layer): it hears the member's events, takes part in time, and sends frames
- * on the LAN, which has cuts of its own. Member k is "n<k>" at 10.x.y.z, number k + 1. */
+ * Every member runs the production SWIM code. The network loses, delays, duplicates and reorders packets and
+ * can be partitioned, and members can pause or crash. Everything is derived from the seed, so a run replays
+ * exactly.
+ *
+ * A layer (struct sim_layer) can run on top of every member. It receives the member's events and timer ticks,
+ * and sends frames on a LAN that can be partitioned separately. Member k is named "n<k>" and has the address
+ * 10.0.0.0 + k + 1. */
 #include "speaker/memberlist/join.h"
 #include "speaker/memberlist/swim.h"
 
-#define SIM_WHEEL   4096 /* ms that a datagram may be under way, at most */
+#define SIM_WHEEL   4096 /* maximum delay of a packet, in milliseconds */
 #define SIM_CUTS    8
-#define SIM_WATCHES 8 /* members that one watches */
-#define SIM_EVERY   100 /* ms between the pings of a watch ... */
-#define SIM_TIMEOUT 100 /* ... and for their answers */
-#define SIM_DIAL_MS \
-        1000 /* a connection that is not made by then is tried again by the kernel: here it has failed */
-#define SIM_INBOX 4096 /* datagrams that a stopped process keeps */
+#define SIM_WATCHES 8 /* maximum fast ping targets per member */
+#define SIM_EVERY   100 /* fast ping interval */
+#define SIM_TIMEOUT 100 /* fast ping ack timeout */
+/* A join that has not connected by then counts as failed. A real kernel would retry the connection. */
+#define SIM_DIAL_MS 1000
+#define SIM_INBOX   4096 /* packets buffered for a paused process */
 
 struct sim;
 
@@ -28,29 +32,30 @@ struct sim_layer {
         uint64_t (*deadline)(const void *layer);
 };
 
-struct sim_cut { /* members on side a do not reach the others */
+struct sim_cut { /* A network partition: members on side A cannot reach the others. */
         bool on, both_ways, datagrams, streams, lan;
-        bool *a; /* [n] */
+        bool *a; /* per member: true if it is on side A */
 };
 
 struct sim_node {
-        struct swim *swim; /* NULL: down */
+        struct swim *swim; /* NULL: the node is down */
         void *layer;
-        void *owner; /* ring.c: of the callbacks */
+        void *owner; /* context of the SWIM callbacks in members.c */
         unsigned k, life;
         bool paused;
         char name[16];
-        uint64_t disturbed_ms; /* last start, stop, pause, resume, cut of its own */
-        uint64_t silent_ms; /* it ran and was not paused until then */
-        struct joins joins; /* all others are its peers */
-        uint64_t *dialled_ms; /* [n]: since when one is being joined; 0: it is not */
-        uint64_t peer_ms; /* when to look next who is to be joined */
-        uint32_t incarnation; /* the highest it ever had */
-        struct sim_packet *inbox, **inbox_end; /* while paused */
+        uint64_t disturbed_ms; /* time of this node's last start, stop, pause, resume or isolation */
+        uint64_t silent_ms; /* when the node last crashed or was paused */
+        struct joins joins; /* lists all other nodes as peers */
+        uint64_t *dialled_ms; /* per peer: start time of the join in progress; 0: none */
+        uint64_t peer_ms; /* when to check next for peers to join */
+        uint32_t incarnation; /* the highest incarnation that the node ever had */
+        struct sim_packet *inbox, **inbox_end; /* packets received while paused */
         size_t n_inbox, heap_at;
         uint64_t wake_ms;
         unsigned watches[SIM_WATCHES];
-        uint64_t missed_ms[SIM_WATCHES]; /* last first miss; 0: none since it was last well */
+        /* Time of the first miss in the current series; 0: none since the last ack. */
+        uint64_t missed_ms[SIM_WATCHES];
         uint64_t third_ms[SIM_WATCHES];
         unsigned n_watches;
 };
@@ -58,9 +63,9 @@ struct sim_node {
 struct sim_conf {
         unsigned n;
         uint64_t seed;
-        bool by_join; /* the ring forms by joins; else it stands when the run begins */
+        bool by_join; /* True: the cluster forms by joining. False: it starts fully formed. */
         const struct sim_layer *layer;
-        /* Hears all that members say, before their layers. */
+        /* Receives every member's events, before that member's layer does. */
         void (*event)(void *ctx, struct sim *s, struct sim_node *at, const struct swim_event *ev);
         void *ctx;
 };
@@ -69,16 +74,16 @@ struct sim {
         struct sim_conf conf;
         struct tuning tuning;
         struct rng rng;
-        uint64_t now_ms, net_ms; /* net_ms: when the network last changed */
+        uint64_t now_ms, net_ms; /* net_ms is the time of the last cut or heal */
         struct sim_node *nodes;
         struct sim_cut cuts[SIM_CUTS];
-        unsigned loss, twice, late; /* of 1000 datagrams */
-        unsigned delay_min, delay_max, delay_late; /* ms */
+        unsigned loss, twice, late; /* probabilities per 1000 datagrams */
+        unsigned delay_min, delay_max, delay_late; /* in milliseconds */
         struct sim_packet *wheel[SIM_WHEEL], **wheel_end[SIM_WHEEL];
         size_t n_flying;
-        struct sim_node **heap; /* by wake_ms */
+        struct sim_node **heap; /* min-heap by wake_ms */
         size_t n_heap;
-        bool mute; /* forming: nothing is delivered */
+        bool mute; /* The initial cluster is being set up, so no packets are delivered. */
         bool trace;
         uint64_t n_packets, n_events;
 };
@@ -87,32 +92,37 @@ struct sim *sim_new(const struct sim_conf *conf);
 struct sim *sim_free(struct sim *s);
 void sim_run(struct sim *s, uint64_t until_ms);
 
-void sim_start(struct sim *s, unsigned k); /* again, too; joins up to three others at once */
+/* Starts or restarts node @k, which immediately joins up to three others. */
+void sim_start(struct sim *s, unsigned k);
 void sim_crash(struct sim *s, unsigned k);
-void sim_leave(struct sim *s, unsigned k); /* says good-bye; sim_crash() ends it */
+void sim_leave(struct sim *s, unsigned k); /* Leaves gracefully. Call sim_crash() to end the process. */
 void sim_pause(struct sim *s, unsigned k, bool paused);
 void sim_watch(struct sim *s, unsigned k, const unsigned *targets, unsigned n);
-/* -1: no cut is free. @in_a: side a by number; copied. */
+/* Creates a partition and returns its index, or -1 if all cut slots are in use. @in_a marks the members on
+ * side A and is copied. */
 int sim_cut(struct sim *s, const bool *in_a, bool both_ways, bool datagrams, bool streams, bool lan);
 void sim_heal(struct sim *s, int cut);
 bool sim_reaches(const struct sim *s, unsigned from, unsigned to, bool stream);
-/* A frame on the LAN; @to -1: everybody. Lost and delayed like datagrams, but never doubled or late, and cut by cuts of the
- * LAN only. */
+/* Sends a frame on the LAN; @to -1 broadcasts it. Frames are lost and delayed like datagrams, but are never
+ * duplicated or given the extra `late` delay. Only LAN cuts block them. */
 void sim_lan_send(struct sim *s, unsigned from, int to, const void *bytes, size_t n);
-void sim_wake(struct sim *s, unsigned k); /* its layer's deadline changed outside of a call */
+/* Call this if the layer's deadline changed outside a simulator callback. */
+void sim_wake(struct sim *s, unsigned k);
 
-unsigned sim_number(const char *name); /* of a member */
-bool sim_up(const struct sim *s, unsigned k); /* runs and is not paused */
+unsigned sim_number(const char *name); /* returns k for the member name "n<k>" */
+bool sim_up(const struct sim *s, unsigned k); /* true if the node is up and not paused */
 
-/* ---- the other files ---- */
+/* ---- Entry points in round.c, timings.c and fault.c ---- */
 
-/* One random schedule. 0, or 1 after saying what is wrong. */
+/* Runs one random fault schedule. Returns 0, or 1 after printing the violated invariant. */
 int sim_round(uint64_t seed, unsigned members, bool trace);
 unsigned sim_round_members(uint64_t seed);
-void sim_figures(unsigned percent); /* of the usual number of rounds */
-void sim_outage(unsigned members, unsigned rounds); /* one line of them */
+void sim_figures(unsigned percent); /* Prints all timings, using @percent of the usual number of rounds. */
+/* Prints one row of the timings: the outage after an owner dies. */
+void sim_outage(unsigned members, unsigned rounds);
 void sim_watch_cost(unsigned members);
-/* @loss of 1000 datagrams and frames; as many rings as give @pairs watched pairs, one after the other, from @seed on. */
+/* Counts takeovers from live owners when @loss of 1000 datagrams and frames are lost. Runs clusters one after
+ * another, starting at @seed, until @pairs fast-pinged pairs are covered. */
 void sim_false_alarms(unsigned hours, unsigned pairs, unsigned loss, uint64_t seed);
-bool sim_fault(const char *name); /* plants a fault in the core; false: no such */
-const char *sim_fault_name(size_t i); /* NULL after the last */
+bool sim_fault(const char *name); /* Injects the named bug. Returns false for an unknown name. */
+const char *sim_fault_name(size_t i); /* NULL after the last name */

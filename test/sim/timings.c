@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* figures - how long it takes until a ring knows: ordinary SWIM, the close watch, a heal, a good-bye; and until an address is
- * announced again. No loss, 0 to 1 ms on the way. One line a figure: what, members, p50, p95, p99, max in seconds, measurements.
- * Beside them, what a close watch costs, and how often an address is taken from an owner who lives. */
+/* Measures detection times in simulated clusters: a death under plain SWIM, a missed fast ping, a heal, a
+ * leave, and the time until a VIP is announced again.
+ *
+ * The network has no loss and 0 to 1 ms of delay. Each output row has the scenario, the cluster size, p50,
+ * p95, p99 and the maximum in seconds, and the sample count. This file also measures the packet cost of fast
+ * pings and the rate of takeovers from live owners. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,7 +66,7 @@ static bool holds(const struct sim *s, unsigned y, unsigned x, bool gone)
         return (m.status == SWIM_DEAD || m.status == SWIM_LEFT) == gone;
 }
 
-/* From now on until @y holds @x for gone, or not; at most two minutes. */
+/* Returns the time until @y sees @x as dead or left (if @down) or as alive. Gives up after two minutes. */
 static uint64_t until(struct sim *s, unsigned y, unsigned x, bool gone)
 {
         uint64_t began = s->now_ms;
@@ -95,7 +98,8 @@ static void cut_alone(struct sim *s, unsigned x, uint64_t ms)
         sim_heal(s, cut);
 }
 
-/* A quarter of the ring is cut off for ten seconds to an hour, in a large one to a minute; until everybody knows everybody again. */
+/* Cuts off a quarter of the cluster for ten seconds to an hour (at most a minute in a large cluster). Returns
+ * the time from the heal until all members see each other again. */
 static uint64_t split(struct sim *s)
 {
         static const uint64_t lengths_ms[4] = { 10000, 32000, 60000, 3600000 };
@@ -125,7 +129,7 @@ static uint64_t split(struct sim *s)
         return s->now_ms - began;
 }
 
-/* One measurement in a fresh state of the ring @s; x goes, y is the one who has to know. */
+/* Takes one measurement in the settled cluster @s. Member @x fails or leaves, and member @y must notice. */
 static uint64_t measure(struct sim *s, enum what what, unsigned x, unsigned y, uint64_t *third)
 {
         uint64_t ms = 0;
@@ -168,7 +172,8 @@ static void figure(const struct figure *f, unsigned rounds)
                 struct sim *s = sim_new(&(struct sim_conf){ .n = f->members, .seed = 1000 + n });
 
                 sim_run(s, s->now_ms + 2000);
-                for (size_t i = 0; i < per_ring && n < rounds; i++) { /* each with members of its own */
+                for (size_t i = 0; i < per_ring && n < rounds; i++) {
+                        /* Each measurement uses a different pair of members. */
                         unsigned x = (unsigned)(2 * i), y = (unsigned)(2 * i + 1);
 
                         ms[n] = measure(s, f->what, x, y, &thirds[n]);
@@ -186,7 +191,7 @@ static void figure(const struct figure *f, unsigned rounds)
         free(thirds);
 }
 
-/* A client's outage: the owner of an address dies, and so do those who take over, one after the other. */
+/* Measures the outage that a client sees when a VIP's owner dies, and then each of its successors in turn. */
 void sim_outage(unsigned members, unsigned rounds)
 {
         uint64_t *ms = sim_alloc(rounds, sizeof(*ms));
@@ -194,7 +199,8 @@ void sim_outage(unsigned members, unsigned rounds)
 
         for (unsigned ring = 0; n < rounds; ring++) {
                 struct duties d = { .failback_ms = 0 };
-                unsigned vips = members < 100 ? 1 : DUTIES_VIPS; /* in a small ring they would die together */
+                /* In a small cluster, the owners of several VIPs would die together. */
+                unsigned vips = members < 100 ? 1 : DUTIES_VIPS;
 
                 duties_init(&d, members, vips, 5000 + ring);
                 sim_run(d.s, d.s->now_ms + 10000 + rng_below(&d.rng, 1000));
@@ -202,9 +208,10 @@ void sim_outage(unsigned members, unsigned rounds)
                         unsigned vip = i % vips, place = i / vips;
                         uint64_t began = d.s->now_ms;
 
+                        /* The node is a candidate for two VIPs and was already killed for the other one. */
                         if (!duties_answers(&d, d.line[vip][place], vip) ||
                                 !sim_up(d.s, d.line[vip][place + 1]))
-                                continue; /* it is in two lines, and has died in the other */
+                                continue;
                         sim_crash(d.s, d.line[vip][place]);
                         while (!duties_answers(&d, d.line[vip][place + 1], vip) &&
                                 d.s->now_ms - began < 120000)
@@ -218,7 +225,8 @@ void sim_outage(unsigned members, unsigned rounds)
         free(ms);
 }
 
-/* Packets of a minute in a ring where each member watches the next one, beyond those of a ring where nobody watches. */
+/* Compares the packets sent in one minute when each member fast-pings the next with those sent without fast
+ * pings. */
 void sim_watch_cost(unsigned members)
 {
         uint64_t packets[2];
@@ -238,7 +246,8 @@ void sim_watch_cost(unsigned members)
                 ((double)packets[1] - (double)packets[0]) / 60 / members, (double)packets[0] / 60 / members);
 }
 
-/* Nobody ever fails, and still addresses may be taken over: one ring after the other, of eight members and four addresses. */
+/* No node ever fails here, so every takeover is false. Runs one cluster after another, each with eight
+ * members and four VIPs. */
 void sim_false_alarms(unsigned hours, unsigned pairs, unsigned loss, uint64_t seed)
 {
         uint64_t taken = 0, misses = 0;
