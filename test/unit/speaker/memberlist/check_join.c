@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who is dialled when, and the files a ring is set up from. */
+/* Tests the join schedule and the loading of the memberlist configuration files. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -21,7 +21,7 @@ static struct swim_addr at(unsigned i)
 
 static bool in_set(void *ctx, const struct swim_addr *a)
 {
-        const char *members = ctx; /* last octets */
+        const char *members = ctx; /* the last octet of each member's address */
 
         return strchr(members, a->ip.b[3]) != NULL;
 }
@@ -36,7 +36,8 @@ static void set(struct joins *j, const char *peers, uint64_t now)
         ck_assert_int_eq(joins_set(j, list, n, now), 0);
 }
 
-/* Dialled at @now while @members live, as letters; each of @ok succeeds, the others answer, but to no purpose. */
+/* Checks that exactly the peers in @want are dialed at @now, given the live @members. Each peer is one
+ * letter. Peers in @ok succeed; the others connect but fail the exchange. */
 static void expect(struct joins *j, uint64_t now, const char *members, const char *ok, const char *want)
 {
         char got[64] = "", set_of[64];
@@ -66,11 +67,11 @@ START_TEST(dials_who_is_out)
         expect(&j, 1000, "b", "", "");
         ck_assert_uint_eq(joins_deadline(&j), 2000);
         expect(&j, 1999, "b", "", "");
-        expect(&j, 3000, "b", "d", "acd"); /* the first pause is about a second */
+        expect(&j, 3000, "b", "d", "acd"); /* the first backoff is about one second */
         ck_assert_uint_eq(joins_out(&j), 2);
-        expect(&j, 4100, "bd", "", ""); /* the second about two */
+        expect(&j, 4100, "bd", "", ""); /* the second backoff is about two seconds */
         expect(&j, 5600, "bd", "", "ac");
-        expect(&j, 6700, "d", "", "b"); /* gone: at once */
+        expect(&j, 6700, "d", "", "b"); /* b is no longer a member and is dialed at once */
         joins_fini(&j);
 }
 END_TEST
@@ -79,7 +80,7 @@ static const struct {
         const char *name;
         unsigned peers;
         enum joins_end end;
-        unsigned least, most; /* times that each is dialled in ten minutes */
+        unsigned least, most; /* bounds on the dials per peer in ten minutes */
 } paces[] = {
         { "has another key", 3, JOINS_IN_VAIN, 50, 80 },
         { "is gone", 3, JOINS_SILENT, 250, 620 },
@@ -118,17 +119,17 @@ START_TEST(lists_change)
         joins_init(&j, 3);
         set(&j, "ab", 0);
         expect(&j, 0, "", "", "ab");
-        set(&j, "bc", 10); /* b has just failed and keeps its pause */
+        set(&j, "bc", 10); /* b has just failed and keeps its backoff */
         expect(&j, 10, "", "", "c");
         set(&j, "", 20);
         ck_assert(joins_deadline(&j) == UINT64_MAX);
         expect(&j, 2000, "", "", "");
         set(&j, "x", 3000);
         ck_assert(joins_next(&j, in_set, (char[]){ "" }, 3000, &to));
-        set(&j, "x", 3000); /* under way: not dialled twice */
+        set(&j, "x", 3000); /* x is being dialed and is not dialed twice */
         expect(&j, 3000, "", "", "");
         set(&j, "y", 3000);
-        joins_done(&j, &to, JOINS_OK, 3001); /* nobody waits for it any more; a success it is */
+        joins_done(&j, &to, JOINS_OK, 3001); /* x is no longer listed, but its success still counts */
         ck_assert(joins_settled(&j) && j.n_busy == 0);
         joins_fini(&j);
 }
@@ -160,7 +161,7 @@ START_TEST(no_memory)
 }
 END_TEST
 
-/* ---- files ---- */
+/* ---- Configuration files ---- */
 
 static char dir[] = "/tmp/ringfilesXXXXXX";
 
@@ -212,7 +213,7 @@ START_TEST(reads_the_secret)
         ck_assert_int_eq(ringfiles_key(&k, dir, &e), 0);
         hex_expect("abc", k.keys[0].bytes, 32,
                 "6162630ae3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b");
-        put("secretkey", "xyz", 3); /* changed: the old one is still accepted */
+        put("secretkey", "xyz", 3); /* after a change, the old key is still accepted */
         ck_assert_int_eq(ringfiles_key(&k, dir, &e), 0);
         ck_assert(k.n == 2 && k.keys[0].bytes[0] == 'x' && k.keys[1].bytes[0] == 'a');
         put("secretkey", large, sizeof(large));

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The keys of a ring: how they are made, changed, and which of two forms a peer knows. */
+/* Tests key derivation, key rotation, and the hints about which key variant a peer uses. */
 #include <errno.h>
 #include <string.h>
 
@@ -18,7 +18,7 @@ static struct packet_conf conf_of(const struct keyring *keys, const char *label,
 START_TEST(derives)
 {
         static const struct {
-                const char *secret, *before, *now; /* now: as sha256sum says */
+                const char *secret, *before, *now; /* sha256 is the output of sha256sum */
         } rows[] = {
                 { "abc", "616263e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b78",
                         "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad" },
@@ -54,7 +54,7 @@ START_TEST(derives)
 }
 END_TEST
 
-/* A datagram of a ring of MetalLB 0.16.1. */
+/* The expected bytes are a datagram from a MetalLB 0.16.1 cluster. */
 START_TEST(metallb_datagram)
 {
         static const uint8_t a0[PACKET_NONCE_LEN] = { 0xa0, 0xa1, 0xa2, 0xa3, 0xa4, 0xa5, 0xa6, 0xa7, 0xa8,
@@ -146,7 +146,7 @@ START_TEST(keyring_change)
         } steps[] = {
                 { 'b', 1, "ab", "ba" },
                 { 'b', 0, "ba", "ba" },
-                { 'c', 1, "bc", "cb" }, /* the eighth change is as good as the first */
+                { 'c', 1, "bc", "cb" }, /* Old keys do not accumulate, so any number of rotations works. */
                 { 'b', 1, "cb", "bc" },
         };
         struct keyring ring = { .n = 0 };
@@ -167,7 +167,8 @@ START_TEST(keyring_change)
 }
 END_TEST
 
-/* While a ring changes its key, members that send under the old one and under the new one understand each other. */
+/* During a key rotation, members with the old primary key and members with the new one can decrypt each
+ * other's messages. */
 START_TEST(rotation)
 {
         struct keyring_key old = key_of('o'), new = key_of('n');
@@ -191,7 +192,8 @@ START_TEST(rotation)
 }
 END_TEST
 
-/* Who sends under the key that is only offered may know no other. Once it sends, the one before is used for nobody. */
+/* A peer that encrypts with the staged key may know no other key. Once that key is primary, the previous key
+ * is no longer used for any peer. */
 START_TEST(the_next_key)
 {
         struct keyring ours = { .n = 0 }, theirs = { .n = 0 };
@@ -220,7 +222,8 @@ START_TEST(the_next_key)
 }
 END_TEST
 
-/* One secret, two forms: ours read both and tell which it was; MetalLB's read only theirs. */
+/* One secret gives two key variants. metallb-c decrypts both and reports which one matched. A Go speaker
+ * decrypts only its own. */
 START_TEST(both_forms)
 {
         struct keyring ours = { .n = 0 }, theirs[2] = { { .n = 1 }, { .n = 1 } };
@@ -284,7 +287,8 @@ START_TEST(who_speaks_how)
                 ck_assert(!dialect_of(&d, &ip));
         }
         ck_assert_uint_ge(known, 990);
-        for (unsigned i = 0; i < 100000; i++) { /* more than it holds: the latest is known */
+        for (unsigned i = 0; i < 100000; i++) {
+                /* When the table overflows, the latest entry is still found. */
                 memcpy(ip.b, &i, sizeof(i));
                 dialect_heard(&d, &ip, KEYRING_NEWER);
                 ck_assert(dialect_of(&d, &ip));

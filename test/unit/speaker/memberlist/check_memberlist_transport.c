@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Members over real sockets on loopback. That Go members understand them is shown in test/interop. */
+/* Tests the memberlist transport over real sockets on loopback. Compatibility with Go members is tested in
+ * test/interop. */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -25,11 +26,11 @@ static struct keyring one_key(char c)
         return k;
 }
 
-/* ---- together ---- */
+/* ---- Membership ---- */
 
 static const struct {
         const char *name;
-        char key; /* 0: none */
+        char key; /* 0: no encryption */
         const char *label;
         bool compress;
 } ways[] = {
@@ -65,7 +66,7 @@ START_TEST(joins_and_leaves)
         gossip_leave(r.m[2].g, 5000, NULL, NULL);
         loopring_until_status(&r, 0, 2, SWIM_LEFT);
         loopring_until_status(&r, 1, 2, SWIM_LEFT);
-        loopring_close(&r, 1); /* without a word */
+        loopring_close(&r, 1); /* close without leaving */
         loopring_until_status(&r, 0, 1, SWIM_DEAD);
         ck_assert_uint_eq(r.m[0].n_events[SWIM_LEAVE], 2);
         ck_assert_int_eq(
@@ -74,7 +75,8 @@ START_TEST(joins_and_leaves)
 }
 END_TEST
 
-/* One that has come back and does not yet know what is its own: neither asked nor dialled it is heard of, nor dials it itself. */
+/* A restarted member that does not know its VIPs yet is paused. It answers neither pings nor connections and
+ * dials no peer, so the others do not see it. */
 START_TEST(quiet_until_it_begins)
 {
         struct loopring r;
@@ -142,13 +144,13 @@ START_TEST(leaving_ends)
         loopring_init(&r);
         loopring_open(&r, 0);
         loopring_open(&r, 1);
-        loopring_open(&r, 2); /* nobody else knows it: told at once */
+        loopring_open(&r, 2); /* has no peers, so its leave completes at once */
         loopring_peers(&r, 1, 0, 1);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
         gossip_leave(r.m[1].g, 10000, on_left, &r.m[1]);
         gossip_leave(r.m[1].g, 10000, on_left, &r.m[1]);
         gossip_leave(r.m[2].g, 10000, on_left, &r.m[2]);
-        ck_assert_uint_eq(r.m[1].n_left + r.m[2].n_left, 0); /* never inside the call */
+        ck_assert_uint_eq(r.m[1].n_left + r.m[2].n_left, 0); /* the callback never runs inside the call */
         loopring_until(&r, left, &one, "m1 to have left");
         loopring_until(&r, left, &two, "m2 to have left");
         loopring_until_status(&r, 0, 1, SWIM_LEFT);
@@ -156,7 +158,8 @@ START_TEST(leaving_ends)
 }
 END_TEST
 
-/* A peer that is not there yet is found when it comes; one that restarts is back at once, though it begins at 1 again. */
+/* A peer that starts late is joined when it appears. A restarted peer rejoins at once, although its
+ * incarnation starts at 1 again. */
 START_TEST(peers_come_and_come_back)
 {
         struct loopring r;
@@ -165,7 +168,7 @@ START_TEST(peers_come_and_come_back)
         loopring_open(&r, 0);
         loopring_peers(&r, 0, 0, 3);
         loopring_run(&r, 100);
-        ck_assert(gossip_joined(r.m[0].g)); /* all were tried */
+        ck_assert(gossip_joined(r.m[0].g)); /* all peers were tried */
         loopring_open(&r, 1);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
         loopring_close(&r, 1);
@@ -179,7 +182,7 @@ START_TEST(peers_come_and_come_back)
 }
 END_TEST
 
-/* ---- keys ---- */
+/* ---- Keys ---- */
 
 static bool warned(struct loopring *r, const void *arg)
 {
@@ -191,7 +194,7 @@ START_TEST(strangers_stay_out)
         static const struct {
                 char a, b;
                 const char *label_a, *label_b;
-                bool says; /* somebody is told why */
+                bool says; /* a warning is expected */
         } rows[] = {
                 { 'a', 'b', NULL, NULL, true },
                 { 'a', 0, NULL, NULL, true },
@@ -217,12 +220,13 @@ START_TEST(strangers_stay_out)
         ck_assert_int_eq(loopring_status(&r, 1, 0), -1);
         ck_assert_int_ge(
                 (int)loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"stream\"}"), 1);
-        ck_assert(gossip_joined(r.m[1].g)); /* tried */
+        ck_assert(gossip_joined(r.m[1].g)); /* the only peer was tried */
         loopring_fini(&r);
 }
 END_TEST
 
-/* Half of the cluster has another secret, and each of them is met in several ways. */
+/* Models a cluster in which half of the nodes have another secret, and each of them causes several
+ * warnings. */
 START_TEST(outsiders_are_named_once_a_minute)
 {
         struct loopring r;
@@ -234,7 +238,8 @@ START_TEST(outsiders_are_named_once_a_minute)
         for (unsigned i = 0; i < 20; i++) {
                 gossip_warn(g, GOSSIP_WARN_PEER, "10.0.0.%u sends nonsense", i);
                 gossip_warn(g, GOSSIP_WARN_PEER, "10.0.0.%u refuses", i);
-                gossip_warn(g, GOSSIP_WARN_VERSION, "another version"); /* not lost for a minute */
+                /* Dropped in the first iteration, but that must not suppress it for a minute. */
+                gossip_warn(g, GOSSIP_WARN_VERSION, "another version");
                 gossip_stat_tell(g);
                 ck_assert_str_eq(r.m[0].last_warning, i == 0 ? "10.0.0.0 sends nonsense" : "another version");
         }
@@ -261,7 +266,7 @@ START_TEST(key_changes_under_way)
                         ck_assert_int_eq(keyring_use(&both, &new.keys[0]), 0);
                 for (unsigned i = 0; i < 3; i++) {
                         gossip_keys(r.m[i].g, step < 2 ? &both : &new);
-                        loopring_run(&r, 300); /* three probes, many gossips */
+                        loopring_run(&r, 300); /* three probe intervals and many gossip rounds */
                 }
         }
         for (unsigned i = 0; i < 3; i++) {
@@ -279,7 +284,8 @@ START_TEST(key_changes_under_way)
 }
 END_TEST
 
-/* It has read the new secret, which the others only accept so far: they must answer under that, whoever dials. */
+/* A new member has only the new secret, which the others have only staged. They must answer it with the new
+ * key, whichever side dials. */
 START_TEST(starts_while_the_key_changes)
 {
         struct keyring both = one_key('o'), new = one_key('n');
@@ -312,15 +318,17 @@ START_TEST(starts_while_the_key_changes)
         for (unsigned i = 0; i < 3; i++)
                 gossip_keys(r.m[i].g, &both);
         loopring_run(&r, 300);
-        gossip_keys(r.m[0].g, &new); /* and nobody holds on to the old one because others do */
+        /* Drop the old key on one member, to check that no peer still encrypts with it. */
+        gossip_keys(r.m[0].g, &new);
         loopring_run(&r, 1000);
         ck_assert(loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == 0);
         loopring_fini(&r);
 }
 END_TEST
 
-/* MetalLB makes another key of the same secret since 0.16.2. Whichever form a peer knows, and whoever dials: both stay members,
- * and nothing that we say is lost on it once it has said a word. */
+/* Since 0.16.2, MetalLB derives a different key from the same secret. Whichever variant a peer uses and
+ * whichever side dials, both stay members. Once the peer has sent a message, it can decrypt everything that
+ * it receives. */
 START_TEST(peers_of_both_eras)
 {
         struct keyring ours = { .n = 0 }, theirs = { .n = 1 };
@@ -344,14 +352,14 @@ START_TEST(peers_of_both_eras)
         loopring_peers(&r, 3, 2, 1);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
         loopring_until_status(&r, 2, 3, SWIM_ALIVE);
-        loopring_peers(&r, we_dial ? 1 : 3, 0, 4); /* one of us, or of them, and only that one */
+        loopring_peers(&r, we_dial ? 1 : 3, 0, 4); /* only one member dials, from either group */
         for (unsigned i = 0; i < 4; i++)
                 for (unsigned who = 0; who < 4; who++)
                         loopring_until_status(&r, i, who, SWIM_ALIVE);
         ck_assert(gossip_joined(r.m[we_dial ? 1 : 3].g));
         loopring_run(&r, 300);
         lost = loopring_metric(&r, 2, "metallb_memberlist_dropped_total{reason=\"decryption\"}");
-        loopring_run(&r, 1000); /* ten probes, fifty gossips */
+        loopring_run(&r, 1000); /* ten probe intervals and fifty gossip rounds */
         for (unsigned i = 0; i < 4; i++) {
                 for (unsigned who = 0; who < 4; who++)
                         ck_assert_int_eq(loopring_status(&r, i, who), SWIM_ALIVE);
@@ -362,7 +370,7 @@ START_TEST(peers_of_both_eras)
 }
 END_TEST
 
-/* ---- bad company ---- */
+/* ---- Misbehaving peers ---- */
 
 static int dial_member(struct loopring *r, unsigned i)
 {
@@ -387,7 +395,8 @@ static bool has_end(struct loopring *r, const void *arg)
         return n == 0 || (errno != EAGAIN && errno != EINTR);
 }
 
-/* One peer opens a thousand connections and says nothing: it holds few of them, and others still get in. */
+/* One peer opens 1,000 connections and sends nothing. Only a few stay open, and other members can still
+ * join. */
 START_TEST(a_thousand_connections)
 {
         struct loopring r;
@@ -404,7 +413,7 @@ START_TEST(a_thousand_connections)
         }
         loopring_run(&r, 200);
         ck_assert_uint_eq(r.m[0].g->n_accepted, GOSSIP_CONNS_PER_IP);
-        loopring_open(&r, 1); /* dials from its own address */
+        loopring_open(&r, 1); /* dials from a different address */
         loopring_peers(&r, 1, 0, 1);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
         for (int i = 0; i < 1000; i++) {
@@ -437,7 +446,8 @@ START_TEST(silence_ends_a_connection)
 }
 END_TEST
 
-/* More than all streams together may hold: those that come too late are cut, and all is given back. */
+/* The streams together send more than the buffer limit. Streams that exceed it are closed, and all memory is
+ * released. */
 START_TEST(streams_hold_a_bounded_sum)
 {
         struct loopring r;
@@ -447,7 +457,7 @@ START_TEST(streams_hold_a_bounded_sum)
         bool cut = false;
 
         ck_assert_ptr_nonnull(zeros);
-        memcpy(zeros, "\x0a\x01\x3f\xff\xff", 5); /* an envelope of 20 MiB */
+        memcpy(zeros, "\x0a\x01\x3f\xff\xff", 5); /* header of a 20 MiB encrypted message */
         loopring_init(&r);
         r.keys = one_key('k');
         loopring_open(&r, 0);
@@ -475,7 +485,8 @@ START_TEST(streams_hold_a_bounded_sum)
 }
 END_TEST
 
-/* Rubbish, cut and oversized things, bombs, replays: counted, and the ring goes on. */
+/* Garbage, truncated and oversized messages, decompression bombs and replays are counted, and the cluster
+ * keeps working. */
 START_TEST(rubbish)
 {
         static const char *const streams[] = { "\xf4", "\xff", "\x07", "\x0a\xff\xff\xff\xff", "\x06\xc1",
@@ -526,8 +537,8 @@ static bool is_crowded(struct loopring *r, const void *arg)
         return swim_count(gossip_swim(r->m[0].g)) >= *(const size_t *)arg;
 }
 
-/* Somebody tells of thirty thousand members that are none: as many as may be are taken in, the owner is told to look for
- * itself, and the one that is real stays. */
+/* A peer reports 30,000 fake members. The table fills up to its limit, the caller is told that events were
+ * lost, and the real member stays. */
 START_TEST(crowds_of_fakes)
 {
         CLEANUP(buf_fini) struct buf list = BUF_INIT;
@@ -574,7 +585,7 @@ START_TEST(crowds_of_fakes)
 }
 END_TEST
 
-/* ---- life ---- */
+/* ---- Lifecycle ---- */
 
 START_TEST(refuses_bad_orders)
 {
@@ -603,7 +614,8 @@ START_TEST(refuses_bad_orders)
 }
 END_TEST
 
-/* Closed after each number of turns of the loop, and inside each event. */
+/* Closes the member after each possible number of loop iterations. The next test closes it inside each
+ * event. */
 START_TEST(closes_at_any_step)
 {
         struct loopring r;
@@ -659,14 +671,15 @@ START_TEST(no_memory_at_the_start)
                         loopring_fini(&r);
                         break;
                 }
-                ck_assert(rc == 0 || rc == -ENOMEM); /* counters may be missing: it works without */
+                /* The member also works if a metric could not be allocated. */
+                ck_assert(rc == 0 || rc == -ENOMEM);
                 loopring_fini(&r);
         }
 }
 END_TEST
 
-/* One allocation fails somewhere while two members find each other. They do all the same; since the next attempt comes a second
- * later, only some rows wait for it, the others see that all can be closed. */
+/* One allocation fails while two members join, and they must still join. The retry takes a second, so only
+ * some iterations wait for it; the others check that everything can be closed. */
 START_TEST(no_memory_under_way)
 {
         struct loopring r;
@@ -677,7 +690,8 @@ START_TEST(no_memory_under_way)
         loopring_open(&r, 1);
         loopring_peers(&r, 1, 0, 1);
         fault_arm((unsigned)_i);
-        for (int turn = 0; turn < 30; turn++) /* nothing of libcheck in here: it ends without memory */
+        /* No libcheck calls here, because libcheck exits if an allocation fails. */
+        for (int turn = 0; turn < 30; turn++)
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
         (void)fault_disarm();
         if (_i % 8 == 0) {
@@ -698,7 +712,7 @@ static void keep_words(void *ctx, const char *words)
         (void)snprintf(ctx, 256, "%s", words);
 }
 
-/* Its interface may come up later than the program; or it is another node's, by mistake. */
+/* The address may belong to an interface that comes up later, or to another node by misconfiguration. */
 START_TEST(binds_to_an_address_to_come)
 {
         struct loopring r;
@@ -721,7 +735,7 @@ START_TEST(binds_to_an_address_to_come)
 }
 END_TEST
 
-/* Nobody can be told 0.0.0.0: others find it, and ask it, at the address given for that. */
+/* 0.0.0.0 cannot be advertised, so peers reach the member at its separate advertise address. */
 START_TEST(listens_on_all_addresses)
 {
         struct loopring r;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What messages do to members: alive, suspect, dead, merges, refutation, conflicts, limits. */
+/* Tests the SWIM state changes: alive, suspect and dead messages, merges, refutation, name conflicts and
+ * limits. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,17 +12,18 @@
 
 #define NO_EVENT 99
 
-/* Member n1 is known as @had with incarnation 5 (unless it is to be unknown); n2 sends @type. */
+/* Member n1 starts in state @initial with incarnation 5 (or is unknown). Then n2 sends a message of @type
+ * about it. */
 static const struct rule {
         const char *name;
         int had; /* enum swim_status; -1: unknown */
         enum gossip_type type;
         uint32_t incarnation;
-        bool from_itself; /* dead: it left */
-        int status; /* afterwards; -1: unknown */
+        bool from_itself; /* the dead message comes from n1 itself, meaning that it left */
+        int status; /* expected status; -1: unknown */
         uint32_t now;
         int event;
-        bool told; /* passed on */
+        bool told; /* the message is expected to be gossiped on */
 } rules[] = {
         { "alive, unknown", -1, GOSSIP_ALIVE, 1, false, SWIM_ALIVE, 1, SWIM_JOIN, true },
         { "alive, unknown, incarnation 0", -1, GOSSIP_ALIVE, 0, false, -1, 0, NO_EVENT, false },
@@ -68,7 +70,7 @@ static struct swimbox *ring_of_five(int had)
                 box_suspect(b, 1, 5, 3);
         else if (had == SWIM_DEAD || had == SWIM_LEFT)
                 box_dead(b, 1, 5, had == SWIM_LEFT ? 1 : 3);
-        box_run(b, 20); /* ... and all that is told to the others, */
+        box_run(b, 20); /* Run until the pending broadcasts have been sent. */
         while (b->n_datagrams == 0 || box_n_sent(b, GOSSIP_ALIVE, "n4", -1) < 4)
                 box_run(b, 200);
         box_run(b, 400);
@@ -102,7 +104,7 @@ START_TEST(rule)
 }
 END_TEST
 
-/* What is said about ourselves is answered with a higher incarnation. */
+/* A claim about the local member is refuted with a higher incarnation. */
 static const struct self_rule {
         const char *name;
         enum gossip_type type;
@@ -140,7 +142,7 @@ START_TEST(about_us)
         ck_assert_uint_eq(box_n_events(b, SWIM_REFUTED, "n0"), t->now > 1);
         ck_assert_uint_eq(counts.refutations, t->now > 1);
         ck_assert_uint_eq(counts.health, t->now > 1);
-        /* The accuser hears it at once, and again if its news are old. */
+        /* The accuser gets an alive message at once, even if its accusation was outdated. */
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n0", 2), t->type != GOSSIP_ALIVE);
         box_clear(b);
         box_run(b, 450);
@@ -159,7 +161,8 @@ START_TEST(suspicion_ends_in_death)
         box_ring(b, 10);
         began = b->now_ms;
         box_suspect(b, 1, 1, 2);
-        box_suspect(b, 1, 1, 2); /* the same accuser again is no confirmation, and is not passed on again */
+        /* A repeat by the same accuser is not a confirmation and is not gossiped again. */
+        box_suspect(b, 1, 1, 2);
         box_run(b, 2000);
         ck_assert_int_eq(box_member(b, 1).status, SWIM_SUSPECT);
         ck_assert_uint_eq(box_n_events(b, SWIM_SUSPECTED, "n1"), 1);
@@ -239,22 +242,23 @@ START_TEST(names_are_bytes)
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
         struct gossip_msg m = box_alive_msg(1, 1);
 
-        m.node = (struct gossip_bytes){ (const uint8_t *)"a\0b", 3 }; /* no C string could tell it from "a" */
+        /* As a C string, this name would equal "a". */
+        m.node = (struct gossip_bytes){ (const uint8_t *)"a\0b", 3 };
         box_give(b, 1, &m);
         ck_assert_uint_eq(swim_count(b->s), 1);
         m = box_alive_msg(1, 1);
-        m.port = 0; /* ours then */
+        m.port = 0; /* port 0 means the local port */
         box_give(b, 1, &m);
         ck_assert_uint_eq(box_member(b, 1).at.port, 7946);
 }
 END_TEST
 
-/* ---- names and addresses ---- */
+/* ---- Names and addresses ---- */
 
 static const struct takeover {
         const char *name;
         int had;
-        bool mapped; /* the same address, in sixteen bytes: another one, as Go sees it */
+        bool mapped; /* The same address in its 16-byte IPv4-mapped form, which Go treats as different. */
         bool taken;
 } takeovers[] = {
         { "of one that lives", SWIM_ALIVE, false, false },
@@ -268,7 +272,8 @@ START_TEST(another_address)
 {
         const struct takeover *t = &takeovers[_i];
         CLEANUP(box_freep) struct swimbox *b = ring_of_five(t->had);
-        struct gossip_msg m = box_alive_msg(1, t->taken ? 3 : 9); /* may go down after it left */
+        /* After a leave, the incarnation may be lower. */
+        struct gossip_msg m = box_alive_msg(1, t->taken ? 3 : 9);
         struct swim_addr other = box_at(77), was = box_at(1);
         uint8_t mapped[16] = { [10] = 0xff, [11] = 0xff };
         struct swim_member now;
@@ -285,7 +290,7 @@ START_TEST(another_address)
                 return;
         ck_assert_ptr_nonnull(strstr(b->events[0].words, t->mapped ? "10.0.0.1 " : "10.0.0.77 "));
         box_give(b, 2, &m);
-        ck_assert_uint_eq(b->n_events, 1); /* at most one a second */
+        ck_assert_uint_eq(b->n_events, 1); /* at most one conflict event per second */
         b->now_ms += 1000;
         box_give(b, 2, &m);
         ck_assert_uint_eq(b->n_events, 2);
@@ -318,7 +323,7 @@ START_TEST(dead_ones_are_forgotten)
         ck_assert_uint_eq(swim_count(b->s), 3);
         box_run(b, 29000);
         ck_assert_uint_eq(swim_count(b->s), 3);
-        box_run(b, 5000); /* the next end of the list after 30 s */
+        box_run(b, 5000); /* Reaping happens when the probe list wraps around after 30 s. */
         ck_assert_uint_eq(swim_count(b->s), 1);
         m.addr = (struct gossip_bytes){ other.ip.b, 4 };
         box_give(b, 2, &m);
@@ -327,7 +332,7 @@ START_TEST(dead_ones_are_forgotten)
 }
 END_TEST
 
-/* ---- meta ---- */
+/* ---- Metadata ---- */
 
 START_TEST(meta_of_others)
 {
@@ -339,7 +344,7 @@ START_TEST(meta_of_others)
         ck_assert_uint_eq(box_n_events(b, SWIM_JOIN, "n1"), 1);
         ck_assert_uint_eq(box_member(b, 1).n_meta, 4);
         m.meta = box_bytes("other");
-        box_give(b, 1, &m); /* same incarnation */
+        box_give(b, 1, &m); /* ignored, because the incarnation is the same */
         ck_assert_uint_eq(box_member(b, 1).n_meta, 4);
         m.incarnation = 2;
         box_give(b, 1, &m);
@@ -411,13 +416,13 @@ START_TEST(some_are_told_at_once)
         ck_assert_uint_eq(b->n_datagrams, 2);
         ck_assert_uint_eq(box_sent(b, 0, GOSSIP_ALIVE, "n0", 2)->m.meta.n, 4);
         box_clear(b);
-        swim_leave(b->s, b->now_ms); /* from then on it is said that we go, and nothing else */
+        swim_leave(b->s, b->now_ms); /* After a leave, no alive message is sent. */
         swim_tell(b->s, names, ARRAY_LEN(names), b->now_ms);
         ck_assert_uint_eq(b->n_datagrams, 0);
 }
 END_TEST
 
-/* ---- leave ---- */
+/* ---- Leave ---- */
 
 START_TEST(leave)
 {
@@ -430,19 +435,21 @@ START_TEST(leave)
         swim_leave(b->s, b->now_ms);
         ck_assert(!swim_left(b->s));
         ck_assert_int_eq(box_member(b, 0).status, SWIM_LEFT);
-        box_run(b, 1000); /* told four times, to one member every 200 ms, and on pings */
+        /* The leave is sent four times, in gossip rounds every 200 ms and piggybacked on pings. */
+        box_run(b, 1000);
         ck_assert(swim_left(b->s));
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_DEAD, "n0", -1), 4);
         m = box_sent(b, 0, GOSSIP_DEAD, "n0", -1);
         ck_assert_int_eq(memcmp(m->m.from.p, "n0", 2), 0);
         box_clear(b);
-        box_alive(b, 0, 9); /* nothing is refuted any more */
+        box_alive(b, 0, 9); /* nothing is refuted after a leave */
         box_suspect(b, 0, 9, 1);
         box_dead(b, 0, 9, 1);
         ck_assert_int_eq(box_member(b, 0).status, SWIM_LEFT);
         ck_assert_uint_eq(b->n_events, 0);
         box_give(b, 1, &(struct gossip_msg){ .type = GOSSIP_PING, .seq = 77, .node = box_bytes("n0") });
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 1), 1); /* still there until the process ends */
+        /* Pings are still answered until the process exits. */
+        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 1), 1);
 }
 END_TEST
 
@@ -451,12 +458,12 @@ START_TEST(leave_alone)
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
 
         swim_leave(b->s, b->now_ms);
-        ck_assert(swim_left(b->s)); /* nobody is there to hear it */
+        ck_assert(swim_left(b->s)); /* there is no member to notify */
         ck_assert_uint_eq(b->n_events, 0);
 }
 END_TEST
 
-/* ---- push/pull ---- */
+/* ---- Push/pull ---- */
 
 static int merge(struct swimbox *b, const struct gossip_entry *e, size_t n)
 {
@@ -508,14 +515,14 @@ START_TEST(merge_entry)
         ck_assert_int_eq(merge(b, &e, 1), 0);
         now = box_member(b, 1);
         ck_assert_msg((now.name ? (int)now.status : -1) == t->status, "%s", t->name);
-        if (t->status == SWIM_SUSPECT) { /* it is we who suspect */
+        if (t->status == SWIM_SUSPECT) { /* The local member is named as the accuser. */
                 box_run(b, 450);
                 ck_assert_int_eq(memcmp(box_sent(b, 0, GOSSIP_SUSPECT, "n1", -1)->m.from.p, "n0", 2), 0);
         }
 }
 END_TEST
 
-/* How a restarted member comes back: it learns what the ring thinks of it, and answers. */
+/* A restarted member learns from a push/pull what the cluster knows about it, and refutes that. */
 START_TEST(merge_of_us)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
@@ -550,7 +557,8 @@ START_TEST(versions_meet)
 
         e[1].vsn = (struct gossip_bytes){ t->vsn, 6 };
         ck_assert_msg(merge(b, e, 2) == t->want, "%s", t->name);
-        ck_assert_uint_eq(box_member(b, 1).name != NULL, t->want == 0); /* all or nothing */
+        /* either all entries are merged or none */
+        ck_assert_uint_eq(box_member(b, 1).name != NULL, t->want == 0);
         if (t->vsn[0] == 0)
                 ck_assert_ptr_null(box_member(b, 2).name);
 }
@@ -580,16 +588,17 @@ START_TEST(local_state)
         }
         ck_assert_uint_eq(seen, 31);
         ck_assert_int_eq(swim_merge(b->s, (const uint8_t *)out.p, out.len, b->now_ms), 0);
-        ck_assert_uint_eq(swim_count(b->s), 4); /* not the one that left */
-        for (size_t n = 0; n < out.len; n++) /* cut off anywhere */
+        ck_assert_uint_eq(swim_count(b->s), 4); /* the member that left is not added */
+        for (size_t n = 0; n < out.len; n++) /* truncated at every length */
                 ck_assert_int_eq(swim_merge(b->s, (const uint8_t *)out.p, n, b->now_ms), -EBADMSG);
 }
 END_TEST
 
-/* ---- property: the order of messages does not matter ---- */
+/* ---- Property: message order does not matter ---- */
 
-/* Alive and dead messages, in any order and doubled: the greatest incarnation of a member wins, dead over alive of the
- * same one (suspicion has a clock of its own, and dead or left depends on who came first: left out). */
+/* Alive and dead messages arrive in any order and with duplicates. A member's highest incarnation wins, and
+ * dead wins over alive at the same incarnation. Suspicion depends on time, and dead versus left depends on
+ * order, so neither is tested here. */
 START_TEST(any_order_converges)
 {
         struct rng rng = { .state = (uint64_t)_i + 1 };
@@ -607,7 +616,7 @@ START_TEST(any_order_converges)
                 story[i].dead = rng_below(&rng, 3) == 0;
         }
         for (unsigned k = 1; k < 5;
-                k++) /* known beforehand: what is dead before it was known would be dropped */
+                k++) /* Add the members first, because a dead message about an unknown member is ignored. */
                 box_alive(first, k, 1);
         for (int pass = 0; pass < 2; pass++)
                 for (size_t i = 0; i < ARRAY_LEN(story); i++) {
@@ -621,7 +630,8 @@ START_TEST(any_order_converges)
                         story[i] = story[j];
                         story[j] = swap;
                 }
-        /* Twice more, all of it: a death is not heard while one of an older incarnation is believed. */
+        /* Deliver everything twice more, because a dead message is ignored while the member is already dead
+         * at an older incarnation. */
         for (size_t k = 0; k < 2 * ARRAY_LEN(story); k++) {
                 size_t i = k % ARRAY_LEN(story);
                 uint32_t *max = story[i].dead ? dead : alive;
@@ -643,7 +653,7 @@ START_TEST(any_order_converges)
 }
 END_TEST
 
-/* ---- limits ---- */
+/* ---- Limits ---- */
 
 START_TEST(table_is_full)
 {
@@ -652,7 +662,7 @@ START_TEST(table_is_full)
 
         for (unsigned k = 1; k < 50; k++)
                 box_alive(b, k, 1);
-        for (unsigned k = 100; k < 10100; k++) /* nobody is pushed out */
+        for (unsigned k = 100; k < 10100; k++) /* no live member is evicted */
                 box_alive(b, k, 1);
         swim_count_all(b->s, &c);
         ck_assert_uint_eq(c.members, 50);
@@ -661,14 +671,15 @@ START_TEST(table_is_full)
                 ck_assert_int_eq(box_member(b, k).status, SWIM_ALIVE);
         box_dead(b, 7, 1, 3);
         box_dead(b, 8, 1, 3);
-        box_alive(b, 100, 1); /* takes the place of the one that is dead longest */
+        box_alive(b, 100, 1); /* evicts the member that has been dead longest */
         ck_assert_ptr_null(box_member(b, 7).name);
         ck_assert_ptr_nonnull(box_member(b, 8).name);
         ck_assert_ptr_nonnull(box_member(b, 100).name);
 }
 END_TEST
 
-/* A stranger with 10,000 names: the queue is bounded, and what concerns ourselves is still told at once. */
+/* An attacker announces 10,000 names. The broadcast queue stays bounded, and a refutation is still sent at
+ * once. */
 START_TEST(fakes_do_not_drown_us)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
@@ -683,7 +694,8 @@ START_TEST(fakes_do_not_drown_us)
         box_clear(b);
         box_suspect(b, 0, 1, 2);
         box_run(b, 200);
-        ck_assert_uint_ge(box_n_sent(b, GOSSIP_ALIVE, "n0", -1), 3); /* in each packet of the round */
+        /* The refutation is in every packet of the gossip round. */
+        ck_assert_uint_ge(box_n_sent(b, GOSSIP_ALIVE, "n0", -1), 3);
 }
 END_TEST
 
@@ -707,7 +719,7 @@ START_TEST(foreign_bytes)
 }
 END_TEST
 
-/* ---- birth ---- */
+/* ---- Construction and allocation failures ---- */
 
 START_TEST(constructor)
 {
@@ -773,7 +785,8 @@ static void live_a_little(struct swimbox *b, int *r)
         box_run(b, 300);
 }
 
-/* Whatever allocation fails: nothing breaks, and the ring is learned when it is told again. */
+/* Whichever allocation fails, the state stays consistent, and the members are learned when the messages are
+ * repeated. */
 START_TEST(no_memory)
 {
         for (unsigned n = 0;; n++) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The close watch: misses, others asked, healing, pace. */
+/* Tests fast pings: misses, indirect pings, recovery of dead targets, and rate limits. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -21,7 +21,7 @@ static int watch(struct swimbox *b, const char *const *names, size_t n)
                 b->now_ms);
 }
 
-/* A ring of @n in which nothing but the watch goes on: no turns of probes, nothing to tell. */
+/* Returns a cluster of @n that only fast-pings n1. There are no periodic probes and no pending broadcasts. */
 static struct swimbox *watching(unsigned n)
 {
         struct tuning t = tuning_lan;
@@ -47,7 +47,7 @@ static const struct box_msg *wait_ping(struct swimbox *b)
         return m;
 }
 
-/* For so long, each ping is answered after @rtt ms by whom it was sent to, and those of relays through them. */
+/* For @ms milliseconds, acks each ping to n1 after @rtt milliseconds. */
 static void answered(struct swimbox *b, uint64_t ms, uint64_t rtt)
 {
         for (uint64_t t = 0; t < ms; t += EVERY) {
@@ -90,21 +90,22 @@ START_TEST(first_miss)
         ck_assert_ptr_nonnull(e);
         ck_assert_uint_eq(e->n_missed, 1);
         ck_assert_uint_eq(e->at_ms, sent + TIMEOUT);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_INDIRECT_PING, "n1", -1), 3); /* at once */
+        /* indirect pings are sent at once */
+        ck_assert_uint_eq(box_n_sent(b, GOSSIP_INDIRECT_PING, "n1", -1), 3);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_INDIRECT_PING, "n1", 1), 0);
-        ck_assert_uint_eq(
-                box_n_sent(b, GOSSIP_PING, "n1", 1), 3); /* its next, and the ordinary probe out of turn */
+        /* The missed ping, the next fast ping and an immediate probe. */
+        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n1", 1), 3);
         box_run(b, TIMEOUT);
         ck_assert_uint_eq(box_event(b, 1, SWIM_WATCH_MISS, "n1")->n_missed, 2);
         ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_BACK, NULL), 0);
-        box_ack(b, 1, (uint32_t)seq); /* late, but it lives */
+        box_ack(b, 1, (uint32_t)seq); /* a late ack still shows that the target is alive */
         ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_BACK, "n1"), 1);
         answered(b, 300, 1);
         ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_MISS, NULL), 0);
 }
 END_TEST
 
-/* Three pings that nobody answers come within the time of asking the LAN; from then on they come at their pace. */
+/* Three pings are missed within the time that a LAN probe takes. Later pings use the normal interval. */
 START_TEST(first_misses_are_quick)
 {
         CLEANUP(box_freep) struct swimbox *b = watching(6);
@@ -142,21 +143,21 @@ START_TEST(silence_to_the_end)
                         box_ack(b, 2, box_sent(b, 0, GOSSIP_PING, "n2", 2)->m.seq);
                 b->n_msgs = b->n_datagrams = 0;
         }
-        /* The probe that the first miss brought forward, then the suspicion: no waiting for a turn. */
+        /* The first miss triggers a probe and then the suspicion, without waiting for the periodic probe. */
         ck_assert_uint_le(b->now_ms - began, EVERY + TIMEOUT + 1000 + 4000 + 50);
         ck_assert_uint_ge(box_n_events(b, SWIM_WATCH_MISS, "n1"), 45);
         swim_count_all(b->s, &c);
         box_clear(b);
-        box_run(b, 5000); /* from then on at most every 200 ms, and not a word more about it */
+        box_run(b, 5000); /* A dead target is pinged at most every 200 ms and causes no more events. */
         ck_assert_uint_ge(box_n_sent(b, GOSSIP_PING, "n1", 1), 24);
         ck_assert_uint_le(box_n_sent(b, GOSSIP_PING, "n1", 1), 26);
-        ck_assert_uint_le(
-                box_n_sent(b, GOSSIP_INDIRECT_PING, "n1", -1), 1); /* of a probe that was under way */
+        /* from a probe that was already in flight */
+        ck_assert_uint_le(box_n_sent(b, GOSSIP_INDIRECT_PING, "n1", -1), 1);
         ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_MISS, "n1"), 0);
 }
 END_TEST
 
-/* Only the way between the two is cut: found out once, then steady. */
+/* Only the direct path to the target is broken. That causes misses once at the start, and none afterwards. */
 START_TEST(reached_through_others)
 {
         CLEANUP(box_freep) struct swimbox *b = watching(6);
@@ -184,19 +185,19 @@ START_TEST(reached_through_others)
                 }
                 ck_assert_uint_eq(box_n_events(b, SWIM_SUSPECTED, "n1"), 0);
         }
-        answered(b, 500, 1); /* the way is free again: nobody else is asked any more */
+        answered(b, 500, 1); /* The direct path works again, so indirect pings stop. */
         (void)wait_ping(b);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_INDIRECT_PING, NULL, -1), 0);
 }
 END_TEST
 
-/* A member farther away than the time-out: after some misses its pings are given the time they need. */
+/* The round-trip time exceeds the timeout. After a few misses, the timeout grows to fit it. */
 START_TEST(far_members)
 {
         CLEANUP(box_freep) struct swimbox *b = watching(2);
         uint32_t seqs[2] = { 0 };
 
-        for (int round = 0; round < 60; round++) { /* 90 ms there and back */
+        for (int round = 0; round < 60; round++) { /* the round-trip time is 90 ms */
                 seqs[0] = wait_ping(b)->m.seq;
                 box_run(b, 90);
                 box_ack(b, 1, seqs[0]);
@@ -217,13 +218,14 @@ START_TEST(one_lost_datagram_of_a_slow_watch)
                 (void)snprintf(names[k - 1], sizeof(names[0]), "n%u", k);
                 all[k - 1] = names[k - 1];
         }
-        ck_assert_int_eq(watch(b, all, 100), 0); /* 200 a second for 100 members: every 500 ms */
+        /* 200 pings per second over 100 targets is one every 500 ms. */
+        ck_assert_int_eq(watch(b, all, 100), 0);
         answered(b, 300, 1);
         box_ack(b, 1, wait_ping(b)->m.seq);
         at = b->now_ms;
         box_ack(b, 1, wait_ping(b)->m.seq);
         ck_assert_uint_ge(b->now_ms - at, 499);
-        (void)wait_ping(b); /* this one is lost: the next follows at the miss, not half a second later */
+        (void)wait_ping(b); /* This ping is lost. The next follows at the miss, not 500 ms later. */
         box_run(b, TIMEOUT + 1);
         box_clear(b);
         at = b->now_ms;
@@ -243,7 +245,7 @@ START_TEST(suspects_are_told)
 }
 END_TEST
 
-/* ---- coming back ---- */
+/* ---- Recovery of dead targets ---- */
 
 START_TEST(the_dead_answers)
 {
@@ -255,11 +257,11 @@ START_TEST(the_dead_answers)
         ping = wait_ping(b);
         box_clear(b);
         box_ack(b, 1, ping->m.seq);
-        ck_assert_uint_eq(b->n_push_pulls, 1); /* at once */
+        ck_assert_uint_eq(b->n_push_pulls, 1); /* the push/pull starts at once */
         ck_assert(ip_equal(&b->push_pulls[0].ip, &(struct ip){ IP_V4, { 10, 0, 0, 1 } }));
         box_run(b, 1);
-        ping = box_sent(
-                b, 0, GOSSIP_PING, "n1", 1); /* so is the next ping, and what it is accused of with it */
+        /* The next ping also follows at once, together with a suspect message. */
+        ping = box_sent(b, 0, GOSSIP_PING, "n1", 1);
         accused = box_sent(b, 0, GOSSIP_SUSPECT, "n1", 1);
         ck_assert_ptr_nonnull(ping);
         ck_assert_ptr_nonnull(accused);
@@ -274,7 +276,7 @@ START_TEST(the_dead_answers)
 }
 END_TEST
 
-/* It answers, but its refutation is lost for long: the push/pulls keep a distance. */
+/* The target acks, but its refutations keep getting lost. The push/pulls must be spaced out. */
 START_TEST(healing_is_bounded)
 {
         CLEANUP(box_freep) struct swimbox *b = watching(4);
@@ -303,7 +305,7 @@ START_TEST(forgotten_but_watched)
         ck_assert_int_eq(watch(b, one, 1), 0);
         box_dead(b, 1, 4, 9);
         box_run(b, 60000);
-        ck_assert_ptr_null(box_member(b, 1).name); /* forgotten as a member */
+        ck_assert_ptr_null(box_member(b, 1).name); /* the member has been reaped */
         box_clear(b);
         box_ack(b, 1, wait_ping(b)->m.seq);
         ck_assert_uint_eq(b->n_push_pulls, 1);
@@ -315,7 +317,8 @@ START_TEST(forgotten_but_watched)
 }
 END_TEST
 
-/* The dead are pinged less often. Who comes back is watched closely from that moment on. */
+/* Dead targets are pinged less often. A target that rejoins is pinged at the fast interval from that moment
+ * on. */
 START_TEST(who_is_back_is_watched_closely)
 {
         CLEANUP(box_freep) struct swimbox *b = watching(4);
@@ -335,7 +338,8 @@ START_TEST(who_is_back_is_watched_closely)
 }
 END_TEST
 
-/* Whoever takes over from whom was watching looks for the dead as well. */
+/* A member that takes over the fast pings from another member must also be able to ping a target that it has
+ * already reaped. */
 START_TEST(forgotten_then_watched)
 {
         struct tuning t = tuning_lan;
@@ -377,7 +381,7 @@ START_TEST(who_left_is_left_alone)
 }
 END_TEST
 
-/* ---- the list ---- */
+/* ---- The target list ---- */
 
 START_TEST(not_known_yet)
 {
@@ -387,7 +391,7 @@ START_TEST(not_known_yet)
         ck_assert_int_eq(watch(b, names, 3), 0);
         box_clear(b);
         box_run(b, 1000);
-        ck_assert_uint_eq(b->n_datagrams, 0); /* nor ourselves */
+        ck_assert_uint_eq(b->n_datagrams, 0); /* Neither an unknown member nor the local member is pinged. */
         box_alive(b, 7, 1);
         box_run(b, 1000);
         ck_assert_uint_ge(box_n_sent(b, GOSSIP_PING, "n7", 7), 9);
@@ -401,12 +405,13 @@ START_TEST(list_is_replaced)
         struct swim_counts c;
 
         answered(b, 200, 1);
-        (void)wait_ping(b); /* under way while the list changes */
+        (void)wait_ping(b); /* this ping is in flight while the list changes */
         ck_assert_int_eq(watch(b, two, 2), 0);
         box_run(b, TIMEOUT);
-        ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_MISS, "n1"), 1); /* kept with all that was under way */
+        /* n1 stayed in the list and kept its in-flight ping. */
+        ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_MISS, "n1"), 1);
         ck_assert_int_eq(watch(b, two, 1), 0);
-        box_run(b, 2000); /* what is still in flight from before is over */
+        box_run(b, 2000); /* let the earlier in-flight pings expire */
         box_clear(b);
         box_run(b, 2000);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n1", -1), 0);
@@ -436,13 +441,13 @@ START_TEST(list_without_memory)
                         break;
                 }
                 ck_assert_int_eq(r, -ENOMEM);
-                answered(b, 300, 1); /* as before */
+                answered(b, 300, 1); /* the previous list is still in effect */
                 ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n2", -1), 0);
         }
 }
 END_TEST
 
-/* The process was stopped for some seconds: the ping under way is not held against the other side. */
+/* The process stalls for several seconds. The ping in flight must not count as a miss. */
 START_TEST(stall)
 {
         CLEANUP(box_freep) struct swimbox *b = watching(4);
@@ -459,7 +464,7 @@ START_TEST(stall)
 }
 END_TEST
 
-/* 99 watched at 100 ms each would be 990 a second. */
+/* Without the limit, 99 targets at 100 ms each would take 990 pings per second. */
 START_TEST(pace_is_bounded)
 {
         static char names[99][8];
@@ -484,7 +489,8 @@ START_TEST(pace_is_bounded)
         ck_assert_uint_ge(c.watch_pings, 1950);
         ck_assert_uint_le(c.watch_pings, 2050);
         box_clear(b);
-        box_run(b, 1000); /* all of them silent: it is our own link; no storm */
+        /* All targets are silent, which points to the local link, so there must be no packet storm. */
+        box_run(b, 1000);
         ck_assert_uint_le(b->n_datagrams, 1300);
 }
 END_TEST

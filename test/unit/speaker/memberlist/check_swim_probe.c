@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Probes, pings for others, health, gossip rounds, the beat of push/pulls. */
+/* Tests SWIM probes, relayed pings, the health score, gossip rounds and the push/pull interval. */
 #include <string.h>
 
 #include "test/lib/speaker/swim_fixture.h"
 #include "test/lib/unit.h"
 
-/* Runs until the core pings somebody; clears first. */
+/* Clears the recorded messages, then runs until a ping is sent and returns it. */
 static struct box_msg next_ping(struct swimbox *b)
 {
         const struct box_msg *m;
@@ -16,7 +16,7 @@ static struct box_msg next_ping(struct swimbox *b)
         return *m;
 }
 
-static void settle(struct swimbox *b) /* until nothing is left to tell */
+static void settle(struct swimbox *b) /* Runs until the broadcast queue is empty. */
 {
         struct swim_counts c;
 
@@ -48,7 +48,7 @@ START_TEST(answers_pings)
         ck_assert_uint_eq(box_sent(b, 0, GOSSIP_ACK, NULL, 1)->m.seq, 5);
         ck_assert_uint_eq(b->n_msgs, 1);
         box_clear(b);
-        ping.node = box_bytes(""); /* old members name nobody */
+        ping.node = box_bytes(""); /* old memberlist versions send no node name */
         box_give(b, 1, &ping);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 1), 1);
         ping.source_addr = (struct gossip_bytes){ source.ip.b, 4 };
@@ -56,17 +56,18 @@ START_TEST(answers_pings)
         box_give(b, 1, &ping);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 7), 1);
         ck_assert_uint_eq(box_sent(b, 0, GOSSIP_ACK, NULL, 7)->to.port, 999);
-        ping.source_port = 0; /* one of the two is not enough */
+        ping.source_port = 0; /* a source address without a port is ignored */
         box_give(b, 1, &ping);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 1), 2);
         box_clear(b);
-        ping.node = box_bytes("n1"); /* who had our address before */
+        ping.node = box_bytes("n1"); /* a ping for an earlier member at this address */
         box_give(b, 1, &ping);
         ck_assert_uint_eq(b->n_msgs, 0);
 }
 END_TEST
 
-/* Whoever is held for gone and pings us is told so, once a second, and can answer for itself. */
+/* A member that is marked dead or left and pings us gets a suspect message, at most once per second, so that
+ * it can refute. */
 START_TEST(tells_the_gone)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
@@ -78,7 +79,7 @@ START_TEST(tells_the_gone)
         settle(b);
         box_give(b, 1, &ping);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_SUSPECT, NULL, -1), 0);
-        box_dead(b, 1, 3, _i ? 1 : 2); /* dead, or left */
+        box_dead(b, 1, 3, _i ? 1 : 2); /* n1 is dead in one iteration and has left in the other */
         box_clear(b);
         box_give(b, 1, &ping);
         box_give(b, 1, &ping);
@@ -98,7 +99,7 @@ START_TEST(one_probe_a_turn)
         box_ring(b, 5);
         box_dead(b, 4, 1, 2);
         settle(b);
-        for (int round = 0; round < 10; round++) { /* everyone once in a walk through the list */
+        for (int round = 0; round < 10; round++) { /* Each member is probed once per pass through the list. */
                 unsigned seen = 0;
 
                 for (int i = 0; i < 3; i++) {
@@ -144,14 +145,14 @@ START_TEST(a_late_ack_is_good_enough)
         ck_assert_uint_eq(b->streams[0].seq, m.m.seq);
         ck_assert_uint_eq(b->streams[0].timeout_ms, 500);
         box_run(b, 400);
-        box_ack(b, k == 1 ? 2 : 1, m.m.seq); /* whoever says so */
+        box_ack(b, k == 1 ? 2 : 1, m.m.seq); /* an ack from any member counts */
         box_run(b, 101);
         ck_assert_uint_eq(b->n_events, 0);
         ck_assert_uint_eq(health(b), 0);
 }
 END_TEST
 
-/* What happens between half the probe and its end, and the verdict. */
+/* Each case gives the responses in the second half of a probe, and the expected outcome. */
 static const struct failing {
         const char *name;
         unsigned others, nacks;
@@ -202,7 +203,8 @@ START_TEST(verdict)
 }
 END_TEST
 
-/* A worse health gives more time, and the turn that came meanwhile is taken at once afterwards, not twice. */
+/* A worse health score lengthens the probe. The next probe, which became due meanwhile, starts immediately
+ * afterwards and only once. */
 START_TEST(health_stretches_probes)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
@@ -212,8 +214,8 @@ START_TEST(health_stretches_probes)
         box_ring(b, 2);
         settle(b);
         for (unsigned i = 0; i < 9; i++)
-                box_suspect(b, 0, i + 1, 1); /* refuted, each */
-        ck_assert_uint_eq(health(b), 7); /* the greatest */
+                box_suspect(b, 0, i + 1, 1); /* each refutation worsens the health score */
+        ck_assert_uint_eq(health(b), 7); /* the maximum score */
         settle(b);
         while (health(b) > 2) {
                 box_run(b, 100);
@@ -226,10 +228,10 @@ START_TEST(health_stretches_probes)
                 box_run(b, 1);
         ck_assert_uint_eq(b->now_ms - began, 3000);
         ck_assert_uint_eq(b->streams[0].timeout_ms, 2500);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, NULL, -1), 2); /* the next one, at once */
+        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, NULL, -1), 2); /* the next probe started at once */
         box_run(b, 900);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, NULL, -1), 2);
-        (void)m; /* never answered */
+        (void)m; /* this ping is never acked */
 }
 END_TEST
 
@@ -254,7 +256,8 @@ START_TEST(a_suspect_is_told)
 }
 END_TEST
 
-/* Who is accused by us is asked again, ever less often: what was sent may have been lost, in a short cut for example. */
+/* A member that we suspect is pinged again at growing intervals, because the earlier messages may have been
+ * lost, for example in a short partition. */
 START_TEST(our_suspects_are_asked_again)
 {
         static const uint64_t after[] = { 1000, 3000, 7000, 11000 };
@@ -265,7 +268,7 @@ START_TEST(our_suspects_are_asked_again)
         settle(b);
         began = b->now_ms;
         box_suspect(b, 1, 1, 0);
-        b->tuning.probe_interval = 100000; /* no turns of probes meanwhile */
+        b->tuning.probe_interval = 100000; /* no periodic probes during the test */
         for (size_t i = 0; i < ARRAY_LEN(after); i++) {
                 const struct box_msg *ask;
 
@@ -280,8 +283,9 @@ START_TEST(our_suspects_are_asked_again)
                 ck_assert_uint_le(b->now_ms - began, after[i] + 20);
         }
         box_suspect(b, 1, 1, 2);
-        box_suspect(b, 1, 1,
-                3); /* both confirm, though its least time is over long ago: it may still answer that */
+        /* Both confirmations arrive long after the minimum timeout, but the suspect still gets time to
+         * refute. */
+        box_suspect(b, 1, 1, 3);
         box_run(b, 450);
         ck_assert_int_eq(box_member(b, 1).status, SWIM_SUSPECT);
         box_run(b, 60);
@@ -289,7 +293,7 @@ START_TEST(our_suspects_are_asked_again)
 }
 END_TEST
 
-/* ---- for others ---- */
+/* ---- Pings relayed for other members ---- */
 
 static struct gossip_msg ask_for(unsigned k, bool nack)
 {
@@ -322,7 +326,8 @@ START_TEST(relays)
         box_run(b, 600);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_NACK, NULL, -1), 0);
 
-        box_clear(b); /* no answer: a nack after the probe's time, to where the asker says it is */
+        /* Without an ack, a nack goes to the requester's stated source address after the probe timeout. */
+        box_clear(b);
         ask.source_addr = (struct gossip_bytes){ source.ip.b, 4 };
         ask.source_port = 7946;
         box_give(b, 1, &ask);
@@ -334,7 +339,7 @@ START_TEST(relays)
         box_ack(b, 2, ping->m.seq); /* too late */
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 9), 0);
 
-        box_clear(b); /* nor that, when it was not asked for; port 0 is our own */
+        box_clear(b); /* No nack is sent unless requested. Port 0 means the local port. */
         ask.nack = false;
         ask.port = 0;
         box_give(b, 1, &ask);
@@ -378,7 +383,7 @@ START_TEST(unknown_numbers)
 }
 END_TEST
 
-/* ---- gossip ---- */
+/* ---- Gossip ---- */
 
 static size_t longest(const struct swimbox *b)
 {
@@ -400,17 +405,18 @@ START_TEST(round_of_gossip)
         box_clear(b);
         box_run(b, 200);
         ck_assert_uint_ge(b->n_datagrams, 3);
-        ck_assert_uint_le(b->n_datagrams, 4); /* one probe may fall into it */
+        ck_assert_uint_le(b->n_datagrams, 4); /* one probe may fall into the interval */
         ck_assert_uint_le(longest(b), 1400);
-        ck_assert_uint_ge(longest(b), 1300); /* full */
+        ck_assert_uint_ge(longest(b), 1300); /* the packets are nearly full */
         for (size_t i = 0; i < b->n_msgs; i++)
                 if (b->msgs[i].m.type != GOSSIP_PING && b->msgs[i].crc)
                         to[b->msgs[i].to.ip.b[3]] = true;
         ck_assert(to[0] == false);
         box_run(b, 20000);
         ck_assert_uint_ge(box_n_sent(b, GOSSIP_ALIVE, "n7", -1), 4);
-        ck_assert_uint_le(box_n_sent(b, GOSSIP_ALIVE, "n7", -1), 8); /* 4 x ceil(log10(61)) */
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n5", -1), 0); /* its death superseded it */
+        ck_assert_uint_le(box_n_sent(b, GOSSIP_ALIVE, "n7", -1), 8); /* 4 * ceil(log10(61)) */
+        /* the dead message replaced the alive message */
+        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n5", -1), 0);
         ck_assert_uint_eq(box_n_sent(b, GOSSIP_DEAD, "n5", -1), 8);
 }
 END_TEST
@@ -477,7 +483,7 @@ START_TEST(who_left_hears_nothing)
 }
 END_TEST
 
-/* ---- push/pull ---- */
+/* ---- Push/pull ---- */
 
 static const struct beat {
         unsigned members;
@@ -492,7 +498,7 @@ START_TEST(push_pull_beat)
         CLEANUP(box_freep) struct swimbox *b = NULL;
         uint64_t first = 0;
 
-        tuning.probe_interval = 100000000; /* nobody is found dead meanwhile */
+        tuning.probe_interval = 100000000; /* so that no member is declared dead during the test */
         b = box_new(&tuning, 0);
         box_ring(b, t->members);
         while (b->n_push_pulls == 0)
@@ -514,18 +520,19 @@ START_TEST(push_pull_alone)
 
         b = box_new(NULL, 0);
         box_run(b, 200000);
-        ck_assert_uint_eq(b->n_push_pulls, 0); /* with nobody */
+        ck_assert_uint_eq(b->n_push_pulls, 0); /* there is no peer */
         tuning.push_pull_interval = 0;
         none = box_new(&tuning, 0);
         box_ring(none, 3);
         box_run(none, 200000);
-        ck_assert_uint_eq(none->n_push_pulls, 0); /* switched off */
+        ck_assert_uint_eq(none->n_push_pulls, 0); /* push/pull is disabled */
 }
 END_TEST
 
-/* ---- stalls ---- */
+/* ---- Stalls ---- */
 
-/* The process was stopped; the answers lie in the socket. Nobody is accused before they are read. */
+/* The process was stalled while the acks waited in the socket. No member may be suspected before they are
+ * read. */
 START_TEST(stall)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
@@ -535,16 +542,17 @@ START_TEST(stall)
         settle(b);
         m = next_ping(b);
         b->now_ms += 30000;
-        swim_tick(b->s, b->now_ms); /* the timers come first, */
+        swim_tick(b->s, b->now_ms); /* the loop runs the timers first */
         ck_assert_uint_eq(b->n_events, 0);
-        ck_assert_uint_le(b->n_push_pulls, 1); /* and what was missed is done once */
+        ck_assert_uint_le(b->n_push_pulls, 1); /* missed timers run only once */
         box_run(b, 5);
-        box_ack(b, m.to.ip.b[3], m.m.seq); /* then what was received */
+        box_ack(b, m.to.ip.b[3], m.m.seq); /* then the loop reads the received ack */
         box_run(b, 200);
         ck_assert_uint_eq(b->n_events, 0);
         ck_assert_uint_le(box_n_sent(b, GOSSIP_PING, NULL, -1), 2);
 
-        box_suspect(b, 1, 1, 2); /* a suspicion that ended meanwhile waits for its refutation, too */
+        /* A suspicion that expired during the stall also waits for its refutation. */
+        box_suspect(b, 1, 1, 2);
         b->now_ms += 30000;
         swim_tick(b->s, b->now_ms);
         ck_assert_int_eq(box_member(b, 1).status, SWIM_SUSPECT);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The broadcast queue and the arithmetic of suspicion. */
+/* Tests the broadcast queue and the computation of the suspicion timeout. */
 #include <errno.h>
 #include <string.h>
 
@@ -51,7 +51,7 @@ static void put(unsigned slot, size_t len, bool urgent)
         ck_assert_int_eq(swim_queue_add(&q, &slots[slot], urgent, bytes, len), 0);
 }
 
-/* One packet of @budget: the letters of the slots it holds, in order. */
+/* Fills one packet of @budget bytes and checks its items. @want has one letter per slot, in order. */
 static void expect(size_t budget, unsigned limit, const char *want)
 {
         struct swim_item *got[255];
@@ -74,11 +74,11 @@ START_TEST(least_sent_first_longest_that_fits)
         put(1, 50, false);
         put(2, 50, false);
         put(3, 20, false);
-        expect(54, 4, "c"); /* newest of the longest, nothing fits beside */
-        expect(80, 4, "bd"); /* then the other, and what fits */
-        expect(1000, 4, "acbd"); /* a was never sent; then the next tier, newest first */
-        expect(3, 4, ""); /* not even a byte */
-        put(4, 300, false); /* too long for every packet stays, and is in nobody's way */
+        expect(54, 4, "c"); /* the newest of the longest items; nothing else fits */
+        expect(80, 4, "bd"); /* then the other long item, and the next that fits */
+        expect(1000, 4, "acbd"); /* a was never sent; the next tier follows, newest first among equals */
+        expect(3, 4, ""); /* too small for any item */
+        put(4, 300, false); /* An item too long for any packet stays queued without blocking others. */
         expect(200, 4, "acbd");
         expect(0, 4, "");
         swim_queue_fini(&q);
@@ -96,7 +96,7 @@ START_TEST(forgotten_after_the_limit)
         expect(100, 3, "");
         ck_assert_ptr_null(slots[0]);
         put(0, 10, false);
-        expect(100, 0, "a"); /* no limit at all means once */
+        expect(100, 0, "a"); /* a limit of 0 still sends the item once */
         expect(100, 0, "");
         swim_queue_fini(&q);
 }
@@ -109,7 +109,7 @@ START_TEST(newer_replaces)
         expect(100, 9, "a");
         expect(100, 9, "a");
         put(1, 5, false);
-        put(0, 5, false); /* told anew from the start */
+        put(0, 5, false); /* the replacement starts with a transmit count of 0 */
         ck_assert_uint_eq(q.order.n, 2);
         expect(7, 9, "a");
         expect(7, 9, "b");
@@ -132,8 +132,9 @@ START_TEST(urgent_goes_first_and_stays)
         ck_assert_uint_eq(q.order.n, 4);
         ck_assert_uint_eq(q.dropped, 4);
         ck_assert_ptr_nonnull(slots[0]);
-        expect(54, 9, "ah"); /* however often it was told, and though longer ones wait */
-        put(9, 10, false); /* the one that was sent goes */
+        /* The urgent item is first, although it was sent often and longer items are waiting. */
+        expect(54, 9, "ah");
+        put(9, 10, false); /* this evicts h, the item that was already sent */
         ck_assert_ptr_null(slots[7]);
         swim_queue_fini(&q);
 }
@@ -146,12 +147,12 @@ START_TEST(no_memory)
         fault_arm(0);
         ck_assert_int_eq(swim_queue_add(&q, &slots[0], false, (const uint8_t *)"x", 1), -ENOMEM);
         ck_assert(fault_disarm());
-        expect(100, 9, "a"); /* what was there stays */
+        expect(100, 9, "a"); /* the old item is still queued */
         swim_queue_fini(&q);
 }
 END_TEST
 
-/* Model: a plain list, searched the slow way. */
+/* Compares the queue with a reference model that uses a linear search over an array. */
 START_TEST(equals_the_plain_way)
 {
         struct {
@@ -246,7 +247,7 @@ static const struct {
         { 4000, 24000, 2, 2, 4000 },
         { 8000, 48000, 2, 1, 22762 },
         { 12000, 72000, 2, 1, 34144 },
-        { 2000, 30000, 3, 1, 16000 }, /* memberlist's own test: 14 s are left after 2 s */
+        { 2000, 30000, 3, 1, 16000 }, /* from memberlist's own test, where 14 s remain after 2 s */
         { 2000, 30000, 3, 2, 7810 },
         { 2000, 30000, 3, 3, 2000 },
         { 2000, 30000, 0, 0, 2000 },
@@ -266,15 +267,15 @@ START_TEST(suspicion_counts_each_once)
         struct swim_suspicion s;
 
         swim_suspicion_init(&s, &tuning_lan, 10, 7, 0);
-        ck_assert(!swim_suspicion_confirm(&s, 7)); /* the accuser itself */
+        ck_assert(!swim_suspicion_confirm(&s, 7)); /* the first accuser cannot confirm */
         ck_assert(swim_suspicion_confirm(&s, 8));
         ck_assert(!swim_suspicion_confirm(&s, 8));
         ck_assert_uint_eq(swim_suspicion_ends(&s), 11381);
         ck_assert(swim_suspicion_confirm(&s, 9));
         ck_assert_uint_eq(swim_suspicion_ends(&s), 4000);
-        ck_assert(!swim_suspicion_confirm(&s, 10)); /* enough */
+        ck_assert(!swim_suspicion_confirm(&s, 10)); /* there are enough confirmations already */
         swim_suspicion_init(&s, &tuning_lan, 3, 7, 0);
-        ck_assert(!swim_suspicion_confirm(&s, 8)); /* nobody is asked */
+        ck_assert(!swim_suspicion_confirm(&s, 8)); /* a cluster of three expects no confirmations */
 }
 END_TEST
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the memberlist tuning profiles and the parser of the tuning file. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -6,7 +7,7 @@
 #include "speaker/memberlist/tuning.h"
 #include "test/lib/unit.h"
 
-/* As MetalLB's documentation shows it, all keys. */
+/* A file with all keys, in the format that MetalLB's documentation shows. */
 static const char full[] =
         "{\"TCPTimeout\":\"15s\",\"IndirectChecks\":5,\"RetransmitMult\":6,\"SuspicionMult\":7,"
         "\"SuspicionMaxTimeoutMult\":8,\"PushPullInterval\":\"1m30s\",\"ProbeTimeout\":\"750ms\","
@@ -59,7 +60,7 @@ END_TEST
 
 static const struct {
         const char *text;
-        int64_t want; /* -1: refused */
+        int64_t want; /* milliseconds; -1: rejected */
 } durations[] = {
         { "1s", 1000 },
         { "500ms", 500 },
@@ -112,7 +113,7 @@ START_TEST(go_durations)
 END_TEST
 
 static const struct {
-        const char *json, *words; /* NULL: fine */
+        const char *json, *words; /* message is NULL if the input is valid */
 } values[] = {
         { "{\"PushPullInterval\":\"0\"}", NULL },
         { "{\"probeinterval\":\"2s\"}", NULL },

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the announcement scheduler on a virtual clock: bursts, refreshes, priorities and rate limits. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,21 +17,22 @@ struct sent {
         uint64_t at_ms;
 };
 
-/* A world with a virtual clock: everything that was sent, in order. */
+/* A scheduler with a virtual clock and a record of everything that it sent, in order. */
 struct world {
         struct announce *a;
         struct rng rng;
         uint64_t now_ms;
-        struct sent *
-                log; /* announcements; of IPv4's two forms, which go together but for the first time, the first */
+        /* One entry per announcement. IPv4 has two forms, which are sent together except in the first round;
+         * only the request form is recorded here. */
+        struct sent *log;
         size_t n;
-        struct sent *frames; /* all */
+        struct sent *frames; /* every frame, of both forms */
         size_t n_frames;
-        unsigned silent; /* an interface on which nothing is wanted */
-        unsigned home; /* ... where every address is at home */
-        unsigned stuck; /* ... whose queue is full */
+        unsigned silent; /* an interface on which may_announce() returns false */
+        unsigned home; /* the primary interface of every VIP */
+        unsigned stuck; /* an interface whose send queue is full */
         unsigned asked;
-        unsigned first, n_own; /* see own() */
+        unsigned first, n_own; /* the current range of VIPs; see set_vips() */
 };
 
 static bool wants(void *ctx, const struct ip *ip, unsigned ifindex)
@@ -93,7 +95,7 @@ static void pop_all(struct world *w)
         }
 }
 
-/* Jumps from deadline to deadline, as the loop's timer does, until @ms have passed. */
+/* Advances from deadline to deadline, as the loop's timer does, until @ms have passed. */
 static void run(struct world *w, uint64_t ms)
 {
         uint64_t end = w->now_ms + ms;
@@ -106,7 +108,8 @@ static void run(struct world *w, uint64_t ms)
                 due = announce_deadline(w->a);
                 if (due > end)
                         break;
-                spins = due > w->now_ms ? 0 : spins + 1; /* "now" is fine after much work, but not for ever */
+                /* A deadline of "now" is fine after a lot of work, but must not repeat forever. */
+                spins = due > w->now_ms ? 0 : spins + 1;
                 ck_assert_uint_lt(spins, 100);
                 w->now_ms = due > w->now_ms ? due : w->now_ms;
         }
@@ -118,7 +121,7 @@ static struct ip vip(unsigned i)
         return (struct ip){ IP_V4, { 10, (uint8_t)(i >> 16), (uint8_t)(i >> 8), (uint8_t)i } };
 }
 
-/* These alone from now on. */
+/* Makes the @n VIPs starting at number @first the only ones. */
 static void own(struct world *w, unsigned first, unsigned n)
 {
         for (unsigned i = w->first; i < w->first + w->n_own; i++) {
@@ -127,7 +130,7 @@ static void own(struct world *w, unsigned first, unsigned n)
                 if (i < first || i >= first + n)
                         announce_remove(w->a, &ip);
         }
-        for (unsigned i = first; i < first + n; i++) { /* also those that are there */
+        for (unsigned i = first; i < first + n; i++) { /* VIPs that are already present are added again. */
                 const struct ip ip = vip(i);
 
                 ck_assert_int_eq(announce_add(w->a, &ip), 0);
@@ -192,7 +195,8 @@ START_TEST(burst_of_five)
 }
 END_TEST
 
-/* The port comes first, the address, or both at once: each pair is sent five times, not ten. */
+/* Whether the interface or the VIP comes first, or both come at once, each pair is sent five times, not
+ * ten. */
 START_TEST(new_pair_is_sent_once_a_round)
 {
         struct world w;
@@ -214,7 +218,7 @@ START_TEST(new_pair_is_sent_once_a_round)
 }
 END_TEST
 
-/* Loss and re-take within the burst: announced again at once, five rounds from there. */
+/* A VIP that is lost and regained during its burst is announced at once, with five new rounds. */
 START_TEST(retake_starts_at_once)
 {
         struct world w;
@@ -279,7 +283,7 @@ START_TEST(refreshes_with_jitter)
         ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
         own(&w, 1, 1);
         run(&w, 3600000);
-        ck_assert_uint_gt(w.n, 5 + 105); /* about 120 an hour */
+        ck_assert_uint_gt(w.n, 5 + 105); /* about 120 refreshes per hour */
         ck_assert_uint_lt(w.n, 5 + 135);
         for (size_t i = 5; i < w.n; i++) {
                 uint64_t gap = w.log[i].at_ms - w.log[i - 1].at_ms;
@@ -295,7 +299,7 @@ START_TEST(refreshes_with_jitter)
 }
 END_TEST
 
-/* A port that came after the address: its burst is its own, the refreshes are the address's again. */
+/* An interface added after the VIP gets its own burst, and is then included in the VIP's refreshes. */
 START_TEST(refreshes_on_later_ports)
 {
         const struct ip ip = vip(1);
@@ -328,7 +332,7 @@ START_TEST(port_again_bursts_again)
         own(&w, 1, 2);
         run(&w, 60000);
         ck_assert_uint_eq(w.n, 20);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 4), 0); /* carrier, another MAC, ... */
+        ck_assert_int_eq(announce_port(w.a, IP_V4, 4), 0); /* as after regaining carrier or a MAC change */
         up = w.now_ms;
         run(&w, 60000);
         ck_assert_uint_eq(w.n, 30);
@@ -399,7 +403,7 @@ START_TEST(families_do_not_mix)
 }
 END_TEST
 
-/* In any second, and all together. */
+/* Checks the rate limits, both in every one-second window and over the whole run. */
 static void check_rate(const struct world *w, uint32_t rate_s)
 {
         size_t from = 0, firsts = 0;
@@ -416,8 +420,8 @@ static void check_rate(const struct world *w, uint32_t rate_s)
         }
 }
 
-/* Each of them has its first word on the interface of its clients, before anybody has a second; then the pace is kept, and
- * nobody is left out. */
+/* Every VIP gets one frame on its primary interface before any VIP gets a second frame. After that the rate
+ * limit holds, and no VIP is skipped. */
 START_TEST(a_thousand_at_once)
 {
         unsigned cards = 1 + (unsigned)_i / 2, n = 1000;
@@ -427,7 +431,7 @@ START_TEST(a_thousand_at_once)
         size_t first = 0;
 
         world_new(&w, 30000, 500);
-        w.home = 4; /* the last one, where there are two */
+        w.home = 4; /* the last interface, if there are two */
         start = w.now_ms;
         for (unsigned i = 0; i < 2; i++) {
                 for (unsigned c = 0; c < cards && ports_first == (i == 0); c++)
@@ -443,7 +447,7 @@ START_TEST(a_thousand_at_once)
                 ck_assert(w.frames[i].first && ip_equal(&w.frames[i].ip, &w.log[i].ip));
         }
         ck_assert_uint_le(w.log[n - 1].at_ms - start, 200);
-        while (w.frames[first].first) /* all first rounds before any repeat, though some may be due */
+        while (w.frames[first].first) /* All first rounds precede any repeat, even one that is due. */
                 first++;
         ck_assert_uint_eq(first, 2 * n * cards);
         ck_assert_uint_le(w.frames[first - 1].at_ms - start, 400 * cards);
@@ -457,7 +461,8 @@ START_TEST(a_thousand_at_once)
 }
 END_TEST
 
-/* However many ports there are, each address is announced at home as soon as on a node that has that port alone. */
+/* However many interfaces there are, each VIP is announced on its primary interface as early as on a node
+ * with only that interface. */
 START_TEST(other_ports_cost_home_nothing)
 {
         static const unsigned ports[] = { 20, 100 };
@@ -496,8 +501,8 @@ START_TEST(other_ports_cost_home_nothing)
 }
 END_TEST
 
-/* Two hundred that come and go all the time, for a minute: no more frames than without haste, but for what was saved. Who comes
- * after that is heard at once. */
+/* 200 VIPs are added and removed continuously for a minute. Apart from the saved tokens, the frame count
+ * stays within the base rate. A VIP added afterwards is announced at once. */
 START_TEST(what_flaps_makes_no_flood)
 {
         const struct ip late = vip(5000);
@@ -510,7 +515,8 @@ START_TEST(what_flaps_makes_no_flood)
                 run(&w, 100);
         }
         check_rate(&w, 100);
-        ck_assert_uint_gt(w.n_frames, 100 * 60); /* it would be ten times as many */
+        /* Without the total limit, there would be ten times as many. */
+        ck_assert_uint_gt(w.n_frames, 100 * 60);
         ck_assert_int_eq(announce_add(w.a, &late), 0);
         run(&w, 50);
         ck_assert_uint_eq(count(&w, &late, 3), 1);
@@ -520,9 +526,9 @@ END_TEST
 
 static const struct {
         const char *name;
-        bool new_port; /* the burst is the ports', else the addresses' */
+        bool new_port; /* true: the interfaces start the burst; false: the VIPs do */
         unsigned stuck_ms;
-        size_t least; /* of 500 on the interface that was stuck */
+        size_t least; /* minimum announcements, out of 500, on the blocked interface */
 } queue_cases[] = {
         { "new addresses", false, 300, 500 },
         { "new addresses, and it lasts", false, 3000, 300 },
@@ -530,7 +536,8 @@ static const struct {
         { "new interfaces, and it lasts", true, 3000, 500 },
 };
 
-/* One interface takes nothing for a while: what should go there is not forgotten, and the other one has everything. */
+/* One interface accepts no frames for a while. Its announcements are retried, and the other interface gets
+ * all of its own. */
 START_TEST(a_full_queue)
 {
         struct world w;
@@ -557,7 +564,7 @@ START_TEST(a_full_queue)
 }
 END_TEST
 
-/* As many frames as a fifth of the rate allows, however short the interval. */
+/* Refreshes use a fifth of the rate at most, however short the configured interval is. */
 START_TEST(refreshes_stretch)
 {
         const struct ip ip = vip(1);
@@ -565,7 +572,7 @@ START_TEST(refreshes_stretch)
 
         world_new(&w, 1000, 100);
         ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
-        own(&w, 1, 200); /* 400 frames */
+        own(&w, 1, 200); /* 400 frames per refresh */
         run(&w, 60000);
         w.n = w.n_frames = 0;
         run(&w, 160000);
@@ -576,7 +583,7 @@ START_TEST(refreshes_stretch)
 }
 END_TEST
 
-/* An address taken over in the middle of everybody's repeats does not wait behind them. */
+/* A VIP that is taken over while other VIPs send their repeats does not wait behind them. */
 START_TEST(new_one_overtakes)
 {
         struct world w;
@@ -595,7 +602,7 @@ START_TEST(new_one_overtakes)
 }
 END_TEST
 
-/* 300 ports and 300 addresses are 90,000 pairs: work in one call stays bounded, and nothing is left out. */
+/* 300 interfaces and 300 VIPs make 90,000 pairs. The work per call stays bounded, and no pair is skipped. */
 START_TEST(many_pairs)
 {
         struct world w;
@@ -616,7 +623,8 @@ START_TEST(many_pairs)
 }
 END_TEST
 
-/* Ports and addresses that come and go in the middle of a round: nobody is sent to that is gone, everybody else is. */
+/* Interfaces and VIPs are added and removed in the middle of rounds. Removed ones are never announced, and
+ * all remaining ones are. */
 START_TEST(churn)
 {
         struct world w;
@@ -661,7 +669,7 @@ START_TEST(no_memory)
                 world_new(&w, UINT32_MAX, 500);
                 fault_arm(n);
                 r = announce_port(w.a, IP_V4, 3);
-                for (unsigned i = 0; r == 0 && i < 20; i++) /* room is made twice */
+                for (unsigned i = 0; r == 0 && i < 20; i++) /* the arrays grow twice */
                         r = announce_add(w.a, &(struct ip){ IP_V4, { 10, 0, 0, (uint8_t)i } });
                 if (!fault_disarm()) {
                         ck_assert_int_eq(r, 0);
@@ -669,7 +677,7 @@ START_TEST(no_memory)
                         break;
                 }
                 ck_assert_int_eq(r, -ENOMEM);
-                run(&w, 10000); /* whatever was there goes on */
+                run(&w, 10000); /* The entries that were added before the failure keep working. */
                 world_end(&w);
         }
 }

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the parsing, classification and building of ARP frames. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,12 +8,13 @@
 
 static const uint8_t mine[6] = { 2, 0, 0, 0, 0, 1 };
 
-/* Who has 192.168.1.200? Tell 192.168.1.7 (02:00:00:00:00:07). As tcpdump -xx shows it, padded by the sender's card. */
+/* "Who has 192.168.1.200? Tell 192.168.1.7" from 02:00:00:00:00:07, as tcpdump -xx shows it, with the padding
+ * added by the sender's NIC. */
 static const uint8_t request[60] = {
-        0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0, 0, 7, 0x08, 0x06, /* Ethernet */
-        0, 1, 8, 0, 6, 4, 0, 1, /* hardware, protocol, lengths, operation */
-        2, 0, 0, 0, 0, 7, 192, 168, 1, 7, /* sender */
-        0, 0, 0, 0, 0, 0, 192, 168, 1, 200, /* target */
+        0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0, 0, 7, 0x08, 0x06, /* Ethernet header */
+        0, 1, 8, 0, 6, 4, 0, 1, /* hardware type, protocol type, address lengths, opcode */
+        2, 0, 0, 0, 0, 7, 192, 168, 1, 7, /* sender MAC and IP */
+        0, 0, 0, 0, 0, 0, 192, 168, 1, 200, /* target MAC and IP */
 };
 
 static struct ip v4(uint8_t a, uint8_t b, uint8_t c, uint8_t d)
@@ -20,7 +22,7 @@ static struct ip v4(uint8_t a, uint8_t b, uint8_t c, uint8_t d)
         return (struct ip){ IP_V4, { a, b, c, d } };
 }
 
-/* One byte of the request, or two, are changed. */
+/* Each case overwrites a few bytes of the request. */
 static const struct {
         const char *name;
         size_t at, n;
@@ -102,7 +104,8 @@ END_TEST
 START_TEST(truncated_everywhere)
 {
         for (size_t len = 0; len <= sizeof(request); len++) {
-                uint8_t *exact = malloc(len ? len : 1); /* its own block: a byte read behind it is seen */
+                /* An exact-size allocation lets ASan detect reads past the end. */
+                uint8_t *exact = malloc(len ? len : 1);
                 struct arp_msg m;
 
                 ck_assert_ptr_nonnull(exact);
@@ -116,8 +119,49 @@ END_TEST
 START_TEST(answers)
 {
         static const uint8_t want[ARP_FRAME_LEN] = {
-                2, 0, 0, 0, 0, 7, 2, 0, 0, 0, 0, 1, 0x08, 0x06, 0, 1, 8, 0, 6, 4, 0, 2, /* a reply */
-                2, 0, 0, 0, 0, 1, 192, 168, 1, 200, 2, 0, 0, 0, 0, 7, 192, 168, 1, 7, /* zeros follow */
+                2,
+                0,
+                0,
+                0,
+                0,
+                7,
+                2,
+                0,
+                0,
+                0,
+                0,
+                1,
+                0x08,
+                0x06,
+                0,
+                1,
+                8,
+                0,
+                6,
+                4,
+                0,
+                2, /* opcode 2: reply */
+                /* the rest is zero padding */
+                2,
+                0,
+                0,
+                0,
+                0,
+                1,
+                192,
+                168,
+                1,
+                200,
+                2,
+                0,
+                0,
+                0,
+                0,
+                7,
+                192,
+                168,
+                1,
+                7,
         };
         uint8_t out[ARP_FRAME_LEN];
         struct heard h;
@@ -129,7 +173,8 @@ START_TEST(answers)
 }
 END_TEST
 
-/* To the hardware address inside the request, which for a proxy is not the frame's source; a probe's sender is zero. */
+/* The reply goes to the sender hardware address in the request, which for a proxy differs from the Ethernet
+ * source. A probe's sender IP is zero. */
 START_TEST(answers_a_proxied_probe)
 {
         uint8_t frame[60], out[ARP_FRAME_LEN];
@@ -145,7 +190,7 @@ START_TEST(answers_a_proxied_probe)
 }
 END_TEST
 
-/* Recorded from MetalLB. */
+/* The expected frame was captured from MetalLB. */
 START_TEST(announces)
 {
         uint8_t want[ARP_FRAME_LEN] = {

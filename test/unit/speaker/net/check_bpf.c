@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The programs run in a small interpreter here, and are given to the kernel, which checks every jump. */
+/* Tests the BPF filters. They run in a small interpreter here, and are also attached to a socket so that the
+ * kernel verifies every jump. */
 #include <arpa/inet.h>
 #include <linux/if_packet.h>
 #include <stdlib.h>
@@ -29,7 +30,7 @@ static uint32_t load(
         return size == 1 ? frame[at] : size == 2 ? get_be16(frame + at) : get_be32(frame + at);
 }
 
-/* What the kernel would do: bytes to keep, 0 to drop. */
+/* Runs the filter as the kernel would. Returns the number of bytes to keep, or 0 to drop the frame. */
 static uint32_t interpret(const struct filter *f, const uint8_t *frame, size_t len, unsigned pkttype)
 {
         uint32_t a = 0;
@@ -94,7 +95,7 @@ static bool passes_ndp(const struct filter *f, uint8_t type, const struct ip *ta
         return interpret(f, frame, ndp_build(frame, &m), pkttype) > 0;
 }
 
-/* Of those in @ips all are ours, and the first @n_asked are asked for here. */
+/* Builds a filter in which all of @ips are VIPs and this node answers for the first @n_active. */
 static void build(struct filter *f, enum ip_family family, const struct ip *ips, size_t n, size_t n_asked)
 {
         struct filter_ranges ours = { .n = 0 }, asked = { .n = 0 };
@@ -114,14 +115,14 @@ static int by_ip(const void *a, const void *b)
         return ip_cmp(a, b);
 }
 
-/* @n addresses; @spread is how many high bits vary. Sorted, and some may be equal. */
+/* Generates @n sorted random addresses, possibly with duplicates, in which the low @spread bits vary. */
 static void make(struct ip *ips, size_t n, enum ip_family family, unsigned spread, struct rng *rng)
 {
         for (size_t i = 0; i < n; i++) {
                 uint32_t v = (uint32_t)rng_next(rng) >> (32 - spread);
                 uint8_t *last = ips[i].b + (family == IP_V4 ? 0 : 12);
 
-                v += v == 0; /* 0.0.0.0 is nobody's */
+                v += v == 0; /* 0.0.0.0 cannot be a VIP */
                 ips[i] = (struct ip){ .family = (uint8_t)family };
                 if (family == IP_V6)
                         ips[i].b[0] = 0x20;
@@ -140,8 +141,8 @@ static bool holds(const struct ip *ips, size_t n, const struct ip *ip)
 
 static const struct {
         size_t n;
-        unsigned spread; /* low bits that vary */
-        bool exact; /* nothing else may pass */
+        unsigned spread; /* number of low bits that vary */
+        bool exact; /* the filter must reject all other addresses */
 } sets[] = {
         { 0, 32, true },
         { 1, 32, true },
@@ -173,10 +174,10 @@ START_TEST(arp_never_drops_ours)
         for (size_t i = 0; i < n; i++) {
                 ck_assert(passes_arp(&f, ARP_REQUEST, &far, &ips[i], PACKET_BROADCAST));
                 ck_assert(passes_arp(&f, ARP_REQUEST, &none, &ips[i], PACKET_HOST)); /* a probe */
-                ck_assert(passes_arp(&f, ARP_REQUEST, &ips[i], &far, PACKET_BROADCAST)); /* claims */
+                ck_assert(passes_arp(&f, ARP_REQUEST, &ips[i], &far, PACKET_BROADCAST)); /* a claim */
                 ck_assert(passes_arp(&f, ARP_REPLY, &ips[i], &far, PACKET_BROADCAST));
-                ck_assert(
-                        !passes_arp(&f, ARP_REQUEST, &far, &ips[i], PACKET_OTHERHOST)); /* a foreign VLAN's */
+                /* a frame from another VLAN */
+                ck_assert(!passes_arp(&f, ARP_REQUEST, &far, &ips[i], PACKET_OTHERHOST));
         }
         for (unsigned i = 0; i < 20000; i++) {
                 struct ip ip;
@@ -207,8 +208,9 @@ START_TEST(ndp_never_drops_ours)
         for (size_t i = 0; i < n; i++) {
                 struct ip twin = ips[i];
 
-                twin.b[1] ^=
-                        1; /* the same low bits under another prefix: may pass, must not break anything */
+                /* The same low bits under another prefix. This may be accepted, but must not break
+                 * anything. */
+                twin.b[1] ^= 1;
                 (void)passes_ndp(&f, NDP_SOLICIT, &twin, PACKET_MULTICAST);
                 ck_assert(passes_ndp(&f, NDP_SOLICIT, &ips[i], PACKET_MULTICAST));
                 ck_assert(passes_ndp(&f, NDP_SOLICIT, &ips[i], PACKET_HOST));
@@ -229,7 +231,8 @@ START_TEST(ndp_never_drops_ours)
 }
 END_TEST
 
-/* 500 addresses in ten pools far apart: every pool gets its own range, and what lies between is dropped. */
+/* 500 addresses are in ten pools that lie far apart. No range spans two pools, so addresses between the pools
+ * are dropped. */
 START_TEST(keeps_wide_gaps)
 {
         struct ip ips[500], far = { IP_V4, { 9, 9, 9, 9 } };
@@ -263,7 +266,7 @@ START_TEST(edges)
 }
 END_TEST
 
-/* Who asks for an address of another node's wakes that node alone; who claims it, or is about to, all that may have to act. */
+/* A request for a VIP wakes only its owner. A claim or probe wakes every node that may have to react. */
 START_TEST(questions_go_to_the_owner)
 {
         struct ip ips[] = { { IP_V4, { 10, 0, 0, 1 } }, { IP_V4, { 10, 0, 0, 9 } } };
@@ -336,7 +339,7 @@ START_TEST(all_is_all)
 }
 END_TEST
 
-/* A frame too short to hold what the program looks at is dropped, by the kernel's own rule for loads. */
+/* The kernel drops a frame if the filter loads from beyond its end. */
 START_TEST(short_frames)
 {
         struct ip ip = { IP_V4, { 192, 0, 2, 1 } };

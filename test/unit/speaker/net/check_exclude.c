@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the parsing of excludel2.yaml and the matching of interface names, including compatibility with Go's
+ * regular expressions. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,14 +12,14 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-/* Pattern as Go reads it, a name it matches and one that it does not (NULL: matches everything, or nothing). Checked
- * against Go's regexp package. */
+/* Each case has a Go pattern, a name that it matches, and a name that it does not match (NULL if there is
+ * none). The cases were checked against Go's regexp package. */
 static const struct {
         const char *pattern, *yes, *no;
 } match_cases[] = {
         { "^docker.*", "docker0", "mydocker0" },
         { "^lo$", "lo", "lo0" },
-        { "veth", "myveth1", "eth0" }, /* unanchored */
+        { "veth", "myveth1", "eth0" }, /* patterns are unanchored */
         { "^eth[0-9]+$", "eth12", "ethx" },
         { "^eth[^0-9]", "ethx", "eth1" },
         { "^eth\\d+$", "eth12", "ethd" },
@@ -40,14 +42,14 @@ static const struct {
         { "^a{2,}$", "aaa", "a" },
         { "^a{1,2}?$", "aa", "aaa" },
         { "^a{$", "a{", "a" },
-#if PCRE2_MINOR < 43 /* later ones read a count from 0, as Perl does */
+#if PCRE2_MINOR < 43 /* later versions read {,n} as {0,n}, as Perl does */
         { "^a{,2}$", "a{,2}", "aa" },
 #endif
         { "^a{x}$", "a{x}", "ax" },
         { "^a}$", "a}", "a" },
         { "\\Aeth\\z", "eth", "xeth" },
         { "\\bv1\\b", "a v1", "av1" },
-        { "^\\<a\\>$", "<a>", "a" }, /* literals in Go, word anchors in the C library */
+        { "^\\<a\\>$", "<a>", "a" }, /* literals in Go, but word anchors in the C library */
         { "^\\`\\'$", "`'", "" },
         { "^\\-\\_\\/\\@\\:$", "-_/@:", "" },
         { "^[\\-\\].]+$", "-].", "a" },
@@ -70,7 +72,7 @@ static const struct {
         { ".", "a", "" },
         { "^\\$\\^\\|\\(\\)\\[\\]\\{\\}\\*\\+\\?\\\\$", "$^|()[]{}*+?\\", "" },
         { "^en(p[0-9]+s[0-9]+|o[0-9]+)$", "enp3s0", "ens3" },
-        /* Where PCRE2 goes its own way unless told otherwise. */
+        /* Cases in which PCRE2's default behaviour differs from Go's. */
         { "^eth0$", "eth0", "eth0\n" },
         { "^eth0\\z", "eth0", "eth0\n" },
         { "^[\\w-.]+$", "eth0.10-a", "eth0/1" },
@@ -83,7 +85,7 @@ static const struct {
         { "^*lan$", "wlan", "lan0" },
         { "^{2}b$", "b", "ab" },
         { "^+eth\\b+\\W", "eth.0", "xeth.0" },
-        /* What only a whole library of expressions has. */
+        /* Features that only a full regular expression library supports. */
         { "^\\pL\\pN$", "\u03b21", "11" },
         { "^\\p{Greek}+$", "\u03b1\u03b2", "ab" },
         { "^\\P{Greek}\\p{^L}$", "a1", "\u03b21" },
@@ -106,13 +108,13 @@ static const struct {
         { "^(?P<n>a)(?P<n>b)$", "ab", "a" },
         { "^b\u00fcro.$", "b\u00fcro1", "buro1" },
         { "^.{2}$", "\u00e9\u00e9", "\u00e9" },
-        { "^eth.$", "eth\xe9", "eth" }, /* no UTF-8 */
+        { "^eth.$", "eth\xe9", "eth" }, /* the name is not valid UTF-8 */
         { "^eth\\W\\W$", "eth\xe2\x82", "eth\u20ac" },
         { "^a{0,1000}$", "aaa", "b" },
         { "^((a{2}){2}){250}|b{1000}|c$", "c", "b" },
         { "^(((\\w*)*)*)*[.-]$", "enx00112233445-",
-                "enx001122334455" }, /* for ages, if everything was tried */
-        /* Go refuses the rest. */
+                "enx001122334455" }, /* A backtracking matcher would take exponential time here. */
+        /* Go rejects the remaining patterns. */
         { "^(?!eth0$)", "eth1", "eth0" },
         { "^v(?=eth).*(?<!0)$", "veth1", "veth0" },
         { "^a{0,1001}$", "aaa", "b" },
@@ -124,7 +126,8 @@ static struct exclude *exclude_of(const char *pattern, struct err *e)
         struct exclude *x = NULL;
 
         strncat(text, pattern, sizeof(text) - 64);
-        for (char *quote = text + 32; (quote = strchr(quote, '\'')); quote += 2) /* '' is a quote in YAML */
+        /* YAML escapes a single quote by doubling it. */
+        for (char *quote = text + 32; (quote = strchr(quote, '\'')); quote += 2)
                 memmove(quote + 1, quote, strlen(quote) + 1);
         strncat(text, "']\n", 4);
         return exclude_parse(&x, text, strlen(text), e) == 0 ? x : NULL;
@@ -177,7 +180,7 @@ START_TEST(refuses)
 }
 END_TEST
 
-/* The list that MetalLB ships. */
+/* Uses the default list that MetalLB ships. */
 START_TEST(shipped_list)
 {
         static const char yaml[] =
@@ -255,7 +258,7 @@ START_TEST(limits)
 }
 END_TEST
 
-/* What needs more memory than there is for a name is left alone; a next name is looked at anew. */
+/* A name that exceeds the matcher's memory counts as excluded. The next name is matched normally. */
 START_TEST(undecided)
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
@@ -264,7 +267,8 @@ START_TEST(undecided)
 
         for (size_t i = 0; i < EXCLUDE_PATTERN_MAX; i += 4)
                 memcpy(full + i, i + 4 < EXCLUDE_PATTERN_MAX ? "a?.*" : "[bc]", 5);
-        x = exclude_of(full, &e); /* without repeated groups it is enough for the longest pattern */
+        /* Without repeated groups, the workspace is large enough for the longest pattern. */
+        x = exclude_of(full, &e);
         ck_assert_msg(x != NULL, "%s", e.text);
         ck_assert(exclude_matches(x, "aaaaaaaaaaaaaac") && !exclude_matches(x, "aaaaaaaaaaaaaaa"));
         x = exclude_free(x);
@@ -296,7 +300,7 @@ START_TEST(no_memory)
 }
 END_TEST
 
-/* What MetalLB's reader of YAML takes. */
+/* MetalLB's YAML parser accepts a key in any case, and unquoted numbers and booleans as patterns. */
 START_TEST(written_loosely)
 {
         static const char yaml[] = "announcedinterfacestoExclude: ['^lo$', 57, true, '^[[:word:]]+x$']\n";

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the interface table with hand-built rtnetlink messages. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/if.h>
@@ -15,7 +16,7 @@
 
 #define UP (IFF_UP | IFF_RUNNING | IFF_BROADCAST | IFF_MULTICAST)
 
-/* Messages as the kernel lays them out. */
+/* A buffer for building messages in the kernel's layout. */
 struct nl {
         _Alignas(4) uint8_t b[4096];
         size_t len, message, nest;
@@ -218,7 +219,8 @@ START_TEST(interfaces_come_change_and_go)
 }
 END_TEST
 
-/* Down and up between two looks is no difference in the end, and the LAN may have forgotten us all the same. */
+/* A link that goes down and up between two messages ends in the same state, but the LAN may have lost track
+ * of its MAC. */
 START_TEST(what_happened_in_between)
 {
         static const struct {
@@ -248,11 +250,13 @@ START_TEST(what_happened_in_between)
 }
 END_TEST
 
-/* A bridge over a bond that goes on with another member: switches look for the bridge's MAC where it was. */
+/* A bridge on top of a bond. After a bond failover, switches still forward the bridge's MAC to the old
+ * port. */
 static const struct iface stack[] = {
         { .index = 2, .name = "bond0", .master = 9, .slave_kind = "bridge" },
         { .index = 3, .name = "bond0.10", .kind = "vlan", .parent = 2, .vlan = 10 },
-        { .index = 4, .name = "br1.5", .kind = "vlan", .parent = 12, .vlan = 5 }, /* before what is below */
+        /* listed before its underlying interface */
+        { .index = 4, .name = "br1.5", .kind = "vlan", .parent = 12, .vlan = 5 },
         { .index = 5, .name = "veth1", .kind = "veth", .parent = 9, .master = 9, .slave_kind = "bridge" },
         { .index = 6, .name = "far", .kind = "vlan", .parent = 9, .vlan = 6, .parent_elsewhere = true },
         { .index = 9, .name = "br0", .kind = "bridge" },
@@ -266,12 +270,12 @@ static const struct iface stack[] = {
 
 static const struct {
         const char *port;
-        uint32_t event; /* 0: its carrier came, as that of each container's port */
+        uint32_t event; /* 0: only the carrier came up, as it does for every new container's veth */
         const char *stirred;
 } stack_cases[] = {
         { "bond0", 0, " bond0" },
         { "bond0", IFLA_EVENT_NOTIFY_PEERS,
-                " bond0 br1.5 br0 br0.10 mv0 br1" }, /* of bond0.10 the kernel tells */
+                " bond0 br1.5 br0 br0.10 mv0 br1" }, /* The kernel sends a separate event for bond0.10. */
         { "bond0.10", IFLA_EVENT_BONDING_FAILOVER, " bond0.10" },
         { "br0.10", IFLA_EVENT_NOTIFY_PEERS, " br1.5 br0.10 br1" },
         { "odd0", IFLA_EVENT_NOTIFY_PEERS, " odd0 odd1 odd2" },
@@ -359,7 +363,7 @@ START_TEST(speaks)
 }
 END_TEST
 
-/* Mode balance-alb of a bond sends each answer under the MAC of the member that it leaves by. */
+/* In balance-alb mode, a bond sends each reply with the MAC of the member that transmits it. */
 START_TEST(members_of_a_bond)
 {
         struct linktab *t = table();
@@ -377,7 +381,8 @@ START_TEST(members_of_a_bond)
         slave.mac_last = 3;
         put_link(&n, RTM_NEWLINK, slave);
         ck_assert(feed(t, &n).changed);
-        ck_assert(!linktab_lends_mac(t, linktab_find(t, 2))); /* all other modes */
+        /* In all other modes, members have the bond's MAC. */
+        ck_assert(!linktab_lends_mac(t, linktab_find(t, 2)));
         slave.mac_last = 2;
         slave.slave_kind = "bridge";
         put_link(&n, RTM_NEWLINK, slave);
@@ -398,7 +403,7 @@ START_TEST(addresses)
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth0", .flags = UP });
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 24);
         put_addr(&n, RTM_NEWADDR, 2, NULL, "fd00::5", 64);
-        put_addr(&n, RTM_NEWADDR, 2, "10.0.0.1", "10.0.0.9", 32); /* a peer */
+        put_addr(&n, RTM_NEWADDR, 2, "10.0.0.1", "10.0.0.9", 32); /* a point-to-point address with a peer */
         put_addr(&n, RTM_NEWADDR, 99, "192.0.2.9", "192.0.2.9", 24);
         ck_assert(feed(t, &n).changed);
         ck_assert_uint_eq(linktab_find(t, 2)->n_addrs, 3);
@@ -408,13 +413,15 @@ START_TEST(addresses)
         ck_assert(link_subnet_has(linktab_find(t, 2), &peer) && !link_subnet_has(linktab_find(t, 2), &out));
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 24);
         ck_assert(!feed(t, &n).changed);
-        put_addr(&n, RTM_DELADDR, 2, "192.0.2.5", "192.0.2.5", 25); /* another one */
+        /* another prefix length makes it a different address */
+        put_addr(&n, RTM_DELADDR, 2, "192.0.2.5", "192.0.2.5", 25);
         ck_assert(!feed(t, &n).changed);
         put_addr(&n, RTM_DELADDR, 2, "192.0.2.5", "192.0.2.5", 24);
         ck_assert(feed(t, &n).changed);
         ck_assert(!link_has_ip(linktab_find(t, 2), &a) && !link_subnet_has(linktab_find(t, 2), &in));
         ck_assert(link_has_ip(linktab_find(t, 2), &six));
-        put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth9", .flags = UP }); /* they stay */
+        /* a rename keeps the addresses */
+        put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth9", .flags = UP });
         (void)feed(t, &n);
         ck_assert(link_has_ip(linktab_find(t, 2), &six));
         (void)linktab_free(t);
@@ -438,7 +445,7 @@ START_TEST(whose_an_address_is)
 
         put_route(&n, RTN_LOCAL, 7);
         ck_assert_uint_eq(linktab_local_route(n.b, n.len), 7);
-        for (size_t i = 0; i < n.len; i++) { /* cut anywhere */
+        for (size_t i = 0; i < n.len; i++) { /* truncated at every length */
                 uint8_t *exact = malloc(MAX(i, (size_t)1));
 
                 ck_assert_ptr_nonnull(exact);
@@ -454,7 +461,8 @@ START_TEST(whose_an_address_is)
 }
 END_TEST
 
-/* IPVS keeps thousands of addresses on an interface that never speaks: they must cost nothing. */
+/* IPVS keeps thousands of addresses on an interface that cannot announce. Those addresses must not be
+ * stored. */
 START_TEST(addresses_only_where_somebody_speaks)
 {
         struct linktab *t = table();
@@ -514,8 +522,8 @@ START_TEST(dump_sweeps)
         linktab_mark(t);
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "ethX", .flags = UP });
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 4, .name = "eth4", .flags = UP });
-        put_link(&n, RTM_NEWLINK,
-                (struct iface){ .index = 7, .name = "eth7", .flags = UP }); /* a notification */
+        /* a notification during the dump */
+        put_link(&n, RTM_NEWLINK, (struct iface){ .index = 7, .name = "eth7", .flags = UP });
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 24);
         put_done(&n, NLMSG_DONE, NLM_F_MULTI, 0);
         ck_assert(feed(t, &n).done);
@@ -559,7 +567,8 @@ START_TEST(tells_news)
 }
 END_TEST
 
-/* A bridge tells of its ports with the same message types and another family: a port that leaves is no interface gone. */
+/* A bridge reports its members with the same message types but another family. Removing a member does not
+ * delete the interface. */
 START_TEST(bridge_messages_are_ignored)
 {
         struct linktab *t = table();
@@ -575,7 +584,8 @@ START_TEST(bridge_messages_are_ignored)
 }
 END_TEST
 
-/* A card that has scanned for networks says so with the same message type, and with nothing else of itself. */
+/* A wireless NIC reports a finished scan with the same message type, but without the other link
+ * attributes. */
 START_TEST(wireless_messages_are_ignored)
 {
         struct ifinfomsg body = { .ifi_index = 2, .ifi_flags = UP, .ifi_type = ARPHRD_ETHER };
@@ -608,7 +618,8 @@ static size_t typical(struct nl *n)
         return n->len;
 }
 
-/* Every length, and every byte set to every of a few nasty values: nothing is read behind the end (ASan looks). */
+/* Tries every length, and every byte with several edge values. ASan checks that nothing is read past the
+ * end. */
 START_TEST(damaged_everywhere)
 {
         static const uint8_t nasty[] = { 0, 1, 3, 4, 15, 16, 0x7f, 0xff };
@@ -678,7 +689,7 @@ START_TEST(no_memory)
                         r = linktab_feed(t, n.b, n.len, &news);
                 hit = fault_disarm();
                 ck_assert_int_eq(r, hit ? -ENOMEM : 0);
-                if (t && hit) { /* what was missed comes with the next dump */
+                if (t && hit) { /* The next dump supplies whatever was missed. */
                         ck_assert_int_eq(linktab_feed(t, n.b, n.len, &news), 0);
                         ck_assert_uint_eq(linktab_count(t), 39);
                         ck_assert_uint_eq(linktab_find(t, 2)->n_addrs, 1);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the parsing, classification and building of IPv6 Neighbor Discovery frames. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,20 +8,21 @@
 
 static const uint8_t mine[6] = { 2, 0, 0, 0, 0, 1 };
 
-/* Neighbour solicitation for 2001:db8::1 from 2001:db8::7 (02:00:00:00:00:07) to the solicited-node group, as the
- * kernel of a client sends it; with room for more options behind. */
+/* A neighbor solicitation for 2001:db8::1 from 2001:db8::7 (02:00:00:00:00:07) to the solicited-node group,
+ * as a client's kernel sends it. Tests copy it into ROOM bytes to leave space for more options. */
 static const uint8_t solicit[] = {
-        0x33, 0x33, 0xff, 0, 0, 1, 2, 0, 0, 0, 0, 7, 0x86, 0xdd, /* 0: Ethernet */
-        0x60, 0, 0, 0, 0, 32, 58, 255, /* 14: IPv6: length 32, ICMPv6, hop limit 255 */
-        0x20, 0x01, 0x0d, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 7, /* 22: source */
-        0xff, 0x02, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, 0, 0, 1, /* 38: destination */
-        135, 0, 0, 0, 0, 0, 0, 0, /* 54: type, code, checksum (filled in), reserved */
-        0x20, 0x01, 0x0d, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, /* 62: target */
-        1, 1, 2, 0, 0, 0, 0, 7, /* 78: source link-layer address */
+        0x33, 0x33, 0xff, 0, 0, 1, 2, 0, 0, 0, 0, 7, 0x86, 0xdd, /* offset 0: Ethernet header */
+        0x60, 0, 0, 0, 0, 32, 58, 255, /* offset 14: IPv6, length 32, ICMPv6, hop limit 255 */
+        0x20, 0x01, 0x0d, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 7, /* offset 22: source */
+        0xff, 0x02, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, 0, 0, 1, /* offset 38: destination */
+        135, 0, 0, 0, 0, 0, 0, 0, /* offset 54: type, code, checksum (set later), reserved */
+        0x20, 0x01, 0x0d, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, /* offset 62: target */
+        1, 1, 2, 0, 0, 0, 0, 7, /* offset 78: source link-layer address option */
 };
 #define ROOM (sizeof(solicit) + 256)
 
-/* RFC 1071, written another way than the code under test: over a byte array that has the pseudo-header in front. */
+/* Sets the RFC 1071 checksum. This is deliberately computed differently from the code under test, over a byte
+ * array that starts with the pseudo-header. */
 static void fix_checksum(uint8_t *frame)
 {
         size_t len = (size_t)frame[18] << 8 | frame[19];
@@ -41,7 +43,8 @@ static void fix_checksum(uint8_t *frame)
         frame[57] = (uint8_t)sum;
 }
 
-/* A change to the solicitation, with the checksum made right again unless it is what is tested. */
+/* Each case overwrites a few bytes of the solicitation. The checksum is then recomputed, unless the case
+ * tests the checksum. */
 static const struct {
         const char *name;
         size_t at, n;
@@ -106,7 +109,8 @@ START_TEST(hears)
 }
 END_TEST
 
-/* Source ::, to the solicited-node group, no option: RFC 4862 section 5.4.2. */
+/* Builds a duplicate address detection probe: source ::, sent to the solicited-node group, without options
+ * (RFC 4862 section 5.4.2). */
 static size_t probe(uint8_t *frame)
 {
         memcpy(frame, solicit, sizeof(solicit));
@@ -126,17 +130,18 @@ START_TEST(hears_probe)
         ck_assert_int_eq(h.ask.family, IP_V6);
         ck_assert_int_eq(h.claim.family, IP_NONE);
         ck_assert_int_eq(h.sender.family, IP_NONE);
-        memcpy(frame + 38, "\xff\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01",
-                16); /* to all nodes: not a group of one address */
+        /* all-nodes is not a solicited-node group */
+        memcpy(frame + 38, "\xff\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01", 16);
         fix_checksum(frame);
         ck_assert_int_eq(ndp_hear(&h, frame, len, mine), HEARD_MALFORMED);
-        memcpy(frame + 38, frame + 62, 16); /* unicast */
+        memcpy(frame + 38, frame + 62, 16); /* a unicast destination is invalid too */
         fix_checksum(frame);
         ck_assert_int_eq(ndp_hear(&h, frame, len, mine), HEARD_MALFORMED);
 }
 END_TEST
 
-/* A unicast solicitation may come without the option: the answer goes where the frame came from. */
+/* A unicast solicitation may omit the link-layer address option. The reply then goes to the Ethernet
+ * source. */
 START_TEST(hears_without_option)
 {
         uint8_t frame[ROOM];
@@ -205,7 +210,7 @@ START_TEST(truncated_everywhere)
 }
 END_TEST
 
-/* Option bytes behind the 24 fixed ones: every length of 0..32, tiled or not. */
+/* Tries 0 to 32 option bytes after the 24 fixed bytes. Only whole options are valid. */
 START_TEST(options_tile)
 {
         for (unsigned extra = 0; extra <= 32; extra++) {
@@ -243,8 +248,8 @@ START_TEST(long_option_address)
         uint8_t frame[ROOM] = { 0 };
         struct ndp_msg m;
 
-        memcpy(frame, solicit,
-                sizeof(solicit)); /* an address of 14 bytes (InfiniBand has 20) is no Ethernet address */
+        /* A 14-byte address (InfiniBand uses 20) is not an Ethernet address. */
+        memcpy(frame, solicit, sizeof(solicit));
         frame[79] = 2;
         frame[19] = 40;
         fix_checksum(frame);
@@ -273,8 +278,8 @@ START_TEST(answers)
         memset(out, 0xaa, sizeof(out));
         ndp_answer(out, &h, mine);
         ck_assert_mem_eq(out, "\x02\0\0\0\0\x07\x02\0\0\0\0\x01\x86\xdd\x60\0\0\0\0\x20\x3a\xff", 22);
-        ck_assert_mem_eq(out + 22, frame + 62, 16); /* from the target */
-        ck_assert_mem_eq(out + 38, frame + 22, 16); /* to the asker */
+        ck_assert_mem_eq(out + 22, frame + 62, 16); /* the source is the target address */
+        ck_assert_mem_eq(out + 38, frame + 22, 16); /* the destination is the soliciting host */
         ck_assert_mem_eq(out + 54, body, 2);
         ck_assert_mem_eq(out + 58, "\x60\0\0\0", 4); /* Router 0, Solicited 1, Override 1 */
         ck_assert_mem_eq(out + 62, frame + 62, 16);
@@ -297,7 +302,7 @@ START_TEST(answers_probe)
 }
 END_TEST
 
-/* The body is MetalLB's, byte for byte. */
+/* The ICMPv6 body is identical to the one that MetalLB sends. */
 START_TEST(announces)
 {
         static const uint8_t body[] = {

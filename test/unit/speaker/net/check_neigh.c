@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the parser of rtnetlink neighbor dumps, and reading the kernel's table. */
 #include "speaker/net/neigh.h"
 
 #include <errno.h>
@@ -105,7 +106,7 @@ START_TEST(a_dump_and_its_end)
         neighbour(NUD_REACHABLE, "10.0.0.1", 6);
         neighbour(NUD_REACHABLE, "10.0.0.2", 6);
         (void)begin(NLMSG_DONE, 4);
-        neighbour(NUD_REACHABLE, "10.0.0.3", 6); /* nothing comes after it */
+        neighbour(NUD_REACHABLE, "10.0.0.3", 6); /* entries after NLMSG_DONE are ignored */
         ck_assert_int_eq(ringneigh_parse(message.bytes, message.n, on_found, &found), 1);
         ck_assert_uint_eq(found.n, 2);
         clear();
@@ -117,7 +118,7 @@ START_TEST(a_dump_and_its_end)
 }
 END_TEST
 
-/* Every length, and every length that a message may claim, in memory of exactly that size. */
+/* Tries every input length with every declared message length, in an allocation of exactly that size. */
 START_TEST(cut_short)
 {
         clear();
@@ -137,7 +138,7 @@ START_TEST(cut_short)
 }
 END_TEST
 
-/* The kernel's own: whatever is in it, it can be read. */
+/* The real neighbor table can be read, whatever it contains. */
 START_TEST(the_kernels_table)
 {
         ck_assert_int_eq(ringneigh_read(on_found, &found), 0);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the per-sender rate limit. */
 #include <errno.h>
 #include <string.h>
 
@@ -21,7 +22,7 @@ START_TEST(holds_the_rate)
         unsigned passed = 0;
 
         ck_assert_int_eq(limit_new(&l, 10000, 5), 0);
-        for (uint64_t ms = 1000; ms < 11000; ms++) /* 100,000 a second for 10 seconds */
+        for (uint64_t ms = 1000; ms < 11000; ms++) /* 100,000 requests per second for 10 seconds */
                 for (unsigned i = 0; i < 100; i++)
                         passed += limit_ok(l, flood, ms);
         ck_assert_uint_ge(passed, 10000 * 10);
@@ -43,7 +44,7 @@ START_TEST(others_are_served)
 }
 END_TEST
 
-/* A sender that asks as often as it may is never held up, however late the loop looks. */
+/* A sender that stays within the rate is never limited, however late the loop processes its requests. */
 START_TEST(steady_sender_passes)
 {
         CLEANUP(limit_freep) struct limit *l = NULL;
@@ -51,7 +52,7 @@ START_TEST(steady_sender_passes)
         ck_assert_int_eq(limit_new(&l, 100, 5), 0);
         for (uint64_t ms = 5; ms < 100000; ms += 10)
                 ck_assert(limit_ok(l, flood, ms));
-        for (unsigned i = 0; i < 100; i++) /* after a pause, a whole second's worth at once */
+        for (unsigned i = 0; i < 100; i++) /* after a pause, one second's worth passes at once */
                 ck_assert(limit_ok(l, flood, 200000));
         ck_assert(!limit_ok(l, flood, 200000));
         ck_assert(!limit_ok(l, flood, 200009));
@@ -66,11 +67,11 @@ START_TEST(table_is_bounded)
         unsigned held = 0;
 
         ck_assert_int_eq(limit_new(&l, 1, 5), 0);
-        for (unsigned i = 0; i < 100000; i++) { /* forged senders */
+        for (unsigned i = 0; i < 100000; i++) { /* forged sender addresses */
                 mac_of(mac, i);
                 ck_assert(limit_ok(l, mac, 1000 + i / 1000));
         }
-        for (unsigned i = 99990; i < 100000; i++) { /* the newest are remembered */
+        for (unsigned i = 99990; i < 100000; i++) { /* the most recent senders are still tracked */
                 mac_of(mac, i);
                 held += !limit_ok(l, mac, 1100);
         }
@@ -78,7 +79,7 @@ START_TEST(table_is_bounded)
 }
 END_TEST
 
-/* Whoever keeps asking is remembered, so forged senders do not buy him more. */
+/* A sender that keeps sending is never evicted, so forging other addresses does not get it more replies. */
 START_TEST(newcomers_push_out_the_oldest)
 {
         CLEANUP(limit_freep) struct limit *l = NULL;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests how the speaker learns and expires pairs of interfaces that share a LAN. */
 #include <errno.h>
 
 #include "speaker/net/segment.h"
@@ -37,17 +38,18 @@ START_TEST(is_transitive)
         ck_assert(segment_heard(s, 7, 6));
         ck_assert(!segment_same(s, 5, 8));
         ck_assert(segment_same(s, 5, 7));
-        ck_assert(segment_heard(s, 9, 5)); /* joins both */
+        ck_assert(segment_heard(s, 9, 5)); /* this pair connects the two groups */
         for (unsigned a = 5; a <= 9; a++)
                 for (unsigned b = 5; b <= 9; b++)
                         ck_assert(segment_same(s, a, b));
-        ck_assert(segment_reset(s, 9)); /* and parts them again */
+        ck_assert(segment_reset(s, 9)); /* removing interface 9 splits them again */
         ck_assert(!segment_same(s, 5, 8));
         ck_assert(segment_same(s, 5, 7));
 }
 END_TEST
 
-/* Both were heard while both spoke. Now one is silent, and nothing shows that it is not heard any more but the other. */
+/* Both directions were learned while both interfaces announced. Now only one announces, so only its direction
+ * can expire, and that must remove the other direction too. */
 START_TEST(forgets_both_ways)
 {
         CLEANUP(segment_freep) struct segment *s = segments();
@@ -88,26 +90,28 @@ START_TEST(stacked)
 }
 END_TEST
 
-/* Somebody moved a cable: our own announcements are not heard any more, so both interfaces speak again. */
+/* After a cable is moved, announcements no longer arrive on the other interface, so both interfaces must
+ * answer again. */
 START_TEST(unheard_is_forgotten)
 {
         CLEANUP(segment_freep) struct segment *s = segments();
         uint64_t now = 5000;
 
         ck_assert(segment_heard(s, 1, 2));
-        for (unsigned i = 0; i < 100; i++) { /* while it is heard, nothing happens */
+        for (unsigned i = 0; i < 100; i++) { /* The pair stays while announcements are received. */
                 ck_assert(!segment_sent(s, 1, now += 1000, NULL, NULL));
                 ck_assert(!segment_heard(s, 1, 2));
         }
         for (unsigned i = 0; i < SEGMENT_MISSES; i++)
                 ck_assert(!segment_sent(s, 1, now += 30000, NULL, NULL));
-        ck_assert(!segment_sent(s, 2, now, NULL, NULL)); /* the other direction says nothing about this one */
+        /* Announcements in the other direction do not count. */
+        ck_assert(!segment_sent(s, 2, now, NULL, NULL));
         ck_assert(segment_sent(s, 1, now += 30000, NULL, NULL));
         ck_assert(!segment_is_shared(s, 1) && !segment_is_shared(s, 2));
 }
 END_TEST
 
-/* A thousand announcements in one go before the other socket is read: no reason to forget. */
+/* 1,000 announcements that are sent before the other socket is read must not expire the pair. */
 START_TEST(burst_is_no_silence)
 {
         CLEANUP(segment_freep) struct segment *s = segments();
