@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the dataplane test fixture; see dataplane_fixture.h. */
 #include "test/lib/speaker/dataplane_fixture.h"
 
 #include <stdio.h>
@@ -123,7 +124,7 @@ void bench_stop(struct bench *b)
                 engine_close(b->engine, on_closed, b);
         else
                 wire_close(b->wire, on_closed, b);
-        ck_assert_uint_eq(b->n_closed, 0); /* never from within */
+        ck_assert_uint_eq(b->n_closed, 0); /* The close callback must not run synchronously. */
         ck_assert_int_eq(uv_run(&b->loop, UV_RUN_DEFAULT), 0);
         ck_assert_uint_eq(b->n_closed, 1);
         ck_assert_int_eq(uv_loop_close(&b->loop), 0);
@@ -249,8 +250,8 @@ void bench_ask_at(int fd, const char *vip, const char *sender, const uint8_t mac
         lan_send(fd, frame, len);
 }
 
-/* What a received frame says of @vip: 0 nothing, 1 it answers the prober, 2 it announces. @asker: only answers to that
- * address count; NULL: all do. */
+/* Classifies a received frame: 1 for a reply to the client about @vip, 2 for an announcement of @vip, and 0
+ * otherwise. If @requester is not NULL, only replies to that IP address count. */
 static unsigned says(
         const uint8_t *frame, size_t len, const struct ip *vip, const struct ip *asker, uint8_t mac[static 6])
 {
@@ -308,8 +309,8 @@ unsigned bench_until_answered(struct bench *b, int fd, const char *vip)
 
 unsigned bench_answers_before(struct bench *b, int fd, const char *vip, const char *sentinel)
 {
-        const char *sender =
-                strchr(vip, ':') ? "fd00::78" : "192.0.2.78"; /* tells late answers to others apart */
+        /* A separate sender address distinguishes these replies from late replies to earlier requests. */
+        const char *sender = strchr(vip, ':') ? "fd00::78" : "192.0.2.78";
         struct ip ip = ip_of(vip), end_ip = ip_of(sentinel), asker = ip_of(sender);
         uint8_t frame[2048], mac[6];
         unsigned n = 0;

@@ -1,67 +1,82 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* wirebench - the wire thread on a LAN (test/lib/speaker/lan.h) with a prober on the other side: start, own, ask, wait. */
+/* dataplane_fixture - runs the dataplane on a test LAN (lan.h), with a simulated client on the other side.
+ * Tests use the fixture to start the dataplane, publish VIPs, send requests and wait for replies. */
 #include "speaker/dataplane/engine.h"
 #include "speaker/dataplane/thread.h"
 #include "test/lib/speaker/lan.h"
 
-#define BENCH_WAIT_MS 20000 /* a safety limit; what is waited for takes milliseconds */
+#define BENCH_WAIT_MS 20000 /* A safety limit. The awaited conditions normally hold within milliseconds. */
 
 struct bench {
         uv_loop_t loop;
         struct wire *wire;
-        struct engine *engine; /* of bench_start_here() */
+        struct engine *engine; /* Set by dataplane_fixture_start_inline(). */
         struct metrics *reg;
         unsigned n_closed, n_conflicts, n_warnings, n_link_events;
         struct wire_link links[128];
         size_t n_links, n_members;
-        struct duty_event conflict; /* the last one */
-        unsigned n_answered, n_silent; /* verdicts of asking */
-        unsigned n_taken; /* addresses that it began to answer for */
-        unsigned n_resumed; /* ... after a stall */
-        uint8_t asked_mac[6]; /* of the last one */
-        char words[256]; /* of the last warning */
+        struct duty_event conflict; /* The last conflict event. */
+        /* Number of probe results in which another host answered, and in which no host answered. */
+        unsigned n_answered, n_silent;
+        unsigned n_taken; /* Number of VIPs acquired. */
+        unsigned n_resumed; /* Number of VIPs resumed after a stall. */
+        uint8_t asked_mac[6]; /* The MAC address in the last probe result. */
+        char words[256];
 };
 
-extern const uint8_t bench_prober[6]; /* the MAC that asks */
+extern const uint8_t bench_prober[6]; /* The source MAC address of the simulated client. */
 
-/* @conf may be NULL; its callback and registry are filled in. */
+/* Starts the dataplane thread. @conf may be NULL. The fixture fills in the callback and the metrics
+ * registry. */
 void bench_start(struct bench *b, const struct wire_conf *conf);
-/* Alone in a ring: it knows at once that who claims an address is no node. */
+/* Starts the dataplane as the only member of a memberlist cluster, so that any host that claims a VIP is
+ * immediately classified as foreign. */
 void bench_start_in_ring(struct bench *b);
-/* Without a thread: it stands still between turns, and its allocations can be made to fail. Its links are known when this
- * returns, and it announces nothing after a burst. */
+/* Runs the engine on the test's own loop, without a thread. The engine then runs only when the test steps the
+ * loop, and its allocations can be made to fail. Returns once the links are known. Periodic announcements are
+ * disabled. */
 void bench_start_here(struct bench *b);
-void bench_stop(struct bench *b); /* closes, runs the loop dry, checks that nothing is left */
+/* Closes the dataplane, runs the loop to completion, and checks that no handle is left. */
+void bench_stop(struct bench *b);
 
-/* The announced set from now on: @texts ends with NULL; @interface NULL: all. "ADDRESS@NAME": that one on NAME only. */
+/* Publishes a full desired set. @texts is a NULL-terminated list of addresses. @interface restricts all of
+ * them to one interface; NULL allows all interfaces. An entry "ADDRESS@NAME" restricts that address to
+ * interface NAME. */
 void bench_own(struct bench *b, const char *interface, const char *const *texts);
-struct desired *bench_desired(const char *interface, const char *const *texts); /* for engine_desired() */
-/* The same, but only those that nobody else answers for. */
+/* Builds such a set without publishing it, for use with engine_set_desired(). */
+struct desired *bench_desired(const char *interface, const char *const *texts);
+/* Like dataplane_fixture_publish(), but each VIP is announced only if no other host answers a probe. */
 void bench_own_if_silent(struct bench *b, const char *interface, const char *const *texts);
 #define BENCH_OWN(b, interface, ...) bench_own((b), (interface), (const char *const[]){ __VA_ARGS__, NULL })
 
-void bench_turn(struct bench *b); /* lets the control loop run, briefly */
-/* Turns until @done says so; fails the test, naming @what, when it takes too long. */
+void bench_turn(struct bench *b); /* Runs one iteration of the control loop, then sleeps briefly. */
+/* Steps the loop until @done returns true. On timeout, fails the test with a message that includes @what. */
 void bench_until(
         struct bench *b, bool (*done)(struct bench *b, const void *arg), const void *arg, const char *what);
 
-/* Questions from @sender (NULL: a probe, source 0.0.0.0 or ::) to everybody, or to the group. */
+/* Sends a broadcast ARP request or a multicast neighbor solicitation for @vip from IP address @sender. If
+ * @sender is NULL, sends a probe with source 0.0.0.0 or ::. */
 void bench_ask(int fd, const char *vip, const char *sender);
-/* The same, unicast to @mac. */
+/* Like dataplane_fixture_request(), but unicast to @mac. */
 void bench_ask_at(int fd, const char *vip, const char *sender, const uint8_t mac[static 6]);
-/* Frames of an ARP question, for damage. */
+/* Builds a request frame without sending it, so that a test can modify the frame. Returns the length. */
 size_t bench_frame(uint8_t out[static 128], const char *vip, const char *sender);
 
-/* Reads what has come: an answer to the prober for @vip (true, and whose MAC). Others are dropped. */
+/* Reads the pending frames until one is a reply to the client for @vip. If so, returns true and stores the
+ * replying MAC address in @mac. Other frames are discarded. */
 bool bench_answered(int fd, const char *vip, uint8_t mac[static 6]);
-/* Asks again and again until there is an answer; returns the MAC's last byte but one and last as a number. */
+/* Repeats a request until a reply arrives. Returns the last two bytes of the replying MAC address as a
+ * number. */
 unsigned bench_until_answered(struct bench *b, int fd, const char *vip);
-/* Sends nothing for @vip: asks for it, then for @sentinel, which is owned; since both go through one socket, no answer
- * before the sentinel's is no answer at all. Returns the number of answers for @vip. */
+/* Returns the number of replies to one request for @vip. The request is followed by a request for @sentinel,
+ * a VIP that is known to be answered. Both requests pass through the same socket, so any reply for @vip
+ * arrives before the reply for @sentinel. */
 unsigned bench_answers_before(struct bench *b, int fd, const char *vip, const char *sentinel);
-/* Reads until an unsolicited announcement of @vip from a MAC ending in @mac_end comes by. */
+/* Reads frames until an unsolicited announcement of @vip arrives from a MAC address that ends in
+ * @mac_suffix. */
 void bench_until_announced(struct bench *b, int fd, const char *vip, unsigned mac_end);
 
-/* The value of a series as printed, e.g. "metallb_layer2_conflicts_total{ip=\"192.0.2.1\"}"; -1: there is none. */
+/* Returns the value of a series, or -1 if the series does not exist. @series is in Prometheus text form, such
+ * as "metallb_layer2_conflicts_total{ip=\"192.0.2.1\"}". */
 double bench_metric(struct bench *b, const char *series);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Computes and applies partial desired sets for tests; see desired_sets.h. */
 #include "test/lib/speaker/desired_sets.h"
 
 #include "test/lib/alloc_fault.h"

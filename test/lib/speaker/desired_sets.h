@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* sets - whole and partial sets of addresses (speaker/failover/desired.h), for tests that play one of the speaker's two loops. */
+/* desired_sets - helpers for full and partial desired sets (speaker/failover/desired.h), for tests that stand
+ * in for the control loop or the dataplane thread. */
 #include "speaker/failover/failover.h"
 
-struct desired *sets_between(const struct desired *was, const struct desired *is); /* a partial one */
-/* Takes @d into *have, as the wire thread does; @duty, unless NULL, is told. */
+/* Returns the partial set that turns @old into @now. */
+struct desired *sets_between(const struct desired *was, const struct desired *is);
+/* Applies @d to *current as the dataplane thread does, and takes ownership of @d. Also updates @failover,
+ * unless that is NULL. */
 void sets_adopt(struct desired **have, struct desired *d, struct duty *duty, uint64_t now_ms);

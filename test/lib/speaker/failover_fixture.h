@@ -1,49 +1,60 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* dutyworld - a few nodes that run speaker/failover/failover.h on a LAN and in a ring, both imagined, under a clock of its own. It pings
- * whom a node watches, tells the ring what died after five seconds, delivers questions, answers and announcements a
- * millisecond later, and measures for each address how long nobody and how long two on one LAN would have answered.
+/* failover_fixture - simulates a few nodes that run speaker/failover/failover.h, with a simulated LAN,
+ * memberlist cluster and clock. The fixture pings the peers that each node selects, declares an unreachable
+ * node dead after five seconds, and delivers probes, replies and announcements after one millisecond. For
+ * each VIP, the fixture measures how long no node answered and how long two nodes on one LAN answered.
  *
- * A foreign node is one of MetalLB's: it tells nothing of itself, and answers for what it is the first living one in line for,
- * from some time after it could know until some time after it could know better; when it leaves, until its process ends. It
- * hears nobody. That two of them answer is not measured. */
+ * A legacy node models MetalLB's Go speaker. Such a node advertises no metadata and ignores LAN traffic. The
+ * node answers for every VIP for which it is the first alive candidate, and both starts and stops with a
+ * delay. After leaving the cluster it keeps answering until its process exits. Double answers by two legacy
+ * nodes are not measured. */
 #include "speaker/failover/failover.h"
 
 #define DW_NODES 8
 #define DW_VIPS  64
 
 struct dw_node {
-        struct duty *duty; /* NULL: its process does not run */
+        struct duty *duty; /* NULL if the node's speaker is not running. */
         struct desired *set;
-        bool stopped; /* the process stands still */
-        bool linkless; /* no carrier */
-        bool shaky; /* it has one again, which is not trusted yet */
-        bool out; /* its Node is excluded, as far as it knows: goes with the next dw_lines() */
-        bool elsewhere; /* its link has another subnet */
-        bool foreign; /* see above; its duty is there and does nothing */
-        bool has[DW_VIPS]; /* foreign: what it answers for, by position in its set */
-        uint64_t elected_ms[DW_VIPS]; /* foreign: when it acts on that this has changed; 0: it has not */
+        bool stopped; /* The process is suspended. */
+        bool linkless; /* The node's link has no carrier. */
+        bool shaky; /* The carrier is back, but the link is still dampened. */
+        /* The node believes that its Node is excluded. Takes effect with the next
+         * failover_fixture_set_candidates(). */
+        bool out;
+        bool elsewhere; /* The node's link is on a different subnet. */
+        bool foreign; /* The node is a legacy speaker. Its failover state machine exists but is unused. */
+        bool has[DW_VIPS]; /* Legacy nodes: whether the node answers for each VIP, by index in its set. */
+        /* Legacy nodes: when the node acts on a changed election result for each VIP; 0 if there is no
+         * change. */
+        uint64_t elected_ms[DW_VIPS];
         uint64_t announced_ms[DW_VIPS];
-        uint64_t left_ms; /* its good-bye is heard from then on; 0: it has said none */
-        int lan, ring; /* who has the same number hears each other */
+        /* Time from which other nodes have received the node's leave message; 0 if none was sent. */
+        uint64_t left_ms;
+        /* Nodes with the same number can reach each other, on the LAN and by gossip respectively. */
+        int lan, ring;
         uint8_t mac[6];
         struct duty_flags told;
-        uint64_t flags_ms; /* when the others hear of its flags; 0: they know */
-        unsigned missed[DW_NODES]; /* of whom */
-        bool watched[DW_NODES]; /* whom it pings: of others it does not hear that they answer again */
-        uint64_t lost_ms[DW_NODES]; /* since when it cannot hear whom; 0: it can */
-        bool dead[DW_NODES]; /* whom it takes for dead */
+        /* Time at which the other nodes learn the node's flags; 0 if they are up to date. */
+        uint64_t flags_ms;
+        unsigned missed[DW_NODES]; /* Number of pings missed by each peer. */
+        /* The peers that this node pings. The node does not notice when any other peer recovers. */
+        bool watched[DW_NODES];
+        /* Time since which each peer has been unreachable; 0 if the peer is reachable. */
+        uint64_t lost_ms[DW_NODES];
+        bool dead[DW_NODES]; /* The peers that this node considers dead. */
         unsigned taken[DUTY_N_CAUSES], lost[DUTY_N_CAUSES], held, kept, conflicts, passed;
-        unsigned again; /* announcements of what it had already */
-        unsigned defied; /* conflicts of which it said that it answers all the same */
-        unsigned strangers; /* claims that count as a stranger's */
-        uint32_t detected_ms, asked_ms; /* of the last take-over */
-        uint32_t handed_ms; /* of the last loss */
+        unsigned again; /* Number of repeated announcements of VIPs that the node already owned. */
+        unsigned defied; /* Number of conflict events after which the node kept answering. */
+        unsigned strangers; /* Number of claims that were attributed to a foreign host. */
+        uint32_t detected_ms, asked_ms; /* Timings from the last takeover event. */
+        uint32_t handed_ms; /* Timing from the last loss event. */
 };
 
 struct dw_message {
         uint64_t at_ms;
-        int to, from; /* from -1: the stranger */
+        int to, from; /* Node indexes. from == -1 means the foreign host. */
         struct ip ip;
         enum { DW_CLAIM, DW_QUESTION } what;
 };
@@ -52,38 +63,45 @@ struct dw {
         struct dw_node nodes[DW_NODES];
         size_t n;
         uint64_t now_ms;
-        struct duty_conf conf; /* of the nodes that start from now on; callbacks are set by the world */
-        struct lines known; /* shared, as in the control loop */
-        struct desired *measured; /* the addresses of lines at dw_init() */
-        const char *lines; /* "10.0.0.1=n0,n1 10.0.0.2=n1,n0" */
-        uint64_t foreign_ms; /* how long foreign nodes take to act on what they hear */
-        const char *stranger; /* an address that a foreign host answers for; NULL: none */
+        struct duty_conf conf; /* Configuration for nodes that start later. The fixture sets the callbacks. */
+        struct lines known; /* Interned candidate lists, shared as in the control loop. */
+        /* The VIPs that are measured: the VIPs passed to failover_fixture_init(). */
+        struct desired *measured;
+        const char *lines; /* The candidates of each VIP, such as "10.0.0.1=n0,n1 10.0.0.2=n1,n0". */
+        uint64_t foreign_ms; /* Time that legacy nodes take to act on a change. */
+        const char *stranger; /* An IP address that a foreign host answers for; NULL if none. */
         int stranger_lan;
-        bool blind; /* nodes that start do not hear of their lines */
-        bool partial; /* dw_lines() tells only what is different; not for a start, nor for foreign nodes */
-        bool proxy; /* somebody answers broadcast questions in the name of node n0, living or not */
+        bool blind; /* Nodes that start receive no desired set. */
+        /* failover_fixture_set_candidates() sends partial sets, except at startup and to legacy nodes. */
+        bool partial;
+        bool proxy; /* A proxy answers broadcast requests on behalf of node n0, whether or not n0 is alive. */
         struct dw_message *queue;
         size_t n_queue, cap_queue;
-        uint64_t silent_ms[DW_VIPS], double_ms[DW_VIPS]; /* since the last dw_measure() */
+        /* Time without an owner, and time with two owners, since the last failover_fixture_measure(). */
+        uint64_t silent_ms[DW_VIPS], double_ms[DW_VIPS];
         unsigned asked;
 };
 
-void dw_init(struct dw *w, size_t n,
-        const char *lines); /* nothing runs yet; gossip, quick probes, no failback delay */
-/* Three nodes that have run for a second: each address is with the first in its line, and measured from now on. */
+/* Initializes @n nodes without starting them. The defaults are memberlist enabled, quick probes and no
+ * failback delay. */
+void dw_init(struct dw *w, size_t n, const char *lines);
+/* Sets up three nodes and runs them for one second, so that each VIP is owned by its first candidate. Then
+ * starts measuring. */
 void dw_three(struct dw *w, const char *lines);
 void dw_fini(struct dw *w);
-void dw_start(struct dw *w,
-        size_t i); /* the process of node i, which knows the ring at once, and unless blind its lines */
+/* Starts the speaker of node @i. The speaker knows the members at once, and gets its desired set unless
+ * start_without_set is set. */
+void dw_start(struct dw *w, size_t i);
 void dw_kill(struct dw *w, size_t i);
-void dw_stop(struct dw *w, size_t i, bool stopped); /* SIGSTOP, SIGCONT */
-void dw_leave(struct dw *w, size_t i); /* SIGTERM: gives away what it has; the process goes on */
-void dw_bye(struct dw *w, size_t i); /* says good-bye to the ring; the process goes on */
-void dw_lines(struct dw *w, size_t i, const char *lines); /* node i hears of other lines */
+void dw_stop(struct dw *w, size_t i, bool stopped); /* Simulates SIGSTOP or SIGCONT. */
+/* Simulates SIGTERM: the node hands its VIPs over, and the process keeps running. */
+void dw_leave(struct dw *w, size_t i);
+void dw_bye(struct dw *w, size_t i); /* Sends the memberlist leave message. The process keeps running. */
+void dw_lines(struct dw *w, size_t i, const char *lines); /* Gives node @i new candidate lists. */
 void dw_link(struct dw *w, size_t i, bool up);
 void dw_run(struct dw *w, uint64_t ms);
-void dw_measure(struct dw *w); /* from now on */
+void dw_measure(struct dw *w); /* Restarts the measurements. */
 
 bool dw_answers(const struct dw *w, size_t i, const char *ip);
-/* The one that answers on @lan: -1 nobody, -2 several. */
+/* Returns the node that answers for @ip on @lan; -1 if no node does, and -2 if several nodes do. */
 int dw_owner(const struct dw *w, const char *ip, int lan);

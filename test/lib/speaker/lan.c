@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the test LAN with network namespaces and veth pairs; see lan.h. */
 #include "test/lib/speaker/lan.h"
 
 #include <arpa/inet.h>
@@ -33,7 +34,7 @@ bool lan_new(void)
         there = made ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC) : -1;
         made = there >= 0 && unshare(CLONE_NEWNET) == 0;
         here = made ? open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC) : -1;
-        /* Not a quiet return: a test that checked nothing must not look green. */
+        /* Fail rather than skip, so that a test which checked nothing does not pass. */
         ck_assert_msg(here >= 0, "no LAN of network namespaces, which takes root: %s", strerror(errno));
         return true;
 }
@@ -109,7 +110,7 @@ void lan_sysctl(bool is_there, const char *path, const char *value)
         fd = open(file, O_WRONLY | O_CLOEXEC);
         enter(here);
         if (fd < 0 && errno == ENOENT)
-                return; /* no such protocol in this kernel: nothing to turn off */
+                return; /* The kernel lacks this protocol, so there is nothing to configure. */
         ck_assert_msg(fd >= 0, "%s: %s", file, strerror(errno));
         ck_assert_int_eq(write(fd, value, strlen(value)), (ssize_t)strlen(value));
         (void)close(fd);
@@ -163,7 +164,8 @@ size_t lan_receive(int fd, uint8_t frame[static 2048])
 
         do {
                 n = recvfrom(fd, frame, 2048, 0, (struct sockaddr *)&from, &len);
-        } while (n >= 0 && from.sll_pkttype == PACKET_OUTGOING); /* our own */
+                /* Skip frames that were sent from this interface. */
+        } while (n >= 0 && from.sll_pkttype == PACKET_OUTGOING);
         return n < 0 ? 0 : (size_t)n;
 }
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Runs memberlist members over loopback for tests; see loopback_members.h. */
 #include "test/lib/speaker/loopback_members.h"
 
 #include <check.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the SWIM test fixture; see swim_fixture.h. */
 #include "test/lib/speaker/swim_fixture.h"
 
 #include <check.h>
@@ -81,7 +82,7 @@ static void on_push_pull(void *ctx, const struct swim_addr *to, bool join)
 {
         struct swimbox *b = ctx;
 
-        (void)join; /* all the same to the core */
+        (void)join; /* The SWIM core treats joins and periodic syncs alike. */
         if (b->n_push_pulls < BOX_KEEP)
                 b->push_pulls[b->n_push_pulls++] = *to;
 }
@@ -91,7 +92,7 @@ static void on_stream_ping(
 {
         struct swimbox *b = ctx;
 
-        (void)node; /* a number is enough to tell them apart */
+        (void)node; /* The sequence number is enough to identify a ping. */
         if (b->n_streams == BOX_KEEP)
                 return;
         b->streams[b->n_streams].to = *to;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements the script language for view tests; see view_script.h. */
 #include "test/lib/speaker/view_script.h"
 
 #include <check.h>
@@ -93,7 +94,7 @@ void story_fini(struct story *w)
         w->n = 0;
 }
 
-/* ---- the short lines ---- */
+/* ---- script commands ---- */
 
 struct words {
         char *v[24];
@@ -123,7 +124,7 @@ static bool has_word(const struct words *w, const char *word)
         return false;
 }
 
-/* Words of the form "<prefix>KEY=VALUE" as members of an object. */
+/* Appends a JSON object with one member for each token of the form "<prefix>KEY=VALUE". */
 static void add_labels(struct buf *b, const struct words *w, const char *prefix)
 {
         bool first = true;
@@ -153,7 +154,7 @@ static void add_list(struct buf *b, const char *text)
         buf_adds(b, "]");
 }
 
-/* node NAME [unavailable] [ready] [ip=ADDRESS] [l:KEY=VALUE] */
+/* Syntax: node NAME [unavailable] [ready] [ip=ADDRESS] [l:KEY=VALUE] */
 static void line_node(struct story *w, const struct words *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -171,7 +172,7 @@ static void line_node(struct story *w, const struct words *in)
         story_put(w, STORY_NODE, buf_str(&b));
 }
 
-/* pool NAME RANGES [l:KEY=VALUE] [gen=N] [born=YEAR] */
+/* Syntax: pool NAME RANGES [l:KEY=VALUE] [born=YEAR] */
 static void line_pool(struct story *w, const struct words *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -191,7 +192,7 @@ static void line_pool(struct story *w, const struct words *in)
         story_put(w, STORY_POOL, buf_str(&b));
 }
 
-/* ad NAME [spec as JSON without blanks] */
+/* Creates an L2Advertisement. Syntax: ad NAME [spec as JSON without spaces] */
 static void line_ad(struct story *w, const struct words *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -201,7 +202,7 @@ static void line_ad(struct story *w, const struct words *in)
         story_put(w, STORY_AD, buf_str(&b));
 }
 
-/* svc NAME IPS|- [local] [share] [from=POOL] [class=X] [type=X] [l:KEY=VALUE] */
+/* Syntax: svc NAME IPS|- [local] [share] [from=POOL] [class=X] [type=X] [l:KEY=VALUE] */
 static void line_service(struct story *w, const struct words *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -240,7 +241,8 @@ static void line_service(struct story *w, const struct words *in)
         story_put(w, STORY_SERVICE, buf_str(&b));
 }
 
-/* slice NAME STORY_SERVICE [STORY_NODE=ready|serving|no ...]; STORY_NODE "?" is an endpoint without a node name */
+/* Creates an EndpointSlice. Syntax: slice NAME SERVICE [NODE=ready|serving|no ...]. The node "?" stands for
+ * an endpoint without a node name. */
 static void line_slice(struct story *w, const struct words *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -263,7 +265,8 @@ static void line_slice(struct story *w, const struct words *in)
         story_put(w, STORY_SLICE, buf_str(&b));
 }
 
-/* links [NAME[=carrier|socket|opening] ...]: what it lacks */
+/* Sets the local interfaces. Syntax: links [NAME[=carrier|socket|opening] ...]. The suffix means that the
+ * interface has no carrier, has no socket, or is still opening its socket. */
 static void line_links(struct story *w, const struct words *in)
 {
         static const char *const lacks[VOICE_HEARD] = { "link", "carrier", "socket", "opening" };
@@ -282,7 +285,11 @@ static void line_links(struct story *w, const struct words *in)
         ck_assert_int_eq(view_links(w->view, links, in->n - 1, w->now_ms), 0);
 }
 
-/* "+web 192.168.1.200@p[eth0]" announced, "!web ..." failed, "-web ... reason" silent, "=web" other interfaces. */
+/* Records each change as text:
+ *   +web 192.168.1.200@p[eth0]   announced, from pool p, on eth0
+ *   =web ...                     still announced, possibly on other interfaces
+ *   !web ...                     announcing failed
+ *   -web ... reason              not announced */
 static void on_change(void *ctx, const struct view_change *c)
 {
         struct story *w = ctx;
@@ -344,7 +351,7 @@ void story_run(struct story *w)
         run(w);
 }
 
-/* "run" is done before every expectation; order within one run is free, so lines are compared sorted. */
+/* Sorts reports before they are compared, because their order within one run is unspecified. */
 static int by_text(const void *a, const void *b)
 {
         return strcmp(*(char *const *)a, *(char *const *)b);
@@ -454,7 +461,7 @@ void story_obey(struct story *w, const char *line, const char *story)
                 ck_assert_msg(strcmp(text, line + strlen("desired") + (in.n > 1)) == 0,
                         "%s: desired is \"%s\"", story, text);
         } else if (strcmp(in.v[0], "basic") == 0) {
-                /* Three nodes, a pool, an advertisement: the background of most stories. */
+                /* The setup that most scripts use: three nodes, one pool and one L2Advertisement. */
                 story_obey(w, "node n1", story);
                 story_obey(w, "node n2", story);
                 story_obey(w, "node n3", story);

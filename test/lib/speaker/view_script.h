@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* story - tells a view (speaker/view/view.h) what happens in a cluster, in short lines, and collects what it says. This node is
- * n1. Every failure ends the test. */
+/* view_script - drives a view (speaker/view/view.h) with a small line-based script language, and collects the
+ * changes that the view reports. The local node is n1. Any error fails the test. */
 #include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
@@ -24,21 +24,24 @@ struct story {
         size_t n;
         uint64_t now_ms;
         char said[8192];
-        const char *const *alive; /* NULL: every node has a speaker */
-        bool lines; /* for whoever makes views of this story */
-        bool by_hand; /* only "take" and "lose" say what is answered for; else, without lines, all that is handed over */
-        struct desired *taken; /* that, at the end of the last run */
+        /* NULL-terminated names of the nodes with a live speaker; NULL means all nodes. */
+        const char *const *alive;
+        bool lines; /* Not used by the script itself. Read by tests that create views for this script. */
+        /* If true, only the "take" and "lose" commands change which VIPs are active. If false, every desired
+         * VIP without a candidate list becomes active automatically. */
+        bool by_hand;
+        struct desired *taken; /* The desired set at the end of the last run, for automatic activation. */
 };
 
-bool story_alive(void *ctx, const char *node); /* for struct members; ctx: the story */
+bool story_alive(void *ctx, const char *node); /* Callback for struct members. @ctx is the script. */
 int story_feed(struct view *v, enum story_kind kind, const struct object *old, const struct object *now,
         uint64_t now_ms);
 void story_put(struct story *w, enum story_kind kind, const char *json);
 void story_gone(struct story *w, enum story_kind kind, const char *ns, const char *name);
 void story_run(struct story *w);
-void story_expect(
-        struct story *w, const char *want, const char *story); /* what was said since the last time */
-void story_desired(
-        const struct view *v, char out[static 512]); /* as text: "192.168.1.200[eth0]=n1[eth0],n2 " */
-void story_obey(struct story *w, const char *line, const char *story); /* one short line */
+/* Runs the view, and checks that the changes reported since the last check equal @want. */
+void story_expect(struct story *w, const char *want, const char *story);
+/* Formats the desired set as text, such as "192.168.1.200[eth0]=n1[eth0],n2". */
+void story_desired(const struct view *v, char out[static 512]);
+void story_obey(struct story *w, const char *line, const char *story); /* Executes one line of the script. */
 void story_fini(struct story *w);
