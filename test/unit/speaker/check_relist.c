@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Both loops of the speaker as in main.c, on a real LAN, against an API server that makes it list everything again:
- * 10,000 objects, each in a new version, while another host asks 500 times a second. Every question is answered. Under
- * TSan this is also where a race between the two threads would show. */
+/* Tests that a relist costs no ARP replies. Both speaker threads run as in main.c, on a real LAN. The API
+ * server forces relists of 10,000 objects, each with a new resourceVersion, while another host sends 500
+ * requests per second. Every request must be answered. Under TSan, this test also exposes races between the
+ * two threads. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,9 +17,9 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define SERVICES  5000 /* and as many slices */
+#define SERVICES  5000 /* Each Service also has one EndpointSlice. */
 #define GAP_US    2000
-#define ASKED_FOR 1000 /* different addresses */
+#define ASKED_FOR 1000 /* Number of distinct VIPs that the client requests. */
 
 struct world {
         uv_loop_t loop;
@@ -35,7 +36,7 @@ struct world {
 
 static struct world w;
 
-/* ---- the API server ---- */
+/* ---- fake API server ---- */
 
 static void ip_of(unsigned i, char out[static 16])
 {
@@ -99,7 +100,7 @@ static void serve(void *ctx, struct fake_conn *c, const struct fake_request *req
         (void)ctx;
         if (strcmp(req->method, "GET") != 0 || strstr(req->target, "servicel2statuses") ||
                 strstr(req->target, "configurationstates")) {
-                fake_reply(c, 403, "", "{}"); /* what is written is of no interest here */
+                fake_reply(c, 403, "", "{}"); /* Writes are irrelevant to this test. */
         } else if (strstr(req->target, "watch=")) {
                 fake_begin(c, 200, "Content-Type: application/json\r\n");
                 if (w.n_watches < ARRAY_LEN(w.watches))
@@ -123,7 +124,7 @@ static void make_it_list_again(void)
         }
 }
 
-/* ---- the speaker ---- */
+/* ---- speaker ---- */
 
 static void on_wire(void *ctx, const struct wire_event *ev)
 {
@@ -135,7 +136,8 @@ static void on_wire(void *ctx, const struct wire_event *ev)
 static void post(void *ctx, struct desired *d)
 {
         (void)ctx;
-        w.n_desired = d->n + (d->is_partial ? w.n_desired : 0); /* here they only come */
+        /* In this test, partial sets only add VIPs. */
+        w.n_desired = d->n + (d->is_partial ? w.n_desired : 0);
         wire_post(w.wire, d);
 }
 
@@ -196,7 +198,7 @@ static bool all_is_desired(void *ctx)
         return w.n_desired == SERVICES && w.n_watches == 5;
 }
 
-/* ---- the other host ---- */
+/* ---- client host ---- */
 
 static struct prober {
         uv_thread_t thread;
@@ -238,7 +240,7 @@ static void ask_and_listen(void *arg)
                 (void)usleep(GAP_US);
                 listen_once();
         }
-        for (int i = 0; i < 500; i++) { /* what is still on its way, on a starved machine */
+        for (int i = 0; i < 500; i++) { /* Collect late replies, which occur on an overloaded machine. */
                 (void)usleep(2000);
                 listen_once();
         }
@@ -273,7 +275,8 @@ START_TEST(every_question_is_answered)
         }
         open_world();
         ck_assert(fake_run_until(&w.loop, all_is_desired, NULL));
-        ck_assert(fake_run_until(&w.loop, first_answer, NULL)); /* sockets and filters are there */
+        /* Wait until the sockets and filters are set up. */
+        ck_assert(fake_run_until(&w.loop, first_answer, NULL));
         memset(p.answered, 0, sizeof(p.answered));
         ck_assert_int_eq(uv_thread_create(&p.thread, ask_and_listen, NULL), 0);
         for (int round = 0; round < 3; round++) {

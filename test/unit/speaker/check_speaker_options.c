@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests parsing and validation of the speaker's flags and environment variables. */
 #include <errno.h>
 #include <string.h>
 
@@ -29,7 +30,7 @@ static char *pod_env(const char *name)
         return NULL;
 }
 
-/* @line is split at blanks. The strings live as long as @store. */
+/* Splits @line at spaces and parses the result. The parsed strings point into @store. */
 static int parse(struct speaker_options *o, struct flags_found *found, char *store, const char *line,
         char *(*env)(const char *), struct err *e)
 {
@@ -97,7 +98,7 @@ static const struct {
         int port;
         const char *inert;
 } lines[] = {
-        /* what the charts and manifests of 0.14.3, 0.14.5 and 0.16.1 pass */
+        /* The arguments that the charts and manifests of MetalLB 0.14.3, 0.14.5 and 0.16.1 pass. */
         { "speaker --port=7472 --log-level=info", 0, 0, 7472, "" },
         { "speaker --port=7472 --log-level=info --host=localhost --enable-l2-service-status", 0, 0, 7472,
                 "--host, --enable-l2-service-status" },
@@ -137,7 +138,7 @@ static const struct {
 } refresh_cases[] = {
         { "speaker", 0, 30 },
         { "speaker --refresh-interval=5", 0, 5 },
-        { "speaker --gratuitous-arp-interval=60", 0, 60 }, /* as the chart of 0.16.2 passes it */
+        { "speaker --gratuitous-arp-interval=60", 0, 60 }, /* As passed by the chart of 0.16.2. */
         { "speaker --gratuitous-arp-interval=60 --refresh-interval=5", 0, 60 },
         { "speaker --gratuitous-arp-interval=0", 0, 30 },
         { "speaker --gratuitous-arp-interval=0 --refresh-interval=0", 0, 0 },
@@ -179,7 +180,8 @@ START_TEST(lines_of_every_era)
 END_TEST
 
 static const struct {
-        const char *bind, *host, *listens, *told; /* NULL: refused */
+        /* The last two are NULL if the settings must be rejected. */
+        const char *bind, *host, *listens, *told;
 } ring_cases[] = {
         { "192.0.2.1", "", "192.0.2.1", "192.0.2.1" },
         { "192.0.2.1", "192.0.2.9", "192.0.2.1", "192.0.2.1" },

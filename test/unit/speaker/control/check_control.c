@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The whole control side against a fake API server; the wire thread is a function that keeps the last set and, without a ring,
- * answers for it at once. This node is n1, and 192.168.1.200 is its own as long as it may have it. */
+/* Tests the control loop against a fake API server. A stub replaces the dataplane thread: the stub records
+ * the last desired set and, without memberlist, activates its VIPs at once. The local node is n1, which wins
+ * the election for 192.168.1.200 whenever n1 is eligible. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -35,7 +36,7 @@ struct rig {
         struct control *control;
         struct members members;
         unsigned n_closed, n_posts;
-        char desired[32768]; /* as text */
+        char desired[32768]; /* The desired VIPs, as text. */
         const char *want;
         int log_fd;
         uint32_t hold_ms;
@@ -64,7 +65,8 @@ static void on_post(void *ctx, struct desired *d)
         char text[IP_TEXT_MAX];
 
         r->n_posts++;
-        if (!d->is_partial) /* of so many none goes here */
+        /* Partial sets are appended: the tests that are large enough to produce them remove no VIP. */
+        if (!d->is_partial)
                 r->desired[0] = '\0';
         for (size_t i = 0; i < d->n; i++) {
                 (void)snprintf(r->desired + strlen(r->desired), sizeof(r->desired) - strlen(r->desired),
@@ -75,7 +77,7 @@ static void on_post(void *ctx, struct desired *d)
         desired_free(d);
 }
 
-/* ---- objects ---- */
+/* ---- API objects ---- */
 
 static void put_node(struct rig *r, const char *name)
 {
@@ -131,7 +133,7 @@ static void put_basics(struct rig *r)
                 "{\"metadata\":{\"name\":\"speaker-x\",\"namespace\":\"lb\",\"uid\":\"pod-uid\"}}");
 }
 
-/* ---- the rig ---- */
+/* ---- fixture ---- */
 
 static void on_peers(void *ctx, const struct ip *ips, size_t n)
 {
@@ -221,7 +223,7 @@ static void expect_desired(struct rig *r, const char *want)
         ck_assert_msg(fake_run_until(&r->loop, desires, r), "desired \"%s\", not \"%s\"", r->desired, want);
 }
 
-/* How many log lines have all of the words, each after the one before. */
+/* Returns the number of log lines that contain both strings. */
 static unsigned logged(struct rig *r, const char *first, const char *second)
 {
         static char text[1 << 20];
@@ -245,7 +247,7 @@ static bool has_metric(struct rig *r, const char *line)
         return strstr(buf_str(&b), line) != NULL;
 }
 
-/* Sum of the counts of the Events with this reason. */
+/* Returns the number of Event objects with this reason. */
 static unsigned events(struct rig *r, const char *reason)
 {
         unsigned n = 0;
@@ -275,7 +277,7 @@ static bool is_ready(void *ctx)
         return control_is_ready(((struct rig *)ctx)->control, &words);
 }
 
-/* ---- the tests ---- */
+/* ---- tests ---- */
 
 START_TEST(from_a_service_to_everything)
 {
@@ -331,10 +333,10 @@ START_TEST(nothing_is_said_twice)
         rig_start(&r);
         expect_desired(&r, "192.168.1.200");
         ck_assert(fake_run_until(&r.loop, has_state, &r));
-        fake_run_for(&r.loop, 2500); /* with the look for what others left */
+        fake_run_for(&r.loop, 2500); /* Long enough to include the sweep for leftover status objects. */
         fakekube_reset_writes(r.api);
         r.n_posts = 0;
-        for (int i = 0; i < 20; i++) { /* everything changes, and nothing by it */
+        for (int i = 0; i < 20; i++) { /* Update every object in a way that has no effect. */
                 put_service(&r, "web", "192.168.1.200");
                 put_pool(&r, "p", "192.168.1.0/24");
                 put_node(&r, "n2");
@@ -351,7 +353,7 @@ START_TEST(nothing_is_said_twice)
         ck_assert_uint_eq(logged(&r, "announc", "192.168.1.200"), 1);
         rig_stop(&r);
 
-        /* A restart: no event for what was so before. */
+        /* After a restart, an unchanged announcement must not produce a new event. */
         rig_start(&r);
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
         fake_run_for(&r.loop, 2500);
@@ -376,7 +378,7 @@ START_TEST(nothing_before_all_is_known)
         ck_assert(!control_is_ready(r.control, &words));
         ck_assert_ptr_nonnull(strstr(buf_str(&words), "endpointslices"));
         expect_desired(&r, "192.168.1.200");
-        ck_assert_uint_eq(r.n_posts, 1); /* nothing was posted in between */
+        ck_assert_uint_eq(r.n_posts, 1); /* No set was published before the sync. */
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
         ck_assert_uint_eq(logged(&r, "cannot be used; trying again", "endpointslices"), 1);
         rig_fini(&r);
@@ -398,7 +400,8 @@ START_TEST(the_server_is_not_there)
         fake_run_for(&r.loop, 1000);
         ck_assert(!control_is_ready(r.control, &words));
         ck_assert_ptr_nonnull(strstr(buf_str(&words), "cannot be used"));
-        ck_assert_uint_eq(logged(&r, "cannot be used", ""), 1); /* once for all five kinds */
+        /* Logged once, not once for each of the five resources. */
+        ck_assert_uint_eq(logged(&r, "cannot be used", ""), 1);
         ck_assert_uint_eq(r.n_posts, 0);
         rig_stop(&r);
         kube_close(fine, on_closed, &r);
@@ -422,7 +425,7 @@ START_TEST(the_server_goes_and_comes_back)
         fake_run_for(&r.loop, 600);
         ck_assert_uint_eq(r.n_posts, 0);
         ck_assert_str_eq(r.desired, "192.168.1.200");
-        put_service(&r, "api", "192.168.1.201"); /* while it cannot be read */
+        put_service(&r, "api", "192.168.1.201"); /* Created while the API server is unavailable. */
         fakekube_fail(r.api, "GET", "", 500, 0);
         put_ad(&r, "b", "{}");
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
@@ -481,7 +484,7 @@ START_TEST(an_advertisement_of_nothing)
         ck_assert_uint_eq(logged(&r, words, "later"), 1);
         ck_assert_uint_eq(logged(&r, words, "NoPools"), 1);
         ck_assert_uint_eq(logged(&r, words, "typo"), 1);
-        put_pool(&r, "q", "192.168.2.0/24"); /* looked at again, and nothing new to say */
+        put_pool(&r, "q", "192.168.2.0/24"); /* Triggers another check, which must log nothing new. */
         fake_run_for(&r.loop, 200);
         ck_assert_uint_eq(logged(&r, words, ""), 2);
         put_pool(&r, "later", "192.168.3.0/24");
@@ -506,7 +509,8 @@ START_TEST(an_interface_that_is_not_there)
         put_service(&r, "web", "192.168.1.200");
         rig_start(&r);
         control_on_wire(r.control, &(struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = 1 });
-        expect_desired(&r, "192.168.1.200"); /* it answers as soon as there is one */
+        /* The VIP is published anyway, so that it is answered as soon as an interface appears. */
+        expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 300);
         ck_assert_uint_eq(logged(&r, "\"event\":\"announceFailed\"", "192.168.1.200"), 1);
         ck_assert_uint_eq(events(&r, "announceFailed"), 1);
@@ -539,7 +543,7 @@ static void tell_link(struct rig *r, enum voice arp)
         control_on_wire(r->control, &(struct wire_event){ .type = WIRE_LINKS, .links = &eth0, .n_links = 1 });
 }
 
-/* What is said follows what the wire thread speaks on; a flap is no news. */
+/* Logs, events and status follow the link state that the dataplane reports. A brief flap is not reported. */
 START_TEST(a_cable_that_is_pulled)
 {
         CLEANUP(buf_fini) struct buf words = BUF_INIT;
@@ -552,7 +556,7 @@ START_TEST(a_cable_that_is_pulled)
         tell_link(&r, VOICE_UNKNOWN);
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 500);
-        ck_assert(!has_metric(&r, "metallb_speaker_announced{")); /* the socket is not open yet */
+        ck_assert(!has_metric(&r, "metallb_speaker_announced{")); /* The socket is not open yet. */
         ck_assert_uint_eq(events(&r, "nodeAssigned") + events(&r, "announceFailed"), 0);
         tell_link(&r, VOICE_HEARD);
         ck_assert(fake_run_until(&r.loop, has_state, &r));
@@ -574,12 +578,13 @@ START_TEST(a_cable_that_is_pulled)
         ck_assert_uint_eq(logged(&r, "\"event\":\"announceFailed\"", "no carrier"), 1);
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert(has_metric(&r, "metallb_speaker_addresses{reason=\"noCarrier\"} 1\n"));
-        ck_assert(is_ready(&r)); /* another Pod would help as little */
+        ck_assert(is_ready(&r)); /* The Pod stays ready, because replacing the Pod would not help. */
         tell_link(&r, VOICE_HEARD);
         ck_assert(fake_run_until(&r.loop, has_state, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(logged(&r, "\"event\":\"serviceAnnounced\"", "192.168.1.200"), 2);
-        tell_link(&r, VOICE_NO_SOCKET); /* a roll-out without NET_RAW stops at its first Pod */
+        /* The Pod becomes unready, so a rollout without NET_RAW stops at its first Pod. */
+        tell_link(&r, VOICE_NO_SOCKET);
         ck_assert(!control_is_ready(r.control, &words));
         ck_assert_ptr_nonnull(strstr(buf_str(&words), "no packet socket"));
         rig_fini(&r);
@@ -608,7 +613,7 @@ static bool has_said(void *ctx)
         return control_has_said(((struct rig *)ctx)->control);
 }
 
-/* An event that is said again waits for its minute, unless there is none left. */
+/* A repeated Kubernetes event is delayed for up to a minute, unless the speaker is shutting down. */
 START_TEST(what_waits_is_said_before_the_end)
 {
         const struct duty_event duty = { DUTY_CONFLICT, DUTY_STRANGER, .ip = WEB, .state = DUTY_OWN };
@@ -633,7 +638,7 @@ START_TEST(what_waits_is_said_before_the_end)
 }
 END_TEST
 
-/* The first change goes at once; with many addresses the next ones are gathered. */
+/* The first change is published at once. With many VIPs, later changes are batched. */
 START_TEST(many_services_are_few_posts)
 {
         struct rig r;
@@ -704,7 +709,7 @@ START_TEST(survives_no_memory_at_birth)
 }
 END_TEST
 
-/* Memory is short once, anywhere while it works: everything comes to the same end. */
+/* A single allocation failure at any point must not change the final state. */
 START_TEST(survives_no_memory_at_work)
 {
         struct rig r;
@@ -724,7 +729,7 @@ START_TEST(survives_no_memory_at_work)
 }
 END_TEST
 
-/* The ring, joined. */
+/* Reports a joined memberlist cluster with three alive members. */
 static void tell_members(struct rig *r)
 {
         static const struct wire_member members[] = { { .name = "n1", .alive = true, .self = true },
@@ -745,9 +750,9 @@ static bool is_saved(void *ctx)
         return strstr(text, "192.168.1.200 default/web") && !strstr(text, "192.168.1.201");
 }
 
-/* A start without the API: what was kept is posted, to be asked for; when the API is there again one set follows, in which
- * nothing is missing that stays, and no set before everything is decided. In a ring, too, where the wire thread told long
- * before what it answers for. */
+/* Without the API server, the saved VIPs are published with probe_first. When the API server returns, exactly
+ * one more set is published, after all elections have run, and that set contains every VIP that stays. The
+ * test also runs with memberlist, where the dataplane reports its active VIPs long before the sync. */
 START_TEST(a_start_without_the_api)
 {
         static const char file[] = "metallb-speaker-announces 1\nnode n1\n192.168.1.200 default/web\n"
@@ -766,7 +771,7 @@ START_TEST(a_start_without_the_api)
         r.ring = _i == 1;
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
-        put_service(&r, "elsewhere", "192.168.1.203"); /* of the other two nodes */
+        put_service(&r, "elsewhere", "192.168.1.203"); /* Another node wins this address. */
         fakekube_fail(r.api, "GET", "/", 503, 100000);
         rig_start(&r);
         expect_desired(&r, "192.168.1.200 192.168.1.201");
@@ -781,7 +786,8 @@ START_TEST(a_start_without_the_api)
         fake_run_for(&r.loop, 500);
         ck_assert_uint_eq(r.n_posts, 1);
         fakekube_fail(r.api, "GET", "/", 503, 0);
-        r.want = r.ring ? "192.168.1.200 192.168.1.203" : "192.168.1.200"; /* in line for it, too */
+        /* With memberlist, this node is also a candidate for the second address. */
+        r.want = r.ring ? "192.168.1.200 192.168.1.203" : "192.168.1.200";
         ck_assert(fake_run_until(&r.loop, is_ready, &r));
         expect_desired(&r, r.want);
         ck_assert_uint_eq(r.n_posts, 2);
@@ -792,13 +798,13 @@ START_TEST(a_start_without_the_api)
         ck_assert(has_metric(&r,
                 "metallb_speaker_announced{ip=\"192.168.1.200\",node=\"n1\",protocol=\"layer2\",service=\"default/web\"} 1\n"));
         ck_assert(fake_run_until(&r.loop, has_state, &r));
-        ck_assert(fake_run_until(&r.loop, is_saved, &r)); /* for the next start like this */
+        ck_assert(fake_run_until(&r.loop, is_saved, &r)); /* The file is updated for the next warm start. */
         rig_fini(&r);
         ck_assert_int_eq(unlink(path), 0);
 }
 END_TEST
 
-/* What nobody but the owner can mend is said always, the rest to whoever asks for it. */
+/* Problems that only the operator can fix are always logged. Other reasons are logged at debug level. */
 START_TEST(silence_has_a_reason_in_the_log)
 {
         struct rig r;
@@ -808,7 +814,7 @@ START_TEST(silence_has_a_reason_in_the_log)
         put_basics(&r);
         put_service(&r, "out", "10.9.9.9");
         put_service(&r, "name", "host.example");
-        put_service(&r, "other", "192.168.1.203"); /* of n2 or n3 */
+        put_service(&r, "other", "192.168.1.203"); /* Won by n2 or n3. */
         put_service(&r, "web", "192.168.1.200");
         rig_start(&r);
         expect_desired(&r, "192.168.1.200");
@@ -855,7 +861,8 @@ START_TEST(a_stranger_is_named_as_the_cause)
         rig_start(&r);
         tell_members(&r);
         expect_desired(&r, "192.168.1.200");
-        tell_duty(&r, &WEB, DUTY_CONFLICT, DUTY_STRANGER); /* before its first use */
+        /* The conflict is detected before the VIP's first use. */
+        tell_duty(&r, &WEB, DUTY_CONFLICT, DUTY_STRANGER);
         fake_run_for(&r.loop, 100);
         ck_assert(has_metric(&r, "metallb_speaker_addresses{reason=\"conflict\"} 1\n"));
         tell_duty(&r, &WEB, DUTY_PASSED, DUTY_ELECTED);

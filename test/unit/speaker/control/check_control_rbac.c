@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the speaker says when one kind is refused, after an outage or before it. All else of control is in check_control.c. */
+/* Tests what the speaker logs when RBAC denies one resource, before or after an API server outage. The other
+ * control loop tests are in check_control.c. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -66,7 +67,8 @@ static void world_close(struct world *w)
         ck_assert_int_eq(fclose(w->log), 0);
 }
 
-/* For a while (0), as by an API server that was just started, or for good (1). */
+/* Case 0: the denial is temporary, as from an API server that has just started. Case 1: the denial is
+ * permanent. */
 START_TEST(a_right_that_is_gone_is_said_once)
 {
         struct world w;
@@ -80,7 +82,8 @@ START_TEST(a_right_that_is_gone_is_said_once)
         fake_run_for(&w.loop, 15 * 60000);
         ck_assert_uint_eq(unit_logged(w.log, "lacks a right"), (unsigned)_i);
         ck_assert_uint_eq(unit_logged(w.log, "can be used again"), _i == 0);
-        ck_assert_uint_eq(unit_logged(w.log, "what is announced stays as it is"), 0); /* all else is read */
+        /* The other resources can still be read. */
+        ck_assert_uint_eq(unit_logged(w.log, "what is announced stays as it is"), 0);
         ck_assert((unit_logged(w.log, "\"resource\":\"endpointslices\",\"seconds\"") > 0) == (_i == 1));
         fakekube_fail(w.api, "GET", "", 0, 0);
         fake_run_for(&w.loop, 10000);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Where the other speakers are, as far as the role lets us see it. */
+/* Tests the discovery of other speakers under different RBAC permissions. */
 #include "speaker/control/peers.h"
 
 #include <stdio.h>
@@ -21,7 +21,7 @@ struct rig {
         struct fakekube *api;
         struct kube *kube;
         struct peers *peers;
-        size_t n, want; /* speakers that were told of */
+        size_t n, want; /* The reported and the expected number of speakers. */
         unsigned n_closed;
         FILE *log;
 };
@@ -106,7 +106,7 @@ static unsigned lines_with(struct rig *r, const char *words)
         return n;
 }
 
-/* As with MetalLB's own roles. */
+/* MetalLB's own roles allow listing Pods but not watching them. */
 START_TEST(a_list_does_where_pods_may_not_be_watched)
 {
         struct rig r;
@@ -128,7 +128,7 @@ START_TEST(a_list_does_where_pods_may_not_be_watched)
         ck_assert_uint_eq(lines_with(&r, "may not watch pods"), 1);
         ck_assert_uint_eq(lines_with(&r, "memberDiscovery"), 1);
         fakekube_fail(r.api, "GET", "watch=", 0, 0);
-        fake_run_for(&r.loop, MINUTES / 2); /* the right was given */
+        fake_run_for(&r.loop, MINUTES / 2); /* The permission has now been granted. */
         put_speaker(&r, 4);
         fake_run_for(&r.loop, 1000);
         ck_assert_uint_eq(r.n, 4);
@@ -136,7 +136,8 @@ START_TEST(a_list_does_where_pods_may_not_be_watched)
 }
 END_TEST
 
-/* A server that was just started refuses everything; 0: for a moment, 1: for good, 2: for minutes. */
+/* An API server that has just started denies every request. The denial lasts a moment in case 0, forever in
+ * case 1, and minutes in case 2. */
 START_TEST(only_what_lasts_is_said)
 {
         struct rig r;

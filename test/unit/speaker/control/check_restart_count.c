@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the restart counter and the failback delay that results from the count. */
 #include "speaker/control/restart_count.h"
 
 #include <stdio.h>
@@ -18,12 +19,12 @@ static const struct {
         { NULL, 1 },
         { LINE "1 1735689599\n", 2 },
         { LINE "4 1735689001\n", 5 },
-        { LINE "4 1735689000\n", 2 }, /* at rest for long enough */
+        { LINE "4 1735689000\n", 2 }, /* The last start was long enough ago to reset the count. */
         { LINE "4 1735689600\n", 5 },
-        { LINE "4 1735689601\n", 2 }, /* from the future */
+        { LINE "4 1735689601\n", 2 }, /* The timestamp is in the future. */
         { LINE "999999999 1735689600\n", 1000 },
         { "", 1 },
-        { LINE "4 1735689600", 1 }, /* not whole */
+        { LINE "4 1735689600", 1 }, /* The line is incomplete. */
         { LINE "4 17356\n", 2 },
         { LINE "0 1735689600\n", 1 },
         { LINE "x 1735689600\n", 1 },
@@ -46,7 +47,7 @@ static const struct {
 } delays[] = {
         { 1, 30000, 30000 }, { 2, 30000, 30000 }, { 3, 30000, 60000 }, { 4, 30000, 120000 },
         { 6, 30000, 300000 }, { 1000, 30000, 300000 }, { 1000, 0, 0 }, { 1000, 1, 300000 },
-        { 1, 3600000, 3600000 }, { 9, 3600000, 3600000 }, /* never less than what was asked for */
+        { 1, 3600000, 3600000 }, { 9, 3600000, 3600000 }, /* Never shorter than the configured delay. */
 };
 
 START_TEST(delay_grows)
@@ -68,7 +69,8 @@ START_TEST(kept_in_a_file)
         ck_assert_uint_eq(ringlives_count(path, NOW + 10 + RINGLIVES_REST_S), 2);
         ck_assert_uint_eq(ringlives_count("", NOW), 1);
         ck_assert_int_eq(unlink(file), 0);
-        ck_assert_int_eq(mkdir(file, 0700), 0); /* it cannot be read or written */
+        /* A directory in place of the file can be neither read nor written. */
+        ck_assert_int_eq(mkdir(file, 0700), 0);
         ck_assert_uint_eq(ringlives_count(path, NOW), 1);
         ck_assert_int_eq(rmdir(file), 0);
         ck_assert_int_eq(rmdir(dir), 0);

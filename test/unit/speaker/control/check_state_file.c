@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the writer and the parser of the warm start state file. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +17,7 @@ static struct ip ip_of(const char *text)
         return ip;
 }
 
-/* One address of one Service; @names as "eth0,eth1", "" is every interface. */
+/* Adds one VIP of one Service. @names is a list such as "eth0,eth1", or "" for all interfaces. */
 static void add(
         struct saved_writer *w, const char *ip_text, const char *names, const char *ns, const char *name)
 {
@@ -42,7 +43,7 @@ static void write_some(struct saved_writer *w)
         saved_end(w);
 }
 
-/* The checksum is from Python's zlib.crc32: an independent one. */
+/* The checksum was computed independently, with Python's zlib.crc32. */
 static const char some[] = "metallb-speaker-announces 1\n"
                            "node worker-1\n"
                            "10.4.11.1 eth0 eth1 default/web\n"
@@ -56,7 +57,7 @@ START_TEST(writes_what_is_documented)
         write_some(&w);
         ck_assert(buf_ok(&w.out));
         ck_assert_str_eq(buf_str(&w.out), some);
-        write_some(&w); /* once more with the same writer */
+        write_some(&w); /* The writer can be reused. */
         ck_assert_str_eq(buf_str(&w.out), some);
         buf_fini(&w.out);
 }
@@ -95,9 +96,9 @@ START_TEST(an_empty_set_is_one)
 }
 END_TEST
 
-/* A name that would break a line, or that no interface can have, must not turn into "every interface". */
+/* Omitting an invalid interface name must not leave an empty list, which would mean "all interfaces". */
 static const struct {
-        const char *names, *line; /* NULL: the address is left out */
+        const char *names, *line; /* line is NULL if the VIP must be omitted. */
 } odd_cases[] = {
         { "eth 0", NULL },
         { "eth0\n1.2.3.4", NULL },
@@ -155,7 +156,7 @@ START_TEST(every_flipped_bit_is_refused)
 }
 END_TEST
 
-/* The reference: one bit at a time. */
+/* Reference implementation of CRC-32 that processes one bit at a time. */
 static uint32_t slow_crc(const char *p, size_t len)
 {
         uint32_t c = 0xffffffff;
@@ -170,7 +171,7 @@ static uint32_t slow_crc(const char *p, size_t len)
 
 #define HEAD "metallb-speaker-announces 1\nnode n\n"
 
-/* Text with a right checksum: what a program with another mind, or an attacker, could have written. */
+/* Files with a correct checksum, as a different program or an attacker could write them. */
 static const struct {
         const char *text;
         int want;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Starting from the file, and writing it. The view is a real one with one Service; the wire thread is a text. */
+/* Tests starting from the state file, and writing that file. The view is real but empty. A stub that records
+ * each desired set as text replaces the dataplane thread. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -22,10 +23,11 @@ struct rig {
         struct view *view;
         struct members members;
         char folder[32], path[64];
-        char posted[256]; /* "192.0.2.1?eth0 ..." */
+        /* The last published set, such as "192.0.2.1?eth0 ...", where "?" marks probe_first. */
+        char posted[256];
         unsigned n_posts, n_closed;
-        const char *services[4]; /* what is ours now: "ip ns name" */
-        unsigned n_more; /* so many others, too */
+        const char *services[4]; /* The VIPs that this node announces, each as "ip ns name". */
+        unsigned n_more; /* Number of additional generated VIPs. */
         unsigned n_writes;
         int log_fd;
 };
@@ -151,7 +153,7 @@ static void put_file(struct rig *r, const char *text, size_t len)
         ck_assert_int_eq(close(fd), 0);
 }
 
-/* A file as a speaker on @node wrote it. */
+/* Writes a state file as a speaker on @node would. */
 static void put_saved(struct rig *r, const char *node)
 {
         struct saved_writer w = { .n = 0 };
@@ -213,7 +215,7 @@ static bool has_posted(void *ctx)
         return ((struct rig *)ctx)->n_posts > 0;
 }
 
-/* ---- going on from the file ---- */
+/* ---- starting from the file ---- */
 
 START_TEST(goes_on_and_ends)
 {
@@ -234,25 +236,25 @@ START_TEST(goes_on_and_ends)
         ck_assert(has_announced(&r, "192.0.2.1", "default/web"));
         ck_assert(has_announced(&r, "192.0.2.1", "default/shares"));
         asked(&r, "2001:db8::1", true);
-        asked(&r, "192.0.2.99", false); /* of a set before */
+        asked(&r, "192.0.2.99", false); /* A result for a VIP from an earlier set is ignored. */
         ck_assert(!has_metric(&r, "2001:db8::1"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_addresses{state=\"announced\"} 1\n"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_addresses{state=\"elsewhere\"} 1\n"));
         ck_assert_uint_eq(logged(&r, "\"event\":\"savedElsewhere\""), 1);
         ck_assert_uint_eq(logged(&r, "02:00:00:00:00:09"), 1);
-        asked(&r, "2001:db8::1", false); /* that host has gone */
+        asked(&r, "2001:db8::1", false); /* The other host has gone away. */
         ck_assert(has_announced(&r, "2001:db8::1", "default/web"));
-        asked(&r, "2001:db8::1", true); /* and has come again */
+        asked(&r, "2001:db8::1", true); /* The other host is back. */
         ck_assert(!has_announced(&r, "2001:db8::1", "default/web"));
         asked(&r, "2001:db8::1", false);
 
-        boot_settled(r.boot, r.view); /* which knows of no Service: all is withdrawn */
+        boot_settled(r.boot, r.view); /* The view has no Services, so all VIPs are withdrawn. */
         ck_assert(!boot_is_on(r.boot));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_announcements_bool 0\n"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_addresses{state=\"announced\"} 0\n"));
         ck_assert_uint_eq(logged(&r, "\"withdrawn\":2"), 1);
-        asked(&r, "192.0.2.1", false); /* late */
+        asked(&r, "192.0.2.1", false); /* A late result is ignored. */
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(r.n_posts, 1);
         rig_fini(&r);
@@ -295,7 +297,7 @@ START_TEST(not_when_the_picture_comes_first)
 END_TEST
 
 static const struct {
-        const char *text; /* NULL: no file */
+        const char *text; /* NULL means that there is no file. */
         unsigned warnings;
 } unused_cases[] = {
         { NULL, 0 },
@@ -341,7 +343,7 @@ START_TEST(neither_of_another_node_nor_a_folder_nor_a_giant)
 }
 END_TEST
 
-/* ---- writing ---- */
+/* ---- writing the file ---- */
 
 static char *file_text(struct rig *r)
 {
@@ -380,7 +382,8 @@ START_TEST(writes_what_is_ours)
         r.services[0] = "192.0.2.1 default a";
         boot_changed(r.boot);
         fake_run_for(&r.loop, 20);
-        ck_assert_int_lt(access(r.path, F_OK), 0); /* not before everything is decided */
+        /* The file is not written before all elections have run. */
+        ck_assert_int_lt(access(r.path, F_OK), 0);
         boot_settled(r.boot, r.view);
         ck_assert(fake_run_until(&r.loop, file_has_a, &r));
         ck_assert_int_eq(stat(r.path, &st), 0);
@@ -388,8 +391,8 @@ START_TEST(writes_what_is_ours)
         fake_run_for(&r.loop, 20);
         ck_assert_int_eq(unlink(r.path), 0);
         fake_run_for(&r.loop, 20);
-        ck_assert_int_lt(access(r.path, F_OK), 0); /* at rest nothing is written */
-        for (int i = 0; i < 50; i++) { /* also changes that come during a write get there */
+        ck_assert_int_lt(access(r.path, F_OK), 0); /* Without changes, nothing is written. */
+        for (int i = 0; i < 50; i++) { /* Changes that arrive during a write must reach the file too. */
                 r.services[0] = i % 2 ? "192.0.2.2 default b" : "192.0.2.1 default a";
                 boot_changed(r.boot);
                 fake_run_for(&r.loop, (unsigned)i % 3);
@@ -401,7 +404,7 @@ START_TEST(writes_what_is_ours)
         stop(&r);
         start(&r);
         fake_run_for(&r.loop, 30);
-        ck_assert_uint_eq(r.n_posts, 0); /* nothing to go on with */
+        ck_assert_uint_eq(r.n_posts, 0); /* The file lists no VIP to resume. */
         rig_fini(&r);
 }
 END_TEST
@@ -411,10 +414,10 @@ START_TEST(a_long_file_is_written_less_often)
         struct rig r;
 
         rig_init(&r);
-        r.n_more = 10000; /* a quarter of a million bytes */
+        r.n_more = 10000; /* About 250,000 bytes. */
         start(&r);
         boot_settled(r.boot, r.view);
-        for (int i = 0; i < 100; i++) { /* rarely during a write, which is short */
+        for (int i = 0; i < 100; i++) { /* Writes are short, so few of these changes arrive during a write. */
                 fake_run_for(&r.loop, 100);
                 boot_changed(r.boot);
         }
@@ -424,7 +427,7 @@ START_TEST(a_long_file_is_written_less_often)
 }
 END_TEST
 
-/* An old file would be a lie. */
+/* The old file must be removed, because its content would be stale. */
 START_TEST(what_cannot_be_written_is_removed)
 {
         char block[80];
@@ -433,7 +436,7 @@ START_TEST(what_cannot_be_written_is_removed)
         rig_init(&r);
         put_saved(&r, "n1");
         (void)snprintf(block, sizeof(block), "%s.new", r.path);
-        ck_assert_int_eq(mkdir(block, 0700), 0); /* so that the second file cannot be made */
+        ck_assert_int_eq(mkdir(block, 0700), 0); /* Prevents the temporary file from being created. */
         start(&r);
         boot_synced(r.boot);
         boot_settled(r.boot, r.view);
@@ -461,7 +464,8 @@ START_TEST(off)
 }
 END_TEST
 
-/* Closed at every step: before, while it waits, in force, settled, writing. */
+/* Closes in each phase: right after the start, while waiting, while active, after convergence, and during a
+ * write. */
 START_TEST(closes_at_any_step)
 {
         struct rig r;
@@ -493,7 +497,7 @@ START_TEST(without_memory)
                 fault_arm(n);
                 e = start_conf(&r, r.path, 1);
                 if (e == 0)
-                        (void)uv_run(&r.loop, UV_RUN_ONCE); /* its own work: the set */
+                        (void)uv_run(&r.loop, UV_RUN_ONCE); /* Runs the timer that builds the desired set. */
                 bool hit = fault_disarm();
                 ck_assert(e == 0 || (e == -ENOMEM && hit));
                 if (!hit)

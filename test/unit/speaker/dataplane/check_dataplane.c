@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The wire thread on a real LAN, IPv4: who is answered and who is not. Without root there is no LAN to be had, and the
- * tests that need one pass without a look. */
+/* Tests the dataplane thread on a real LAN with IPv4: which requests get a reply and which do not. The tests
+ * that use the LAN require root. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/capability.h>
@@ -21,10 +21,11 @@
 #include "test/lib/speaker/dataplane_fixture.h"
 #include "test/lib/unit.h"
 
-#define A0 0x000a /* how the MAC of a0 ends, of a1, ... */
+#define A0 0x000a /* The last two bytes of the MAC addresses of a0 and a1. */
 #define A1 0x010a
 
-/* A LAN with a0 here and b0 there; false: not allowed to have one. */
+/* Creates a LAN with the local interface a0 and the remote interface b0, and opens a socket on b0. Returns
+ * false if the LAN cannot be created. */
 static bool plug(int *ret_b0)
 {
         if (!lan_new())
@@ -54,14 +55,14 @@ START_TEST(answers_what_it_owns)
 }
 END_TEST
 
-/* What must not be answered, sent in front of a question that is. The frame: Ethernet 0-13, ARP from 14, operation at 20,
- * sender at 22 and 28, target at 32 and 38. */
+/* Frames that must get no reply. Each is sent before a valid request. Frame offsets: Ethernet header 0-13,
+ * ARP from 14, operation 20, sender MAC 22, sender IP 28, target MAC 32, target IP 38. */
 static const struct {
         const char *name;
         size_t at, n;
         uint8_t bytes[10];
-        size_t len; /* 0: all */
-        const char *counter; /* reason it is counted under; NULL: the kernel filter keeps it away */
+        size_t len; /* Number of bytes to send; 0 sends the whole frame. */
+        const char *counter; /* The expected drop reason; NULL if the kernel filter drops the frame. */
 } silent_cases[] = {
         { "unicast to another host", 0, 6, { 2, 9, 9, 9, 9, 9 }, 0, NULL },
         { "hardware type 6", 14, 2, { 0, 6 }, 0, "malformed" },
@@ -157,7 +158,8 @@ START_TEST(reports_conflict)
         ck_assert(ip_equal(&b.conflict.ip, &want));
         ck_assert_mem_eq(b.conflict.mac, bench_prober, 6);
         ck_assert_str_eq(b.conflict.link, "a0");
-        (void)bench_until_answered(&b, b0, "192.0.2.11"); /* all five have been looked at */
+        /* This reply proves that all five frames have been processed. */
+        (void)bench_until_answered(&b, b0, "192.0.2.11");
         ck_assert_uint_eq(b.n_conflicts, 1);
         ck_assert_double_eq(bench_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.10\"}"), 5);
         ck_assert_double_eq(bench_metric(&b, "metallb_layer2_conflicts_total{ip=\"192.0.2.11\"}"), 0);
@@ -165,7 +167,8 @@ START_TEST(reports_conflict)
 }
 END_TEST
 
-/* RFC 5227: a host that probes before it takes the address must hear that it is taken. And NUD asks unicast. */
+/* A host that probes before using the address must get a reply (RFC 5227). So must a host that checks
+ * reachability with a unicast request. */
 START_TEST(defends_and_is_reachable)
 {
         static const uint8_t a0[6] = { 2, 0, 0, 0, 0, 0x0a };
@@ -206,7 +209,7 @@ START_TEST(announces_at_once)
                 return;
         bench_start(&b, NULL);
         BENCH_OWN(&b, NULL, "192.0.2.10");
-        for (unsigned i = 0; seen < 2; i++) { /* both forms */
+        for (unsigned i = 0; seen < 2; i++) { /* Expect both an ARP request and an ARP reply. */
                 size_t len = lan_receive(b0, frame);
 
                 ck_assert_uint_lt(i, 40000);
@@ -225,8 +228,8 @@ START_TEST(announces_at_once)
 }
 END_TEST
 
-/* The tag of a VLAN without an interface here has been taken off by the kernel when the frame arrives; it must not be
- * answered on the parent. Priority tags (VLAN 0) are no VLAN. */
+/* If a VLAN has no local interface, the kernel strips the tag and delivers the frame on the parent interface,
+ * where the frame must get no reply. A priority tag (VLAN 0) does not denote a VLAN. */
 START_TEST(vlan_tags)
 {
         uint8_t frame[160], tagged[160], got[2048];
@@ -277,13 +280,15 @@ START_TEST(interface_filter)
         ck_assert_uint_eq(bench_until_answered(&b, b1, "192.0.2.10"), A1);
         ck_assert_uint_eq(bench_answers_before(&b, b1, "192.0.2.11", "192.0.2.10"), 1);
         ck_assert_uint_eq(b.n_links, 2);
-        ck_assert_int_eq(b.links[0].arp, VOICE_UNKNOWN); /* not even a socket where nothing is allowed */
+        /* An interface on which no VIP is allowed has no socket. */
+        ck_assert_int_eq(b.links[0].arp, VOICE_UNKNOWN);
         ck_assert_int_eq(b.links[1].arp, VOICE_HEARD);
         BENCH_OWN(&b, NULL, "192.0.2.11", "192.0.2.12");
         ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.12"), A0);
         ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.10", "192.0.2.12"), 0);
-        bench_until_announced(&b, b0, "192.0.2.11", A0); /* it may be announced where it was not before */
-        /* A socket is open for the one; for the other there is no answer on it. */
+        /* The VIP is announced on the newly allowed interface. */
+        bench_until_announced(&b, b0, "192.0.2.11", A0);
+        /* a0 has an open socket for one VIP, but must not reply for the other VIP. */
         BENCH_OWN(&b, NULL, "192.0.2.11@a1", "192.0.2.13");
         ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.13"), A0);
         ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.11", "192.0.2.13"), 0);
@@ -330,7 +335,7 @@ START_TEST(no_address_no_socket)
         ck_assert_int_eq(packet_sockets(), 0);
         BENCH_OWN(&b, NULL, "192.0.2.10");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
-        ck_assert_int_eq(packet_sockets(), 1); /* none for IPv6 */
+        ck_assert_int_eq(packet_sockets(), 1); /* No socket is opened for IPv6. */
         ck_assert_double_ge(bench_metric(&b, "metallb_layer2_responses_sent{ip=\"192.0.2.10\"}"), 1);
         ck_assert_double_ge(bench_metric(&b, "metallb_layer2_requests_received{ip=\"192.0.2.10\"}"), 1);
         ck_assert_double_ge(bench_metric(&b, "metallb_layer2_gratuitous_sent{ip=\"192.0.2.10\"}"), 2);
@@ -366,7 +371,7 @@ START_TEST(one_sender_cannot_have_it_all)
                 bench_ask(b0, "192.0.2.10", "192.0.2.77");
         bench_until(&b, limited, NULL, "the flood is limited");
         len = bench_frame(frame, "192.0.2.10", "192.0.2.78");
-        frame[11] = frame[27] = 9; /* another host */
+        frame[11] = frame[27] = 9; /* Use the MAC address of a different host. */
         lan_send(b0, frame, len);
         for (unsigned i = 0; i < 40000 && !other; i++) {
                 len = lan_receive(b0, got);
@@ -385,7 +390,7 @@ static bool warned(struct bench *b, const void *arg)
         return b->n_warnings > 0;
 }
 
-/* The threads inherit what this one may do. */
+/* The dataplane's threads inherit the capabilities of the test's thread. */
 START_TEST(without_net_raw)
 {
         struct __user_cap_header_struct head = { _LINUX_CAPABILITY_VERSION_3, 0 };
@@ -404,9 +409,9 @@ START_TEST(without_net_raw)
         BENCH_OWN(&b, NULL, "192.0.2.10", "fd00::10");
         bench_until(&b, warned, NULL, "it says so");
         ck_assert_msg(strstr(b.words, "NET_RAW"), "%s", b.words);
-        for (unsigned i = 0; i < 3000; i++) /* a few seconds: the second try has failed, too */
+        for (unsigned i = 0; i < 3000; i++) /* Wait a few seconds, until the second attempt has failed too. */
                 bench_turn(&b);
-        ck_assert_uint_eq(b.n_warnings, 1); /* once, for four sockets */
+        ck_assert_uint_eq(b.n_warnings, 1); /* One warning covers all four sockets. */
         ck_assert(voice_is_refused(b.links, b.n_links));
         bench_stop(&b);
 }
@@ -417,7 +422,7 @@ static bool is_alive(struct bench *b, const void *want)
         return wire_is_alive(b->wire) == *(const bool *)want;
 }
 
-/* The thread hangs in a write of its log, since nobody reads it. */
+/* The thread hangs while writing a log line to a full pipe. */
 START_TEST(a_thread_that_stands_still)
 {
         static const char line[4096];
@@ -438,8 +443,8 @@ START_TEST(a_thread_that_stands_still)
         log_set_fd(log[1]);
         ck_assert_int_eq(log_set_level("debug"), 0);
         bench_ask(b0, "192.0.2.10", "192.0.2.77");
-        (void)usleep(
-                500000); /* the whole process stands still, as after SIGSTOP: then nobody missed anything */
+        /* Both threads are stalled, as after SIGSTOP, so no heartbeat counts as missed. */
+        (void)usleep(500000);
         bench_turn(&b);
         ck_assert(wire_is_alive(b.wire));
         bench_until(&b, is_alive, &no, "it is missed");
@@ -459,7 +464,7 @@ static bool is_up(struct bench *b, const void *up)
         return b->n_links == 1 && b->links[0].up == *(const bool *)up;
 }
 
-/* Others must know that nothing is heard of this node, or its addresses stay with it. */
+/* Other nodes must learn that this node cannot announce, or its VIPs would never move. */
 START_TEST(without_descriptors)
 {
         const bool up = true, down = false;
@@ -473,7 +478,7 @@ START_TEST(without_descriptors)
         bench_until(&b, is_up, &up, "the link is up");
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &was), 0);
         none = was;
-        none.rlim_cur = (rlim_t)dup(0); /* the lowest free one */
+        none.rlim_cur = (rlim_t)dup(0); /* The lowest free descriptor. */
         ck_assert_int_eq(close((int)none.rlim_cur), 0);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &none), 0);
         BENCH_OWN(&b, NULL, "192.0.2.10");
@@ -514,7 +519,7 @@ static void noted(void *ctx)
         (*n)++;
 }
 
-/* Closing at any moment: while links are read, sockets are being opened, frames come in. */
+/* Closes at different moments: while links are read, while sockets are opened, and while frames arrive. */
 START_TEST(close_at_every_step)
 {
         int b0;
@@ -536,8 +541,8 @@ START_TEST(close_at_every_step)
                 if (step % 3 == 0)
                         BENCH_OWN(&b, NULL, NULL);
                 wire_close(b.wire, noted, &n);
-                wire_close(b.wire, noted, &n); /* idempotent */
-                BENCH_OWN(&b, NULL, "192.0.2.11"); /* too late, and taken all the same */
+                wire_close(b.wire, noted, &n); /* A second close has no effect. */
+                BENCH_OWN(&b, NULL, "192.0.2.11"); /* A set published after closing must still be freed. */
                 ck_assert_uint_eq(n, 0);
                 ck_assert_int_eq(uv_run(&b.loop, UV_RUN_DEFAULT), 0);
                 ck_assert_uint_eq(n, 1);
@@ -584,7 +589,7 @@ static bool taken(struct bench *b, const void *arg)
         return b->n_taken > 0;
 }
 
-/* Whoever hands a set over does so once. */
+/* The control loop publishes each set only once, so the engine must retry by itself. */
 START_TEST(no_memory_for_a_set)
 {
         bool hit = true;
@@ -652,7 +657,7 @@ START_TEST(exclusion_file)
 }
 END_TEST
 
-/* As MetalLB's manifests mount it, for us who are another user. */
+/* MetalLB's manifests mount the file readable by root only, and this speaker runs as another user. */
 START_TEST(exclusion_file_for_root_alone)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
@@ -670,7 +675,7 @@ START_TEST(exclusion_file_for_root_alone)
         write_file(path, "announcedInterfacesToExclude: []\n");
         ck_assert_int_eq(chmod(path, 0400), 0);
         (void)setfsuid(65534);
-        if (setfsuid((uid_t)-1) == 65534) { /* a user namespace may have no other user */
+        if (setfsuid((uid_t)-1) == 65534) { /* A user namespace may not have a second user. */
                 bench_start(&b, &conf);
                 BENCH_OWN(&b, NULL, "192.0.2.10");
                 (void)bench_until_answered(&b, b0, "192.0.2.10");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The wire thread while interfaces come, go and change, on a real LAN. */
+/* Tests the dataplane thread on a real LAN while interfaces are added, removed and changed. */
 #include <errno.h>
 #include <linux/if_packet.h>
 #include <net/if.h>
@@ -76,7 +76,8 @@ START_TEST(carrier_comes_back)
         BENCH_OWN(&b, NULL, "192.0.2.10");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         for (unsigned i = 0; i < 3; i++) {
-                lan_ip_there("link set b0 down"); /* a veth without its peer has no carrier */
+                /* A veth interface loses its carrier when its peer goes down. */
+                lan_ip_there("link set b0 down");
                 bench_until(&b, is_down, "a0", "the carrier is lost");
                 ck_assert_int_eq(b.links[0].arp, VOICE_NO_CARRIER);
                 lan_ip_there("link set b0 up");
@@ -123,7 +124,9 @@ START_TEST(down_and_up)
         }
         ck_assert_double_eq(bench_metric(&b, "metallb_layer2_socket_reopened_total"), 0);
         for (unsigned i = 0; i < 20;
-                i++) /* so short that hardly anybody sees it; who sees many takes the socket for dead */
+                /* These flaps are usually too brief to be noticed. If many are noticed, the socket is
+                 * considered dead. */
+                i++)
                 flap("a0");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         bench_stop(&b);
@@ -142,7 +145,7 @@ static short flags_of(const char *name)
         return r.ifr_flags;
 }
 
-/* The same, while the thread is busy with something else: in the end nothing is different. */
+/* The carrier flaps while the engine is not running, so the link state is the same before and after. */
 START_TEST(down_and_up_unseen)
 {
         struct bench b;
@@ -152,13 +155,14 @@ START_TEST(down_and_up_unseen)
                 return;
         bench_start_here(&b);
         BENCH_OWN(&b, NULL, "192.0.2.10");
-        for (unsigned i = 0; i < 2 * ANNOUNCE_ROUNDS; i++) /* in two forms */
+        /* Each round sends both an ARP request and an ARP reply. */
+        for (unsigned i = 0; i < 2 * ANNOUNCE_ROUNDS; i++)
                 bench_until_announced(&b, b0, "192.0.2.10", A0);
         lan_ip_there("link set b0 down");
         lan_ip_there("link set b0 up");
         do {
                 (void)usleep(10000);
-        } while (!(flags_of("a0") & IFF_RUNNING)); /* the kernel takes its time to say so */
+        } while (!(flags_of("a0") & IFF_RUNNING)); /* The kernel reports the carrier with a delay. */
         bench_until_announced(&b, b0, "192.0.2.10", A0);
         bench_stop(&b);
 }
@@ -180,7 +184,8 @@ static void on_news(void *ctx)
         ++*(unsigned *)ctx;
 }
 
-/* More than the socket holds: the last of it, which is the new MAC, is known all the same before anything is said. */
+/* More changes occur than the netlink socket can buffer. The last change, a new MAC address, must still be
+ * known before the callback runs. */
 START_TEST(no_news_is_missed_while_standing_still)
 {
         static const uint8_t mac[6] = { 2, 0, 0, 0, 0x55, 0x66 };
@@ -196,7 +201,8 @@ START_TEST(no_news_is_missed_while_standing_still)
         ck_assert_int_eq(links_new(&l, &loop, on_news, &n_news, NULL), 0);
         while (n_news == 0)
                 (void)uv_run(&loop, UV_RUN_ONCE);
-        for (int i = 0; i < (_i == 0 ? 40 : 2000); i++) /* 40: nothing is lost, but it takes some reading */
+        /* With 40 changes nothing overflows, but several reads are needed. */
+        for (int i = 0; i < (_i == 0 ? 40 : 2000); i++)
                 set_mtu("a0", 1400 + i % 2);
         lan_ip("link set a0 address 02:00:00:00:55:66");
         (void)uv_run(&loop, UV_RUN_NOWAIT);
@@ -290,7 +296,7 @@ static bool all_gone(struct bench *b, const void *unused)
         return b->n_links == 0;
 }
 
-/* More sockets than go through the gate at once, all of them opened, and closed. */
+/* Opens and closes more sockets than may be opened concurrently. */
 START_TEST(a_busy_node)
 {
         const size_t n = 40;
@@ -320,7 +326,8 @@ START_TEST(a_busy_node)
 }
 END_TEST
 
-/* Others have room for a few interfaces of each node, and a few subnets. */
+/* The node metadata has room for only a few interfaces and subnets, so the important interfaces must come
+ * first. */
 START_TEST(what_matters_comes_first)
 {
         struct bench b;
@@ -334,7 +341,7 @@ START_TEST(what_matters_comes_first)
         bench_start(&b, NULL);
         bench_until(&b, is_there, "pod1", "both are known");
         ck_assert_str_eq(b.links[0].name, "bond0");
-        ck_assert_uint_le(b.links[0].n_subnets, 2); /* with that of fe80:: */
+        ck_assert_uint_le(b.links[0].n_subnets, 2); /* One IPv4 subnet, plus fe80::/64. */
         bench_stop(&b);
 }
 END_TEST
@@ -358,7 +365,7 @@ START_TEST(late_interface_is_announced_on)
 }
 END_TEST
 
-/* A port of a bridge is silent; the bridge speaks, with its own MAC. */
+/* A bridge port does not reply. The bridge replies, with its own MAC address. */
 START_TEST(bridge)
 {
         struct bench b;
@@ -399,7 +406,8 @@ START_TEST(no_arp_no_answer)
 }
 END_TEST
 
-/* The kernel answers for what is on the interface itself: two answers would be one too many. */
+/* The kernel replies for an address that is configured on the interface, so the speaker must not send a
+ * second reply. */
 START_TEST(kernel_has_it)
 {
         struct bench b;
@@ -410,7 +418,8 @@ START_TEST(kernel_has_it)
         bench_start(&b, NULL);
         BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
         lan_ip("addr add 192.0.2.10/24 dev a0");
-        for (unsigned i = 0; i < BENCH_WAIT_MS; i++) { /* until the address is known to the thread */
+        for (unsigned i = 0; i < BENCH_WAIT_MS; i++) {
+                /* Wait until the dataplane thread has seen the address. */
                 if (link_of(&b, "a0") && link_of(&b, "a0")->n_subnets > 1)
                         break;
                 bench_turn(&b);
@@ -427,13 +436,14 @@ static bool sharing(struct bench *b, const void *n)
         return bench_metric(b, "metallb_layer2_shared_interfaces") == *(const unsigned *)n;
 }
 
-/* Two cards on one LAN: over there, both peers are ports of one bridge. */
+/* Puts two NICs on one LAN by making both remote veth ends ports of one bridge. Returns a socket on the
+ * bridge. */
 static int one_segment(void)
 {
         lan_veth("a0", "b0", 0);
         lan_veth("a1", "b1", 1);
-        lan_ip_there(
-                "link add br0 address 02:ff:00:00:00:01 type bridge"); /* the prober's MAC is at home there */
+        /* The bridge has the client's MAC address, so that it receives the replies. */
+        lan_ip_there("link add br0 address 02:ff:00:00:00:01 type bridge");
         lan_ip_there("link set b0 master br0");
         lan_ip_there("link set b1 master br0");
         lan_ip_there("link set br0 up");
@@ -445,8 +455,8 @@ static bool both_looked(struct bench *b, const void *drops)
         return bench_metric(b, SEGMENT_DROPS) >= *(const double *)drops;
 }
 
-/* Both cards hear both questions, on sockets of their own: the silent one must have looked at them, too, before the
- * answers are counted. */
+/* Both NICs receive both requests, each on its own socket. The NIC that does not reply must have processed
+ * the requests before the replies are counted. */
 static void expect_one_answer(struct bench *b, int fd)
 {
         double drops = bench_metric(b, SEGMENT_DROPS) + 2;
@@ -469,20 +479,22 @@ START_TEST(two_cards_one_answer)
         bench_start(&b, NULL);
         BENCH_OWN(&b, NULL, "192.0.2.10", "192.0.2.11");
         bench_until(&b, sharing, &two, "both cards are found on one LAN");
-        ck_assert_uint_eq(bench_until_answered(&b, br0, "192.0.2.10"), A0); /* the lower index */
+        /* The NIC with the lower interface index replies. */
+        ck_assert_uint_eq(bench_until_answered(&b, br0, "192.0.2.10"), A0);
         expect_one_answer(&b, br0);
         ck_assert_uint_eq(b.n_conflicts, 0);
-        lan_ip("addr add 192.0.2.2/24 dev a1"); /* the one with the right subnet */
+        lan_ip("addr add 192.0.2.2/24 dev a1"); /* Now the NIC on the VIP's subnet replies. */
         while (bench_until_answered(&b, br0, "192.0.2.10") != A1)
                 bench_turn(&b);
         expect_one_answer(&b, br0);
-        lan_ip("link set a1 down"); /* the speaker of the two falls: the other takes over at once */
+        lan_ip("link set a1 down"); /* When the replying NIC goes down, the other NIC takes over at once. */
         bench_until_announced(&b, br0, "192.0.2.10", A0);
         ck_assert_uint_eq(bench_until_answered(&b, br0, "192.0.2.10"), A0);
         bench_until(&b, sharing, &none, "what was learnt is forgotten");
         lan_ip("link set a1 up");
         bench_until(&b, sharing, &two, "both cards are found again");
-        lan_ip_there("link set b1 down"); /* its cable: who knows where it will be plugged in */
+        /* After a carrier loss, the cable may be plugged into a different LAN. */
+        lan_ip_there("link set b1 down");
         bench_until(&b, sharing, &none, "what was learnt is forgotten again");
         lan_ip_there("link set b1 up");
         bench_until(&b, sharing, &two, "both cards are found for the third time");
@@ -490,7 +502,8 @@ START_TEST(two_cards_one_answer)
 }
 END_TEST
 
-/* Behind the switch somebody moves a cable, and no carrier is lost: the cards find out by not hearing each other. */
+/* A cable is moved behind the switch, so no carrier is lost. The NICs detect the change because they no
+ * longer receive each other's announcements. */
 START_TEST(a_card_is_moved_to_another_lan)
 {
         const struct wire_conf often = { .refresh_ms = 1000 };
@@ -516,7 +529,8 @@ START_TEST(a_card_is_moved_to_another_lan)
 }
 END_TEST
 
-/* What the silent card announces, for addresses that are its alone, arrives at the other, which may not have them. */
+/* The non-replying NIC announces VIPs that are allowed only on that NIC. The other NIC must still count these
+ * frames as proof of a shared LAN. */
 START_TEST(addresses_of_one_card_only)
 {
         const struct wire_conf often = { .refresh_ms = 1000 };
@@ -535,7 +549,8 @@ START_TEST(addresses_of_one_card_only)
         bench_until(&b, sharing, &two, "both cards are found on one LAN");
         while (lan_receive(br0, frame) > 0)
                 continue;
-        while (n < 5 * 3 * 2) { /* five seconds of theirs */
+        while (n < 5 * 3 * 2) {
+                /* Five seconds of announcements for the three restricted VIPs, two frames each. */
                 bench_turn(&b);
                 while ((len = lan_receive(br0, frame)) > 0) {
                         if (arp_parse(&m, frame, len) < 0 || m.sha[4] != A1 >> 8)
@@ -548,7 +563,8 @@ START_TEST(addresses_of_one_card_only)
 }
 END_TEST
 
-/* The silent card has no socket for IPv6, so it hears little of the other. Then it alone may have the address. */
+/* The non-replying NIC has no IPv6 socket and misses the other NIC's IPv6 announcements, which must not count
+ * as a split LAN. Afterwards, the IPv4 VIP is restricted to the non-replying NIC. */
 START_TEST(a_family_of_one_card_only)
 {
         const struct wire_conf once = { .refresh_ms = UINT32_MAX };
@@ -564,7 +580,8 @@ START_TEST(a_family_of_one_card_only)
         bench_start(&b, &once);
         BENCH_OWN(&b, NULL, "192.0.2.10");
         bench_until(&b, sharing, &two, "both cards are found on one LAN");
-        for (int part = 0; part < 2; part++) { /* its burst ends; that of the others */
+        for (int part = 0; part < 2; part++) {
+                /* First wait for the IPv4 burst to end, then for the IPv6 bursts. */
                 if (part == 1)
                         BENCH_OWN(&b, NULL, "192.0.2.10", "2001:db8::1@a0", "2001:db8::2@a0");
                 for (uint64_t end = uv_hrtime() + (part ? 2500000000 : 4800000000); uv_hrtime() < end;) {
@@ -585,7 +602,8 @@ static bool own_heard(struct bench *b, const void *unused)
         return bench_metric(b, "metallb_layer2_dropped_total{protocol=\"arp\",reason=\"own\"}") >= 8;
 }
 
-/* Two LANs and four cards, of which two and two have one MAC: who sent what is not to be known, so everybody speaks. */
+/* Four NICs on two LANs share two MAC addresses. The sender of a frame cannot be identified, so every NIC
+ * replies. */
 START_TEST(cards_of_one_mac)
 {
         unsigned answers = 0;
@@ -612,7 +630,7 @@ START_TEST(cards_of_one_mac)
         while (bench_answered(br0, "192.0.2.10", mac))
                 continue;
         bench_ask(br0, "192.0.2.10", "192.0.2.99");
-        while (answers < 2) { /* nobody is silent for a guess */
+        while (answers < 2) { /* No NIC is silenced on a guess. */
                 bench_turn(&b);
                 answers += bench_answered(br0, "192.0.2.10", mac);
         }
@@ -643,7 +661,7 @@ static bool both_open(struct bench *b, const void *unused)
         return b->n_links == 2 && b->links[0].arp == VOICE_HEARD && b->links[1].arp == VOICE_HEARD;
 }
 
-/* A macvlan and the interface below it hang on one LAN, and neither hears the other. */
+/* A macvlan interface and its parent are on the same LAN, although neither receives the other's frames. */
 START_TEST(macvlan)
 {
         unsigned two = 2, none = 0;
@@ -670,8 +688,8 @@ START_TEST(macvlan)
 }
 END_TEST
 
-/* The thread's packet socket, found among this process' descriptors, gets bound to another interface, which is then
- * deleted: the socket is dead and a0 lives on. */
+/* Finds the thread's packet socket among the process's descriptors and rebinds the socket to @victim. When
+ * the caller deletes @victim, the socket dies while @interface stays up. */
 static void kill_socket(const char *interface, const char *victim, int not_this)
 {
         int wanted = (int)if_nametoindex(interface), other = (int)if_nametoindex(victim);
@@ -684,7 +702,7 @@ static void kill_socket(const char *interface, const char *victim, int not_this)
                         at.sll_family != AF_PACKET || at.sll_ifindex != wanted)
                         continue;
                 at.sll_ifindex = other;
-                /* Past the thread sanitizer, which is right that one does not do such things. */
+                /* A raw system call keeps ThreadSanitizer from reporting this deliberate race. */
                 ck_assert_int_eq(syscall(SYS_bind, fd, &at, sizeof(at)), 0);
                 return;
         }
@@ -717,7 +735,8 @@ START_TEST(dead_socket_is_reopened)
 }
 END_TEST
 
-/* Sets, links and questions at once, from three sides; for the sanitizers. Afterwards everything is as it should be. */
+/* Changes desired sets and links while requests arrive, for the benefit of the sanitizers. Afterwards both
+ * VIPs must be answered. */
 START_TEST(churn)
 {
         struct bench b;
@@ -773,7 +792,8 @@ static void no_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns
         (void)at_ns;
 }
 
-/* Containers come and go all day. What cannot be opened because it went is no fault, unless nobody tells that it went. */
+/* Container interfaces come and go constantly. Failing to open a socket on a removed interface is an error
+ * only if the removal is never reported. */
 START_TEST(gone_before_it_was_open)
 {
         struct failure f = { 0 };
@@ -805,7 +825,7 @@ START_TEST(gone_before_it_was_open)
         ck_assert_int_eq(responder_new(&r, &loop, &conf), 0);
         while (!f.at_ms)
                 (void)uv_run(&loop, UV_RUN_ONCE);
-        ck_assert_uint_ge(f.at_ms - begun, 1000); /* not the first time it failed, but the second */
+        ck_assert_uint_ge(f.at_ms - begun, 1000); /* The second failure is reported, not the first. */
         ck_assert_str_eq(f.words, "a0: No such device exists");
         responder_close(r, on_closed, &closed);
         while (!closed)

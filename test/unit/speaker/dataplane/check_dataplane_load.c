@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The wire with a thousand things to say at one moment, and with a card that takes nothing for a while. SHOW_TIMES=1 prints how
- * long it took, for test/bench. */
+/* Tests the dataplane under load: a thousand VIPs to announce at once, and a NIC whose transmit queue is full
+ * for a while. SHOW_TIMES=1 prints the timings, for test/bench. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,9 +15,10 @@
 #include "test/lib/unit.h"
 
 #define MANY  1000
-#define SLICE 80 /* frames in one turn of the loop, at the most */
+#define SLICE 80 /* Maximum number of frames sent in one loop iteration. */
 
-/* The next announcement: its operation, and the last two bytes of its address; 0: none now. */
+/* Reads the next announcement. Returns its ARP operation, or 0 if none is pending, and stores the last two
+ * bytes of its IP address in @ret_ip. */
 static uint16_t announced(int fd, unsigned *ret_ip)
 {
         uint8_t frame[2048];
@@ -34,7 +35,7 @@ static uint16_t announced(int fd, unsigned *ret_ip)
         return 0;
 }
 
-/* Frames that the cards here have sent. */
+/* Returns the number of frames that the local NICs have sent. */
 static unsigned long sent(void)
 {
         FILE *f = fopen("/proc/net/dev", "re");
@@ -49,7 +50,7 @@ static unsigned long sent(void)
         return sum;
 }
 
-/* 10.9.0.0 up to here, and 10.9.200.1 */
+/* Builds a set of @n consecutive addresses from 10.9.0.0, plus 10.9.200.1. */
 static struct desired *addresses(unsigned n)
 {
         struct desired *d = NULL;
@@ -65,7 +66,8 @@ static struct desired *addresses(unsigned n)
         return d;
 }
 
-/* The LAN of the subnet, of one or two, hears everything once before anybody hears anything else, and sockets have their turn. */
+/* With one or two LANs, every VIP must be announced once on the LAN of its subnet before any other
+ * announcement is sent. The loop must keep polling its sockets in between. */
 START_TEST(a_thousand_at_once)
 {
         unsigned cards = 1 + (unsigned)_i, heard = 0, frames = 0, ip = 0, others = 0;
@@ -115,7 +117,8 @@ START_TEST(a_thousand_at_once)
 }
 END_TEST
 
-/* Whoever hears that an address is here, and asks for it, is answered: on every card, though not all sockets can be changed at once. */
+/* A host that receives an announcement and then sends a request must get a reply. That holds on every NIC,
+ * even though the filters of many sockets cannot all be updated at once. */
 START_TEST(who_hears_it_may_ask)
 {
         static const unsigned cards[] = { 1, 8, 9, 20 };
@@ -151,7 +154,8 @@ START_TEST(who_hears_it_may_ask)
 }
 END_TEST
 
-/* The queue of the card is full at first: what did not fit comes when there is room, not with the next round. */
+/* The NIC's transmit queue is full at first. Announcements that did not fit must be sent as soon as there is
+ * room, not in the next round. */
 START_TEST(a_full_queue)
 {
         unsigned n = 0, ip;
@@ -166,7 +170,7 @@ START_TEST(a_full_queue)
         bench_start_here(&b);
         engine_desired(b.engine, addresses(9));
         for (uint64_t end = uv_hrtime() + 1500000000;
-                uv_hrtime() < end;) /* longer than until the next round */
+                uv_hrtime() < end;) /* Longer than the interval between rounds. */
                 bench_turn(&b);
         ck_assert_uint_eq(announced(b0, &ip), 0);
         lan_tc("qdisc del dev a0 root");
@@ -181,7 +185,7 @@ START_TEST(a_full_queue)
 }
 END_TEST
 
-/* "+ADDRESS" or "-ADDRESS" */
+/* Builds a partial set from "+ADDRESS" (add) or "-ADDRESS" (remove). */
 static struct desired *change(const char *text)
 {
         struct desired *d = bench_desired(NULL, (const char *const[]){ text + 1, NULL });
@@ -191,7 +195,8 @@ static struct desired *change(const char *text)
         return d;
 }
 
-/* Through the thread's mailbox; and without a thread, while the first, second, ... allocation fails. */
+/* Case 0 goes through the thread's mailbox. In case n, the engine runs without a thread and the n-th
+ * allocation fails. */
 START_TEST(single_changes)
 {
         static const char *const changes[] = { "+10.9.7.7@a0", "-10.9.0.0", "+10.9.0.1@other", "-10.9.9.9",

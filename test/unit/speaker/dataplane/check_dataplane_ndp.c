@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The wire thread on a real LAN, IPv6: solicitations, probes, multicast groups, and a client that is a real kernel. */
+/* Tests the dataplane thread on a real LAN with IPv6: neighbor solicitations, DAD probes, multicast groups,
+ * and the Linux kernel as a client. */
 #include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>
@@ -41,16 +42,17 @@ START_TEST(answers_what_it_owns)
         ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.10"), A0);
         ck_assert_uint_eq(bench_answers_before(&b, b0, "fd00::11", "fd00::10"), 1);
         ck_assert_uint_eq(bench_answers_before(&b, b0, "fd00::12", "fd00::10"), 0);
-        ck_assert_uint_eq(bench_answers_before(&b, b0, "fd01::10", "fd00::10"), 0); /* the same low bits */
+        /* This address has the same low bits as an owned VIP. */
+        ck_assert_uint_eq(bench_answers_before(&b, b0, "fd01::10", "fd00::10"), 0);
         ck_assert_double_ge(bench_metric(&b, "metallb_layer2_responses_sent{ip=\"fd00::10\"}"), 1);
         BENCH_OWN(&b, NULL, "fd00::10");
-        bench_until_announced(&b, b0, "fd00::10", A0); /* its burst goes on */
+        bench_until_announced(&b, b0, "fd00::10", A0); /* The remaining VIP's announcement burst continues. */
         ck_assert_uint_eq(bench_answers_before(&b, b0, "fd00::11", "fd00::10"), 0);
         bench_stop(&b);
 }
 END_TEST
 
-/* The next advertisement for @vip; fails when none comes. */
+/* Returns the next neighbor advertisement for @vip. Fails the test if none arrives. */
 static struct ndp_msg next_advert(struct bench *b, int fd, const char *vip)
 {
         struct ndp_msg m;
@@ -71,7 +73,7 @@ static struct ndp_msg next_advert(struct bench *b, int fd, const char *vip)
         return m;
 }
 
-/* A reachability probe goes to the address itself and to our MAC. */
+/* A reachability probe is addressed to the VIP itself and to the owner's MAC address. */
 START_TEST(unicast_solicitation)
 {
         uint8_t frame[128];
@@ -89,7 +91,7 @@ START_TEST(unicast_solicitation)
         ck_assert_int_eq(ndp_parse(&ask, frame, len), 0);
         memcpy(ask.eth_dst, a0_mac, 6);
         memcpy(ask.dst, ask.target, 16);
-        ask.has_lladdr = _i == 0; /* with the option, and without */
+        ask.has_lladdr = _i == 0; /* Test both with and without the source link-layer address option. */
         lan_send(b0, frame, ndp_build(frame, &ask));
         do {
                 m = next_advert(&b, b0, "fd00::10");
@@ -103,7 +105,7 @@ START_TEST(unicast_solicitation)
 }
 END_TEST
 
-/* RFC 4862: whoever tries the address before use must hear that it is taken. */
+/* A host that runs duplicate address detection must learn that the address is in use (RFC 4862). */
 START_TEST(duplicate_address_probe)
 {
         struct bench b;
@@ -115,7 +117,7 @@ START_TEST(duplicate_address_probe)
         bench_start(&b, &(struct wire_conf){ .refresh_ms = UINT32_MAX });
         BENCH_OWN(&b, NULL, "fd00::10");
         for (unsigned i = 0; i < 5; i++)
-                (void)next_advert(&b, b0, "fd00::10"); /* the burst is over */
+                (void)next_advert(&b, b0, "fd00::10"); /* Consume the initial announcement burst. */
         bench_ask(b0, "fd00::10", NULL);
         m = next_advert(&b, b0, "fd00::10");
         ck_assert_int_eq(m.flags, NDP_OVERRIDE);
@@ -130,7 +132,7 @@ static const struct {
         const char *name;
         size_t at, n;
         uint8_t bytes[6];
-        const char *counter; /* NULL: the kernel filter keeps it away */
+        const char *counter; /* The expected drop reason; NULL if the kernel filter drops the frame. */
 } silent_cases[] = {
         { "hop limit 64", 21, 1, { 64 }, NULL },
         { "checksum", 56, 2, { 0xde, 0xad }, "malformed" },
@@ -206,7 +208,7 @@ START_TEST(reports_conflict)
 END_TEST
 
 struct grouping {
-        const char *interface, *group; /* as /proc/net/igmp6 prints it */
+        const char *interface, *group; /* In the format of /proc/net/igmp6. */
         bool member;
 };
 
@@ -245,17 +247,18 @@ START_TEST(joins_groups)
                 return;
         lan_veth("a1", "b1", 1);
         bench_start(&b, NULL);
-        BENCH_OWN(&b, "a0", "fd00::10", "fd01::10"); /* two addresses, one group */
+        BENCH_OWN(&b, "a0", "fd00::10", "fd01::10"); /* These two addresses share one solicited-node group. */
         until_group(&b, "a0", G10, true);
         until_group(&b, "a1", G10, false);
         BENCH_OWN(&b, NULL, "fd00::10", "fd00::11");
         until_group(&b, "a1", G10, true);
         until_group(&b, "a1", G11, true);
         until_group(&b, "a0", G11, true);
-        lan_ip("link del a1"); /* and one that comes late */
+        lan_ip("link del a1"); /* An interface that appears later must join too. */
         lan_veth("a1", "b1", 1);
         until_group(&b, "a1", G10, true);
-        lan_ip("link set a0 mtu 1000"); /* too small for IPv6: the kernel forgets all groups of the interface */
+        /* This MTU is too small for IPv6, so the kernel drops all of the interface's groups. */
+        lan_ip("link set a0 mtu 1000");
         until_group(&b, "a0", G10, false);
         lan_ip("link set a0 mtu 1500");
         until_group(&b, "a0", G10, true);
@@ -274,7 +277,7 @@ START_TEST(joins_groups)
 }
 END_TEST
 
-/* Whatever there was no memory for comes later, and so do its groups. */
+/* Work that failed for lack of memory is retried later, including the multicast joins. */
 START_TEST(groups_of_a_late_socket)
 {
         bool hit = true;
@@ -296,7 +299,8 @@ START_TEST(groups_of_a_late_socket)
 }
 END_TEST
 
-/* The kernel refuses a group on an interface that is gone, or too small for IPv6, before the news of it reaches us. */
+/* The kernel rejects a join on an interface that was removed, or whose MTU is too small for IPv6, before
+ * netlink reports the change. */
 START_TEST(an_interface_that_goes_is_no_fault)
 {
         enum { ADDRESSES = 500, ROUNDS = 25 };
@@ -331,10 +335,11 @@ END_TEST
 
 static const struct crowd {
         unsigned n;
-        const char *optmem_max; /* what the kernel allows a socket to hold beside its data; NULL: as it is */
+        /* The sysctl that limits a socket's option memory; NULL leaves the value unchanged. */
+        const char *optmem_max;
 } crowds[] = {
-        { 700, NULL }, /* more than GROUPS_SOCKET_MAX, twice */
-        { 200, "2048" }, /* a socket holds some thirty groups, and no filter program of any size */
+        { 700, NULL }, /* More than twice GROUPS_SOCKET_MAX. */
+        { 200, "2048" }, /* A socket then holds about thirty groups, and no sizable filter program. */
 };
 
 static bool crowd_is(struct bench *b, const void *n)
@@ -364,7 +369,8 @@ static unsigned open_files(void)
         return n;
 }
 
-/* Memberships are spread over sockets, and a filter that is too big for the kernel gives way to one that lets more in. */
+/* Memberships are spread over several sockets. A filter that is too large for the kernel is replaced by a
+ * more permissive filter. */
 START_TEST(many_groups)
 {
         const unsigned n = crowds[_i].n, none = 0, one = 1;
@@ -380,8 +386,8 @@ START_TEST(many_groups)
         if (crowds[_i].optmem_max)
                 lan_sysctl(false, "net/core/optmem_max", crowds[_i].optmem_max);
         for (unsigned i = 0; i < n; i++) {
-                (void)snprintf(
-                        text[i], sizeof(text[i]), "fd00::10:%x", i * 16); /* gaps: ranges do not join */
+                /* Leave gaps, so that the filter cannot merge the addresses into ranges. */
+                (void)snprintf(text[i], sizeof(text[i]), "fd00::10:%x", i * 16);
                 texts[i] = text[i];
         }
         (void)snprintf(last, sizeof(last), "%s", text[n - 1]);
@@ -401,7 +407,7 @@ START_TEST(many_groups)
         bench_until(&b, crowd_is, &one, "all but one are left");
         bench_own(&b, NULL, texts);
         bench_until(&b, crowd_is, &n, "all are joined again");
-        ck_assert_uint_eq(open_files(), files); /* on the sockets that have room again */
+        ck_assert_uint_eq(open_files(), files); /* The existing sockets are reused. */
         bench_stop(&b);
         ck_assert(crowd_is(&b, &none));
         free(text);
@@ -409,7 +415,7 @@ START_TEST(many_groups)
 }
 END_TEST
 
-/* No IPv6 on the node's interface at all: frames come and go all the same. */
+/* IPv6 is disabled on the node's interface, but the packet socket still sends and receives frames. */
 START_TEST(without_own_address)
 {
         struct bench b;
@@ -425,8 +431,8 @@ START_TEST(without_own_address)
 }
 END_TEST
 
-/* What the client's kernel sends, seen at a0: [0] multicast solicitations of the address, [1] unicast ones, [2] the
- * datagrams themselves, which need a resolved neighbour. */
+/* Counts the frames from the client's kernel that arrive at a0: [0] multicast solicitations for the VIP, [1]
+ * unicast solicitations, and [2] UDP datagrams, which require a resolved neighbor. */
 static void count_client(int a0, unsigned counts[3])
 {
         uint8_t frame[2048];
@@ -442,8 +448,8 @@ static void count_client(int a0, unsigned counts[3])
         }
 }
 
-/* Linux resolves the address, keeps using it, and confirms it by unicast solicitations, several times over. Were one
- * not answered, it would fall back to multicast. */
+/* Linux resolves the VIP, keeps using it, and confirms it repeatedly with unicast solicitations. If a
+ * solicitation went unanswered, Linux would fall back to multicast. */
 START_TEST(real_client_stays_reachable)
 {
         struct sockaddr_in6 to = { .sin6_family = AF_INET6, .sin6_port = htons(9) };
@@ -468,8 +474,8 @@ START_TEST(real_client_stays_reachable)
         for (unsigned i = 0; counts[1] < 3; i++) {
                 ck_assert_msg(
                         i < 4000, "%u multicast, %u unicast, %u datagrams", counts[0], counts[1], counts[2]);
-                (void)sendto(
-                        udp, "x", 1, 0, (struct sockaddr *)&to, sizeof(to)); /* may fail while it resolves */
+                /* May fail while the address is being resolved. */
+                (void)sendto(udp, "x", 1, 0, (struct sockaddr *)&to, sizeof(to));
                 for (unsigned k = 0; k < 10; k++)
                         bench_turn(&b);
                 count_client(a0, counts);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The wire thread on a real LAN: addresses that are announced only if nobody else has them. */
+/* Tests probing by the dataplane thread on a real LAN: VIPs that are announced only if no other host has
+ * them. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,7 +41,7 @@ static const struct {
         const char *ips[2];
 } family_cases[] = { { { "192.0.2.10", "192.0.2.11" } }, { { "2001:db8::10", "2001:db8::11" } } };
 
-/* Nothing is announced or answered before the verdict, and everything after it. */
+/* A VIP is neither announced nor answered before the probe result, and is both afterwards. */
 START_TEST(nobody_is_there)
 {
         const char *const *ips = family_cases[_i].ips;
@@ -55,14 +56,14 @@ START_TEST(nobody_is_there)
         ck_assert_uint_eq(b.n_silent, 2);
         bench_until_announced(&b, b0, ips[0], 0x0a);
         ck_assert_uint_eq(bench_until_answered(&b, b0, ips[1]), A0);
-        OWN_IF_SILENT(&b, ips[1]); /* one of them goes on: not asked for again */
+        OWN_IF_SILENT(&b, ips[1]); /* A VIP that stays in the set is not probed again. */
         ck_assert_uint_eq(bench_until_answered(&b, b0, ips[1]), A0);
         ck_assert_uint_eq(b.n_silent, 2);
         bench_stop(&b);
 }
 END_TEST
 
-/* The kernel of another host has the first address. */
+/* Another host's kernel has the first address. */
 START_TEST(somebody_is_there)
 {
         const char *const *ips = family_cases[_i].ips;
@@ -83,7 +84,7 @@ START_TEST(somebody_is_there)
         ck_assert_uint_eq(bench_until_answered(&b, b0, ips[1]), A0);
         ck_assert_uint_eq(bench_answers_before(&b, b0, ips[0], ips[1]), 0);
         ck_assert_uint_eq(b.n_conflicts, 0);
-        BENCH_OWN(&b, NULL, ips[0], ips[1]); /* whoever decides has decided */
+        BENCH_OWN(&b, NULL, ips[0], ips[1]); /* A set without probe_first overrides the block. */
         ck_assert_uint_eq(bench_until_answered(&b, b0, ips[0]), A0);
         bench_stop(&b);
 }
@@ -95,7 +96,8 @@ static bool conflict_told(struct bench *b, const void *arg)
         return b->n_conflicts > 0;
 }
 
-/* A stranger who claims it afterwards is met with an announcement, and changes no verdict. */
+/* A foreign host that claims the VIP later is answered with an announcement, and produces no new probe
+ * result. */
 START_TEST(a_claim_is_no_verdict)
 {
         uint8_t frame[128];
@@ -117,7 +119,7 @@ START_TEST(a_claim_is_no_verdict)
 }
 END_TEST
 
-/* Our questions as others see them: probes, which change nobody's cache, and 3 of them. */
+/* Other hosts must see exactly three ARP probes, which change no ARP cache. */
 START_TEST(what_is_asked)
 {
         uint8_t frame[2048];
@@ -152,7 +154,8 @@ static bool has_link(struct bench *b, const void *arg)
         return b->n_links > 0 && b->links[0].arp == VOICE_HEARD;
 }
 
-/* Nobody can be asked before there is an interface, so nothing is taken before; then it is asked, and answered. */
+/* Without an interface no probe can be sent, so the VIP is not taken. Once the interface exists, the probe is
+ * sent and the other host answers. */
 START_TEST(an_interface_comes_late)
 {
         struct bench b;
@@ -187,7 +190,8 @@ static bool verdict_among_sets(struct bench *b, const void *arg)
         return b->n_silent > 0;
 }
 
-/* Questions wait for a socket that is being opened, anew with each set. Not for one that cannot be had. */
+/* With each new set, probes wait for sockets that are being opened. They must not wait for a socket that has
+ * failed to open. */
 START_TEST(a_failed_socket_holds_up_no_question)
 {
         struct rlimit was, none;
@@ -200,7 +204,7 @@ START_TEST(a_failed_socket_holds_up_no_question)
         BENCH_OWN(&b, NULL, "192.0.2.10");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &was), 0);
-        none = (struct rlimit){ (rlim_t)dup(0), was.rlim_max }; /* the lowest free one */
+        none = (struct rlimit){ (rlim_t)dup(0), was.rlim_max }; /* The lowest free descriptor. */
         ck_assert_int_eq(close((int)none.rlim_cur), 0);
         ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &none), 0);
         BENCH_OWN(&b, NULL, "192.0.2.10", "2001:db8::10");
@@ -211,7 +215,8 @@ START_TEST(a_failed_socket_holds_up_no_question)
 }
 END_TEST
 
-/* Two ask at once: the lower hardware address goes ahead, also against one who has not heard of it. */
+/* If two hosts probe at the same time, the lower MAC address wins, even if the other host has not seen the
+ * competing probe. */
 START_TEST(two_ask_at_once)
 {
         static const uint8_t low[6] = { 2, 0, 0, 0, 0, 1 };
@@ -223,12 +228,14 @@ START_TEST(two_ask_at_once)
         if (!plug(&b0))
                 return;
         memset(m.eth_dst, 0xff, 6);
-        memcpy(m.eth_src, _i == 0 ? low : bench_prober, 6); /* the prober's is higher than ours */
+        /* The client's MAC address is higher than the local address. */
+        memcpy(m.eth_src, _i == 0 ? low : bench_prober, 6);
         memcpy(m.sha, m.eth_src, 6);
         arp_build(frame, &m);
         bench_start(&b, NULL);
         OWN_IF_SILENT(&b, "192.0.2.10");
-        while (b.n_silent + b.n_answered == 0) { /* until there is a verdict, whatever the machine's speed */
+        while (b.n_silent + b.n_answered == 0) {
+                /* Keep probing until there is a result, however slow the machine is. */
                 lan_send(b0, frame, sizeof(frame));
                 bench_turn(&b);
         }
@@ -239,7 +246,7 @@ START_TEST(two_ask_at_once)
 }
 END_TEST
 
-/* Closing in every phase of it leaves nothing behind. */
+/* Closing in any phase of probing must leak nothing. */
 START_TEST(closes_while_asking)
 {
         struct bench b;
@@ -267,7 +274,7 @@ static bool resumed(struct bench *b, const void *arg)
         return b->n_resumed > 0;
 }
 
-/* 192.0.2.10, which is n1's, and n2's after it. */
+/* Builds a set with the VIP 192.0.2.10 and the candidates n1 and n2, in that order. */
 static struct desired *in_line(void)
 {
         const struct line_place places[] = { { .node = "n1" }, { .node = "n2" } };
@@ -283,7 +290,8 @@ static struct desired *in_line(void)
         return d;
 }
 
-/* The other one in line may have taken it over, and no clock that stops with the machine tells. */
+/* The other candidate may have taken over while the machine was suspended. A clock that stops during suspend
+ * would not reveal that. */
 START_TEST(the_machine_has_slept)
 {
         const struct ip peer = { IP_V4, { 127, 0, 0, 2 } };
@@ -314,9 +322,9 @@ START_TEST(the_machine_has_slept)
 }
 END_TEST
 
-struct said { /* of 192.0.2.10, by one interface */
+struct said { /* Frames about 192.0.2.10 that one interface has sent. */
         unsigned answers, announcements, questions;
-        unsigned moved; /* announcements with its new MAC */
+        unsigned moved; /* Announcements that carry the interface's new MAC address. */
 };
 
 static void listen_to(int fd, struct said *s)
@@ -337,8 +345,9 @@ static void listen_to(int fd, struct said *s)
         }
 }
 
-/* Without a ring. The process was stopped in the middle of its announcements, with questions in the queue. Then another host has
- * the address; or nobody else has it, but one of two interfaces has another MAC. */
+/* Without memberlist, the process stalls in the middle of its announcements, with requests queued. In case 0,
+ * another host takes the address meanwhile. In case 1, no host does, but one of the two interfaces gets a new
+ * MAC address. */
 START_TEST(stood_still)
 {
         const char *alone[] = { "192.0.2.10", NULL };

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests interning and reference counting of candidate lists. */
 #include <errno.h>
 #include <sched.h>
 #include <stdatomic.h>
@@ -11,7 +12,7 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-/* "n1 n2:eth0,eth1": in @known if that is given. */
+/* Builds a list from text such as "n1 n2:eth0,eth1". Interns the list in @table unless that is NULL. */
 static struct line *line_of(struct lines *known, const char *text)
 {
         struct line_place places[8] = { 0 };
@@ -61,7 +62,7 @@ START_TEST(each_is_kept_once)
         ck_assert_uint_ne(a->digest, b->digest);
         ck_assert_uint_eq(a->digest, apart->digest);
         line_unref(a);
-        lines_fini(&known); /* who has a reference may go on */
+        lines_fini(&known); /* Lists that are still referenced outlive the table. */
         ck_assert_str_eq(again->places[0].node, "n1");
         line_unref(again);
         line_unref(b);
@@ -99,8 +100,9 @@ START_TEST(those_that_nobody_has_are_let_go)
 }
 END_TEST
 
-/* The other loop reads lines and lets them go, while ours makes more and frees those that nobody has. What is handed over orders
- * one way only, so that the counts must do the rest. */
+/* This thread reads and releases lists while the main thread creates lists and frees unreferenced lists. The
+ * mailbox orders memory accesses in one direction only, so the reference counts must provide the ordering in
+ * the other direction. */
 static void other_loop(void *arg)
 {
         _Atomic(struct line *) *box = arg;

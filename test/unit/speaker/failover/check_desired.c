@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests building, searching and hashing desired sets. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +18,7 @@ static struct ip ip_of(const char *text)
         return ip;
 }
 
-/* "eth0,eth1" as a list; "" is every interface. */
+/* Adds @ip with the interfaces in @names, such as "eth0,eth1". "" means all interfaces. */
 static int add_ip(struct desired *d, struct ip ip, const char *names)
 {
         const char *v[8];
@@ -36,7 +37,8 @@ static int add(struct desired *d, const char *ip_text, const char *names)
 }
 
 static const struct {
-        const char *first, *second, *want; /* interfaces of the same address, added twice */
+        /* The interfaces of two additions of the same VIP, and the expected result. */
+        const char *first, *second, *want;
 } unite_cases[] = {
         { "eth0", "eth0", "eth0" },
         { "eth0", "eth1", "eth0,eth1" },
@@ -79,7 +81,7 @@ START_TEST(finds_all_and_only_those)
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct rng rng = { 3 };
 
-        ck_assert_int_eq(desired_new(&d, 10), 0); /* and many more come */
+        ck_assert_int_eq(desired_new(&d, 10), 0); /* Far more VIPs than this are added. */
         for (unsigned i = 0; i < 5000; i++) {
                 struct ip ip = { .family = i % 2 ? IP_V4 : IP_V6 };
                 uint64_t v = rng_below(&rng, 4000) * 2;
@@ -136,8 +138,8 @@ START_TEST(a_digest_tells_any_difference)
         const struct line_place n1 = { .node = "n1" }, n2 = { .node = "n2" }, n1_eth0 = { "n1", eth0, 1 };
         const uint64_t one = digest_of("192.0.2.1", "192.0.2.2", "", n1, false);
 
-        ck_assert_uint_eq(
-                digest_of("192.0.2.2", "192.0.2.1", "", n1, false), one); /* the order does not count */
+        /* The order of insertion does not matter. */
+        ck_assert_uint_eq(digest_of("192.0.2.2", "192.0.2.1", "", n1, false), one);
         ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.3", "", n1, false), one);
         ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.1", "", n1, false), one);
         ck_assert_uint_ne(digest_of("192.0.2.1", "192.0.2.2", "eth0", n1, false), one);
@@ -162,7 +164,7 @@ START_TEST(names_are_copied)
 }
 END_TEST
 
-/* No check inside: check itself allocates. */
+/* Uses no assertions, because the Check framework allocates. */
 static int build(struct desired **d)
 {
         int r = desired_new(d, 1);

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the node metadata encoding, and the control loop's member list (speaker/control/members.h), which
+ * uses the metadata. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -43,7 +45,7 @@ START_TEST(what_is_put_is_got)
 }
 END_TEST
 
-/* The layout is what nodes of two versions have in common. */
+/* The encoding must not change, because speakers of different versions exchange metadata. */
 START_TEST(layout)
 {
         static const uint8_t expected[] = { 'm', 'l', 'b', 'C', 1, 1, 1, 1, 2, 0, 0, 0, 0, 1, 4, 'e', 't',
@@ -59,7 +61,7 @@ START_TEST(layout)
         link.up = false;
         ck_assert_uint_eq(meta_put(bytes, &m), sizeof(expected));
         ck_assert_uint_eq(bytes[5], 1 | 8);
-        ck_assert_uint_eq(bytes[7], 2); /* who does not know that flag takes the link for down */
+        ck_assert_uint_eq(bytes[7], 2); /* A speaker that does not know this flag treats the link as down. */
 }
 END_TEST
 
@@ -81,7 +83,7 @@ START_TEST(cut_or_changed_is_nobodys)
 
                         bytes[i] ^= (uint8_t)(1 << bit);
                         m = meta_get(bytes, n);
-                        ck_assert_ptr_nonnull(m); /* and the sanitizers have nothing to say */
+                        ck_assert_ptr_nonnull(m); /* The sanitizers check for invalid accesses. */
                         bytes[i] ^= (uint8_t)(1 << bit);
                         free(m);
                 }
@@ -106,8 +108,8 @@ START_TEST(too_many_links_are_cut)
                 many[i].up = false;
         got = meta_get(bytes, meta_put(bytes, &m));
         ck_assert_ptr_nonnull(got);
-        ck_assert(
-                !got->truncated && got->n_links > 5 && got->n_links < 40); /* who is left out cannot speak */
+        /* The omitted links are down, so the metadata does not count as truncated. */
+        ck_assert(!got->truncated && got->n_links > 5 && got->n_links < 40);
         free(got);
         many[39].shaky = true;
         got = meta_get(bytes, meta_put(bytes, &m));
@@ -148,7 +150,8 @@ END_TEST
 
 static const struct {
         const char *what;
-        const char *subnet, *interface; /* of the other one; that is asked about: NULL: any */
+        /* The other node's subnet, and the local interface to check (NULL for any). */
+        const char *subnet, *interface;
         bool up, meets;
 } meets_cases[] = {
         { "the same subnet", "192.0.2.0/24", NULL, true, true },
@@ -179,7 +182,7 @@ START_TEST(meets)
 }
 END_TEST
 
-/* ---- roster ---- */
+/* ---- the control loop's member list ---- */
 
 struct heard {
         char text[128];
@@ -241,11 +244,13 @@ START_TEST(roster_tells_who_came_and_went)
         }
         ck_assert_str_eq(h.text, "+b");
         roster_fini(&r);
-        ck_assert_int_eq(roster_able(&r, "b", &ip, eth1, 1), META_ABLE); /* who is not known */
+        /* An unknown node counts as reachable. */
+        ck_assert_int_eq(roster_able(&r, "b", &ip, eth1, 1), META_ABLE);
 }
 END_TEST
 
-/* Else, after a switch has restarted, a long line could be cut before the only nodes that are on the address's LAN. */
+/* Otherwise, after a switch restart, a truncated candidate list could omit the only nodes that are on the
+ * VIP's LAN. */
 START_TEST(roster_counts_a_link_that_has_just_come_back)
 {
         const struct ip ip = { IP_V4, { 10, 0, 0, 7 } };

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the self-test's scheduling and its evaluation of replies, on a simulated clock. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +19,7 @@ struct world {
         struct desired *set;
         struct rng rng;
         uint64_t now_ms;
-        const char *owner; /* of every address; NULL: not this node's to ask for */
+        const char *owner; /* The owner of every VIP; NULL if this node should not test the VIPs. */
         bool owner_answers, other_answers, third_answers, deaf;
         unsigned asked, results[SELFTEST_RESULTS];
         unsigned asked_of[64], in_second, most_in_second;
@@ -86,7 +87,7 @@ static void fini(struct world *w)
         (void)desired_free(w->set);
 }
 
-/* Answers come a millisecond after the question. */
+/* Advances the clock by @ms in steps of one millisecond, and delivers the replies right after each probe. */
 static void run(struct world *w, uint64_t ms)
 {
         for (uint64_t end = w->now_ms + ms; w->now_ms < end; w->now_ms++) {
@@ -167,7 +168,7 @@ START_TEST(wrong_is_told_when_sure)
         ck_assert_str_eq(v[0].link, wrong_cases[_i].link);
         ck_assert_str_eq(v[0].node, "n1");
         run(&w, EVERY_MS);
-        ck_assert(!selftest_changed(w.t)); /* told once */
+        ck_assert(!selftest_changed(w.t)); /* The failure is reported only once. */
         w.owner_answers = true;
         w.other_answers = w.third_answers = false;
         run(&w, 20000);
@@ -186,20 +187,20 @@ START_TEST(what_moves_is_no_fault)
         w.owner_answers = false;
         while (w.asked == 0)
                 run(&w, 10);
-        w.owner = "n2"; /* in the middle of the test */
+        w.owner = "n2"; /* The owner changes in the middle of a test. */
         run(&w, 3000);
         ck_assert_uint_eq(w.results[SELFTEST_SILENT], 0);
         while (w.results[SELFTEST_SILENT] < 2)
                 run(&w, 10);
         ck_assert_uint_eq(selftest_wrong(w.t, v), 1);
-        w.owner = NULL; /* another node's to ask for */
+        w.owner = NULL; /* Another node now tests the VIP. */
         run(&w, 20000);
         ck_assert_uint_eq(selftest_wrong(w.t, v), 0);
         w.owner = "n2";
         while (w.results[SELFTEST_SILENT] < 4)
                 run(&w, 10);
         ck_assert_uint_eq(selftest_wrong(w.t, v), 1);
-        set_addresses(&w, 0); /* nobody announces it any more */
+        set_addresses(&w, 0); /* The VIP is no longer announced. */
         run(&w, 20000);
         ck_assert_uint_eq(selftest_wrong(w.t, v), 0);
         ck_assert(selftest_deadline(w.t) == UINT64_MAX);

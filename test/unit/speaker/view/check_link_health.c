@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is told of the interfaces, as time passes, and what that means for the address 192.0.2.10. */
+/* Tests how interface changes over time affect the link state for the VIP 192.0.2.10. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,11 +13,12 @@
 
 static const struct {
         const char *name;
-        const char *only; /* the interface that is named; NULL: all may be used */
+        const char *only; /* The only allowed interface; NULL allows all interfaces. */
         struct {
                 uint64_t at_ms;
-                /* All interfaces: how each is, "/net" with the subnet of the address, "/vrf" in one, "/was-" its old
-                 * name. NULL: time has passed. */
+                /* All interfaces, each as NAME=STATE. The suffix "/net" puts the interface on the VIP's
+                 * subnet, "/vrf" puts it in a VRF, and "/was-OLD" gives its previous name. NULL means that
+                 * only time passes. */
                 const char *told;
                 const char *want;
         } steps[9];
@@ -43,9 +44,10 @@ static const struct {
         { "a network of containers is no substitute", NULL,
                 { { 0, "eth0=heard/net br-1=heard", "heard" },
                         { 10, "eth0=carrier/net br-1=heard", "unknown" },
-                        { 2000, "eth0=carrier br-1=heard", "unknown" }, /* the system took the address away */
-                        { HOLD + 10, NULL, "carrier" }, { 9000, "br-1=heard", "unknown" },
-                        { 9000 + HOLD, NULL, "link" }, { 20000, "lan0=heard/net br-1=heard", "heard" } } },
+                        /* The operating system has removed the interface's address. */
+                        { 2000, "eth0=carrier br-1=heard", "unknown" }, { HOLD + 10, NULL, "carrier" },
+                        { 9000, "br-1=heard", "unknown" }, { 9000 + HOLD, NULL, "link" },
+                        { 20000, "lan0=heard/net br-1=heard", "heard" } } },
         { "one that is gone for good, whatever else comes and goes", NULL,
                 { { 0, "eth0=heard/net br-1=heard", "heard" }, { 10, "br-1=heard", "unknown" },
                         { 200000, "br-1=heard br-2=heard", "link" }, { 9 + GONE, NULL, "link" },
@@ -127,7 +129,8 @@ START_TEST(who_is_heard)
 }
 END_TEST
 
-/* Container interfaces come and go for years. */
+/* Container interfaces come and go for years, so the list of removed interfaces must not grow without
+ * limit. */
 START_TEST(what_is_gone_is_forgotten_some_day)
 {
         struct wire_link l = { .arp = VOICE_HEARD };
@@ -158,7 +161,7 @@ START_TEST(without_memory_nothing_is_told)
 END_TEST
 
 static const struct {
-        enum voice voices[4]; /* of two interfaces: ARP, NDP */
+        enum voice voices[4]; /* The ARP and NDP states of the first interface, then of the second. */
         bool refused;
 } refusals[] = {
         { { VOICE_UNKNOWN, VOICE_UNKNOWN, VOICE_UNKNOWN, VOICE_UNKNOWN }, false },

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Changes that go to the wire thread by themselves come to the same as whole sets. */
+/* Tests that publishing partial desired sets has the same result as publishing full sets. */
 #include <stdio.h>
 
 #include "common/base/buf.h"
@@ -13,7 +13,9 @@
 #define VIPS     12
 
 static const struct {
-        const char *posted, *waiting; /* W: a whole set, p: a partial one; those that wait by their numbers */
+        /* In `published`, W is a full set and p is a partial set. `waiting` lists the indexes of the sets
+         * that stay queued. */
+        const char *posted, *waiting;
 } queues[] = { { "W", "0" }, { "WW", "1" }, { "Wpp", "012" }, { "pp", "01" }, { "WpWp", "23" } };
 
 START_TEST(a_whole_set_replaces_those_that_wait)
@@ -48,7 +50,7 @@ static void put_service(struct story *w, struct rng *rng, unsigned i)
         story_obey(w, line, "");
 }
 
-/* With lines and without. */
+/* Runs both without and with candidate lists. */
 START_TEST(the_view_hands_over_what_changed)
 {
         static const struct members everybody;
@@ -76,7 +78,8 @@ START_TEST(the_view_hands_over_what_changed)
                 story_run(&w);
                 if (view_desired_changed(w.view) || !have) {
                         ck_assert_int_eq(view_next(w.view, &d), 0);
-                        ck_assert(!d->is_partial || d->n <= 2); /* the one it had, the one it has */
+                        /* At most the Service's old VIP and its new VIP. */
+                        ck_assert(!d->is_partial || d->n <= 2);
                         n_partial += d->is_partial;
                         n_whole += !d->is_partial;
                         sets_adopt(&have, d, NULL, 0);
@@ -98,7 +101,7 @@ static const struct {
         { "node n1 unavailable", true, true },
         { "node n1 l:node.kubernetes.io/exclude-from-external-load-balancers=", true, true },
         { "node- n1", true, true }, { "node n2 unavailable", true, false },
-        { "node n1 unavailable", false, false }, /* there is no ring to tell */
+        { "node n1 unavailable", false, false }, /* Without memberlist there are no peers to inform. */
 };
 
 static bool says_out(struct story *w, const char *line)
@@ -131,7 +134,8 @@ START_TEST(every_set_says_whether_the_node_is_out)
 }
 END_TEST
 
-/* Addresses come, go and move while others are being asked for or handed over, and while a node is missed. */
+/* VIPs are added, removed and moved while other VIPs are being probed or handed over, and while a node is
+ * down. */
 START_TEST(duty_follows_single_changes)
 {
         static const char *const lines[] = { NULL, "n0,n1,n2", "n1,n2,n0", "n2,n0,n1", "n0,n2,n1" };

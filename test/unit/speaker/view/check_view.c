@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The view is told a story in short lines and must say what changed. This node is n1; of the addresses used here
- * 192.168.1.200 goes to n1, then n2, n3; 10.4.11.7 to n3, n1, n2; 2001:db8::1 to n2, n3, n1. */
+/* Tests the view with scripts (test/lib/speaker/view_script.h) and checks the changes that the view reports.
+ * The local node is n1. The election order is n1, n2, n3 for 192.168.1.200; n3, n1, n2 for 10.4.11.7; and n2,
+ * n3, n1 for 2001:db8::1. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,8 +13,8 @@
 #include "test/lib/speaker/view_script.h"
 #include "test/lib/unit.h"
 
-/* Lines that start with ">" are what must have been said since the last such line. */
-/* The first of its node selectors cannot be read. */
+/* A script line that starts with ">" lists the changes expected since the previous such line. */
+/* The start of an L2Advertisement spec whose first node selector is invalid. */
 #define BAD_NODES \
         "{\"nodeSelectors\":[{\"matchExpressions\":[{\"key\":\"rack\",\"operator\":\"in\",\"values\":[\"a\"]}]}"
 
@@ -280,7 +281,8 @@ START_TEST(tells_what_changed)
 }
 END_TEST
 
-/* Nobody but the kubelets says who lives; with a ring they are not asked. */
+/* Without memberlist, the Node's Ready condition decides whether a node is alive. With memberlist, that
+ * condition is ignored. */
 START_TEST(without_a_ring)
 {
         static const char *const lines[] = { "pool p 192.168.1.0/24", "ad a", "node n1 ready",
@@ -342,7 +344,7 @@ START_TEST(without_a_ring_the_wire_thread_tells)
 }
 END_TEST
 
-/* ---- lines of nodes, and what this node says it took ---- */
+/* ---- candidate lists and active VIPs ---- */
 
 static const struct {
         const char *name;
@@ -428,7 +430,7 @@ END_TEST
 
 static const struct members everybody;
 
-/* This node is never in the line: nothing is handed over, so no set need be built. */
+/* This node is never a candidate, so nothing is published and no set needs to be built. */
 START_TEST(lines_of_others_are_no_change)
 {
         static const char *const lines[] = { "basic", "node n2 l:rack=b", "node n3 l:rack=b",
@@ -454,7 +456,7 @@ START_TEST(lines_of_others_are_no_change)
 }
 END_TEST
 
-/* ---- more candidates than are handed over ---- */
+/* ---- more eligible nodes than fit in a candidate list ---- */
 
 static enum meta_able only_n3(
         void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n)
@@ -473,7 +475,8 @@ static size_t three_nodes(const char *line)
         return n;
 }
 
-/* One node of twelve has the interface: it is in every line, and the first ones are as MetalLB's speakers have them. */
+/* Only one of twelve nodes has the interface. That node must be in every candidate list, and the first three
+ * candidates must still match the order of MetalLB's speakers. */
 START_TEST(the_only_able_one_is_in_line)
 {
         static struct story w;
@@ -509,7 +512,7 @@ START_TEST(the_only_able_one_is_in_line)
 }
 END_TEST
 
-/* ---- what is not worth an election ---- */
+/* ---- updates that need no election ---- */
 
 static const char pool_json[] =
         "{\"metadata\":{\"name\":\"p\",\"namespace\":\"lb\",\"uid\":\"u\",\"generation\":%d,"
@@ -612,7 +615,7 @@ START_TEST(counts_by_reason)
 }
 END_TEST
 
-/* For whoever looks whether the kernel answers for them. */
+/* The check of whether the kernel replies for other nodes' VIPs uses this list. */
 START_TEST(tells_what_others_announce)
 {
         static struct story w;
@@ -636,7 +639,7 @@ START_TEST(tells_what_others_announce)
 }
 END_TEST
 
-/* ---- random histories: the outcome is that of a view that is told only the end ---- */
+/* ---- random histories: the result must equal that of a view given only the final state ---- */
 
 static void random_line(struct rng *rng, struct story *w, char *line, size_t size)
 {
@@ -677,7 +680,8 @@ static void random_line(struct rng *rng, struct story *w, char *line, size_t siz
                 break;
         case 5:
                 (void)snprintf(line, size, "ad a%u %s", m, specs[rng_below(rng, ARRAY_LEN(specs))]);
-                if (rng_below(rng, 7) == 0) /* wrong from the start: nothing good to go back to */
+                /* Invalid from the start, so there is no valid version to fall back to. */
+                if (rng_below(rng, 7) == 0)
                         (void)snprintf(line, size, "ad a9 {\"ipAddressPools\":[\"p0\",\"p0\"]}");
                 break;
         default:
@@ -715,7 +719,7 @@ static void compare_with_fresh(struct story *w, struct rng *rng, const char *tra
         view_count(w->view, &a);
         view_count(f.view, &b);
         ck_assert_msg(memcmp(&a, &b, sizeof(a)) == 0, "after %s: other counts", trace);
-        f.n = 0; /* they are the other one's */
+        f.n = 0; /* The objects belong to the other script. */
         story_fini(&f);
 }
 
@@ -731,7 +735,9 @@ START_TEST(history_does_not_matter)
                 random_line(&rng, &w, line, sizeof(line));
                 story_obey(&w, line, "random");
                 if (rng_below(&rng, 4) == 0) {
-                        w.now_ms += 10000; /* what pools were a moment ago is history, too */
+                        /* Let the grace period for former pool ranges expire, because that state also depends
+                         * on history. */
+                        w.now_ms += 10000;
                         story_run(&w);
                         w.said[0] = '\0';
                         compare_with_fresh(&w, &rng, line);
@@ -741,7 +747,7 @@ START_TEST(history_does_not_matter)
 }
 END_TEST
 
-/* Whoever hands the set over asks only whether it changed. */
+/* The control loop relies on view_desired_changed() alone to decide whether to publish. */
 START_TEST(a_change_of_the_set_is_said)
 {
         static const char *const told[] = { "take", "lose" }, *const ips[] = { "192.168.1.200", "10.4.11.7" };
@@ -776,7 +782,7 @@ START_TEST(a_change_of_the_set_is_said)
 }
 END_TEST
 
-/* ---- no memory ---- */
+/* ---- allocation failures ---- */
 
 static void on_change_quiet(void *ctx, const struct view_change *c)
 {
@@ -784,8 +790,9 @@ static void on_change_quiet(void *ctx, const struct view_change *c)
         (void)c;
 }
 
-/* Feeds and runs everything, each step again until it works. No assertions: they allocate. 0, -ENOMEM when there is
- * no view, and anything else is wrong. */
+/* Passes all objects to a new view and runs the view, retrying each step until it succeeds. Uses no
+ * assertions, because assertions allocate. Returns 0, or -ENOMEM if the view could not be created. Any other
+ * result is a bug. */
 static int try_it_all(struct story *w, struct view **ret)
 {
         static const struct wire_link eth0 = { .name = "eth0", .arp = VOICE_HEARD, .ndp = VOICE_HEARD };
@@ -834,8 +841,8 @@ START_TEST(survives_no_memory)
         static struct story w;
         unsigned n;
 
-        /* Objects are made first; then everything is fed and run with the n-th allocation failing, tried again, and
-         * must come to the same end. */
+        /* Create the objects first. Then process them with the n-th allocation failing; after retries the
+         * result must be the same. */
         w = (struct story){ .lines = _i > 0 };
         w.view = new_view(&w, 0);
         story_obey(&w, "basic", "");
