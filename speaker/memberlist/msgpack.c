@@ -10,6 +10,7 @@
 #include <msgpack/unpack.h>
 #include <msgpack/unpack_define.h>
 
+/* One parsed msgpack value. */
 struct value {
         enum { VALUE_NIL, VALUE_BOOL, VALUE_INT, VALUE_HUGE, VALUE_RAW, VALUE_OUTER, VALUE_OTHER } kind;
         /* The value of an integer or boolean. Integers above INT64_MAX have kind VALUE_HUGE instead. */
@@ -17,6 +18,7 @@ struct value {
         struct gossip_bytes raw;
 };
 
+/* The parser's state while it fills one struct. */
 struct reading {
         const struct field *fields;
         size_t n_fields;

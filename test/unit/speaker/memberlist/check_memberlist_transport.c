@@ -485,8 +485,8 @@ START_TEST(streams_hold_a_bounded_sum)
 }
 END_TEST
 
-/* Garbage, truncated and oversized messages, decompression bombs and replays are counted, and the cluster
- * keeps working. */
+/* Garbage, truncated and oversized messages and decompression bombs are counted, and the cluster keeps
+ * working. */
 START_TEST(rubbish)
 {
         static const char *const streams[] = { "\xf4", "\xff", "\x07", "\x0a\xff\xff\xff\xff", "\x06\xc1",
