@@ -223,8 +223,8 @@ static void hand_over(struct control *c)
         c->post(c->ctx, d);
 }
 
-/* Reports configuration errors in the log, the metrics and the ConfigurationState. Only the invalid objects
- * are ignored; all others stay in use. */
+/* Reports configuration errors in the log, the metrics and the ConfigurationState. An error affects only the
+ * invalid object; all other objects stay in use. */
 static void judge_config(struct control *c)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;

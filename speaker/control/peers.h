@@ -20,6 +20,7 @@ struct peers_conf { /* Copied by peers_new(); the strings need not outlive that 
         void *ctx;
 };
 
-int peers_new(struct peers **ret, const struct peers_conf *conf) MUST_CHECK; /* Returns 0 or -ENOMEM. */
+/* Returns 0 or -ENOMEM. After a failure, *ret is either NULL or must still be passed to peers_close(). */
+int peers_new(struct peers **ret, const struct peers_conf *conf) MUST_CHECK;
 /* Must be called before kube_close(). */
 void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx);

@@ -31,7 +31,7 @@ struct engine_conf { /* Copied by engine_new(). */
         void (*on_links)(void *ctx); /* Called when the result of engine_get_links() has changed. */
         void (*on_asked)(void *ctx, const struct wire_asked *v, size_t n);
         void (*on_duty)(void *ctx, const struct duty_event *ev);
-        /* This node's name in candidate lists. May be NULL if no candidate lists are used. */
+        /* This node's name in candidate lists; borrowed. May be NULL if no candidate lists are used. */
         const char *node;
         enum duty_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */

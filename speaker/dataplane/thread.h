@@ -85,7 +85,7 @@ struct wire_conf { /* Copied by dataplane_new(). A field that is zero gets the d
         uint32_t max_frames_s;
         uint32_t max_sender_s; /* Limit on replies per second to one sender [10000]. */
         struct metrics *reg; /* May be NULL. */
-        const char *node; /* This node's name, as it appears in candidate lists. */
+        const char *node; /* This node's name, as it appears in candidate lists. The string is borrowed. */
         /* Memberlist settings, which are copied. NULL disables memberlist, and every node then counts as
          * alive. */
         const struct gossip_conf *gossip;

@@ -42,14 +42,16 @@
 #include "speaker/failover/node_meta.h"
 
 /* Number of unanswered probes after which an owner counts as absent from the LAN. */
-#define DUTY_ASKS       5
+#define DUTY_ASKS 5
+/* Interval between the probes that check whether an owner is still on the LAN. */
 #define DUTY_ASK_GAP_MS 25
 #define DUTY_WAIT_MS    40 /* Time to wait for a reply after the last probe. */
 /* Number of missed pings that a takeover requires in addition to unanswered probes. */
 #define DUTY_MISSES 3
 /* A blocked takeover proceeds if the owner has not answered probes for this long. */
-#define DUTY_HOLD_MS      1000
-#define DUTY_PROBES       3 /* Number of conflict probes before the first use of a VIP. */
+#define DUTY_HOLD_MS 1000
+#define DUTY_PROBES  3 /* Number of conflict probes before the first use of a VIP. */
+/* Interval between conflict probes for --conflict-probe=quick. */
 #define DUTY_PROBE_GAP_MS 80
 /* Probe interval for --conflict-probe=full. RFC 5227 section 1.1 specifies 1 to 2 s between probes, then a
  * wait of 2 s. */

@@ -9,9 +9,10 @@
  * must stay valid until the next update call for that object. The order of the updates does not affect the
  * result.
  *
- * An invalid L2Advertisement is ignored. For an invalid pool, the ranges that could be parsed still apply,
- * and so does any address that the controller has recorded on a Service as allocated from that pool. An
- * address that is in several pools belongs to the oldest pool, with ties broken by name. */
+ * For an invalid L2Advertisement, the last valid version applies, or else the parts that could be parsed. For
+ * an invalid pool, the ranges that could be parsed still apply, and so does any address that the controller
+ * has recorded on a Service as allocated from that pool. An address that is in several pools belongs to the
+ * oldest pool, with ties broken by name. */
 #include "common/api/endpointslice.h"
 #include "common/api/l2adv.h"
 #include "common/api/node.h"
