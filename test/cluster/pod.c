@@ -20,8 +20,8 @@
 #define MAX_FDS   512
 
 static char name[65];
-static struct pollfd fds
-        [MAX_FDS]; /* first the listeners, of each port the one for TCP and the one for UDP; then connections */
+/* First the listening sockets (TCP, then UDP, for each port), followed by the accepted connections. */
+static struct pollfd fds[MAX_FDS];
 
 static void end(int sig)
 {
@@ -29,7 +29,8 @@ static void end(int sig)
         _exit(0);
 }
 
-/* Process 1 has no default action of a signal: what it does not handle never reaches it. */
+/* Signals have no default action in process 1, so every signal that should have an effect needs an explicit
+ * handler. */
 static void on_signals(void)
 {
         struct sigaction stop = { .sa_handler = end },
@@ -66,7 +67,7 @@ static void answer_datagram(int fd)
                 (void)!sendto(fd, text, head + (size_t)n, 0, (struct sockaddr *)&from, len);
 }
 
-/* One request a connection; that it came whole does not matter. */
+/* Serves one request per connection, without checking that the request is complete. */
 static void answer_stream(int fd)
 {
         char text[2048];

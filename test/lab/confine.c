@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* confine - runs a program under a seccomp filter, as a container runtime does with the profile of a Pod, but so that a call
- * which is not allowed kills instead of failing: nothing that is missing goes by unseen.
+/* confine - runs a program under a seccomp filter, as a container runtime does with a Pod's seccomp profile.
+ * A system call that is not allowed kills the program instead of failing, so that no missing rule goes
+ * unnoticed.
  *
- *   confine RULE,RULE,... PROGRAM ARGS...      one of these for the number N of a call:
- *     N      allowed                           N=V    allowed if its first argument is V
- *     N!E    fails with error number E         N&M    allowed if its first argument has no bit of M */
+ *   confine RULE,RULE,... PROGRAM ARGS...
+ *
+ * Each RULE applies to system call number N:
+ *   N      allowed
+ *   N=V    allowed if the first argument is V
+ *   N&M    allowed if the first argument has none of the bits in M
+ *   N!E    fails with error number E */
 #include <errno.h>
 #include <linux/audit.h>
 #include <linux/filter.h>
@@ -18,7 +23,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define RULE_LEN 5 /* instructions, at most */
+#define RULE_LEN 5 /* Maximum number of BPF instructions per rule. */
 
 #if defined(__x86_64__)
 #define ARCH AUDIT_ARCH_X86_64
@@ -36,14 +41,16 @@ static void add(uint16_t op, uint32_t k, uint8_t yes, uint8_t no)
         code[n++] = (struct sock_filter){ op, yes, no, k };
 }
 
-/* With the number of the call loaded, before and after it. */
+/* Emits one rule. The accumulator holds the system call number both before and after the rule's
+ * instructions. */
 static void add_rule(uint32_t call, char how, uint32_t value)
 {
         bool asks = how == '=' || how == '&';
 
         add(BPF_JMP | BPF_JEQ | BPF_K, call, 0, asks ? 4 : 1);
         if (asks) {
-                add(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args), 0, 0); /* the lower half */
+                /* Load the lower 32 bits of the first argument. */
+                add(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args), 0, 0);
                 add(BPF_JMP | (how == '=' ? BPF_JEQ : BPF_JSET) | BPF_K, value, how == '&', how == '=');
         }
         add(BPF_RET | BPF_K, how == '!' ? SECCOMP_RET_ERRNO | value : SECCOMP_RET_ALLOW, 0, 0);
@@ -51,7 +58,7 @@ static void add_rule(uint32_t call, char how, uint32_t value)
                 add(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr), 0, 0);
 }
 
-/* False: @p is no list of rules. */
+/* Returns false if @p is not a valid list of rules. */
 static bool add_rules(char *p)
 {
         do {

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pcaploop - the least a program can do with libpcap: answers ARP or NDP for one address on one interface. The bench measures
- * the speaker against it, on the same interface: so it is woken by questions for its own address alone, and would else
- * stand in the speaker's way with every frame. Shares no code with the product.
+/* pcaploop - a minimal libpcap program that replies to ARP or NDP for one address on one interface. The
+ * benchmark uses it as the baseline for the speaker.
+ *
+ * Both run on the same interface, so the capture filter passes only requests for this program's address;
+ * waking up for every frame would slow the speaker down. Shares no code with the product.
  *
  *   pcaploop IF ADDRESS */
 #include <arpa/inet.h>

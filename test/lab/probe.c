@@ -1,15 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* probe - asks a LAN who answers for an address, from a raw socket, and prints what it heard as one JSON object.
+/* probe - sends ARP or NDP requests from a raw socket to find out which host announces an IP, and prints the
+ * results as one JSON object.
  *
- *   probe ratio IF COUNT A B       one question at a time, A and B in turn: answer times of both
- *   probe watch IF MS EVERY ADDR.. asks for every address each EVERY ms (pieces of ms allowed) for MS ms: who
- *                                  answered when, silences (from the first question without an answer to the next
- *                                  answer, as the kernel saw it come: that this program had to wait for a processor
- *                                  is nobody's silence), and questions that two MACs answered; SIGTERM ends it earlier
- *   probe load  IF MS RATE ADDR..  asks RATE times a second in turn: how many questions were answered
+ *   probe ratio IF COUNT A B
+ * Sends one request at a time, alternating between A and B, and reports the reply latency of both.
  *
- * ADDR is IPv4 (ARP, RFC 826) or IPv6 (neighbour solicitation, RFC 4861). It shares no code with the product: it is
- * the independent observer of the lab's tests and benches. IF must have an address of the family. */
+ *   probe watch IF MS EVERY ADDR...
+ * Sends a request for every address each EVERY ms (fractions allowed) for MS ms, or until SIGTERM. Reports
+ * which MAC replied when, the requests that two MACs answered, and silences. A silence lasts from the first
+ * unanswered request to the next reply. Replies carry the kernel's receive timestamp, so scheduling delays of
+ * this program do not count as silence.
+ *
+ *   probe load IF MS RATE ADDR...
+ * Sends RATE requests per second, cycling through the addresses, and reports how many were answered.
+ *
+ * ADDR is IPv4 (ARP, RFC 826) or IPv6 (neighbor solicitation, RFC 4861), and IF must have an address of the
+ * same family. The program shares no code with the product, so that it is an independent observer for the
+ * lab's tests and benchmarks. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <ifaddrs.h>
@@ -39,21 +46,25 @@ struct addr {
 
 struct target {
         struct addr addr;
-        uint64_t asked, answered, doubled; /* questions; with an answer; with answers of two MACs */
-        uint64_t asked_at, first_at, last_at; /* ns; this question, first and last answer at all */
-        uint64_t waits_since; /* ns; the first question that waits for an answer; 0: none */
-        uint64_t longest, longest_at; /* ns; longest time for which one waited, and its start */
-        bool got; /* this question has an answer */
+        uint64_t asked, answered, doubled; /* Numbers of requests sent, answered, and answered by two MACs. */
+        /* Times in ns of the current request, the first reply and the latest reply. */
+        uint64_t asked_at, first_at, last_at;
+        /* Time in ns of the first request that is still unanswered; 0 if there is none. */
+        uint64_t waits_since;
+        uint64_t longest, longest_at; /* Duration and start of the longest silence, in ns. */
+        bool got; /* The current request has been answered. */
         uint8_t got_mac[6];
         uint64_t double_first, double_last;
-        bool two; /* this question has answers of two MACs */
-        /* ns; time over which every question had two, or none, and not one: since when, the longest, and its start */
+        bool two; /* The current request has been answered by two different MACs. */
+        /* Split-brain periods, during which every request was answered by two MACs or not at all. In ns: the
+         * start of the current period, and the duration and start of the longest period. */
         uint64_t two_since, two_longest, two_longest_at;
         struct {
                 uint64_t at;
                 uint8_t mac[6];
                 bool unsolicited;
-        } events[EVENTS_MAX]; /* the answering MAC changed, or announced itself */
+                /* One entry for each change of the replying MAC and each unsolicited announcement. */
+        } events[EVENTS_MAX];
         size_t n_events;
         uint8_t now_mac[6];
         uint64_t unsolicited;
@@ -130,7 +141,8 @@ static void open_link(const char *name)
                 if (a->ifa_addr->sa_family == AF_INET6) {
                         const uint8_t *b = ((struct sockaddr_in6 *)(void *)a->ifa_addr)->sin6_addr.s6_addr;
 
-                        if (b[0] != 0xfe || my6[0] == 0) /* a global one is better than link-local */
+                        /* Prefer a global address to a link-local address. */
+                        if (b[0] != 0xfe || my6[0] == 0)
                                 memcpy(my6, b, 16);
                 }
         }
@@ -228,7 +240,9 @@ static void heard(struct target *t, const uint8_t *mac, bool unsolicited, uint64
         if (!t->first_at)
                 t->first_at = at;
         t->last_at = at;
-        if (at < t->asked_at) { /* asked again before this was read */
+        if (at < t->asked_at) {
+                /* The reply belongs to an earlier request: the next request was sent before the reply was
+                 * read. */
                 t->waits_since = t->asked_at;
                 return;
         }
@@ -251,7 +265,7 @@ static void heard(struct target *t, const uint8_t *mac, bool unsolicited, uint64
         }
 }
 
-/* When the kernel got the frame, by our clock. */
+/* Returns the time at which the kernel received the frame, converted to the monotonic clock. */
 static uint64_t came_at(struct msghdr *m)
 {
         uint64_t now = now_ns(), age;
@@ -263,12 +277,14 @@ static uint64_t came_at(struct msghdr *m)
                         continue;
                 memcpy(&came, CMSG_DATA(c), sizeof(came));
                 age = (uint64_t)((real.tv_sec - came.tv_sec) * 1000000000 + real.tv_nsec - came.tv_nsec);
-                return age < 1000000000u ? now - age : now; /* the clock was set meanwhile */
+                /* An implausible age means that the wall clock was changed in the meantime. */
+                return age < 1000000000u ? now - age : now;
         }
         return now;
 }
 
-/* Reads one frame if there is one before @until; true for an answer to @only (NULL: any). */
+/* Reads one frame if any arrives before @until. Returns true if the frame is a solicited reply for @only, or
+ * for any target if @only is NULL. */
 static bool hear(uint64_t until, const struct target *only)
 {
         struct pollfd p = { .fd = fd, .events = POLLIN };
@@ -378,7 +394,8 @@ static int ratio(unsigned count)
                         took[i % 2][n[i % 2]++] = t->last_at - t->asked_at;
                 else
                         lost[i % 2]++;
-                (void)usleep(300); /* each answer starts from rest */
+                /* Let the responder become idle, so that every measurement starts from the same state. */
+                (void)usleep(300);
         }
         printf("{");
         for (int k = 0; k < 2; k++) {
@@ -410,7 +427,8 @@ static int watch(double total_ms, double every_ms)
                 }
                 (void)hear(due < end ? due : end, NULL);
         }
-        for (size_t i = 0; i < n_targets; i++) { /* a silence that lasts to the end counts too */
+        for (size_t i = 0; i < n_targets; i++) {
+                /* A silence that lasts until the end of the run counts too. */
                 struct target *t = &targets[i];
                 if (t->waits_since && now_ns() - t->waits_since > t->longest) {
                         t->longest = now_ns() - t->waits_since;
@@ -431,7 +449,8 @@ static int load(double total_ms, double rate)
                 if (now_ns() >= due) {
                         ask(&targets[next]);
                         next = (next + 1) % n_targets;
-                        due += gap; /* a late turn is made up for: the rate is the asked one */
+                        /* Late requests are caught up, so that the average rate is the requested rate. */
+                        due += gap;
                         asked++;
                 }
                 while (hear(0, NULL))

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* kubeworld - a client and a fake server for the tests of common/kube/kube.h. */
+/* client_fixture - an API client connected to a fake HTTP server, for the tests of common/kube/kube.h. */
 #include "common/kube/kube.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/kube/fake_http.h"
@@ -14,15 +14,15 @@
 
 #define N_MAX 64
 
-struct seen { /* one request of the client's */
+struct seen { /* Records what the callbacks of one request received. */
         unsigned n_done, n_opened;
         int code, status;
         unsigned retry_after_s;
-        struct buf body, error, data; /* data: what a stream gave */
+        struct buf body, error, data; /* `data` holds the bytes received through on_data. */
         struct kube_request *req;
-        int stop_with; /* on_data returns it for the first bytes */
+        int stop_with; /* Value that on_data returns for the first body bytes. */
         bool cancel_in_data;
-        bool inside_send; /* a callback from here would be from inside kube_send() */
+        bool inside_send; /* True during kube_send(), which must not run any callback. */
 };
 
 struct world {
@@ -31,12 +31,12 @@ struct world {
         struct kube *k;
         struct seen seen[N_MAX];
         unsigned n_closed;
-        struct fake_conn *held[N_MAX]; /* answers that the handler owes */
+        struct fake_conn *held[N_MAX]; /* Connections whose requests the handler has not answered yet. */
         unsigned n_held, most_held;
-        struct buf log; /* "GET /path\n" of every request */
+        struct buf log; /* One "GET /path\n" line per request. */
         struct buf last_headers, last_body;
         char want_token[32];
-        int status; /* of the handler's answers */
+        int status; /* HTTP status with which the handler responds. */
         const char *headers, *body;
 };
 
@@ -99,7 +99,7 @@ static inline UNUSED void on_closed(void *ctx)
         ++*(unsigned *)ctx;
 }
 
-/* ---- a world to test in ---- */
+/* ---- fixture setup and request helpers ---- */
 
 static inline UNUSED void world_open_conf(
         struct world *w, fake_handler handler, const struct kube_limits *limits, const struct kube_conf *more)
@@ -127,7 +127,7 @@ static inline UNUSED void world_close(struct world *w)
 {
         if (w->n_closed == 0) {
                 kube_close(w->k, on_closed, &w->n_closed);
-                kube_close(w->k, on_closed, &w->n_closed); /* idempotent */
+                kube_close(w->k, on_closed, &w->n_closed); /* Closing twice must be harmless. */
         }
         fake_close(w->f);
         fake_finish(&w->loop);

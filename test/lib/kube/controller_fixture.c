@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements controller_fixture.h. */
 #include "test/lib/kube/controller_fixture.h"
 
 #include <stdio.h>
@@ -104,7 +105,7 @@ void scene_restart(struct scene *s)
 
 void scene_put_pool(struct scene *s, const char *name, const char *range)
 {
-        static int generation; /* a new one for each edit */
+        static int generation; /* Every edit gets a new generation. */
         char text[256];
 
         (void)snprintf(text, sizeof(text),
@@ -152,6 +153,7 @@ bool scene_is_settled(void *ctx)
 void scene_settle(struct scene *s)
 {
         ck_assert(fake_run_until(&s->loop, scene_is_settled, s));
-        fake_run_for(&s->loop, 100); /* for echoes and pool counters that come after */
+        /* Allow time for the watch events of the controller's own writes, and for pool status updates. */
+        fake_run_for(&s->loop, 100);
         ck_assert(fake_run_until(&s->loop, scene_is_settled, s));
 }

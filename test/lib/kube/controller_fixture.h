@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* scene - the controller's whole shell before a fakecluster: namespace "d" (label team: x), node n1 with 10.0.0.1, pools
- * in namespace "lb". */
+/* controller_fixture - the complete controller, running against a fake API server (fake_cluster.h).
+ *
+ * The cluster starts with the namespace "d" (label team: x) and the node n1 with the address 10.0.0.1. Pools
+ * are in the namespace "lb". */
 #include "controller/manager.h"
 #include "test/lib/kube/fake_cluster.h"
 #include "test/lib/kube/fake_http.h"
@@ -13,25 +15,30 @@ struct scene {
         struct metrics *m;
         struct events *events;
         struct reconcile *r;
-        uint64_t reuse_delay_ms; /* for scene_open() */
+        uint64_t reuse_delay_ms; /* Set this before controller_fixture_start(). */
         bool closed;
         int fault, faults_left;
-        const char *method, *resource, *contains; /* of the requests that fail; NULL: any */
-        unsigned want, n_before; /* for conditions: how many have an address, and had it from the start */
+        /* Select the requests that fail; NULL matches any request. */
+        const char *method, *resource, *contains;
+        /* For wait conditions: the expected number of Services with an IP, and the number that had an IP from
+         * the start. */
+        unsigned want, n_before;
         const char *want_name;
         unsigned reverts;
 };
 
 void scene_init(struct scene *s);
-void scene_open(struct scene *s); /* starts the shell */
-void scene_restart(struct scene *s); /* as after a crash: nothing is kept but what the server has */
+void scene_open(struct scene *s); /* Starts the controller. */
+/* Restarts the controller as after a crash: only the API server's state survives. */
+void scene_restart(struct scene *s);
 void scene_fini(struct scene *s);
 
 void scene_put_pool(struct scene *s, const char *name, const char *range);
 void scene_put_service(struct scene *s, const char *name, const char *type, const char *status);
-const char *ip_of(const struct scene *s, const char *name); /* the Service's first; "": none */
-/* A field of the object's condition, "" without one. */
+/* Returns the Service's first ingress IP, or "" if there is none. */
+const char *ip_of(const struct scene *s, const char *name);
+/* Returns @field of the object's condition of @type, or "" if there is no such condition. */
 const char *condition_of(const cJSON *o, const char *type, const char *field);
 
-bool scene_is_settled(void *ctx); /* ready, and nothing to do */
+bool scene_is_settled(void *ctx); /* True if the controller is ready and has no pending work. */
 void scene_settle(struct scene *s);

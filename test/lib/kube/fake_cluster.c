@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements fake_cluster.h on top of fake_http.h, with objects and watch history kept in plain arrays. */
 #include "test/lib/kube/fake_cluster.h"
 
 #include <check.h>
@@ -13,7 +14,7 @@
 
 #define SEG_MAX 16
 
-struct entry { /* one object */
+struct entry { /* One stored object. */
         char resource[64];
         cJSON *json;
 };
@@ -35,7 +36,7 @@ struct held {
         char *body;
 };
 
-struct waiting { /* each text is owned */
+struct waiting { /* Owns all its strings. */
         struct fake_conn *c;
         char *method, *target, *headers, *body;
 };
@@ -79,7 +80,7 @@ static void put_text(char *out, size_t cap, const char *text)
         (void)snprintf(out, cap, "%s", text);
 }
 
-/* ---- objects ---- */
+/* ---- object store ---- */
 
 static struct entry *find(const struct fakecluster *f, const char *resource, const char *ns, const char *name)
 {
@@ -131,7 +132,7 @@ static void bump(struct fakecluster *f, cJSON *json)
         set_str(cJSON_GetObjectItem(json, "metadata"), "resourceVersion", rv);
 }
 
-/* Takes @json. */
+/* Takes ownership of @json. */
 static cJSON *store(struct fakecluster *f, const char *resource, cJSON *json)
 {
         cJSON *meta = cJSON_GetObjectItem(json, "metadata");
@@ -197,7 +198,7 @@ size_t fakecluster_count(const struct fakecluster *f, const char *resource)
         return n;
 }
 
-/* ---- requests ---- */
+/* ---- request handling ---- */
 
 static void answer(struct fakecluster *f, struct fake_conn *c, int fault, int status, const char *body)
 {
@@ -222,7 +223,7 @@ static void answer_status(struct fakecluster *f, struct fake_conn *c, int fault,
         answer(f, c, fault, status, body);
 }
 
-/* What somebody's webhook or policy, or the schema, has against this one object. */
+/* Rejects one object the way an admission webhook, an admission policy or schema validation does. */
 static void answer_denied(struct fakecluster *f, struct fake_conn *c, int fault)
 {
         static const char policy[] =
@@ -305,7 +306,7 @@ static void watch(struct fakecluster *f, struct fake_conn *c, const struct fakec
         }
 }
 
-/* As the real server does for Services of type LoadBalancer. */
+/* Defaults ipMode, as the real API server does for Services of type LoadBalancer. */
 static void default_ip_mode(cJSON *object)
 {
         const cJSON *ingress = json_at(object, "status.loadBalancer.ingress");
@@ -374,7 +375,8 @@ static void create(struct fakecluster *f, struct fake_conn *c, int fault, const 
         }
 }
 
-/* "/api/v1[/namespaces/NS]/RES[/NAME[/SUB]]", "/apis/GROUP/VERSION/..."; @parts holds the copies. */
+/* Parses "/api/v1[/namespaces/NS]/RES[/NAME[/SUB]]" or "/apis/GROUP/VERSION/...". @parts is a writable copy
+ * of the path, and the fields of @q point into that copy. */
 static bool split(struct fakecluster_request *q, char *parts)
 {
         char *seg[SEG_MAX] = { NULL }, *p = parts;
@@ -462,7 +464,7 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
         CLEANUP(freep) char *parts = strdup(http->target);
         int fault;
 
-        if (!split(&q, parts)) { /* "/livez" and the like */
+        if (!split(&q, parts)) { /* Not a resource path; for example, "/livez". */
                 fake_reply(c, 200, "Content-Type: application/json\r\n", "{\"gitVersion\":\"v1.34.2\"}");
                 return;
         }

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* fakecluster - as much of a Kubernetes API server as a controller needs, in the test's own loop: lists, watches with
- * resourceVersions, optimistic locking, merge and strategic merge patches of status, creates. With faults at will: refuse,
- * cut, carry out but lose the answer, hold, wait. The real API server is used in test/lab; this one is for its bad days. */
+/* fake_cluster - a minimal Kubernetes API server for controller tests, running in the test's own event loop.
+ *
+ * Supports list, watch with resourceVersions, create, optimistic locking, and merge and strategic merge
+ * patches of the status. Tests can inject faults: an error status, a connection reset, a lost or delayed
+ * response, or a delayed request. test/lab uses a real API server; this fake exists to test failures. */
 #include <cjson/cJSON.h>
 #include <uv.h>
 
@@ -11,47 +13,54 @@
 struct fakecluster;
 
 enum fakecluster_fault {
-        FAKECLUSTER_NONE = 0, /* positive values: answer with this HTTP status instead */
-        FAKECLUSTER_CUT = -1, /* reset the connection, nothing is carried out */
-        FAKECLUSTER_LOSE = -2, /* carry it out, then reset the connection */
-        FAKECLUSTER_HOLD = -3, /* carry it out and answer at fakecluster_release() */
-        FAKECLUSTER_WAIT = -5, /* carry it out, and answer, at fakecluster_release() */
-        FAKECLUSTER_DENY = -4, /* 403 in the words of an admission webhook */
-        FAKECLUSTER_POLICY = -6, /* 403 in those of a ValidatingAdmissionPolicy */
-        FAKECLUSTER_INVALID = -7, /* 422 in the same words: of one that names no reason */
-        FAKECLUSTER_SPEC =
-                -8, /* 422: the definition, made stricter since, does not allow the object's own spec */
-        FAKECLUSTER_TRUNCATE = -9, /* for a list: send its objects, then hang up before the list ends */
+        /* No fault. A positive value responds with that HTTP status instead of applying the request. */
+        FAKECLUSTER_NONE = 0,
+        FAKECLUSTER_CUT = -1, /* Reset the connection without applying the request. */
+        FAKECLUSTER_LOSE = -2, /* Apply the request, then reset the connection. */
+        FAKECLUSTER_HOLD = -3, /* Apply the request now, but respond only at fake_cluster_release(). */
+        FAKECLUSTER_WAIT = -5, /* Apply the request and respond only at fake_cluster_release(). */
+        FAKECLUSTER_DENY = -4, /* 403 with the message of an admission webhook. */
+        FAKECLUSTER_POLICY = -6, /* 403 with the message of a ValidatingAdmissionPolicy. */
+        /* 422 with the message of a ValidatingAdmissionPolicy that sets no reason. */
+        FAKECLUSTER_INVALID = -7,
+        /* 422 because the CRD has become stricter and no longer allows the object's existing spec. */
+        FAKECLUSTER_SPEC = -8,
+        /* For a list: send the objects, then close the connection before the list ends. */
+        FAKECLUSTER_TRUNCATE = -9,
 };
 
 struct fakecluster_request {
         const char *method, *target;
-        const char *resource, *ns, *name, *sub; /* "" when absent */
+        const char *resource, *ns, *name, *sub; /* A part that is not in the path is "". */
 };
 
 struct fakecluster *fakecluster_new(uv_loop_t *loop);
-void fakecluster_close(
-        struct fakecluster *f); /* memory goes when the loop has run; the pointer is dead at once */
+/* @f must not be used after this call. The memory is freed once the loop has run. */
+void fakecluster_close(struct fakecluster *f);
 const char *fakecluster_url(const struct fakecluster *f);
 
-/* Asked before each request is carried out; NULL: no faults. */
+/* Sets a callback that chooses the fault for each request before the request is applied. NULL disables
+ * faults. */
 void fakecluster_set_fault(
         struct fakecluster *f, int (*fault)(void *ctx, const struct fakecluster_request *req), void *ctx);
-/* Called on what a client's write is about to store: another writer who is faster, or a schema that prunes. */
+/* Sets a callback that can modify an object just before a client's write stores it, to simulate a faster
+ * concurrent writer or schema pruning. */
 void fakecluster_set_mangle(
         struct fakecluster *f, void (*mangle)(void *ctx, const char *resource, cJSON *object), void *ctx);
-void fakecluster_release(struct fakecluster *f); /* carries out what waits, answers all that is held */
+/* Applies all delayed requests and sends all delayed responses. */
+void fakecluster_release(struct fakecluster *f);
 
-/* Creates or replaces: metadata.name (and namespace) as in @json; uid, resourceVersion, creationTimestamp are made up.
- * Watchers see it. Aborts the test on bad JSON. */
+/* Creates or replaces the object named by metadata.name and metadata.namespace of @json, and notifies
+ * watchers. Generates uid, resourceVersion and creationTimestamp. Invalid JSON aborts the test. */
 void fakecluster_put(struct fakecluster *f, const char *resource, const char *json);
 void fakecluster_delete(struct fakecluster *f, const char *resource, const char *ns, const char *name);
-/* The object as it is, NULL: none. Borrowed until the next change. */
+/* Returns the stored object, or NULL if there is none. The object is borrowed until the next change. */
 const cJSON *fakecluster_get(
         const struct fakecluster *f, const char *resource, const char *ns, const char *name);
 size_t fakecluster_count(const struct fakecluster *f, const char *resource);
-/* Ends all watches; @compact: and forgets their history, so that they must list again. */
+/* Ends all watches. With @compact, also discards the watch history, so that clients must relist. */
 void fakecluster_cut_watches(struct fakecluster *f, bool compact);
 
-/* Requests seen for @method and @resource[/sub], "services/status"; NULL matches all. Carried out or not. */
+/* Counts the requests received, whether or not they were applied. @what is "resource" or
+ * "resource/subresource", such as "services/status". NULL for @method or @what matches everything. */
 unsigned fakecluster_requests(const struct fakecluster *f, const char *method, const char *what);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements fake_http.h with libuv TCP handles and a minimal request parser. */
 #include "test/lib/kube/fake_http.h"
 
 #include <check.h>
@@ -19,7 +20,7 @@ struct fake_conn {
         struct fake *f;
         struct fake_conn *next;
         struct buf in;
-        bool open; /* the client may still read */
+        bool open; /* The connection is open, so the client can still receive data. */
         bool closing;
         char chunk[4096];
 };
@@ -126,7 +127,7 @@ void fake_chunk_n(struct fake_conn *c, const char *bytes, size_t len)
         struct buf b = BUF_INIT;
 
         if (len == 0)
-                return; /* would be the last one */
+                return; /* An empty chunk would end the response. */
         buf_addf(&b, "%zx\r\n", len);
         buf_add(&b, bytes, len);
         buf_adds(&b, "\r\n");
@@ -155,12 +156,12 @@ void fake_reset(struct fake_conn *c)
                 return;
         c->closing = true;
         c->open = false;
-        if (uv_tcp_close_reset(&c->tcp, on_conn_closed) <
-                0) /* bytes are still on their way out: an end must do */
+        /* A reset is not possible while bytes are still being sent, so close normally. */
+        if (uv_tcp_close_reset(&c->tcp, on_conn_closed) < 0)
                 uv_close((uv_handle_t *)&c->tcp, on_conn_closed);
 }
 
-/* ---- requests ---- */
+/* ---- request parsing ---- */
 
 static size_t body_length(const char *headers)
 {
@@ -169,7 +170,7 @@ static size_t body_length(const char *headers)
         return at ? strtoul(at + 17, NULL, 10) : 0;
 }
 
-/* Handles one whole request at the front of the input; false when there is none yet. */
+/* Handles the first request in the input buffer. Returns false if no complete request has arrived yet. */
 static bool take_request(struct fake_conn *c)
 {
         char *end = c->in.p ? strstr(c->in.p, "\r\n\r\n") : NULL, *method, *target, *body, *rest;
@@ -240,7 +241,7 @@ static void on_connection(uv_stream_t *server, int status)
         ck_assert_int_eq(uv_tcp_init(f->loop, &c->tcp), 0);
         f->n_handles++;
         ck_assert_int_eq(uv_accept(server, (uv_stream_t *)&c->tcp), 0);
-        (void)uv_tcp_nodelay(&c->tcp, 1); /* only makes tests faster */
+        (void)uv_tcp_nodelay(&c->tcp, 1); /* Only speeds up the tests, so a failure is harmless. */
         c->next = f->conns;
         c->open = true;
         f->conns = c;
@@ -257,7 +258,7 @@ void fake_freeze(struct fake *f, bool frozen)
                 if (c->closing)
                         continue;
                 if (frozen)
-                        (void)uv_read_stop((uv_stream_t *)&c->tcp); /* always 0 */
+                        (void)uv_read_stop((uv_stream_t *)&c->tcp); /* Cannot fail. */
                 else
                         ck_assert_int_eq(uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read), 0);
         }
@@ -270,7 +271,8 @@ struct fake *fake_new(uv_loop_t *loop, fake_handler handler, void *ctx)
         int len = sizeof(addr);
 
         ck_assert_ptr_nonnull(f);
-        (void)signal(SIGPIPE, SIG_IGN); /* libuv writes without MSG_NOSIGNAL, and clients hang up */
+        /* libuv writes without MSG_NOSIGNAL, and clients may disconnect at any time. */
+        (void)signal(SIGPIPE, SIG_IGN);
         f->loop = loop;
         f->handler = handler;
         f->ctx = ctx;
@@ -320,19 +322,19 @@ unsigned fake_open(const struct fake *f)
         return n;
 }
 
-/* ---- running ---- */
+/* ---- running the loop ---- */
 
 static void on_tick(uv_timer_t *t UNUSED)
 {
-        /* only wakes uv_run() up */
+        /* The timer only exists to wake up uv_run(). */
 }
 
 static void on_closed(uv_handle_t *h UNUSED)
 {
 }
 
-/* A turn of the loop runs what is due, then sleeps. Did time go on since its condition was looked at, something may
- * have run before this sleep: there is none, then, and the condition is looked at again. */
+/* A loop iteration runs the due timers and then sleeps. If time has advanced since the wait condition was
+ * checked, a timer may have made the condition true, so skip the sleep and check the condition again. */
 static void on_before_sleep(uv_prepare_t *p)
 {
         const uint64_t *looked_ms = p->data;
@@ -341,16 +343,18 @@ static void on_before_sleep(uv_prepare_t *p)
                 uv_stop(p->loop);
 }
 
-/* Runs the loop until @cond is true, not past @end_ms. The loop wakes up at @end_ms by itself. */
+/* Runs the loop until @cond is true or @end_ms is reached. A timer wakes the loop at @end_ms. */
 static bool run_until(uv_loop_t *loop, bool (*cond)(void *ctx), void *ctx, uint64_t end_ms)
 {
-        /* What happens in the loop wakes it up. A condition may look elsewhere, too. */
+        /* Events in the loop wake it up, but a condition may also depend on state outside the loop, so poll
+         * periodically too. */
         uint64_t now = uv_hrtime() / 1000000, every = clock_is_virtual() ? PATIENCE_MS : 5, looked_ms;
         uv_prepare_t before_sleep = { .data = &looked_ms };
         uv_timer_t tick;
         bool ok;
 
-        /* No ck_assert here: it allocates, and the caller may be making allocations fail. */
+        /* Do not use ck_assert here: it allocates memory, and the caller may be injecting allocation
+         * failures. */
         uv_update_time(loop);
         (void)uv_timer_init(loop, &tick);
         (void)uv_timer_start(&tick, on_tick, MIN(every, end_ms > now ? end_ms - now + 1 : 0), every);
@@ -360,11 +364,13 @@ static bool run_until(uv_loop_t *loop, bool (*cond)(void *ctx), void *ctx, uint6
                 looked_ms = uv_now(loop);
                 (void)uv_prepare_start(&before_sleep, on_before_sleep);
                 (void)uv_run(loop, uv_backend_timeout(loop) == 0 ? UV_RUN_NOWAIT : UV_RUN_ONCE);
-                (void)uv_prepare_stop(&before_sleep); /* a condition may run the loop itself */
+                /* Stop the handle before checking the condition, which may run the loop itself. */
+                (void)uv_prepare_stop(&before_sleep);
         }
         uv_close((uv_handle_t *)&tick, on_closed);
         uv_close((uv_handle_t *)&before_sleep, on_closed);
-        (void)uv_run(loop, UV_RUN_NOWAIT); /* both live on this stack */
+        /* Finish closing both handles now, because they are on this stack frame. */
+        (void)uv_run(loop, UV_RUN_NOWAIT);
         return ok;
 }
 

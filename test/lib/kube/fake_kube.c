@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements fake_kube.h with a linked list of objects and a complete log of changes. */
 #include "test/lib/kube/fake_kube.h"
 
 #include <stdio.h>
@@ -17,7 +18,7 @@ struct item {
         cJSON *json;
 };
 
-struct change { /* for watches, also those that start later */
+struct change { /* An entry in the change log, which also serves watches that start later. */
         struct change *next;
         unsigned long rv;
         char *collection, *type;
@@ -27,11 +28,11 @@ struct change { /* for watches, also those that start later */
 struct watch {
         struct fake_conn *conn;
         char *collection, *query;
-        unsigned long rv; /* told so far */
-        const struct change *last; /* looked at so far */
+        unsigned long rv; /* Changes up to this resourceVersion have been sent. */
+        const struct change *last; /* The last log entry examined. */
 };
 
-struct target { /* of a request, taken apart */
+struct target { /* A request target, split into path and query. */
         char path[1024], query[2048];
 };
 
@@ -107,7 +108,7 @@ static bool param(const char *query, const char *key, char *out, size_t size)
         return false;
 }
 
-/* One of "k=v", "k!=v", "k in (a,b)". */
+/* Evaluates one label requirement: "k=v", "k!=v" or "k in (a,b)". */
 static bool label_matches(const cJSON *labels, const char *rule)
 {
         char key[256], value[256];
@@ -159,7 +160,7 @@ static bool selected(const cJSON *o, const char *query)
         return true;
 }
 
-/* ---- the store ---- */
+/* ---- object store ---- */
 
 static struct item **find(struct fakekube *k, const char *collection, const char *ns, const char *name)
 {
@@ -221,7 +222,7 @@ static void stamp(struct fakekube *k, cJSON *o)
         }
 }
 
-/* Takes @json. */
+/* Takes ownership of @json. */
 static const cJSON *store(struct fakekube *k, const char *collection, cJSON *json)
 {
         struct item **at = find(
@@ -257,7 +258,7 @@ static void drop(struct fakekube *k, struct item **at)
         free(i);
 }
 
-/* RFC 7396. Takes @target, gives the result. */
+/* Applies a JSON merge patch (RFC 7396). Takes ownership of @target and returns the result. */
 static cJSON *merge(cJSON *target, const cJSON *patch)
 {
         const cJSON *p;
@@ -281,7 +282,7 @@ static cJSON *merge(cJSON *target, const cJSON *patch)
         return target;
 }
 
-/* ---- requests ---- */
+/* ---- request handling ---- */
 
 static void reply_json(struct fake_conn *c, int status, const cJSON *json)
 {
@@ -369,7 +370,7 @@ static void serve_post(struct fakekube *k, struct fake_conn *c, const struct tar
         reply_json(c, 201, store(k, t->path, o));
 }
 
-/* "<collection>/<name>[/status]" */
+/* Finds the object for a path of the form "<collection>/<name>[/status]". */
 static struct item **find_named(struct fakekube *k, const char *path, bool *ret_status)
 {
         char copy[1024], *slash;
@@ -434,7 +435,8 @@ static bool is_collection(const struct fakekube *k, const struct target *t)
         const char *last = strrchr(t->path, '/');
 
         (void)k;
-        /* "/api/v1/nodes", ".../namespaces/lb/ipaddresspools": what is listed ends in a plural, or has a query */
+        /* Heuristic: a request is a list if it has a query or its path is outside "/api/v1/namespaces/".
+         * Examples are "/api/v1/nodes" and ".../namespaces/lb/ipaddresspools". */
         return t->query[0] != '\0' || (last && strncmp(t->path, "/api/v1/namespaces/", 19) != 0);
 }
 
@@ -489,7 +491,7 @@ static void on_request(void *ctx, struct fake_conn *c, const struct fake_request
                 reply_status(c, 405);
 }
 
-/* ---- for tests ---- */
+/* ---- public functions ---- */
 
 struct fakekube *fakekube_new(uv_loop_t *loop)
 {

@@ -1,43 +1,54 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* fakekube - as much of a Kubernetes API server as a writer needs to be tested in one process: collections with list and
- * watch, create with generateName, merge patches with a status subresource, delete, resource versions, label and name
- * selectors; and failures on demand. Built on fakeapi. What is missing: everything else (schemas, RBAC, 410, paging);
- * the real server is in test/lab. */
+/* fake_kube - a minimal in-process Kubernetes API server for testing code that writes objects. Built on
+ * fake_http.h.
+ *
+ * Supports list, watch, create with generateName, merge patches with a status subresource, delete,
+ * resourceVersions, label and name selectors, and injected failures. Everything else (schemas, RBAC, 410,
+ * pagination) is not implemented; test/lab uses a real API server. */
 #include <cjson/cJSON.h>
 #include <uv.h>
 
 #include "common/base/base.h"
 
-#define FAKEKUBE_DENY (-403) /* as a status: 403 in the words of an admission webhook */
+/* A status for fake_kube_fail(): 403 with the message of an admission webhook. */
+#define FAKEKUBE_DENY (-403)
 
 struct fakekube;
 struct kube;
 
-struct fakekube *fakekube_new(uv_loop_t *loop); /* aborts the test on failure */
-void fakekube_close(struct fakekube *k); /* memory goes when the loop has run; @k must not be used */
+struct fakekube *fakekube_new(uv_loop_t *loop); /* Aborts the test on failure. */
+/* @k must not be used after this call. The memory is freed once the loop has run. */
+void fakekube_close(struct fakekube *k);
 const char *fakekube_url(const struct fakekube *k);
 
-/* @collection: the path as it is listed, "/api/v1/services". Makes or replaces the object with this namespace and name. */
+/* Creates or replaces the object with the namespace and name in @json. @collection is the path used to list
+ * the object, such as "/api/v1/services". */
 void fakekube_put(struct fakekube *k, const char *collection, const char *json);
 void fakekube_remove(struct fakekube *k, const char *collection, const char *ns, const char *name);
 size_t fakekube_count(const struct fakekube *k, const char *collection);
-/* The i-th object in order of creation, or the one of that name; NULL: none. */
+/* Return an object by its position in creation order, or by name. Both return NULL if there is no such
+ * object. */
 const cJSON *fakekube_at(const struct fakekube *k, const char *collection, size_t i);
 const cJSON *fakekube_get(const struct fakekube *k, const char *collection, const char *name);
 
-/* Requests that were no reads, as "POST events; PATCH servicel2statuses/status; ", since the last reset. Names are left out. */
+/* Returns all requests other than GET since the last reset, without object names. Example: "POST events;
+ * PATCH servicel2statuses/status; ". */
 const char *fakekube_writes(const struct fakekube *k);
 void fakekube_reset_writes(struct fakekube *k);
-unsigned fakekube_reads(const struct fakekube *k, const char *substring); /* GETs whose target has it */
+/* Counts the GET requests whose path or query contains @substring. */
+unsigned fakekube_reads(const struct fakekube *k, const char *substring);
 
-/* While held, watches are told nothing; afterwards everything they missed: a watch slower than the answers. */
+/* While @paused is true, watches receive no events; on resuming, they receive all events they missed.
+ * Simulates a watch that is slower than the responses to writes. */
 void fakekube_hold_watches(struct fakekube *k, bool hold);
-void fakekube_cut(struct fakekube *k); /* ends every watch by closing its connection */
-/* Opens a watch of Services, as every speaker has one: so the server knows some role. */
+void fakekube_cut(struct fakekube *k); /* Ends every watch by closing its connection. */
+/* Opens a watch on Services, as every speaker does. The client then has evidence that the server has loaded
+ * its roles. */
 void fakekube_grant(struct kube *client);
-/* The next @times requests of @method whose target contains @substring are answered with @status; 0 as status: never;
- * 200: with the object as it was, as if some policy undid the write. */
+/* Responds with @status to the next @times requests of @method whose path or query contains @substring.
+ * Status 0 never responds. Status 200 returns the unchanged object, as if a policy had reverted the write. */
 void fakekube_fail(struct fakekube *k, const char *method, const char *substring, int status, unsigned times);
-/* The status of what is stored from now on loses these fields, as with a kind whose schema lacks them. Ends with NULL; borrowed. */
+/* Removes @fields from the status of every object stored from now on, like a CRD whose schema lacks those
+ * fields. @fields is NULL-terminated and borrowed. */
 void fakekube_prune(struct fakekube *k, const char *const *fields);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* informodel - a model API server with faults, and an owner that checks what an informer (common/kube/informer.h) tells it. */
+/* informer_model - a model API server with fault injection, and an informer owner that checks every callback
+ * from the informer (common/kube/informer.h). */
 #include "common/api/misc.h"
 #include "common/base/rng.h"
 #include "common/kube/informer.h"
@@ -13,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define NAMES  12 /* objects n0..n11 */
+#define NAMES  12 /* The objects are named n0 to n11. */
 #define LOG    4096
 #define CONNS  256
 #define SCRIPT 32
@@ -21,27 +22,27 @@
 struct change {
         unsigned rv;
         int name;
-        bool deleted, fresh; /* fresh: created, not modified */
+        bool deleted, fresh; /* `created` distinguishes an ADDED from a MODIFIED event. */
 };
 
 enum fault {
         FINE,
         REFUSE_500,
-        REFUSE_429, /* Retry-After: 1 */
+        REFUSE_429, /* With the header Retry-After: 1. */
         REFUSE_410,
         REFUSE_400,
         REFUSE_403,
-        REFUSE_504, /* as when the watch cache behind it is older than what is asked for */
+        REFUSE_504, /* As when the server's watch cache is older than the requested resourceVersion. */
         RESET_NOW,
-        RESET_IN_MIDDLE, /* after half of what there is to say */
-        END_IN_MIDDLE, /* the same, but as a clean end */
+        RESET_IN_MIDDLE, /* Reset the connection after half of the response. */
+        END_IN_MIDDLE, /* End the response cleanly after half of the data. */
         GARBAGE,
-        ERROR_410, /* watch: an ERROR event */
+        ERROR_410, /* For a watch: send an ERROR event. */
         ERROR_500,
-        END_AT_ONCE, /* watch: as by timeoutSeconds */
+        END_AT_ONCE, /* For a watch: end normally right away, as when timeoutSeconds expires. */
         N_FAULTS,
-        STALL = N_FAULTS, /* half of it, then nothing more */
-        SILENT, /* watch: begins, and never says anything */
+        STALL = N_FAULTS, /* Send half of the response, then nothing more. */
+        SILENT, /* For a watch: send the headers, but never an event. */
 };
 
 struct model {
@@ -51,31 +52,35 @@ struct model {
         struct informer *inf;
         struct rng rng;
 
-        /* the server */
-        unsigned rv, oldest; /* versions before @oldest are compacted away */
-        unsigned cached; /* so far is the memory of the API server; 0: as far as the store */
-        unsigned now[NAMES]; /* current version of each object, 0: none */
+        /* State of the API server. */
+        unsigned rv, oldest; /* resourceVersions before @oldest_rv have been compacted. */
+        /* resourceVersion that the server's watch cache has reached; 0 means that the cache is up to date. */
+        unsigned cached;
+        unsigned now[NAMES]; /* Current resourceVersion of each object; 0 if the object does not exist. */
         struct change log[LOG];
         unsigned n_log;
         struct {
                 struct fake_conn *c;
-                unsigned sent; /* changes of the log that it has */
+                unsigned sent; /* Number of log entries that this watch has received. */
         } watches[CONNS];
         unsigned n_watches;
-        const char *broken_name; /* listed and watched without content that decodes */
-        size_t padding; /* added to objects of @broken_name */
-        bool padding_first; /* so that the limit comes before the name */
-        enum fault script[SCRIPT]; /* of the next requests; then FINE */
+        /* Name of an object that cannot be decoded, in lists and watches; NULL if none. */
+        const char *broken_name;
+        size_t padding; /* Number of bytes added to the object named @broken_name. */
+        /* Put the padding first, so that the size limit is reached before the object's name. */
+        bool padding_first;
+        enum fault script[SCRIPT]; /* Faults for the next requests, in order. Later requests get NO_FAULT. */
         unsigned script_len, script_at;
-        enum fault watches_get; /* all of them */
+        enum fault watches_get; /* Fault for every watch that has no other fault. */
         bool random_faults, bookmarks;
         unsigned retry_cap_ms, quiet_ms;
         bool is_patient;
-        struct buf targets; /* every request's, one a line */
+        struct buf targets; /* Path and query of every request, one per line. */
         unsigned last_list_limit;
 
-        /* the informer's owner */
-        char told[NAMES][16]; /* the version told last, "" : gone */
+        /* State of the informer's owner. */
+        /* Last resourceVersion that on_change() reported for each object; "" if the object is absent. */
+        char told[NAMES][16];
         unsigned n_synced, n_changes, n_bad, n_states, n_closed, n_kube_closed;
         bool state_ok;
         int state_code;
@@ -84,7 +89,7 @@ struct model {
         bool closing;
 };
 
-/* ---- the server ---- */
+/* ---- API server ---- */
 
 static inline UNUSED void add_padding(const struct model *m, struct buf *b)
 {
@@ -172,7 +177,8 @@ static inline UNUSED void fail_request(struct fake_conn *c, enum fault how)
         }
 }
 
-/* The version of a first page: of the store, or of a watch cache that is behind it, but not older than what is asked for. */
+/* Chooses the resourceVersion for the first page of a list. That is either the latest version, or that of a
+ * lagging watch cache that is not older than the requested version. */
 static inline UNUSED unsigned list_version(struct model *m, const char *target)
 {
         unsigned known = MAX(number_after(target, "resourceVersion="), m->oldest);
@@ -180,15 +186,15 @@ static inline UNUSED unsigned list_version(struct model *m, const char *target)
         if (!strstr(target, "resourceVersion="))
                 return m->rv;
         ck_assert_ptr_nonnull(strstr(target, "resourceVersionMatch=NotOlderThan"));
-        ck_assert_ptr_null(strstr(target, "limit=")); /* would be read from the store */
+        ck_assert_ptr_null(strstr(target, "limit=")); /* A limit would make the real server read from etcd. */
         ck_assert_ptr_null(strstr(target, "continue="));
         if (m->random_faults && known < m->rv)
                 return known + (unsigned)rng_below(&m->rng, m->rv - known + 1);
         return m->cached > 0 ? MAX(known, m->cached) : m->rv;
 }
 
-/* A continue token is "<index>.<version of the list>", so that a page is of the same version as the first; an object
- * that changed since is shown as it is now, as real servers may do after compaction: only names are paged here. */
+/* Serves one page of a list. A continue token is "<object index>.<resourceVersion of the list>", so that
+ * every page shows the objects as of the first page's resourceVersion. */
 static inline UNUSED void serve_list(struct model *m, struct fake_conn *c, const char *target, enum fault how)
 {
         unsigned limit = number_after(target, "limit="), at = number_after(target, "continue="), n = 0;
@@ -205,7 +211,7 @@ static inline UNUSED void serve_list(struct model *m, struct fake_conn *c, const
         for (; at < NAMES && (limit == 0 || n < limit); at++) {
                 unsigned then = 0;
 
-                /* The object as it was at the list's version. */
+                /* Find the object's version as of the list's resourceVersion. */
                 for (unsigned i = 0; i < m->n_log && m->log[i].rv <= rv; i++)
                         if (m->log[i].name == (int)at)
                                 then = m->log[i].deleted ? 0 : m->log[i].rv;
@@ -219,7 +225,8 @@ static inline UNUSED void serve_list(struct model *m, struct fake_conn *c, const
         buf_addf(&b, "{\"kind\":\"List\",\"metadata\":{\"resourceVersion\":\"%u\"", rv);
         if (at < NAMES)
                 buf_addf(&b, ",\"continue\":\"%u.%u\"", at, rv);
-        buf_addf(&b, "},\"items\":[%s]}\n", buf_str(&items)); /* metadata comes first, as from the real one */
+        /* As with the real API server, the metadata comes first. */
+        buf_addf(&b, "},\"items\":[%s]}\n", buf_str(&items));
         fake_begin(c, 200, "");
         if (how == FINE) {
                 for (size_t i = 0; i < b.len; i += 7)
@@ -261,7 +268,7 @@ static inline UNUSED void serve_watch(
         } else if (how == END_AT_ONCE) {
                 fake_end(c);
         } else if (how == SILENT) {
-                ; /* nothing more */
+                ; /* Send nothing after the headers. */
         } else if (how != FINE) {
                 for (unsigned i = at; i < m->n_log; i++)
                         add_event(m, &b, &m->log[i]);
@@ -317,7 +324,7 @@ static inline UNUSED void on_request(void *ctx, struct fake_conn *c, const struc
                 serve_list(m, c, req->target, how);
 }
 
-/* ---- the owner ---- */
+/* ---- informer owner ---- */
 
 static inline UNUSED void on_closed(void *ctx)
 {
@@ -330,7 +337,8 @@ static inline UNUSED void close_informer(struct model *m)
         informer_close(m->inf, on_closed, &m->n_closed);
 }
 
-/* Each change must follow from what was told before, and a delete must be true. */
+/* Checks that each change is consistent with the previously reported state, and that a reported deletion
+ * really happened. */
 static inline UNUSED void on_change(void *ctx, const struct object *old, const struct object *now)
 {
         struct model *m = ctx;
@@ -384,7 +392,8 @@ static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *wor
         bool paused = fault_pause();
 
         ck_assert(!m->closing);
-        /* Only on change, but a refusal is news after another failure. */
+        /* on_state() may only be called when the state changes, except that a denial may follow a different
+         * failure. */
         ck_assert(m->state_ok != ok || (code == ERR_DENIED && m->state_code != code) ||
                 (code == -EAGAIN && m->n_synced == 0 && m->state_code != code &&
                         m->state_code != ERR_DENIED));
@@ -412,7 +421,7 @@ static inline UNUSED void on_bad(void *ctx, const char *ns UNUSED, const char *n
         fault_resume(paused);
 }
 
-/* Takes an object unless the model says that it is broken in a way that a decoder sees. */
+/* The model that decode() consults, in order to reject the object named broken_name. */
 static struct model *decoding;
 
 static inline UNUSED int decode(struct object **ret, const cJSON *json)
@@ -471,7 +480,7 @@ static inline UNUSED void finish(struct model *m)
 {
         if (m->inf && !m->closing) {
                 close_informer(m);
-                informer_close(m->inf, on_closed, &m->n_closed); /* idempotent */
+                informer_close(m->inf, on_closed, &m->n_closed); /* Closing twice must be harmless. */
         }
         kube_close(m->k, on_closed, &m->n_kube_closed);
         fake_close(m->f);
@@ -481,7 +490,7 @@ static inline UNUSED void finish(struct model *m)
         buf_fini(&m->targets);
 }
 
-/* ---- conditions ---- */
+/* ---- wait conditions and helpers ---- */
 
 static inline UNUSED bool is_true_copy(void *ctx)
 {
@@ -533,7 +542,7 @@ static inline UNUSED unsigned lists(const struct model *m)
         return (unsigned)s.lists;
 }
 
-/* Ends every watch; the next one comes with its own fault. */
+/* Ends every open watch. The next watch gets its own fault from the script. */
 static inline UNUSED void end_watches(struct model *m, bool by_reset)
 {
         for (unsigned i = 0; i < m->n_watches; i++) {

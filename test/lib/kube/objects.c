@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Implements objects.h. */
 #include "test/lib/kube/objects.h"
 
 #include <check.h>

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #pragma once
-/* objects - decoded Kubernetes objects from short texts: JSON in which ' stands for ". A mistake fails the test. */
+/* objects - builds decoded Kubernetes objects from short JSON strings, in which ' stands for ". Invalid input
+ * fails the test. */
 #include "common/api/pool.h"
 #include "common/api/service.h"
 
 struct object *object_from(object_decode_fn decode, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
-/* Any part may be NULL: { metadata: { namespace, name, creationTimestamp, @meta }, spec: { @spec }, status: { @status } } */
+/* The parts of an object; optional parts may be NULL. object_make() assembles them as { metadata: {
+ * namespace, name, creationTimestamp, @meta }, spec: { @spec }, status: { @status } }. */
 struct object_text {
         const char *ns, *name;
         int64_t created_s;

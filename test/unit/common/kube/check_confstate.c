@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests of common/kube/confstate.h against a fake API server: which writes are sent, and how failures are
+ * handled. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -21,7 +23,7 @@ struct rig {
         struct kube *kube;
         struct confstate *state;
         unsigned n_closed;
-        const char *want; /* writes waited for */
+        const char *want; /* The writes that the test is waiting for. */
 };
 
 static void on_closed(void *ctx)
@@ -80,7 +82,7 @@ static void expect_writes(struct rig *r, const char *want)
         r->want = want;
         ck_assert_msg(fake_run_until(&r->loop, has_written, r), "wrote \"%s\", not \"%s\"",
                 fakekube_writes(r->api), want);
-        fake_run_for(&r->loop, 100); /* and no more than that */
+        fake_run_for(&r->loop, 100); /* Check that no further write follows. */
         ck_assert_str_eq(fakekube_writes(r->api), want);
         fakekube_reset_writes(r->api);
 }
@@ -126,7 +128,7 @@ START_TEST(made_reported_and_left_alone)
         (void)snprintf(
                 when, sizeof(when), "%s", json_str_at(condition(&r, "speaker-n1"), "lastTransitionTime", ""));
 
-        /* Another mistake: the text changes, the time of the transition does not. */
+        /* A different error changes the message, but not lastTransitionTime. */
         fake_run_for(&r.loop, 1100);
         confstate_report(r.state, CONFSTATE_INVALID, "pool \"b\": worse");
         expect_writes(&r, "PATCH configurationstates/status; ");
@@ -188,7 +190,8 @@ START_TEST(mended_when_touched)
                                              0),
                                  "uid", ""),
                 "u");
-        /* Another Pod is an owner, too: a surge, or MetalLB's. Neither puts the other out. */
+        /* Other Pods own the object too, for example a surge Pod or upstream MetalLB's Pod. Their owner
+         * references must be kept. */
         fakekube_put(r.api, STATES,
                 "{\"metadata\":{\"name\":\"controller\",\"namespace\":\"lb\",\"labels\":{\"metallb.io/component-type\":"
                 "\"controller\"},\"ownerReferences\":[{\"kind\":\"Pod\",\"uid\":\"x\"},{\"kind\":\"Pod\",\"uid\":\"y\"}]},"
@@ -204,7 +207,8 @@ START_TEST(mended_when_touched)
 }
 END_TEST
 
-/* Webhooks only: it says so where nobody says more, and leaves alone what a controller beside it says. */
+/* A controller that only serves webhooks sets the result to Unknown if there is none, and does not overwrite
+ * the result of another controller. */
 START_TEST(judges_nothing)
 {
         struct rig r;
@@ -239,7 +243,7 @@ START_TEST(a_restart_writes_nothing)
 }
 END_TEST
 
-/* The watch lags behind the answers: nothing is written twice for that. */
+/* If the watch lags behind the responses, the stale cache must not cause duplicate writes. */
 START_TEST(a_slow_watch)
 {
         struct rig r;
@@ -301,7 +305,8 @@ START_TEST(tries_again)
 }
 END_TEST
 
-/* Refused for a while (0), and for good: to write (1), to read (2). */
+/* Cases: writes are denied temporarily (0), writes are denied permanently (1), reads are denied permanently
+ * (2). */
 START_TEST(only_a_missing_right_is_said)
 {
         static const char *const methods[] = { "POST", "POST", "GET" };
@@ -334,7 +339,7 @@ static unsigned n_patches(struct rig *r)
         return n;
 }
 
-/* Some policy does not let it stand: the answers are good, the object stays as it was. */
+/* A policy reverts the write: the response is 200, but the object is unchanged. */
 START_TEST(what_is_undone_is_written_less_and_less)
 {
         struct rig r;
@@ -351,7 +356,7 @@ START_TEST(what_is_undone_is_written_less_and_less)
         ck_assert_uint_ge(n_patches(&r), 5);
         ck_assert_uint_le(n_patches(&r), 9);
         fakekube_reset_writes(r.api);
-        /* The same again is no reason to write; something else is. */
+        /* Reporting the same state does not end the backoff, but a new desired state does. */
         if (_i)
                 confstate_report(r.state, CONFSTATE_VALID, "");
         fake_run_for(&r.loop, 100);
@@ -374,7 +379,7 @@ START_TEST(a_long_text_is_cut_between_characters)
         rig_init(&r, "n1");
         for (size_t i = 0; i < 40000; i += 2)
                 memcpy(text + i, "\xc3\xa4", 2);
-        memcpy(text, "x", 1); /* so that the limit falls inside a character */
+        memcpy(text, "x", 1); /* Shift the text so that the size limit falls inside a multi-byte character. */
         text[1] = 'x';
         text[2] = 'x';
         memmove(text + 3, text + 4, 40000 - 4);
@@ -390,7 +395,7 @@ START_TEST(a_long_text_is_cut_between_characters)
 }
 END_TEST
 
-/* Closed after any number of loop turns: one answer, nothing left in the loop. */
+/* Closing after any number of loop iterations calls the callback once and leaves no handle open. */
 START_TEST(closes_at_any_step)
 {
         struct rig r;

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests of Event recording: first the pure correlator (event_correlator.h), then the recorder (event.h)
+ * against a fake server. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +13,7 @@
 #include "test/lib/kube/fake_http.h"
 #include "test/lib/unit.h"
 
-#define WALL 1700000000000000000u /* 2023-11-14T22:13:20Z */
+#define WALL 1700000000000000000u /* 2023-11-14T22:13:20Z in nanoseconds. */
 
 static const struct event_object service = { "v1", "Service", "shop", "web", "uid-1" };
 
@@ -34,7 +36,7 @@ static void body_of(const struct event_entry *e, cJSON **ret)
         buf_fini(&b);
 }
 
-/* ---- the book ---- */
+/* ---- correlator ---- */
 
 START_TEST(a_new_event_is_written_at_once)
 {
@@ -113,7 +115,7 @@ START_TEST(cluster_scoped_objects_go_to_default)
 }
 END_TEST
 
-/* A book in which one event was said at 0 ms, and written. */
+/* Creates a correlator in which one event was recorded and written at 0 ms. */
 static struct event_entry *written_once(struct event_book **ret)
 {
         struct event_entry *e;
@@ -125,7 +127,7 @@ static struct event_entry *written_once(struct event_book **ret)
         return e;
 }
 
-/* Says it; true: it is written a second later. */
+/* Records the event again at @ms. Returns true if the repeat is written one second later. */
 static bool written_again(struct event_book *b, uint64_t ms)
 {
         struct event_entry *e;
@@ -142,7 +144,8 @@ START_TEST(what_comes_and_goes_is_news_a_few_times)
 
         e = written_once(&b);
         ck_assert_int_eq(say(b, 100, "web", "m"), 0);
-        ck_assert_uint_eq(event_book_deadline(b, 100), 1000); /* with what is said until then */
+        /* Repeats until then are merged into the same write. */
+        ck_assert_uint_eq(event_book_deadline(b, 100), 1000);
         ck_assert_ptr_eq(event_book_next(b, 1000), e);
         ck_assert(event_book_done(b, e, 1000, EVENT_WRITTEN, 0));
         for (uint64_t i = 1; i < EVENT_REPEATS; i++)
@@ -151,10 +154,10 @@ START_TEST(what_comes_and_goes_is_news_a_few_times)
         ck_assert_uint_eq(event_book_deadline(b, 21000), 60000);
         ck_assert_ptr_eq(event_book_next(b, 60000), e);
         ck_assert(event_book_done(b, e, 60000, EVENT_WRITTEN, 0));
-        ck_assert(!written_again(b, 62000)); /* the spare ones are used up */
+        ck_assert(!written_again(b, 62000)); /* The burst allowance is used up. */
         ck_assert_ptr_eq(event_book_next(b, 130000), e);
         ck_assert(event_book_done(b, e, 130000, EVENT_WRITTEN, 0));
-        ck_assert(written_again(b, 260000)); /* two minutes of rest, two to spare */
+        ck_assert(written_again(b, 260000)); /* Two quiet minutes restore two prompt repeats. */
         ck_assert(written_again(b, 263000));
         ck_assert(!written_again(b, 266000));
 }
@@ -180,8 +183,8 @@ START_TEST(a_repeat_is_counted_and_soon_written_once_a_minute)
         ck_assert_int_eq(json_int(json, "count", &count), 0);
         ck_assert_int_eq(count, 51);
         ck_assert_str_eq(json_str_at(json, "lastTimestamp", ""), "2023-11-14T22:14:10Z");
-        ck_assert_int_eq(cJSON_GetArraySize(json), 2); /* nothing else is patched */
-        ck_assert_int_eq(say(b, 60100, "web", "m"), 0); /* while it is being written */
+        ck_assert_int_eq(cJSON_GetArraySize(json), 2); /* The patch contains only count and lastTimestamp. */
+        ck_assert_int_eq(say(b, 60100, "web", "m"), 0); /* Recorded again while the write is in flight. */
         ck_assert(event_book_done(b, e, 60200, EVENT_WRITTEN, 0));
         ck_assert_uint_eq(event_book_deadline(b, 60200), 120000);
         ck_assert_ptr_eq(event_book_next(b, 120000), e);
@@ -254,7 +257,8 @@ START_TEST(one_object_cannot_flood)
                 n += say(b, i * 1000, "web", message) == 0;
         }
         ck_assert_uint_eq(n, 25);
-        ck_assert_int_eq(say(b, 100000, "web", "message 3"), 0); /* a repeat costs nothing */
+        /* A repeat does not count towards the object's limit. */
+        ck_assert_int_eq(say(b, 100000, "web", "message 3"), 0);
         ck_assert_int_eq(say(b, 100000, "other", "m"), 0);
         ck_assert_int_eq(say(b, 299999, "web", "new"), ERR_FULL);
         ck_assert_int_eq(say(b, 300000, "web", "new"), 0);
@@ -274,14 +278,16 @@ START_TEST(the_book_is_bounded)
         }
         ck_assert_uint_eq(event_book_count(b), EVENT_BOOK_MAX);
         e = event_book_next(b, 0);
-        ck_assert_int_eq(say(b, 0, "late", "m"), ERR_FULL); /* all wait, or are being written */
+        /* Every entry is pending or in flight, so none can be evicted. */
+        ck_assert_int_eq(say(b, 0, "late", "m"), ERR_FULL);
         ck_assert(event_book_done(b, e, 0, EVENT_WRITTEN, 0));
-        ck_assert_int_eq(say(b, 0, "late", "m"), 0); /* the one that is done makes room */
+        ck_assert_int_eq(say(b, 0, "late", "m"), 0); /* The written entry can be evicted. */
         ck_assert_uint_eq(event_book_count(b), EVENT_BOOK_MAX);
 }
 END_TEST
 
-/* One event for each of 10,000 objects at once: all are written, none twice, and few are remembered. */
+/* One event for each of 10,000 objects at once: every event is written exactly once, and only a limited
+ * number stay cached. */
 START_TEST(many_objects_at_once)
 {
         CLEANUP(event_book_freep) struct event_book *b = NULL;
@@ -304,17 +310,18 @@ START_TEST(many_objects_at_once)
                 ck_assert(event_book_done(b, e, now, EVENT_WRITTEN, 0));
         }
         ck_assert_uint_eq(n_written, 10000);
-        ck_assert_uint_le(now, 100000); /* a hundred a second */
+        ck_assert_uint_le(now, 100000); /* At 100 writes per second. */
         ck_assert_uint_eq(event_book_count(b), EVENT_BOOK_KEPT);
-        ck_assert_int_eq(say(b, now, "s9999", "m"), 0); /* remembered: counted */
+        /* This event is still cached, so it counts as a repeat. */
+        ck_assert_int_eq(say(b, now, "s9999", "m"), 0);
         ck_assert_uint_eq(event_book_count(b), EVENT_BOOK_KEPT);
         ck_assert_uint_gt(event_book_deadline(b, now), now);
         for (unsigned i = 1; i < 25; i++) {
                 (void)snprintf(name, sizeof(name), "m%u", i);
                 ck_assert_int_eq(say(b, now, "s0", name), 0);
         }
-        ck_assert_int_eq(
-                say(b, now, "s0", "m25"), ERR_FULL); /* also the first object's limit is remembered */
+        /* The per-object limit is still tracked even for the first object. */
+        ck_assert_int_eq(say(b, now, "s0", "m25"), ERR_FULL);
 }
 END_TEST
 
@@ -335,9 +342,10 @@ START_TEST(a_failed_write_is_tried_again_with_pauses)
                 ck_assert_ptr_eq(event_book_next(b, now), e);
                 ck_assert(!event_entry_exists(e));
         }
-        ck_assert(!event_book_done(b, e, now, EVENT_RETRY, 0)); /* given up */
+        ck_assert(!event_book_done(b, e, now, EVENT_RETRY, 0)); /* The write is abandoned. */
         ck_assert(event_book_deadline(b, now) == UINT64_MAX);
-        ck_assert_int_eq(say(b, now + 1000, "web", "m"), 0); /* it happens still: after a minute, again */
+        /* If the event recurs, the next attempt is a minute later. */
+        ck_assert_int_eq(say(b, now + 1000, "web", "m"), 0);
         ck_assert_uint_eq(event_book_deadline(b, now + 1000), now + 60000);
 }
 END_TEST
@@ -351,19 +359,19 @@ START_TEST(other_outcomes)
         ck_assert_int_eq(event_book_new(&b), 0);
         ck_assert_int_eq(say(b, 0, "web", "m"), 0);
         e = event_book_next(b, 0);
-        ck_assert(event_book_done(b, e, 0, EVENT_RETRY, 20)); /* Retry-After */
+        ck_assert(event_book_done(b, e, 0, EVENT_RETRY, 20)); /* Retry-After is honored. */
         ck_assert_uint_eq(event_book_deadline(b, 0), 20000);
         e = event_book_next(b, 20000);
-        ck_assert(event_book_done(b, e, 20000, EVENT_RETRY, UINT32_MAX)); /* bounded */
+        ck_assert(event_book_done(b, e, 20000, EVENT_RETRY, UINT32_MAX)); /* Retry-After is capped. */
         ck_assert_uint_eq(event_book_deadline(b, 20000), 320000);
         e = event_book_next(b, 320000);
         ck_assert(event_book_done(b, e, 320000, EVENT_WRITTEN, 0));
         ck_assert_int_eq(say(b, 330000, "web", "m"), 0);
         e = event_book_next(b, 380000);
         ck_assert(event_entry_exists(e));
-        ck_assert(event_book_done(b, e, 380000, EVENT_GONE, 0)); /* it expired on the server */
+        ck_assert(event_book_done(b, e, 380000, EVENT_GONE, 0)); /* The Event has expired on the server. */
         e = event_book_next(b, 381000);
-        ck_assert(!event_entry_exists(e)); /* written anew, with its count */
+        ck_assert(!event_entry_exists(e)); /* The Event is created again and keeps its count. */
         body_of(e, &json);
         ck_assert_str_eq(json_str_at(json, "involvedObject.uid", ""), "uid-1");
         ck_assert_str_eq(json_str_at(json, "message", ""), "m");
@@ -381,7 +389,7 @@ START_TEST(names_and_texts_are_cut_to_fit)
 
         memset(object, 'a', sizeof(object));
         object[252] = '\0';
-        object[235] = object[234] = '-'; /* where the cut will be */
+        object[235] = object[234] = '-'; /* Put dashes at the position where the name is truncated. */
         memset(message, 'm', sizeof(message));
         message[sizeof(message) - 1] = '\0';
         ck_assert_int_eq(event_book_new(&b), 0);
@@ -403,7 +411,7 @@ START_TEST(names_are_unique)
 
         ck_assert_int_eq(event_book_new(&b), 0);
         ck_assert_int_eq(say(b, 0, "web", "m1"), 0);
-        ck_assert_int_eq(say(b, 0, "web", "m2"), 0); /* at the same nanosecond */
+        ck_assert_int_eq(say(b, 0, "web", "m2"), 0); /* Recorded in the same nanosecond. */
         event_entry_name(event_book_next(b, 0), &one);
         event_entry_name(event_book_next(b, 0), &two);
         ck_assert_str_ne(buf_str(&one), buf_str(&two));
@@ -424,7 +432,8 @@ START_TEST(any_allocation_of_the_book_may_fail)
                         r = say(b, 0, "web", "m2");
                 if (r == 0) {
                         (void)event_book_done(b, event_book_next(b, 0), 0, EVENT_WRITTEN, 0);
-                        r = say(b, 0, "web", "m"); /* what was written has no texts any more */
+                        /* A cached entry has no strings, so the repeat must allocate them again. */
+                        r = say(b, 0, "web", "m");
                 }
                 if (!fault_disarm()) {
                         ck_assert_int_eq(r, 0);
@@ -441,7 +450,7 @@ START_TEST(any_allocation_of_the_book_may_fail)
 }
 END_TEST
 
-/* ---- the shell ---- */
+/* ---- recorder ---- */
 
 struct world {
         uv_loop_t loop;
@@ -449,8 +458,8 @@ struct world {
         struct kube *k;
         struct events *ev;
         struct metrics *reg;
-        struct buf log; /* "POST /path\n" */
-        int status; /* 0: never answered, -1: the connection is reset */
+        struct buf log; /* One "POST /path\n" line per request. */
+        int status; /* HTTP status of the responses; 0 never responds and -1 resets the connection. */
         unsigned n_closed, n_kube_closed;
         unsigned at_once, most_at_once;
         unsigned n_resets;
@@ -541,7 +550,7 @@ START_TEST(events_are_written)
                 "POST /api/v1/namespaces/shop/events\n");
         ck_assert(counted(&w, "written") == shell[_i].written);
         ck_assert(counted(&w, "failed") == shell[_i].failed);
-        fake_run_for(&w.loop, 100); /* and nothing more */
+        fake_run_for(&w.loop, 100); /* Check that no further request follows. */
         ck_assert_uint_eq(fake_requests(w.f), 3);
         world_close(&w);
 }
@@ -570,7 +579,7 @@ static bool is_written(void *ctx)
         return counted(ctx, "written") == 1;
 }
 
-/* It may take an API server longer than some seconds to read the roles. */
+/* A newly started API server can take much longer than a few seconds to load the roles. */
 START_TEST(a_server_that_was_just_started_is_waited_for)
 {
         struct world w = { .status = 0 };
@@ -595,7 +604,7 @@ static bool are_all_written(void *ctx)
         return counted(ctx, "written") == 20;
 }
 
-/* While the server does not answer, nothing is tried until it is given up; afterwards all is written. */
+/* During an outage, events wait instead of using up their retries. Afterwards, all events are written. */
 START_TEST(an_outage_is_waited_for)
 {
         struct world w = { .status = 0 };
@@ -606,7 +615,8 @@ START_TEST(an_outage_is_waited_for)
                 events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         fake_run_for(&w.loop, 1500);
         ck_assert_uint_ge(w.n_resets, 1);
-        ck_assert_uint_le(w.n_resets, 8); /* not more than were on their way at first; curl tries once more */
+        /* Only the four initial writes were attempted, and curl may retry each once. */
+        ck_assert_uint_le(w.n_resets, 8);
         w.status = 201;
         ck_assert_int_eq(kube_send(w.k, NULL, &call), 0);
         ck_assert(fake_run_until(&w.loop, are_all_written, &w));
@@ -635,7 +645,7 @@ static bool is_idle(void *ctx)
         return events_is_idle(((struct world *)ctx)->ev);
 }
 
-/* At the end nothing keeps its minute, and nothing is held back for others. */
+/* A flush at shutdown overrides both the delay for repeats and events_defer(). */
 START_TEST(what_waits_is_written_before_the_end)
 {
         struct world w = { .status = 0 };
@@ -704,10 +714,10 @@ START_TEST(close_at_any_time)
                         (void)uv_run(&w.loop, UV_RUN_NOWAIT);
                         (void)usleep(50);
                 }
-                if (turns % 4 == 0) /* the client goes first */
+                if (turns % 4 == 0) /* Close the client before the recorder. */
                         kube_close(w.k, on_closed, &w.n_kube_closed);
                 events_close(w.ev, on_closed, &w.n_closed);
-                events_close(w.ev, on_closed, &w.n_closed); /* idempotent */
+                events_close(w.ev, on_closed, &w.n_closed); /* Closing twice must be harmless. */
                 events_say(w.ev, &service, EVENT_NORMAL, "Reason", "too late");
                 ck_assert_uint_eq(w.n_closed, 0);
                 fake_run_for(&w.loop, 5);
@@ -739,7 +749,7 @@ START_TEST(any_allocation_may_fail)
                 ck_assert_ptr_null(ev);
         }
         for (unsigned n = 0; n < 100;
-                n++) { /* saying never fails; at worst the event is dropped or retried */
+                n++) { /* Recording never fails; at worst, the event is dropped or retried. */
                 fault_arm(n);
                 events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", n % 20);
                 for (unsigned i = 0; i < 4; i++)

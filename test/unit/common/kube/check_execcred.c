@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Credentials from a program: what it is told and answers, and a real one that is run. */
+/* Tests of exec credential plugins: parsing the configuration, the plugin's input and output, and running a
+ * real script. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,12 +23,14 @@ static struct kube_conf conf_with(const char *exec)
         };
 }
 
-/* ---- the stanza ---- */
+/* ---- exec configuration ---- */
 
 static const struct {
         const char *exec;
         int code;
-        const char *words; /* of the error; or command and arguments, then env, each with a blank before it */
+        /* Part of the error message; on success, the command, arguments and environment entries, each
+         * preceded by a space. */
+        const char *words;
 } stanzas[] = {
         { "{\"command\":\"aws\"," API "}", 0, " aws" },
         { "{\"command\":\"aws\"," API
@@ -92,12 +95,12 @@ START_TEST(it_is_told_the_cluster)
 }
 END_TEST
 
-/* ---- the answer ---- */
+/* ---- plugin response ---- */
 
 #define ANSWER(status) "{\"kind\":\"ExecCredential\"," API ",\"status\":" status "}"
 
 static const struct {
-        const char *answer, *words; /* NULL: fine */
+        const char *answer, *words; /* `expected` is part of the error message, or NULL on success. */
         const char *token, *cert;
         int64_t until_s;
 } answers[] = {
@@ -168,7 +171,7 @@ START_TEST(any_allocation_may_fail)
 }
 END_TEST
 
-/* ---- a real program ---- */
+/* ---- running a real plugin ---- */
 
 static char dir[64];
 
@@ -203,7 +206,7 @@ static void put_program(const char *script)
 static const struct {
         const char *script;
         int code;
-        const char *words; /* of the error, or the token */
+        const char *words; /* Part of the error message; on success, the token. */
 } programs[] = {
         { "echo \"{\\\"kind\\\":\\\"ExecCredential\\\",\\\"apiVersion\\\":\\\"" V1
           "\\\",\\\"status\\\":{\\\"token\\\":\\\"$1/$WHO/$MINE/$(cat)\\\"}}\"",

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Against a model of one collection of an API server: it keeps a log of changes, lists in pages, watches from any
- * version, and fails in a way chosen for each request. What the informer tells is checked change by change. */
+/* Tests of the informer against a model of one API collection (informer_model.h). The model keeps a change
+ * log, serves paginated lists and watches from any resourceVersion, and can fail each request in a chosen
+ * way. Every change that the informer reports is checked. */
 #include "common/api/misc.h"
 #include "common/base/rng.h"
 #include "common/kube/denied.h"
@@ -38,7 +39,7 @@ START_TEST(lists_in_pages_then_watches)
         wait_for(&m, is_true_copy);
         ck_assert_uint_eq(m.n_changes, NAMES + 4);
         ck_assert_uint_eq(m.n_synced, 1);
-        ck_assert_uint_eq(m.n_states, 0); /* it never failed */
+        ck_assert_uint_eq(m.n_states, 0); /* No failure was reported. */
         finish(&m);
 }
 END_TEST
@@ -58,7 +59,7 @@ START_TEST(an_empty_collection_is_synced)
 }
 END_TEST
 
-/* The first request fails in each way; then all is well. */
+/* The request for the second page fails in each possible way, and all later requests succeed. */
 START_TEST(any_failure_of_the_list_is_survived)
 {
         struct model m = { .rng = { 1 }, .script = { FINE, (enum fault)_i }, .script_len = 2 };
@@ -95,7 +96,7 @@ START_TEST(any_failure_of_the_watch_is_survived)
         change(&m, 2, false);
         wait_for(&m, is_true_copy);
         end_watches(&m, _i % 2);
-        change(&m, 2, false); /* while nobody watches */
+        change(&m, 2, false); /* These changes happen while no watch is open. */
         change(&m, 7, true);
         wait_for(&m, is_watching_again);
         ck_assert_uint_eq(lists(&m), relists ? 2 : 1);
@@ -113,14 +114,15 @@ START_TEST(a_list_that_stalls_is_asked_again)
         start(&m);
         wait_for(&m, is_watching);
         ck_assert_uint_eq(m.n_changes, NAMES);
-        ck_assert_uint_eq(count_lines(&m, "continue=3.112"), 2); /* the same page */
+        ck_assert_uint_eq(count_lines(&m, "continue=3.112"), 2); /* The same page was requested twice. */
         ck_assert_uint_eq(m.n_states, 2);
         ck_assert_int_eq(m.state_code, 0);
         finish(&m);
 }
 END_TEST
 
-/* Half an event, then nothing, on a connection that lives: it is asked for again, and said. */
+/* Half of an event arrives and then nothing, although the connection is alive. The informer reports a failure
+ * and reopens the watch. */
 START_TEST(a_watch_that_stalls_within_an_event_is_opened_again)
 {
         struct model m = { .rng = { 1 }, .script = { FINE, FINE, FINE, FINE, FINE, STALL }, .script_len = 6 };
@@ -133,12 +135,12 @@ START_TEST(a_watch_that_stalls_within_an_event_is_opened_again)
         change(&m, 2, false);
         wait_for(&m, is_watching_again);
         ck_assert_uint_eq(lists(&m), 1);
-        ck_assert_uint_eq(m.n_states, 2); /* failed, and works again */
+        ck_assert_uint_eq(m.n_states, 2); /* One failure and one recovery. */
         finish(&m);
 }
 END_TEST
 
-/* Not a byte comes although there are changes: found without anybody being told of a failure. */
+/* The watch delivers nothing although objects change. The informer recovers without reporting a failure. */
 START_TEST(a_silent_watch_is_opened_again)
 {
         struct model m = { .rng = { 1 },
@@ -160,7 +162,7 @@ START_TEST(a_silent_watch_is_opened_again)
 }
 END_TEST
 
-/* Where no bookmarks come and nothing happens, watches are not opened anew again and again. */
+/* Without bookmarks or changes, the informer reopens the watch less and less often. */
 START_TEST(quiet_watches_are_opened_ever_more_rarely)
 {
         struct model m = { .rng = { 1 }, .quiet_ms = 20 };
@@ -173,7 +175,7 @@ START_TEST(quiet_watches_are_opened_ever_more_rarely)
         fake_run_for(&m.loop, 1000);
         n = count_lines(&m, "watch=1");
         ck_assert_uint_ge(n, 2);
-        ck_assert_uint_le(n, 8); /* after 20, 60, 140, 300, 620 ms, and a little more */
+        ck_assert_uint_le(n, 8); /* Reopened after about 20, 60, 140, 300 and 620 ms, plus jitter. */
         change(&m, 3, false);
         wait_for(&m, is_true_copy);
         finish(&m);
@@ -195,7 +197,8 @@ static bool is_denied(void *ctx)
         return ((struct model *)ctx)->state_code == ERR_DENIED;
 }
 
-/* Owners do without what they may not see; they have to hear of it also when the server was away at first. */
+/* Owners continue without resources that they may not read, so they must be told of a denial even if it
+ * follows an outage. */
 START_TEST(a_refusal_is_told_after_an_outage)
 {
         struct model m = {
@@ -206,7 +209,7 @@ START_TEST(a_refusal_is_told_after_an_outage)
         start(&m);
         wait_for(&m, is_denied);
         wait_for(&m, is_watching);
-        ck_assert_uint_eq(m.n_states, 3); /* away, denied, works */
+        ck_assert_uint_eq(m.n_states, 3); /* Outage, denial, recovery. */
         finish(&m);
 }
 END_TEST
@@ -216,7 +219,8 @@ static bool has_failed(void *ctx)
         return ((struct model *)ctx)->n_states > 0;
 }
 
-/* It was away, and has not read the roles yet: to who has a list that is one outage. */
+/* The server comes back from an outage and has not loaded the roles yet. A synced informer reports that as a
+ * single outage. */
 START_TEST(a_refusal_after_an_outage_is_no_news_to_who_has_a_list)
 {
         struct model m = { .rng = { 1 }, .script = { FINE, REFUSE_500, REFUSE_403 }, .script_len = 3 };
@@ -225,12 +229,12 @@ START_TEST(a_refusal_after_an_outage_is_no_news_to_who_has_a_list)
         start(&m);
         wait_for(&m, has_failed);
         wait_for(&m, is_watching);
-        ck_assert_uint_eq(m.n_states, 2); /* away, works */
+        ck_assert_uint_eq(m.n_states, 2); /* Outage, recovery. */
         finish(&m);
 }
 END_TEST
 
-/* Something else that the server grants meanwhile. */
+/* Opens another watch that the server accepts, as evidence that the roles are loaded. */
 static void watch_another(struct model *m, bool *answered)
 {
         const struct kube_call call = { .method = "GET",
@@ -248,10 +252,12 @@ static void watch_another(struct model *m, bool *answered)
 
 static const struct {
         const char *name;
-        bool others; /* are granted */
-        unsigned times; /* that it is refused: five in the first two seconds, then every three */
+        bool others; /* Other requests are granted. */
+        /* Number of denials. The first five take two seconds; after that, there is one every three
+         * seconds. */
+        unsigned times;
         unsigned states;
-        int code; /* when that is over */
+        int code; /* The last code passed to on_state() after the denials. */
 } patient_cases[] = {
         { "for a moment", true, 5, 1, -EAGAIN },
         { "for 30 s and more", true, 20, 2, ERR_DENIED },
@@ -280,7 +286,7 @@ START_TEST(who_is_patient_hears_of_a_right_that_is_missing)
 }
 END_TEST
 
-/* Not the time counts in which all else was refused as well. */
+/* Time during which all other requests were denied too does not count towards a missing permission. */
 START_TEST(a_refusal_of_everything_says_nothing_of_a_right)
 {
         struct model m = { .rng = { 1 } };
@@ -300,7 +306,8 @@ START_TEST(a_refusal_of_everything_says_nothing_of_a_right)
 }
 END_TEST
 
-/* There is nothing to compare with where no role is bound to us, but an API server knows its roles in the end. */
+/* If no role is bound to the client, no granted request is available for comparison. After 10 minutes, the
+ * server must have loaded its roles, so the denial is reported. */
 START_TEST(no_right_at_all_is_told)
 {
         struct model m = { .rng = { 1 } };
@@ -312,13 +319,15 @@ START_TEST(no_right_at_all_is_told)
         ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 101000);
         ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), ERR_DENIED);
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_STRANGER), ERR_STRANGER); /* no matter of rights */
+        /* A 401 is no evidence about permissions and restarts the timer. */
+        ck_assert_int_eq(judge_code(m.k, &right, ERR_STRANGER), ERR_STRANGER);
         ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), -EAGAIN);
         finish(&m);
 }
 END_TEST
 
-/* It worked, the server was away, and since then it is refused: that takes longer to believe. */
+/* The watch works, then there is an outage, then every watch is denied. A permission that worked before takes
+ * longer to be reported as missing. */
 START_TEST(a_right_that_was_taken_away_is_told)
 {
         struct model m = { .rng = { 1 }, .is_patient = true };
@@ -332,7 +341,7 @@ START_TEST(a_right_that_was_taken_away_is_told)
         m.watches_get = REFUSE_403;
         end_watches(&m, true);
         fake_run_for(&m.loop, 9 * 60000);
-        ck_assert_uint_eq(m.n_states, 1); /* away */
+        ck_assert_uint_eq(m.n_states, 1); /* Only the outage has been reported. */
         fake_run_for(&m.loop, 2 * 60000);
         ck_assert_uint_eq(m.n_states, 2);
         ck_assert_int_eq(m.state_code, ERR_DENIED);
@@ -352,7 +361,7 @@ static bool is_set(void *ctx)
         return *(bool *)ctx;
 }
 
-/* The pause of an outage ends when anything of the same client is answered. */
+/* The backoff during an outage ends as soon as any request of the same client gets a response. */
 START_TEST(an_outage_ends_for_all_at_once)
 {
         struct model m = { .rng = { 1 },
@@ -368,7 +377,8 @@ START_TEST(an_outage_ends_for_all_at_once)
         fill(&m);
         start(&m);
         ck_assert(fake_run_until(&m.loop, has_failed_often, &m));
-        fake_run_for(&m.loop, 100); /* the last failure is told; the next try is more than a second away */
+        /* Let the last failure be processed. The next retry is more than a second away. */
+        fake_run_for(&m.loop, 100);
         ck_assert_uint_eq(m.script_at, 6);
         ck_assert_int_eq(kube_send(m.k, NULL, &call), 0);
         ck_assert(fake_run_until(&m.loop, is_set, &answered));
@@ -393,7 +403,8 @@ START_TEST(retry_after_is_honoured)
 }
 END_TEST
 
-/* 410 between pages: the list starts over, in one piece, and what vanished meanwhile is found out. */
+/* Helper for the next test: a 410 between pages restarts the list without pagination, and objects deleted in
+ * the meantime are detected. */
 static bool has_one_page(void *ctx)
 {
         return ((struct model *)ctx)->n_changes >= 3;
@@ -407,8 +418,8 @@ START_TEST(an_expired_page_starts_over)
         fill(&m);
         start(&m);
         wait_for(&m, has_one_page);
-        change(&m, 0, true); /* was in the first page */
-        change(&m, 11, true); /* would have been in the last */
+        change(&m, 0, true); /* This object was on the first page. */
+        change(&m, 11, true); /* This object would have been on the last page. */
         change(&m, 1, false);
         m.oldest = m.rv;
         wait_for(&m, is_watching);
@@ -424,7 +435,7 @@ static bool has_an_object(void *ctx)
         return ((struct model *)ctx)->n_changes > 0;
 }
 
-/* What only half a list had does not count as there when the next one is complete. */
+/* An object that appeared only in a truncated list must be deleted if the next complete list lacks it. */
 START_TEST(a_list_cut_in_its_middle_starts_over)
 {
         struct model m = { .rng = { 1 }, .script = { END_IN_MIDDLE }, .script_len = 1 };
@@ -460,25 +471,27 @@ START_TEST(a_relist_tells_only_what_changed)
         wait_for(&m, is_watching_again);
         ck_assert_uint_eq(m.n_changes, NAMES + 3);
         ck_assert_uint_eq(lists(&m), 2);
-        ck_assert_uint_eq(m.n_states, 0); /* 410 is part of normal life */
+        ck_assert_uint_eq(m.n_states, 0); /* A 410 is normal and is not reported as a failure. */
         finish(&m);
 }
 END_TEST
 
-/* What a restarted API server makes every client do. A list that fails is asked for again as it was only where that may help. */
+/* Failures of the relist that every client performs after an API server restart. `again` is true if the same
+ * NotOlderThan request is repeated, which is only done where it can help. */
 static const struct {
         enum fault how;
         bool again;
 } relists[] = {
         { FINE, false },
         { REFUSE_500, true },
-        { REFUSE_429, true }, /* the server is reading everything itself */
+        { REFUSE_429, true }, /* The server is still filling its watch cache. */
         { REFUSE_403, true },
         { RESET_NOW, true },
         { REFUSE_410, false },
         { REFUSE_400, false },
         { REFUSE_504, false },
-        { END_IN_MIDDLE, false }, /* half of it was newer than what another server may have */
+        /* The objects already received may be newer than another server's watch cache. */
+        { END_IN_MIDDLE, false },
         { GARBAGE, false },
         { STALL, false },
 };
@@ -494,7 +507,8 @@ START_TEST(a_relist_spares_the_store)
         fill(&m);
         start(&m);
         wait_for(&m, is_watching);
-        ck_assert_uint_eq(count_lines(&m, "NotOlderThan"), 0); /* of nothing */
+        /* The first list has no resourceVersion to compare with. */
+        ck_assert_uint_eq(count_lines(&m, "NotOlderThan"), 0);
         ck_assert_uint_eq(count_lines(&m, "limit="), 4);
         end_watches(&m, false);
         change(&m, 0, true);
@@ -513,7 +527,8 @@ static bool has_changed(void *ctx)
         return strcmp(((struct model *)ctx)->told[0], "113") == 0;
 }
 
-/* Half of a list was newer than what the server that answers next has in memory; on_change() sees whoever goes back. */
+/* A truncated list delivered objects newer than the watch cache of the server that responds next. on_change()
+ * fails the test if any object goes back to an older version. */
 START_TEST(a_relist_takes_nothing_back)
 {
         struct model m = { .rng = { 1 },
@@ -534,7 +549,7 @@ START_TEST(a_relist_takes_nothing_back)
 }
 END_TEST
 
-/* Each restart loses the history of the watches. */
+/* Each restart discards the watch history. */
 START_TEST(a_server_restarted_again_and_again)
 {
         struct model m = { .rng = { 1 } };
@@ -550,13 +565,14 @@ START_TEST(a_server_restarted_again_and_again)
                 fake_run_for(&m.loop, 3000);
                 ck_assert(is_true_copy(&m));
         }
-        ck_assert_uint_eq(count_lines(&m, "limit="), 4); /* the first list's */
+        /* Only the four pages of the first list were paginated. */
+        ck_assert_uint_eq(count_lines(&m, "limit="), 4);
         ck_assert_uint_le(count_lines(&m, "\n"), 5 + 20 * 5);
         finish(&m);
 }
 END_TEST
 
-/* The bookmark moves the version on, so that a resume does not ask for compacted history. */
+/* A bookmark advances the resourceVersion, so that a resumed watch does not request compacted history. */
 START_TEST(a_bookmark_moves_the_version)
 {
         struct model m = { .rng = { 1 }, .bookmarks = true };
@@ -569,7 +585,7 @@ START_TEST(a_bookmark_moves_the_version)
         end_watches(&m, false);
         fake_run_for(&m.loop, 20);
         m.oldest = 1;
-        wait_for(&m, is_watching_again); /* this watch was told 500 */
+        wait_for(&m, is_watching_again); /* This watch receives a bookmark with resourceVersion 500. */
         fake_run_for(&m.loop, 50);
         m.oldest = 500;
         end_watches(&m, true);
@@ -588,7 +604,8 @@ static bool has_bad(void *ctx)
         return m->n_bad > 0;
 }
 
-/* Too big (1000 bytes are allowed), or not to be decoded: its old state stays through watch and relist. */
+/* An object that is too big (the limit is 1000 bytes) or cannot be decoded keeps its previous version through
+ * both watch and relist. */
 START_TEST(a_bad_object_keeps_its_old_state)
 {
         struct model m = { .rng = { 1 }, .padding = _i ? 2000 : 10 };
@@ -601,15 +618,16 @@ START_TEST(a_bad_object_keeps_its_old_state)
         change(&m, 4, false);
         wait_for(&m, has_bad);
         ck_assert_str_eq(m.bad_name, "n4");
-        m.oldest = m.rv + 1; /* everything must be listed again */
+        m.oldest = m.rv + 1; /* Force a relist. */
         end_watches(&m, true);
         change(&m, 5, false);
         change(&m, 6, true);
-        m.now[4] = (unsigned)strtoul(m.told[4], NULL, 10); /* to be a true copy is to have the old one */
+        /* The cache is expected to keep the previous version. */
+        m.now[4] = (unsigned)strtoul(m.told[4], NULL, 10);
         wait_for(&m, is_watching_again);
         ck_assert_ptr_nonnull(informer_get(m.inf, "ns", "n4"));
-        ck_assert_uint_eq(m.n_bad, 1); /* told once for each version */
-        change(&m, 4, true); /* and it can still be deleted */
+        ck_assert_uint_eq(m.n_bad, 1); /* Each bad version is reported only once. */
+        change(&m, 4, true); /* The bad object can still be deleted. */
         wait_for(&m, is_true_copy);
         ck_assert_ptr_null(informer_get(m.inf, "ns", "n4"));
         finish(&m);
@@ -621,7 +639,8 @@ static bool has_relisted(void *ctx)
         return lists(ctx) >= 2 && ((struct model *)ctx)->n_watches > 0;
 }
 
-/* A list with an object that cannot even be named: any known object may be the one, so none may be called gone. */
+/* A list contains an object whose name cannot be read. That could be any cached object, so none may be
+ * reported as deleted. */
 START_TEST(a_nameless_object_stops_deletes)
 {
         struct model m = { .rng = { 1 }, .padding = 2000, .padding_first = true };
@@ -641,7 +660,8 @@ START_TEST(a_nameless_object_stops_deletes)
         ck_assert_uint_eq(m.n_bad, 1);
         ck_assert_str_eq(m.bad_name, "");
         ck_assert_ptr_nonnull(informer_get(m.inf, "ns", "n4"));
-        ck_assert_ptr_nonnull(informer_get(m.inf, "ns", "n6")); /* late, but never wrong about n4 */
+        /* The deletion of n6 is delayed, which is the price for never wrongly deleting n4. */
+        ck_assert_ptr_nonnull(informer_get(m.inf, "ns", "n6"));
         m.broken_name = NULL;
         m.oldest = m.rv + 1;
         end_watches(&m, true);
@@ -679,12 +699,13 @@ START_TEST(odd_events_are_passed_over)
         ck_assert_uint_eq(lists(&m), 1);
         ck_assert_uint_eq(m.n_watches, 1);
         ck_assert_uint_eq(m.n_changes, NAMES + 1);
-        ck_assert_uint_eq(m.n_bad, 1); /* of no name and no version: both are the same one */
+        /* Both bad events lack a name and a resourceVersion, so they are reported as one. */
+        ck_assert_uint_eq(m.n_bad, 1);
         finish(&m);
 }
 END_TEST
 
-/* A server that ends each watch at once must not be asked in a tight loop. */
+/* A server that ends every watch immediately must not cause a busy loop. */
 START_TEST(short_watches_slow_down)
 {
         struct model m = { .rng = { 1 } };
@@ -695,14 +716,16 @@ START_TEST(short_watches_slow_down)
                 m.script[i] = END_AT_ONCE;
         start(&m);
         fake_run_for(&m.loop, 1500);
-        ck_assert_uint_le(count_lines(&m, "watch=1"), 6); /* 50-100, 100-200, 200-400, ... ms apart */
+        /* The retries are 50-100, 100-200, 200-400, ... ms apart. */
+        ck_assert_uint_le(count_lines(&m, "watch=1"), 6);
         ck_assert_uint_ge(count_lines(&m, "watch=1"), 3);
         ck_assert_uint_eq(m.n_states, 0);
         finish(&m);
 }
 END_TEST
 
-/* Lists are answered, watches are not: a role without that right, or something in between. */
+/* Ways in which watches fail while lists work, caused by a role without the watch permission or by an
+ * intermediary. */
 static const enum fault refusals[] = { REFUSE_403, REFUSE_400, REFUSE_429, REFUSE_500, REFUSE_504 };
 
 START_TEST(lists_do_where_watches_are_refused)
@@ -722,9 +745,9 @@ START_TEST(lists_do_where_watches_are_refused)
         ck_assert(is_true_copy(&m));
         fake_run_for(&m.loop, 14 * 60000);
         tries = count_lines(&m, "watch=1");
-        ck_assert_uint_le(lists(&m), 5); /* in 20 minutes */
+        ck_assert_uint_le(lists(&m), 5); /* Within 20 minutes. */
         ck_assert_uint_le(tries, 20 * 60 / 2 + 10);
-        ck_assert_uint_eq(m.n_states, 1); /* and that is said once */
+        ck_assert_uint_eq(m.n_states, 1); /* The failure is reported only once. */
         m.watches_get = FINE;
         wait_for(&m, is_watching);
         ck_assert_uint_le(count_lines(&m, "watch=1"), tries + 1);
@@ -733,7 +756,8 @@ START_TEST(lists_do_where_watches_are_refused)
 }
 END_TEST
 
-/* Any faults, any changes, in any order: in the end a true copy, and on the way nothing lost or invented. */
+/* With random faults and changes in any order, the cache ends up equal to the server, and no change is lost
+ * or invented on the way. */
 START_TEST(random_faults)
 {
         struct model m = { .rng = { (uint64_t)_i }, .bookmarks = _i % 2, .retry_cap_ms = 30 };

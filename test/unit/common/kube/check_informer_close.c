@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The ends of an informer: closed at any time, from a callback, without memory. */
+/* Tests of informer shutdown and memory handling: closing at any time, closing from a callback, and
+ * allocation failures. */
 #include "common/api/misc.h"
 #include "common/base/rng.h"
 #include "common/kube/informer.h"
@@ -13,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* ---- ends ---- */
+/* ---- tests ---- */
 
 START_TEST(close_at_any_time)
 {
@@ -30,7 +31,7 @@ START_TEST(close_at_any_time)
                         (void)uv_run(&m.loop, UV_RUN_NOWAIT);
                         (void)usleep(50);
                 }
-                if (turns % 5 == 0) /* the client goes first */
+                if (turns % 5 == 0) /* Close the client before the informer. */
                         kube_close(m.k, on_closed, &m.n_kube_closed);
                 finish(&m);
         }
@@ -79,7 +80,8 @@ START_TEST(any_allocation_may_fail)
                 if (!hit)
                         break;
         }
-        /* While it runs: what fails is tried again. cJSON's own allocations included. */
+        /* Fail allocations, including cJSON's, while the informer runs. The failed operation must be
+         * retried. */
         for (unsigned n = 0; n < 400; n += 1 + n / 8) {
                 struct model m = { .rng = { 1 } };
                 const cJSON_Hooks hooks = { fault_malloc, free };

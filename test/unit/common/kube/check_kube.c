@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests of the API client (common/kube/kube.h) against a fake HTTP server: responses, the request queue,
+ * transport failures and streams. */
 #include "common/kube/kube.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/kube/client_fixture.h"
@@ -11,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* ---- answers ---- */
+/* ---- requests and responses ---- */
 
 #define STATUS_BODY \
         "{\"kind\":\"Status\",\"status\":\"Failure\",\"message\":\"services \\\"x\\\" not found\",\"code\":404}"
@@ -62,7 +64,7 @@ START_TEST(answers_get_a_code_and_words)
 }
 END_TEST
 
-/* As kubectl reaches kind or minikube where HTTPS_PROXY is set. */
+/* A loopback server is reached directly, just as kubectl reaches kind or minikube when HTTPS_PROXY is set. */
 START_TEST(the_own_machine_needs_no_proxy)
 {
         struct world w = { .status = 0 };
@@ -164,7 +166,8 @@ START_TEST(requests_go_out_as_called)
 }
 END_TEST
 
-/* One handle serves them all, one after the other in both directions: nothing of an earlier request may show. */
+/* One curl handle serves all response cases in sequence, first forwards and then backwards. No state from an
+ * earlier request may remain. */
 START_TEST(nothing_is_left_of_an_earlier_request)
 {
         struct world w = { .status = 0 };
@@ -215,7 +218,7 @@ START_TEST(a_large_body_arrives_whole)
                 send_call(&w, 0,
                         (struct kube_call){ .method = "POST", .path = "/", .body = body, .body_len = len }),
                 0);
-        memset(body, 'y', len); /* it was copied */
+        memset(body, 'y', len); /* Overwriting the buffer proves that kube_send() copied the body. */
         wait_done(&w, 0);
         ck_assert_int_eq(w.seen[0].status, 200);
         ck_assert_uint_eq(w.last_body.len, len);
@@ -225,7 +228,7 @@ START_TEST(a_large_body_arrives_whole)
 }
 END_TEST
 
-/* ---- the queue ---- */
+/* ---- request queue ---- */
 
 static bool all_done(void *ctx)
 {
@@ -251,7 +254,7 @@ START_TEST(at_most_so_many_at_once)
         ck_assert_uint_eq(w.n_held, 4);
         ck_assert(fake_run_until(&w.loop, all_done, &w));
         ck_assert_uint_eq(w.most_held, 4);
-        ck_assert_uint_le(fake_connections(w.f), 4); /* connections are used again */
+        ck_assert_uint_le(fake_connections(w.f), 4); /* Connections are reused. */
         for (unsigned i = 0; i < 40; i++)
                 ck_assert(w.seen[i].n_done == 1 && w.seen[i].code == 0);
         world_close(&w);
@@ -286,9 +289,9 @@ START_TEST(the_queue_is_bounded)
         for (unsigned i = 0; i < 3; i++)
                 get(&w, i, "/x");
         ck_assert_int_eq(send_call(&w, 3, (struct kube_call){ .method = "GET", .path = "/x" }), -ENOBUFS);
-        watch(&w, 4, "/stream"); /* not of the queue */
+        watch(&w, 4, "/stream"); /* Streams do not count towards the queue limit. */
         ck_assert(fake_run_until(&w.loop, is_held, &w));
-        get(&w, 5, "/x"); /* one has left it */
+        get(&w, 5, "/x"); /* One request has left the queue, so there is room again. */
         world_close(&w);
         ck_assert_uint_eq(w.seen[3].n_done, 0);
 }
@@ -407,7 +410,7 @@ START_TEST(answers_are_bounded)
         get(&w, 0, "/x");
         wait_done(&w, 0);
         ck_assert_int_eq(w.seen[0].code, ERR_TOO_BIG);
-        w.status = 500; /* of an error, the beginning is enough */
+        w.status = 500; /* An oversized error body is truncated instead of failing the request. */
         get(&w, 1, "/x");
         wait_done(&w, 1);
         ck_assert_int_eq(w.seen[1].status, 500);
@@ -442,7 +445,7 @@ START_TEST(a_stream_gives_bytes_as_they_come)
         ck_assert(fake_run_until(&w.loop, has_opened, &w.seen[0]));
         fake_chunk(w.held[0], "abc");
         ck_assert(fake_run_until(&w.loop, has_data, &w.seen[0]));
-        fake_run_for(&w.loop, 300); /* longer than any request may take */
+        fake_run_for(&w.loop, 300); /* Longer than the request timeout, which does not apply to streams. */
         ck_assert_uint_eq(w.seen[0].n_done, 0);
         fake_chunk(w.held[0], "def");
         fake_end(w.held[0]);
@@ -497,7 +500,7 @@ START_TEST(a_stream_can_be_ended_by_its_reader)
 }
 END_TEST
 
-/* A byte every 2 ms; how often something was read. */
+/* Sends @n bytes, one every 2 ms. Returns in how many separate reads the client received data. */
 static unsigned trickle(struct world *w, unsigned n)
 {
         unsigned reads = 0;
@@ -524,7 +527,7 @@ START_TEST(a_flood_is_read_together)
         fake_begin(w.held[0], 200, "");
         ck_assert(fake_run_until(&w.loop, has_opened, &w.seen[0]));
         fake_run_for(&w.loop, 200);
-        ck_assert_uint_eq(trickle(&w, 1), 1); /* a single piece of news is read at once */
+        ck_assert_uint_eq(trickle(&w, 1), 1); /* An isolated event is read immediately. */
         fake_run_for(&w.loop, 200);
         reads = trickle(&w, 200);
         ck_assert_msg(_i ? reads <= 20 : reads >= 190, "%u reads", reads);
@@ -542,7 +545,7 @@ static bool are_held(void *ctx)
         return ((struct world *)ctx)->n_held == 2;
 }
 
-/* HTTP/1.1 has a connection for each stream. */
+/* With HTTP/1.1, each stream has its own connection. */
 START_TEST(a_flood_on_one_connection_leaves_the_others_their_turn)
 {
         struct world w = { .status = 0 };

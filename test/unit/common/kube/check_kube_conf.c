@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests of the client configuration: base64, kubeconfig resolution, the order of configuration sources, file
+ * reading and API paths. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,16 +16,16 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-/* ---- base64 (RFC 4648 section 10, and what files contain) ---- */
+/* ---- base64: test vectors of RFC 4648 section 10, and input found in real files ---- */
 
 static const struct {
-        const char *text, *want; /* NULL: ERR_MALFORMED */
+        const char *text, *want; /* A `want` of NULL means that ERR_MALFORMED is expected. */
 } base64[] = {
         { "", "" }, { "Zg==", "f" }, { "Zm8=", "fo" }, { "Zm9v", "foo" }, { "Zm9vYg==", "foob" },
         { "Zm9vYmE=", "fooba" }, { "Zm9vYmFy", "foobar" }, { " Zm9v\r\n\tYmFy\n", "foobar" },
         { "+/+/", "\xfb\xff\xbf" }, { "Zg", NULL }, { "Zg=", NULL }, { "Zg===", NULL }, { "Z===", NULL },
         { "====", NULL }, { "Zg==Zg==", NULL }, { "Z=g=", NULL }, { "Zm9*", NULL }, { "-_-_", NULL },
-        { "Zm8AYmFy", NULL }, /* a NUL inside */
+        { "Zm8AYmFy", NULL }, /* Decodes to a string with an embedded NUL. */
 };
 
 START_TEST(base64_is_decoded)
@@ -52,7 +54,7 @@ END_TEST
 static const struct {
         const char *name, *text;
         int want;
-        const char *words; /* somewhere in the error's words */
+        const char *words; /* Expected substring of the error message. */
         struct kube_conf conf;
 } configs[] = {
         { "token", OK, 0, "",
@@ -184,7 +186,7 @@ START_TEST(a_context_is_picked)
         conf_equal(&again, &configs[_i].conf);
         kube_conf_fini(&again);
         kube_conf_fini(&conf);
-        kube_conf_fini(&conf); /* idempotent */
+        kube_conf_fini(&conf); /* Calling this twice must be harmless. */
 }
 END_TEST
 
@@ -281,7 +283,7 @@ START_TEST(a_named_file_is_read)
         ck_assert_int_eq(kube_conf_load(&conf, at("missing"), NULL, &e), -ENOENT);
         ck_assert_ptr_nonnull(strstr(e.text, "missing"));
         ck_assert_int_eq(kube_conf_load(&conf, at("config"), "b", &e), -ENOENT);
-        ck_assert_ptr_nonnull(strstr(e.text, "is not there")); /* its cluster */
+        ck_assert_ptr_nonnull(strstr(e.text, "is not there")); /* Context "b" refers to an unknown cluster. */
         put("config", "a: [");
         ck_assert_int_eq(kube_conf_load(&conf, at("config"), NULL, &e), ERR_MALFORMED);
         ck_assert_ptr_nonnull(strstr(e.text, "config"));
@@ -299,7 +301,7 @@ START_TEST(files_of_the_environment_are_merged)
         (void)snprintf(list, sizeof(list), "%s/none::%s/one:%s/two", dir, dir, dir);
         ck_assert_int_eq(setenv("KUBECONFIG", list, 1), 0);
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), 0);
-        ck_assert_str_eq(conf.server, "https://first"); /* the first file that knows a name wins */
+        ck_assert_str_eq(conf.server, "https://first"); /* The first file that defines a name wins. */
         ck_assert_str_eq(conf.token, "t");
         kube_conf_fini(&conf);
         ck_assert_int_eq(setenv("KUBECONFIG", at("none"), 1), 0);
@@ -320,8 +322,8 @@ START_TEST(the_home_folder_is_last)
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), 0);
         ck_assert_str_eq(conf.token, "t");
         kube_conf_fini(&conf);
-        put(".kube/config",
-                CONTEXTS CLUSTERS USER("auth-provider: {name: gcp}")); /* its own words are kept */
+        /* The specific error must not be replaced by the generic message. */
+        put(".kube/config", CONTEXTS CLUSTERS USER("auth-provider: {name: gcp}"));
         ck_assert_int_eq(kube_conf_load(&conf, NULL, NULL, &e), -ENOTSUP);
         ck_assert_ptr_nonnull(strstr(e.text, "auth-provider gcp"));
 }
@@ -340,7 +342,7 @@ START_TEST(a_pod_knows_its_server)
         ck_assert_str_eq(conf.token_file, at("token"));
         ck_assert_str_eq(conf.ca_file, at("ca.crt"));
         ck_assert_ptr_null(conf.ns);
-        ck_assert_ptr_null(conf.token); /* it rotates: the file is read when it is needed */
+        ck_assert_ptr_null(conf.token); /* The token rotates, so only its file name is stored. */
         kube_conf_fini(&conf);
         put("namespace", "metallb-system");
         ck_assert_int_eq(kube_conf_in_cluster(&conf, dir, "fd96::1", "6443", &e), 0);
@@ -388,13 +390,13 @@ START_TEST(files_are_bounded_texts)
         ck_assert_int_eq(file_read(&text, at("one"), &one, &e), ERR_MALFORMED);
         ck_assert_int_eq(truncate(at("one"), FILE_TEXT_MAX + 1), 0);
         ck_assert_int_eq(file_read(&text, at("one"), &one, &e), ERR_TOO_BIG);
-        ck_assert_int_eq(
-                file_read(&text, "/dev/zero", &one, &e), ERR_TOO_BIG); /* says it is empty, and never ends */
+        /* This file reports size 0 but never ends. */
+        ck_assert_int_eq(file_read(&text, "/dev/zero", &one, &e), ERR_TOO_BIG);
         ck_assert_ptr_null(text);
 }
 END_TEST
 
-/* ---- paths ---- */
+/* ---- API paths ---- */
 
 static const struct {
         const char *group, *version, *ns, *resource, *name, *sub, *want;

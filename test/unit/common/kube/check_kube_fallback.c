@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The client where the Service of the API server refuses connections: kube_behind(). */
+/* Tests of kube_set_fallback_servers(): how the client behaves when the API server's Service refuses
+ * connections. */
 #include <arpa/inet.h>
 #include <poll.h>
 
@@ -7,7 +8,8 @@
 #include "common/runtime/log.h"
 #include "test/lib/kube/client_fixture.h"
 
-/* The fake is the API server, on 127.0.0.1. Its Service has a port on which nobody listens yet. */
+/* The fake server on 127.0.0.1 plays the API server. The Service is a bound port that is not listening
+ * yet. */
 struct scene {
         struct world w;
         int service;
@@ -40,7 +42,7 @@ static void scene_close(struct scene *s)
         (void)close(s->service);
 }
 
-/* 127.0.0.X for each digit of @hosts, with the port of the fake. */
+/* Sets one fallback address 127.0.0.X for each digit X in @hosts, with the fake server's port. */
 static void behind(struct scene *s, const char *hosts)
 {
         struct ip ips[16];
@@ -59,13 +61,14 @@ static bool service_is_asked(void *ctx)
 static const struct {
         bool is_service;
         const char *before, *hosts;
-        const char *outcomes; /* of requests one after the other: + answered, - refused */
+        /* Expected result of each successive request: '+' for a response, '-' for a refused connection. */
+        const char *outcomes;
 } ways[] = {
-        { true, "", "1", "+++" }, { false, "", "1", "--" }, /* somebody's own proxy is not passed by */
-        { true, "", "", "--" },
-        { true, "1", "", "++" }, /* the last server took itself out when it was stopped */
-        { true, "1", "2", "---" }, { true, "", "231", "--++" },
-        { true, "", "222222221", "----------" }, /* more than are kept */
+        /* A proxy that the user configured is never bypassed. */
+        { true, "", "1", "+++" }, { false, "", "1", "--" }, { true, "", "", "--" },
+        /* The last server removed itself from the Service when it stopped, so the previous list is kept. */
+        { true, "1", "", "++" }, { true, "1", "2", "---" }, { true, "", "231", "--++" },
+        { true, "", "222222221", "----------" }, /* Addresses beyond KUBE_FALLBACK_MAX are dropped. */
 };
 
 START_TEST(what_is_refused_goes_to_the_servers_in_turn)
@@ -139,7 +142,7 @@ START_TEST(the_service_is_asked_again_when_the_server_fails)
         ck_assert(!service_is_asked(&s));
         s.w.n_held = 0;
         get(&s.w, 1, "/next");
-        if (_i == CANCELLED) /* no failure of the server's */
+        if (_i == CANCELLED) /* A cancellation is not a server failure, so the fallback stays in use. */
                 ck_assert(fake_run_until(&s.w.loop, is_held, &s.w));
         else
                 ck_assert(fake_run_until(&s.w.loop, service_is_asked, &s));

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The client over time: a frozen server, tokens that change, and every way to end. */
+/* Tests of the API client over its lifetime: a frozen server, token rotation, cancellation, closing and
+ * allocation failures. */
 #include "common/kube/kube.h"
 #include "test/lib/alloc_fault.h"
 #include "test/lib/kube/client_fixture.h"
@@ -12,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* ---- a frozen server ---- */
+/* ---- frozen server ---- */
 
 START_TEST(silence_is_noticed_and_healed)
 {
@@ -32,7 +33,7 @@ START_TEST(silence_is_noticed_and_healed)
         ck_assert_int_eq(w.seen[1].code, -ETIMEDOUT);
         ck_assert(!kube_reachable(w.k));
         fake_freeze(w.f, false);
-        fake_run_for(&w.loop, 50); /* the old connections' requests arrive now */
+        fake_run_for(&w.loop, 50); /* Let the server read the requests from the old connections. */
         w.n_held = 0;
         buf_reset(&w.log);
         get(&w, 2, "/again");
@@ -46,7 +47,7 @@ START_TEST(silence_is_noticed_and_healed)
 }
 END_TEST
 
-/* A busy server: all else waits in its queues. */
+/* Simulates an overloaded server, which responds to /livez while all other requests wait in its queues. */
 static void answer_probes(void *ctx, struct fake_conn *c, const struct fake_request *req)
 {
         struct world *w = ctx;
@@ -62,7 +63,7 @@ START_TEST(a_quiet_but_living_server_is_kept)
         struct world w = { .status = 0 };
 
         world_open(&w, answer_probes, &limits);
-        w.status = 403; /* any answer is a sign of life */
+        w.status = 403; /* Any response to the probe proves that the server is alive. */
         watch(&w, 0, "/s");
         ck_assert(fake_run_until(&w.loop, is_held, &w));
         fake_begin(w.held[0], 200, "");
@@ -83,7 +84,9 @@ START_TEST(nothing_open_nothing_asked)
         world_open(&w, answer, &limits);
         get(&w, 0, "/x");
         wait_done(&w, 0);
-        fake_run_for(&w.loop, 100); /* on a slow machine it was open for long enough to be asked after */
+        /* On a slow machine, the request may have been open long enough to trigger a probe; let that probe
+         * finish. */
+        fake_run_for(&w.loop, 100);
         asked = fake_requests(w.f);
         fake_run_for(&w.loop, 400);
         ck_assert_uint_eq(fake_requests(w.f), asked);
@@ -103,7 +106,7 @@ static void put_file(const char *path, const char *text)
         ck_assert_ptr_nonnull(f);
         ck_assert_int_ge(fputs(text, f), 0);
         ck_assert_int_eq(fclose(f), 0);
-        ck_assert_int_eq(rename(tmp, path), 0); /* as kubelet does: never half a file */
+        ck_assert_int_eq(rename(tmp, path), 0); /* Replace the file atomically, as the kubelet does. */
 }
 
 static void check_token(void *ctx, struct fake_conn *c, const struct fake_request *req)
@@ -164,7 +167,7 @@ START_TEST(a_401_with_the_same_token_is_told)
         ck_assert_int_eq(w.seen[1].status, 401);
         ck_assert_str_eq(buf_str(&w.seen[1].error), "Unauthorized");
         ck_assert_uint_eq(fake_requests(w.f), before + 1);
-        (void)unlink(path); /* and a file that is gone changes nothing */
+        (void)unlink(path); /* If the token file disappears, the client keeps the last token. */
         get(&w, 2, "/x");
         wait_done(&w, 2);
         ck_assert_int_eq(w.seen[2].status, 401);
@@ -223,7 +226,9 @@ START_TEST(a_new_token_is_found_without_a_401)
         wait_done(&w, 1);
         ck_assert_ptr_nonnull(strstr(buf_str(&w.last_headers), "\r\nAuthorization: Bearer one\r\n"));
         put_file(path, "two");
-        for (int i = 0; i < 2; i++) { /* the first request after a second has the file looked at */
+        for (int i = 0; i < 2; i++) {
+                /* The first request after one second triggers a check of the file, and the next request uses
+                 * the new token. */
                 fake_run_for(&w.loop, 1000);
                 w.seen[1].n_done = 0;
                 get(&w, 1, "/x");
@@ -236,9 +241,9 @@ START_TEST(a_new_token_is_found_without_a_401)
 }
 END_TEST
 
-/* ---- ends ---- */
+/* ---- cancellation and closing ---- */
 
-/* Cancels at every state a request goes through, one loop turn later each time. */
+/* Cancels one loop iteration later each time, to cover every state of a request. */
 START_TEST(cancel_at_any_time)
 {
         for (unsigned turns = 0; turns < 40; turns++) {
@@ -254,13 +259,13 @@ START_TEST(cancel_at_any_time)
                         if (!w.seen[i].req)
                                 continue;
                         kube_cancel(w.seen[i].req);
-                        kube_cancel(w.seen[i].req); /* harmless */
+                        kube_cancel(w.seen[i].req); /* Cancelling twice must be harmless. */
                         ck_assert_uint_eq(w.seen[i].n_done, 0);
                         wait_done(&w, i);
                         ck_assert_int_eq(w.seen[i].code, -ECANCELED);
                         ck_assert_int_eq(w.seen[i].status, 0);
                 }
-                get(&w, 2, "/next"); /* the client is none the worse */
+                get(&w, 2, "/next"); /* The client still works afterwards. */
                 wait_done(&w, 2);
                 ck_assert_int_eq(w.seen[2].status, 200);
                 world_close(&w);
@@ -281,7 +286,8 @@ START_TEST(close_at_any_time)
                 watch(&w, 6, "/s");
                 for (unsigned i = 0; i < turns; i++) {
                         (void)uv_run(&w.loop, UV_RUN_NOWAIT);
-                        (void)usleep(100); /* lets the kernel and the probe's timer move on too */
+                        /* Give the kernel and the probe timer time to make progress too. */
+                        (void)usleep(100);
                 }
                 kube_close(w.k, on_closed, &w.n_closed);
                 ck_assert_uint_eq(w.n_closed, 0);
@@ -308,7 +314,7 @@ static void hold_some(void *ctx, struct fake_conn *c, const struct fake_request 
         (strcmp(req->target, "/held") == 0 ? hold : answer)(ctx, c, req);
 }
 
-/* While others run: they end, too, before the client is gone. */
+/* Closing from a callback also completes all other requests before the client is freed. */
 START_TEST(close_from_a_callback)
 {
         struct world w = { .status = 0 };
@@ -337,7 +343,7 @@ static char *fault_strdup(const char *text)
         return p ? memcpy(p, text, strlen(text) + 1) : NULL;
 }
 
-/* Our allocations and curl's, one after the other: making a client. */
+/* Fails each allocation of kube_new() in turn, including curl's allocations. */
 START_TEST(any_allocation_of_new_may_fail)
 {
         const struct kube_conf conf = { .server = (char[]){ "https://127.0.0.1:1" },
@@ -364,7 +370,7 @@ START_TEST(any_allocation_of_new_may_fail)
                         ck_assert_uint_eq(closed, 1);
                         return;
                 }
-                if (r == 0) { /* curl did without */
+                if (r == 0) { /* curl tolerated the failed allocation. */
                         kube_close(k, on_closed, &closed);
                 } else {
                         ck_assert_int_eq(r, -ENOMEM);
@@ -375,7 +381,8 @@ START_TEST(any_allocation_of_new_may_fail)
 }
 END_TEST
 
-/* The same for the whole life of two requests. Whatever fails, each is told once, and the next one works. */
+/* Fails each allocation during a request in turn. The request always completes exactly once, and the next
+ * request works. */
 START_TEST(any_allocation_of_a_request_may_fail)
 {
         unsigned n_failed = 0;
@@ -442,6 +449,8 @@ int main(void)
         tcase_add_test(memory, any_allocation_of_new_may_fail);
         tcase_add_test(memory, any_allocation_of_a_request_may_fail);
         suite_add_tcase(s, memory);
-        (void)setenv("CK_FORK", "yes", 1); /* libcurl takes an allocator once a process */
+        /* Each test needs its own process, because libcurl accepts a custom allocator only once per
+         * process. */
+        (void)setenv("CK_FORK", "yes", 1);
         return unit_main_virtual(s);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is told, and what is logged, while the own Pod cannot be read. */
+/* Tests of common/kube/ownpod.h: the callbacks and log messages while the process's own Pod cannot be
+ * read. */
 #include "common/kube/ownpod.h"
 
 #include <stdio.h>
@@ -15,7 +16,7 @@ struct world {
         uv_loop_t loop;
         struct fakecluster *api;
         struct kube *k;
-        int refuses; /* so many requests for the Pod */
+        int refuses; /* Number of further requests for the Pod that get a 403. */
         unsigned n_without, n_uids, n_closed;
 };
 
@@ -56,7 +57,8 @@ static void on_closed(void *ctx)
                 fakecluster_close(w->api);
 }
 
-/* For some seconds (0), as by an API server that was just started, or for good (1). Who waits for the uid goes on at once. */
+/* The read is denied for a few seconds, as by a newly started API server (case 0), or permanently (case 1).
+ * In both cases, on_uid(NULL) lets the caller continue immediately. */
 START_TEST(only_a_missing_right_is_said)
 {
         struct world w = { .refuses = _i == 0 ? 3 : 100000 };

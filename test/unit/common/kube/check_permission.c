@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests of common/kube/permission.h: when a permission counts as missing, and which messages are RBAC
+ * denials. */
 #include "common/kube/permission.h"
 #include "test/lib/unit.h"
 
-/* What is heard of a right, second by second: r refused while other things are granted, g granted, a refused like all
- * else, d not answered, blank: nothing. The last letter must be an r or an a. */
+/* Each character of `results` stands for one second: 'r' is a denial while other requests are granted, 'a' is
+ * a denial of all requests, 'g' is a grant, 'd' is a request without a response, and a space is no request.
+ * The last character must be 'r' or 'a'. */
 static const struct {
         const char *name, *heard;
-        unsigned times; /* so often */
-        bool is_missing; /* at the end */
+        unsigned times; /* Number of times that the sequence is played. */
+        bool is_missing; /* Expected result after the last character. */
 } cases[] = {
         { "once", "r", 1, false },
         { "for 29 s", "r", 30, false },
@@ -54,7 +57,7 @@ START_TEST(taken_away)
         right_granted(&r);
         ck_assert(!right_refused(&r, 5000));
         ck_assert(!right_refused(&r, 604999));
-        right_doubted(&r); /* does not count, and spoils nothing */
+        right_doubted(&r); /* The gap is not counted, but the time accumulated so far is kept. */
         ck_assert(!right_refused(&r, 700000));
         ck_assert(right_refused(&r, 700001));
         right_granted(&r);

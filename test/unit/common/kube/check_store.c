@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests of common/kube/store.h: lookup, iteration, sweeping after a relist, and allocation failures. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,7 +30,7 @@ static struct object *make(const char *ns, const char *name, const char *rv)
         return o;
 }
 
-/* Puts an object; what it replaced is freed. */
+/* Adds an object and frees the object that it replaces. */
 static int put(struct store *s, const char *ns, const char *name, const char *rv, bool *ret_replaced)
 {
         struct object *o = make(ns, name, rv), *old = NULL;
@@ -53,7 +54,8 @@ START_TEST(finds_by_namespace_and_name)
         ck_assert_ptr_null(store_take(s, "a", "b"));
         ck_assert_int_eq(put(s, "a", "b", "1", &replaced), 0);
         ck_assert(!replaced);
-        ck_assert_int_eq(put(s, "", "a/b", "2", &replaced), 0); /* hashes alike, is another */
+        /* Looks the same when namespace and name are joined, but is a different key. */
+        ck_assert_int_eq(put(s, "", "a/b", "2", &replaced), 0);
         ck_assert_int_eq(put(s, "b", "a", "3", &replaced), 0);
         ck_assert_int_eq(put(s, "a", "b", "4", &replaced), 0);
         ck_assert(replaced);
@@ -93,7 +95,8 @@ START_TEST(each_stops_when_told)
 }
 END_TEST
 
-/* Every combination of what a list may do to six objects: see again, see changed, only mark, or leave out. */
+/* Tries every combination of what a list can do to six objects: replace the object, only mark it as seen, or
+ * omit it. */
 START_TEST(sweep_takes_what_was_not_seen)
 {
         for (unsigned mask = 0; mask < 4096; mask++) {
@@ -154,7 +157,7 @@ START_TEST(many_objects_stay_small)
 }
 END_TEST
 
-/* The table grows at the 320th object or so: go well beyond. */
+/* Adds enough objects for the table to grow several times. */
 START_TEST(any_allocation_may_fail)
 {
         for (unsigned n = 0;; n++) {
@@ -178,7 +181,8 @@ START_TEST(any_allocation_may_fail)
                 ck_assert_int_eq(r, -ENOMEM);
                 if (s) {
                         ck_assert_uint_eq(store_count(s), i - 1);
-                        ck_assert_int_eq(put(s, "x", "again", "1", &replaced), 0); /* still in order */
+                        /* The store is still usable after the failure. */
+                        ck_assert_int_eq(put(s, "x", "again", "1", &replaced), 0);
                         ck_assert_ptr_nonnull(store_get(s, "x", "again"));
                 }
                 (void)store_free(s);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Tests of the list and watch response splitter (common/kube/stream.h) and of common/kube/peek.h. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,8 +11,9 @@
 #include "test/lib/unit.h"
 
 struct seen {
-        struct buf text; /* objects with "|" behind each, "~|" behind a cut one */
-        unsigned n, stop_at; /* stop_at 0: never */
+        /* The delivered objects, each followed by "|", or by "~|" if the object was truncated. */
+        struct buf text;
+        unsigned n, stop_at; /* on_object returns an error for object number stop_at; 0 means never. */
 };
 
 static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
@@ -23,7 +25,8 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
         return ++s->n == s->stop_at ? -EINTR : 0;
 }
 
-/* Feeds @text in chunks of @chunk bytes, each in a block of its own so that ASan sees a byte too many. */
+/* Writes @text in chunks of @chunk bytes. Each chunk has its own exact-size allocation, so that ASan detects
+ * an over-read. */
 static int feed(struct stream *s, const char *text, size_t chunk)
 {
         size_t len = strlen(text);
@@ -154,7 +157,8 @@ START_TEST(objects_are_cut_out)
 }
 END_TEST
 
-/* Two pieces with the cut at every place: other than equal chunks it hits each byte once as a first and a last one. */
+/* Splits the input in two at every position. Unlike equal-sized chunks, this makes each byte both the first
+ * and the last byte of a chunk once. */
 START_TEST(any_cut_gives_the_same)
 {
         size_t len = strlen(cases[_i].text);
@@ -176,7 +180,8 @@ START_TEST(any_cut_gives_the_same)
 }
 END_TEST
 
-/* What is incomplete must never look complete: a list that was cut must not delete what it did not mention. */
+/* A truncated list must never look complete, or the informer would delete the objects that the list did not
+ * reach. */
 START_TEST(a_cut_list_is_never_complete)
 {
         size_t len = strlen(cases[_i].text);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The shells around the lease and the memberlist Secret: what they send, what they make of refusals, how they close. The
- * lease's own rules and times are in check_lease.c. */
+/* Tests of the elector and of the memberlist Secret task against a fake API server: the requests they send,
+ * how they handle denials, and how they close. The rules and timing of the lease itself are tested in
+ * check_lease.c. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -191,7 +192,7 @@ START_TEST(a_standby_that_ends_leaves_the_lease)
         s.fault = FAKECLUSTER_HOLD;
         s.faults_left = 1;
         ck_assert(fake_run_until(&s.loop, no_faults_left, &s));
-        leader_release(s.b, on_released, &s); /* while it looks at the lease */
+        leader_release(s.b, on_released, &s); /* Release while a read of the Lease is in flight. */
         fakecluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, is_released, &s));
         ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 0);
@@ -215,8 +216,8 @@ START_TEST(same_identity_leads_at_once)
 END_TEST
 
 static const struct role {
-        const char *name, *method; /* of the requests for Leases that are refused; NULL: all */
-        int states; /* the answer to those for ConfigurationStates; 0: as they are */
+        const char *name, *method; /* `method` selects the Lease requests that are denied; NULL denies all. */
+        int states; /* HTTP status for all ConfigurationState requests; 0 serves them normally. */
 } roles[] = {
         { "MetalLB's", NULL, 0 },
         { "may only read Leases", "POST", 0 },
@@ -272,7 +273,7 @@ START_TEST(leads_without_the_right_to_leases)
         if (by_record) {
                 fake_run_for(&s.loop, 2000);
                 ck_assert(s.b_leads);
-                role.method = "none"; /* it is granted the right */
+                role.method = "none"; /* Grant the Lease permission. */
                 fake_run_for(&s.loop, 70000);
                 ck_assert_uint_eq(s.changes, 2);
                 ck_assert(leader_has_lease(s.b));
@@ -288,10 +289,12 @@ static const struct {
 } causes[] = {
         { 403, "may not use Leases", "denied request" },
         { FAKECLUSTER_POLICY, "denied request", "may not use Leases" },
-        { 422, "refuses the Lease", "may not use Leases" }, /* as a policy that names no reason */
+        /* As from an admission policy that sets no reason. */
+        { 422, "refuses the Lease", "may not use Leases" },
 };
 
-/* The annotation serves where a policy is against the Lease, too; but then the role is as it should be. */
+/* The annotation lock is also used if an admission policy rejects the Lease, but the log must not blame the
+ * role in that case. */
 START_TEST(why_there_is_no_lease_is_said)
 {
         FILE *log = tmpfile();
@@ -332,7 +335,7 @@ START_TEST(a_passing_denial_makes_no_unguarded_leader)
         for (int i = 0; i < 2; i++) {
                 s.faults_left = 1;
                 ck_assert(fake_run_until(&s.loop, no_faults_left, &s));
-                fakecluster_put(s.api, "leases", LEASE_OF_A); /* it lives */
+                fakecluster_put(s.api, "leases", LEASE_OF_A); /* The holder renews the Lease. */
                 fake_run_for(&s.loop, 7000);
                 ck_assert(!s.b_leads);
         }
@@ -342,7 +345,8 @@ START_TEST(a_passing_denial_makes_no_unguarded_leader)
 }
 END_TEST
 
-/* As an API server that was just started refuses, for longer than a lease runs. Who leads has left word. */
+/* The Lease is denied for longer than a lease duration, as by a newly started API server. The current leader
+ * has set the Lease marker in the annotation. */
 START_TEST(a_long_denial_makes_no_second_leader)
 {
         struct scene s;
@@ -359,7 +363,7 @@ START_TEST(a_long_denial_makes_no_second_leader)
         s.b = lead(&s, "pod-b", on_b);
         fake_run_for(&s.loop, _i == 0 ? 25000 : 35000);
         ck_assert(!s.b_leads);
-        fakecluster_put(s.api, "leases", LEASE_OF_A); /* it lives */
+        fakecluster_put(s.api, "leases", LEASE_OF_A); /* The holder renews the Lease. */
         s.faults_left = 0;
         fake_run_for(&s.loop, 10000);
         ck_assert(!s.b_leads);
@@ -393,7 +397,7 @@ START_TEST(a_refused_leader_is_no_standby_of_itself)
         fake_run_for(&s.loop, 1500);
         ck_assert_msg(strncmp(leader_words(s.a), "the API server refuses the lease", 32) == 0, "%s",
                 leader_words(s.a));
-        s.fault_method = "PUT"; /* may be read again: it shows our own name */
+        s.fault_method = "PUT"; /* Reads work again, and the Lease shows this process's own identity. */
         fake_run_for(&s.loop, 1500);
         ck_assert_msg(strncmp(leader_words(s.a), "standby", 7) != 0, "%s", leader_words(s.a));
         s.faults_left = 0;
@@ -458,7 +462,7 @@ START_TEST(an_unwell_server_makes_no_leader)
 }
 END_TEST
 
-static const unsigned slow_ms[] = { 3500, 4400, 5000 }; /* for each write */
+static const unsigned slow_ms[] = { 3500, 4400, 5000 }; /* Delay of each write. */
 
 static void on_slow(uv_timer_t *t)
 {
@@ -531,7 +535,7 @@ START_TEST(leader_closes_at_every_step)
 }
 END_TEST
 
-/* ---- the memberlist Secret ---- */
+/* ---- memberlist Secret ---- */
 
 static bool secret_done(void *ctx)
 {
@@ -593,7 +597,7 @@ START_TEST(makes_the_secret)
         ck_assert_ptr_nonnull(o);
         ck_assert_str_eq(owner_uid(o), secret_cases[_i].owner);
         value = json_str_at(o, "data.secretkey", "");
-        ck_assert_uint_eq(strlen(value), 32); /* base64 of 22 characters */
+        ck_assert_uint_eq(strlen(value), 32); /* The base64 encoding of 22 characters. */
         ck_assert_str_eq(value + 30, "==");
         ck_assert_uint_eq(fakecluster_count(s.api, "secrets"), 1);
         scene_fini(&s);

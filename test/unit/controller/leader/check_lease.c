@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Scenes of one or two processes against a Lease, then a small world with delays, losses and crashes in which two
- * leaders at once would be an error. */
+/* Tests of the lease state machine: first scenarios with one or two processes, then a simulation with delays,
+ * lost messages and crashes, which fails if there are ever two leaders at once. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 
 #define WALL_US 1763776000123456
 
-/* The API server: one Lease with optimistic locking. */
+/* A model API server that stores one Lease with optimistic locking. */
 struct server {
         cJSON *lease;
         int rv;
@@ -61,7 +61,8 @@ static void start(struct lease *l, const char *identity, uint64_t now_ms)
         ck_assert_int_eq(lease_init(l, &conf, now_ms), 0);
 }
 
-/* One decision carried out at once; false when it waits. */
+/* Performs the lease's next request against the server without delay. Returns false if the lease is
+ * waiting. */
 static bool act(struct lease *l, struct server *s, uint64_t now_ms)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
@@ -87,7 +88,8 @@ static bool act(struct lease *l, struct server *s, uint64_t now_ms)
         return true;
 }
 
-/* Until @to_ms, in steps of 10 ms. Returns when it was first held, UINT64_MAX for never. */
+/* Runs the lease until @to_ms in steps of 10 ms. Returns the time at which the lease was first held, or
+ * UINT64_MAX if never. */
 static uint64_t run(struct lease *l, struct server *s, uint64_t from_ms, uint64_t to_ms)
 {
         uint64_t held_ms = UINT64_MAX;
@@ -158,9 +160,9 @@ END_TEST
 
 static const struct {
         const char *name;
-        const char *identity; /* of the second process */
-        const char *lease; /* spec that it finds, as JSON */
-        uint64_t want_ms; /* until it holds it */
+        const char *identity; /* Identity of the process that starts. */
+        const char *lease; /* Spec of the existing Lease, as JSON. */
+        uint64_t want_ms; /* Expected time until the process holds the Lease. */
 } find_cases[] = {
         { "another's", "b", "{\"holderIdentity\":\"a\",\"leaseDurationSeconds\":12}", 12000 },
         { "its own, left over", "a", "{\"holderIdentity\":\"a\",\"leaseDurationSeconds\":12}", 0 },
@@ -202,7 +204,7 @@ START_TEST(waits_for_a_living_holder_then_takes_over)
                 (void)run(&a, &s, t, t);
                 ck_assert_uint_eq(run(&b, &s, t, t), UINT64_MAX);
         }
-        taken_ms = run(&b, &s, t, t + 20000); /* a crashed */
+        taken_ms = run(&b, &s, t, t + 20000); /* Process "a" has crashed, so only "b" runs. */
         ck_assert_uint_ge(taken_ms, t + 8000);
         ck_assert_uint_le(taken_ms, t + 15000);
         ck_assert_int_eq(json_at(s.lease, "spec.leaseTransitions")->valueint, 1);
@@ -275,10 +277,10 @@ START_TEST(answer_lost_but_carried_out)
         lease_body(&l, &body, "n", "l", 4000, WALL_US + 4000000, false);
         ck_assert_int_eq(server_put(&s, buf_str(&body), false), LEASE_DONE);
         lease_wrote(&l, LEASE_FAILED, NULL, 7000);
-        ck_assert_uint_eq(lease_until(&l), 12000); /* the answer counts, not the hope */
+        ck_assert_uint_eq(lease_until(&l), 12000); /* An unconfirmed write does not extend the lease. */
         ck_assert_int_eq(lease_next(&l, 7999, &at_ms), LEASE_WAIT);
         ck_assert_uint_eq(at_ms, 8000);
-        ck_assert(act(&l, &s, 8000)); /* looks, and finds what it sent */
+        ck_assert(act(&l, &s, 8000)); /* The read shows that the write was applied. */
         ck_assert_uint_eq(lease_until(&l), 16000);
         for (uint64_t t = 8000; t <= 30000; t += 10) {
                 (void)run(&l, &s, t, t);
@@ -338,7 +340,8 @@ START_TEST(deleted_by_hand_is_made_again)
 }
 END_TEST
 
-/* Its holder lives (0), or is dead; or the other has missed its last renewal (2). */
+/* Cases: the holder is alive (0), the holder is dead (1), or the holder is dead and the standby has missed
+ * the last renewal (2). */
 START_TEST(deleted_by_hand_is_not_free_at_once)
 {
         struct server s = { .rv = 0 };
@@ -386,21 +389,21 @@ START_TEST(unreachable_server_is_asked_calmly)
         }
         ck_assert_uint_ge(n, 50);
         ck_assert_uint_le(n, 60);
-        (void)run(&l, &s, 60000, 61000); /* nobody took it meanwhile */
+        (void)run(&l, &s, 60000, 61000); /* No other process acquired the Lease in the meantime. */
         ck_assert(lease_is_held(&l, 61000));
         server_fini(&s);
 }
 END_TEST
 
-/* ---- the small world ---- */
+/* ---- simulation ---- */
 
 #define WORLD_N 3
 
-struct flight { /* one request on its way */
+struct flight { /* One request in flight. */
         bool on;
         enum lease_do what;
         char *body;
-        uint64_t apply_ms, answer_ms; /* UINT64_MAX: lost */
+        uint64_t apply_ms, answer_ms; /* UINT64_MAX means that the request or the response is lost. */
         bool applied;
         enum lease_result result;
         cJSON *seen;
@@ -409,7 +412,7 @@ struct flight { /* one request on its way */
 struct process {
         struct lease l;
         struct flight f;
-        struct flight late; /* given up by the client, but still on its way to the server */
+        struct flight late; /* A write that has timed out at the client but will still reach the server. */
         uint64_t down_until_ms;
         uint64_t timeout_ms;
 };
@@ -484,7 +487,7 @@ static void world_step(
         }
         if (now_ms < p->down_until_ms)
                 return;
-        if (p->down_until_ms) { /* back after a crash, as the same identity */
+        if (p->down_until_ms) { /* Restart after a crash, with the same identity. */
                 p->down_until_ms = 0;
                 start(&p->l, name, now_ms);
         }
@@ -519,7 +522,9 @@ START_TEST(never_two_at_once)
                         world_step(&p[i], names[i], &s, &rng, t);
                         if (t < p[i].down_until_ms || !lease_is_held(&p[i].l, t))
                                 continue;
-                        if (holder >= 0) /* an assertion that holds costs a message to libcheck, too */
+                        /* Avoid ck_assert in this hot loop: libcheck sends a message even for an assertion
+                         * that passes. */
+                        if (holder >= 0)
                                 ck_abort_msg(
                                         "seed %d: %s and %s at %" PRIu64, _i + 1, names[holder], names[i], t);
                         holder = i;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Up to three processes before an API server whose roles change, that forgets them for a while, loses requests and is slow.
- * Two leaders at once would be an error at any moment. */
+/* Simulation tests of controller/leader/lock.h. Up to three processes run against a model API server that
+ * changes roles, temporarily denies everything, loses requests and responds slowly. A test fails if there are
+ * ever two leaders at once. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,14 +15,15 @@
 #define N       3
 #define STEP    5
 
-enum role { OURS, METALLB, OLD_METALLB, NONE }; /* NONE: as an API server that was just started */
+/* ROLE_NONE denies everything, like an API server that has just started. */
+enum role { OURS, METALLB, OLD_METALLB, NONE };
 
 struct server {
         cJSON *lease, *state;
         int rv;
         enum role role;
-        bool has_no_states; /* kinds of before there were any */
-        unsigned refuses; /* the Lease, all the same: of a hundred requests */
+        bool has_no_states; /* The installed CRDs predate ConfigurationState. */
+        unsigned refuses; /* Percentage of Lease requests that are denied although the role allows them. */
         struct rng rng;
         unsigned n_refused, n_state_writes;
 };
@@ -32,26 +34,27 @@ struct flight {
         char *body;
         enum lease_result result;
         cJSON *json;
-        uint64_t apply_ms, answer_ms, timeout_ms; /* UINT64_MAX: lost */
+        /* UINT64_MAX means that the request or the response is lost. */
+        uint64_t apply_ms, answer_ms, timeout_ms;
 };
 
 struct process {
         const char *name;
         struct locks l;
         struct flight f, late;
-        uint64_t down_until_ms; /* UINT64_MAX: it is not there */
+        uint64_t down_until_ms; /* UINT64_MAX means that the process is not running and will not restart. */
 };
 
 struct world {
         struct server s;
         struct process p[N];
-        unsigned bad; /* of a hundred requests: lost, slow */
+        unsigned bad; /* Percentage of requests that are lost, and likewise of requests that are slow. */
         uint64_t now_ms;
-        int leads; /* -1: nobody */
+        int leads; /* Index of the leading process, or -1. */
         uint64_t led_ms;
 };
 
-/* ---- the API server ---- */
+/* ---- model API server ---- */
 
 static void set_rv(struct server *s, cJSON *o)
 {
@@ -63,7 +66,7 @@ static void set_rv(struct server *s, cJSON *o)
         cJSON_AddStringToObject(meta, "resourceVersion", rv);
 }
 
-/* Carries out a write of @at: POST, PUT or merge patch. */
+/* Applies a POST, PUT or merge patch to the object *@at. */
 static enum lease_result put(struct server *s, cJSON **at, const struct flight *f)
 {
         cJSON *o = NULL, *annotations, *item;
@@ -140,7 +143,8 @@ static void apply(struct server *s, struct flight *f)
         }
 }
 
-/* As the garbage collector once the Pod is gone that owned it; or another one writes it. */
+/* With @remove, deletes the ConfigurationState, as the garbage collector does when the owning Pod is gone.
+ * Otherwise simulates a write by another client. */
 static void touch_state(struct server *s, bool remove)
 {
         if (remove) {
@@ -159,7 +163,7 @@ static const char *said(const struct server *s)
         return text ? text : "";
 }
 
-/* As the ConfigurationState's keeper does while its process leads by the Lease. */
+/* Sets the Lease marker, as the controller's confstate writer does while the process leads by the Lease. */
 static void say_lease(struct server *s)
 {
         cJSON *meta, *all;
@@ -178,7 +182,7 @@ static void say_lease(struct server *s)
         set_rv(s, s->state);
 }
 
-/* ---- the processes ---- */
+/* ---- processes ---- */
 
 static void drop(struct flight *f)
 {
@@ -196,7 +200,9 @@ static void begin(struct world *w, struct process *p)
         bool slow = rng_below(rng, 100) < w->bad;
 
         if (ask.what == LEASE_WAIT) {
-                if (at_ms <= t) /* an assertion that holds costs a message to libcheck, too */
+                /* Avoid ck_assert in this hot loop: libcheck sends a message even for an assertion that
+                 * passes. */
+                if (at_ms <= t)
                         ck_abort_msg("%s waits for the past", p->name);
                 return;
         }
@@ -220,7 +226,8 @@ static void end(struct process *p, uint64_t now_ms)
                 return;
         locks_took(&p->l, p->f.ask, is_answered ? p->f.result : LEASE_FAILED, is_answered ? p->f.json : NULL,
                 now_ms);
-        if (!p->f.applied && p->f.body && p->f.apply_ms != UINT64_MAX) { /* it comes there all the same */
+        if (!p->f.applied && p->f.body && p->f.apply_ms != UINT64_MAX) {
+                /* The write has timed out at the client but will still reach the server. */
                 drop(&p->late);
                 p->late = p->f;
                 p->f = (struct flight){ .on = false };
@@ -276,7 +283,8 @@ static void step(struct world *w)
         w->led_ms += w->leads >= 0 ? STEP : 0;
 }
 
-/* Until @i leads (-1: for all of it). How long that took, UINT64_MAX: it did not. */
+/* Runs for up to @for_ms, until process @i leads; with @i of -1, runs for the whole time. Returns the elapsed
+ * time, or UINT64_MAX if process @i did not become the leader. */
 static uint64_t run(struct world *w, int i, uint64_t for_ms)
 {
         uint64_t began_ms = w->now_ms;
@@ -306,13 +314,13 @@ static void world_fini(struct world *w)
         cJSON_Delete(w->s.state);
 }
 
-/* ---- scenes ---- */
+/* ---- scenarios ---- */
 
 static const struct {
         const char *name;
         enum role role;
         bool has_no_states;
-        uint64_t least_ms, most_ms; /* until it leads */
+        uint64_t least_ms, most_ms; /* Expected range of the time until the process leads. */
         bool by_record, unguarded;
 } starts[] = {
         { "our roles", OURS, false, 0, 500, false, false },
@@ -340,8 +348,8 @@ START_TEST(starts_alone)
                 w.s.n_refused = 0;
                 w.led_ms = 0;
                 (void)run(&w, -1, 600000);
-                ck_assert_uint_eq(w.led_ms, 600000); /* without a gap */
-                ck_assert_uint_le(w.s.n_refused, 22); /* two a minute */
+                ck_assert_uint_eq(w.led_ms, 600000); /* Leadership is never interrupted. */
+                ck_assert_uint_le(w.s.n_refused, 22); /* About two denied requests per minute. */
         }
         if (starts[_i].role == OURS)
                 ck_assert_uint_eq(w.s.n_state_writes, 0);
@@ -363,7 +371,7 @@ START_TEST(knows_the_roles_late)
 }
 END_TEST
 
-/* With the record as with the Lease: one leads, the other follows. */
+/* With either lock, one process leads and the other stands by and takes over. */
 START_TEST(two_of_them)
 {
         struct world w;
@@ -375,28 +383,30 @@ START_TEST(two_of_them)
         ck_assert_uint_eq(run(&w, 1, 100000), UINT64_MAX);
         ck_assert_str_eq(locks_holder(&w.p[1].l, w.now_ms), "a");
 
-        kill_it(&w, 0, w.now_ms + 100); /* its container is started again */
+        kill_it(&w, 0, w.now_ms + 100); /* The leader's container is restarted. */
         ck_assert_uint_le(run(&w, 0, 60000), 1000);
 
-        touch_state(&w.s, false); /* its status is written all the time */
+        /* The ConfigurationState's status is written frequently, so the release hits a conflict. */
+        touch_state(&w.s, false);
         locks_end(&w.p[0].l);
         ck_assert_uint_le(run(&w, 1, 60000), 2000);
         kill_it(&w, 0, UINT64_MAX);
-        touch_state(&w.s, true); /* with its Pod */
+        touch_state(&w.s, true); /* The ConfigurationState is garbage-collected with the old leader's Pod. */
         w.led_ms = 0;
         (void)run(&w, -1, 60000);
         ck_assert_uint_eq(w.led_ms, 60000);
 
         start(&w, 2, "c");
         (void)run(&w, -1, 31000);
-        kill_it(&w, 1, UINT64_MAX); /* a crash */
+        kill_it(&w, 1, UINT64_MAX); /* The leader crashes. */
         touch_state(&w.s, true);
         ck_assert_uint_le(run(&w, 2, 60000), 15000);
         world_fini(&w);
 }
 END_TEST
 
-/* A rolling update that brings other roles: the new Pod is started beside the old one, which is ended once that is ready. */
+/* A rolling update that changes the roles. The new Pod starts alongside the old Pod, which is terminated once
+ * the new Pod is ready. */
 START_TEST(roles_are_replaced)
 {
         static const enum role roles[] = { METALLB, OURS, METALLB };
@@ -422,7 +432,7 @@ START_TEST(roles_are_replaced)
 }
 END_TEST
 
-/* Only the roles change: it goes on leading, by the Lease. */
+/* Only the roles change. The leader switches to the Lease without interruption. */
 START_TEST(gets_the_right_while_it_leads)
 {
         struct world w;
@@ -454,9 +464,10 @@ START_TEST(loses_the_right_for_good)
 }
 END_TEST
 
-/* ---- a world in which everything goes wrong ---- */
+/* ---- simulation with random faults ---- */
 
-/* The Pod of one that leads owns the object. */
+/* True if a running process holds a lock. That process's Pod owns the ConfigurationState, so the object is
+ * not garbage-collected. */
 static bool has_owner(const struct world *w)
 {
         bool found = false;
@@ -496,7 +507,8 @@ START_TEST(never_two_at_once)
                 if (w.leads >= 0 && w.p[w.leads].l.is_clear && rng_below(&rng, 100) == 0)
                         say_lease(&w.s);
         }
-        /* Not much: who had the right to Leases does not believe for long that it is gone. */
+        /* The threshold is low, because a process that once had the Lease permission takes a long time to
+         * conclude that it was revoked. */
         ck_assert_msg(w.led_ms > 100000, "seed %d: led only %" PRIu64 " ms of 1,000,000", _i, w.led_ms);
         world_fini(&w);
 }
