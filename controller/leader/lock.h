@@ -9,11 +9,12 @@
  * Pure: responses and both clocks are passed as arguments, and the output is the next request to send.
  *
  * Two processes can end up using different locks, while roles are being replaced or because one process is
- * denied temporarily. They coordinate through the annotation, which is only ever written with a
+ * denied temporarily. They coordinate through the annotation, which this module only updates with a
  * resourceVersion precondition:
- * - A process that acquires the Lease reads the annotation next. The process leads once the annotation holds
- *   no valid record of another process, and sets the annotation to the Lease marker, which says that the
- *   Lease is the lock in use.
+ * - A process that acquires the Lease reads the annotation next, and leads once the annotation holds no valid
+ *   record of another process. The annotation is then set to the Lease marker, which says that the Lease is
+ *   the lock in use. This module writes the marker when it replaces a record; otherwise the controller does
+ *   so through confstate_annotate().
  * - A process that is denied the Lease uses the annotation lock. It switches immediately if the annotation
  *   holds a record, because no process leads by the Lease in that case. It switches after a few seconds if
  *   there is neither a record nor the marker. If the marker is present, it switches only when the permission
