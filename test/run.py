@@ -56,7 +56,7 @@ LONG: dict[str, Part] = {
     "images": stages.images_test_stage,
     "cluster": stages.cluster_stage,
     "soak": stages.soak_stage,
-    "boards": stages.boards_stage,
+    "boards": stages.platforms_stage,
 }
 PARTS = {**GATE, **LONG}
 # The lab tests mostly wait, so these CPU-bound parts run in the background at the same time.
@@ -70,11 +70,11 @@ class Totals:
         self.strict = os.environ.get("CI") == "true"
 
     def add(self, r: Result) -> None:
-        if r.verdict == LATE:
+        if r.outcome == LATE:
             self.late.append(r)
-            print(f"LATE: {r.name}\n{r.words}".rstrip(), flush=True)
+            print(f"LATE: {r.name}\n{r.message}".rstrip(), flush=True)
             return
-        outcome, message = r.verdict, r.words
+        outcome, message = r.outcome, r.message
         if outcome == SKIP and self.strict:
             outcome, message = FAIL, f"skipped, which CI does not allow: {message}"
         self.counts[outcome] += 1
@@ -86,11 +86,11 @@ class Totals:
         late, self.late = self.late, []
         for r in late:
             second = stages.run_pytest(r.name, env=r.env) if len(late) <= MAX_RETRIED else [r]
-            if all(s.verdict == PASS for s in second):
+            if all(s.outcome == PASS for s in second):
                 print(f"late: {r.name} (in time when it ran alone)", flush=True)
                 self.add(Result(r.name, PASS))
             else:
-                self.add(Result(r.name, FAIL, second[0].words))
+                self.add(Result(r.name, FAIL, second[0].message))
 
     def __str__(self) -> str:
         return f"{self.counts[PASS]} passed, {self.counts[FAIL]} failed, {self.counts[SKIP]} skipped"

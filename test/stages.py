@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How each kind of test is run: every function yields a Result for each test that ran, and for nothing else."""
+"""Runs each kind of test. A stage yields one Result for each test that ran, and a failed Result if its build fails."""
 
 import os
 import random
@@ -16,20 +16,22 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from test import lint
-from test.boards import boards
 from test.lab import root
+from test.platforms import platforms
 
 ROOT = lint.ROOT
 PASS, FAIL, SKIP, LATE = "passed", "failed", "skipped", "late"
-MAKING = threading.Lock()  # parts that run side by side share build/
-ALONE = [ROOT / "test/cluster/test_soak.py"]  # has a cluster of its own; after it, reflectors pause for up to a minute
+MAKE_LOCK = threading.Lock()  # concurrent parts share build/
+# These need a cluster of their own, because reflectors back off for up to a minute after them.
+ALONE = [ROOT / "test/cluster/test_soak.py"]
 UNIT_TIMEOUT_S = 300
 QEMU_TIMEOUT_S = 1800
-LATE_WORDS = re.compile(r"\bLate: not within ")  # test/lab/process.py
-# Wait for the machine's clock and for threads: not beside others that need the processors.
+LATE_MESSAGE = re.compile(r"\bLate: not within ")  # the message of a timed-out wait in test/lab/process.py
+# These unit tests depend on the real clock or on threads, so they do not run beside CPU-heavy tests.
 TIMED = re.compile(r"check_(dataplane.*|relist|memtrim|base)$")
-LONGEST = ("check_webhook", "check_control", "check_memberlist_transport", "check_failover")  # started first, so that none runs alone at the end
-# Have a second thread, or give work to libuv's.
+# These unit tests start first, so that no long test runs alone at the end.
+LONGEST = ("check_webhook", "check_control", "check_memberlist_transport", "check_failover")
+# These unit tests use a second thread or libuv's thread pool. The gate runs them under TSan.
 THREADS = ("base", "candidate_list", "dataplane", "dataplane_links", "dataplane_ndp", "dataplane_probe", "http_server_tls", "kube",
            "metrics", "relist", "telemetry", "warm_start", "webhook")
 
@@ -37,13 +39,13 @@ THREADS = ("base", "candidate_list", "dataplane", "dataplane_links", "dataplane_
 @dataclass(frozen=True)
 class Result:
     name: str
-    verdict: str
-    words: str = ""
-    env: tuple[tuple[str, str], ...] = ()  # with which it ran
+    outcome: str
+    message: str = ""
+    env: tuple[tuple[str, str], ...] = ()  # the environment variables that the test ran with
 
 
 def make(*args: str) -> subprocess.CompletedProcess:
-    with MAKING:
+    with MAKE_LOCK:
         return subprocess.run(["make", "-s", "-j2", *args], cwd=ROOT, capture_output=True, text=True)
 
 
@@ -56,15 +58,15 @@ def lint_stage() -> Iterator[Result]:
 # ---- unit tests ----
 
 
-def run_unit(path: Path, how: list[str] | None = None, timeout_s: int = UNIT_TIMEOUT_S, fork: bool = True) -> list[Result]:
-    """One check_X binary: a row for each of its tests, read from its TAP log."""
+def run_unit(path: Path, command: list[str] | None = None, timeout_s: int = UNIT_TIMEOUT_S, fork: bool = True) -> list[Result]:
+    """Runs one check_X binary and returns a Result for each test in its TAP log."""
     with tempfile.TemporaryDirectory() as d:
         tap = Path(d) / "tap"
         env = dict(os.environ, CK_TAP_LOG_FILE_NAME=str(tap), CK_VERBOSITY="silent", CK_TIMEOUT_MULTIPLIER="4",
                    CK_DEFAULT_TIMEOUT="30", CK_FORK="yes" if fork else "no", ASAN_OPTIONS="detect_stack_use_after_return=1",
                    TSAN_OPTIONS="halt_on_error=1")
         try:
-            r = subprocess.run(how or [str(path)], cwd=ROOT, env=env, capture_output=True, text=True, timeout=timeout_s,
+            r = subprocess.run(command or [str(path)], cwd=ROOT, env=env, capture_output=True, text=True, timeout=timeout_s,
                                errors="replace")
         except subprocess.TimeoutExpired:
             return [Result(str(path), FAIL, f"still running after {timeout_s} s")]
@@ -75,20 +77,22 @@ def run_unit(path: Path, how: list[str] | None = None, timeout_s: int = UNIT_TIM
                 bad = line.startswith("not ok")
                 rows.append(Result(f"{path.name}: {line.split(' - ', 1)[-1]}", FAIL if bad else PASS,
                                    (r.stdout + r.stderr)[-3000:] if bad else ""))
-        whole = f"1..{len(rows)}" in lines  # the log's last line: a test that calls exit(0) would end all others, too
-        if not rows or not whole or (r.returncode != 0 and all(row.verdict == PASS for row in rows)):
+        complete = f"1..{len(rows)}" in lines  # this last line is missing if a test called exit(0) and so skipped the rest
+        if not rows or not complete or (r.returncode != 0 and all(row.outcome == PASS for row in rows)):
             rows.append(Result(str(path), FAIL, f"exit code {r.returncode} after {len(rows)} tests\n{(r.stdout + r.stderr)[-3000:]}"))
         return rows
 
 
 def run_together(path: Path) -> list[Result]:
-    """All tests of a binary in one process: under a sanitizer a fork costs more than most tests. What is red there is run in
-    processes of its own, too, which shows it best; it stays red even if it passes then."""
+    """Runs all tests of a binary in one process, because under a sanitizer a fork costs more than most tests.
+
+    After a failure the tests run again in separate processes, which gives a clearer report. The failure counts even if that run passes.
+    """
     rows = run_unit(path, fork=False)
-    if all(r.verdict == PASS for r in rows):
+    if all(r.outcome == PASS for r in rows):
         return rows
     alone = run_unit(path)
-    return alone if any(r.verdict == FAIL for r in alone) else [r for r in rows if r.verdict == FAIL]
+    return alone if any(r.outcome == FAIL for r in alone) else [r for r in rows if r.outcome == FAIL]
 
 
 def unit_stage(variant: str, cc: str = "gcc", only: tuple[str, ...] = ()) -> Iterator[Result]:
@@ -97,17 +101,17 @@ def unit_stage(variant: str, cc: str = "gcc", only: tuple[str, ...] = ()) -> Ite
     built = make(f"VARIANT={variant}", f"CC={cc}", "-k", *(str((where / t).relative_to(ROOT)) for t in tests))
     if built.returncode != 0:
         yield Result(f"build of unit tests, {variant} {cc}", FAIL, built.stderr[-3000:])
-    there = [t for t in sorted(tests, key=lambda t: t not in LONGEST) if (where / t).exists()]
+    available = [t for t in sorted(tests, key=lambda t: t not in LONGEST) if (where / t).exists()]
     cpus = os.cpu_count() or 2
-    for some, run, n in (([t for t in there if not TIMED.match(t)], run_together if "san" in variant else run_unit, 2 * cpus),
-                         ([t for t in there if TIMED.match(t)], run_unit, cpus)):
+    for some, run, n in (([t for t in available if not TIMED.match(t)], run_together if "san" in variant else run_unit, 2 * cpus),
+                         ([t for t in available if TIMED.match(t)], run_unit, cpus)):
         with ThreadPoolExecutor(n) as pool:
             for rows in pool.map(run, [where / t for t in some]):
-                yield from (Result(f"{variant} {cc} {r.name}", r.verdict, r.words) for r in rows)
+                yield from (Result(f"{variant} {cc} {r.name}", r.outcome, r.message) for r in rows)
 
 
 def model_stage() -> Iterator[Result]:
-    """Random operations on the allocator, checked by a naive model; MODEL_SEED does the same again."""
+    """Checks random allocator operations against a naive model. MODEL_SEED repeats a run."""
     path, seed = ROOT / "build/unit/check_ipam_model", os.environ.get("MODEL_SEED") or str(random.randrange(2**32))
     ops = os.environ.get("MODEL_OPS", "1000000")
     print(f"   MODEL_SEED={seed} MODEL_OPS={ops}", flush=True)
@@ -132,8 +136,7 @@ def corpus_stage() -> Iterator[Result]:
 
 
 def sim_stage(rounds: int) -> Iterator[Result]:
-    """Random schedules for rings of gossip members, and half as many where they announce addresses; then each fault that can be
-    planted in the cores must be noticed."""
+    """Simulates random fault schedules for memberlist, and half as many for failover. Then checks that each injectable bug is caught."""
     rounds, chunk = int(os.environ.get("SIM_ROUNDS", rounds)), 250
     built = make("sim")
     if built.returncode != 0:
@@ -159,14 +162,14 @@ def sim_stage(rounds: int) -> Iterator[Result]:
 # ---- tests in Python ----
 
 
-def verdicts(xml: Path, env: tuple[tuple[str, str], ...]) -> Iterator[Result]:
-    """What pytest wrote down, by the name under which it runs a test again."""
+def read_junit(xml: Path, env: tuple[tuple[str, str], ...]) -> Iterator[Result]:
+    """Reads pytest's JUnit report. Each Result is named by its pytest node ID, so that the test can be rerun."""
     for c in ET.parse(xml).getroot().iter("testcase") if xml.exists() else []:
         name = f"{(c.get('classname') or '').replace('.', '/')}.py::{c.get('name')}"
         bad = [x.get("message") or "" for x in c if x.tag in ("failure", "error")]
         skipped = c.find("skipped")
         if bad:
-            yield Result(name, LATE if all(LATE_WORDS.search(m) for m in bad) else FAIL, bad[0][:500], env)
+            yield Result(name, LATE if all(LATE_MESSAGE.search(m) for m in bad) else FAIL, bad[0][:500], env)
         elif skipped is not None:
             yield Result(name, SKIP, skipped.get("message") or "")
         else:
@@ -174,15 +177,15 @@ def verdicts(xml: Path, env: tuple[tuple[str, str], ...]) -> Iterator[Result]:
 
 
 def run_pytest(*what: str, limit_s: int = 1800, env: tuple[tuple[str, str], ...] = ()) -> list[Result]:
-    """pytest with these arguments, in a process of its own: two labs do not meet. limit_s is each test's."""
+    """Runs pytest in a new process, so that two labs never share state. limit_s is the timeout of each test."""
     with tempfile.TemporaryDirectory() as d:
         xml = Path(d) / "junit.xml"
         begun = time.monotonic()
         r = subprocess.run([*root.prefix(), sys.executable, "-m", "pytest", "-q", f"--rootdir={ROOT}", f"--junitxml={xml}",
                             f"--timeout={limit_s}", *what], cwd=ROOT, capture_output=True, text=True, errors="replace",
                            stdin=subprocess.DEVNULL, env={**os.environ, **dict(env)})
-        rows = list(verdicts(xml, env))
-        good = all(row.verdict in (PASS, SKIP) for row in rows)
+        rows = list(read_junit(xml, env))
+        good = all(row.outcome in (PASS, SKIP) for row in rows)
         if not rows or (r.returncode != 0 and good):
             rows.append(Result(" ".join(what), FAIL, f"pytest ended with {r.returncode}, {len(rows)} tests"))
         if not good or r.returncode != 0:
@@ -193,7 +196,7 @@ def run_pytest(*what: str, limit_s: int = 1800, env: tuple[tuple[str, str], ...]
 
 
 def built(what: str, *variants: str) -> Iterator[Result]:
-    """Nothing, or what did not compile."""
+    """Builds the programs and lab tools. Yields a Result only for a variant that fails to build."""
     for variant in variants:
         r = make(f"VARIANT={variant}", "all", "labtools")
         if r.returncode != 0:
@@ -201,14 +204,14 @@ def built(what: str, *variants: str) -> Iterator[Result]:
 
 
 def gate_lab_stage() -> Iterator[Result]:
-    """What test/lab and test/interop mark with `gate`, all with programs under ASan and UBSan."""
+    """Runs the tests marked `gate` in test/e2e and test/interop, with the programs under ASan and UBSan."""
     bad = list(built("the lab", "release", "asan"))
-    yield from bad or run_pytest("test/lab", "test/interop", "-m", "gate", limit_s=180,
+    yield from bad or run_pytest("test/e2e", "test/interop", "-m", "gate", limit_s=180,
                                  env=(("LAB_BUILD", str(ROOT / "build/asan")), ("RING_ROUNDS", "1"), ("GITOPS_SECONDS", "5")))
 
 
 def files_stage(*files: str) -> Iterator[Result]:
-    """Files of tests, one after the other."""
+    """Runs Python test files one after the other."""
     bad = list(built(files[0], "release", "asan", "tsan"))
     if bad:
         yield from bad
@@ -219,8 +222,8 @@ def files_stage(*files: str) -> Iterator[Result]:
 
 def images_stage() -> Iterator[Result]:
     r = subprocess.run(["make", "-s", "images"], cwd=ROOT, capture_output=True, text=True, errors="replace")
-    cannot = r.returncode != 0 and "this takes a running docker" in r.stderr
-    yield Result("make images", SKIP if cannot else FAIL if r.returncode else PASS, r.stderr[-3000:] if r.returncode else "")
+    unavailable = r.returncode != 0 and "this takes a running docker" in r.stderr
+    yield Result("make images", SKIP if unavailable else FAIL if r.returncode else PASS, r.stderr[-3000:] if r.returncode else "")
 
 
 def images_test_stage() -> Iterator[Result]:
@@ -229,7 +232,7 @@ def images_test_stage() -> Iterator[Result]:
 
 
 def cluster_stage() -> Iterator[Result]:
-    """Files that share a cluster, which runs the images."""
+    """Runs the tests that share one cluster with real kubelets and the container images."""
     yield from images_stage()
     yield from built("the cluster", "release")
     yield from run_pytest("test/cluster", *(f"--ignore={p}" for p in ALONE))
@@ -242,29 +245,29 @@ def soak_stage() -> Iterator[Result]:
         yield from run_pytest(str(path.relative_to(ROOT)), limit_s=7200)
 
 
-# ---- other boards ----
+# ---- other CPU architectures ----
 
 
-def board_units(board: boards.Board, tests: list[str]) -> Iterator[Result]:
-    """Unit tests as they are compiled for another board than this one, run under qemu."""
-    where = ROOT / "build/boards" / board.name
-    r = subprocess.run([ROOT / "packaging/images", "--units", board.name, where, *tests], cwd=ROOT, capture_output=True, text=True,
+def platform_unit_tests(platform: platforms.Platform, tests: list[str]) -> Iterator[Result]:
+    """Cross-compiles the unit tests for another platform and runs them under qemu."""
+    where = ROOT / "build/platforms" / platform.name
+    r = subprocess.run([ROOT / "packaging/images", "--units", platform.name, where, *tests], cwd=ROOT, capture_output=True, text=True,
                        errors="replace")
     if r.returncode != 0:
-        yield Result(f"build of unit tests for {board.name}", FAIL, r.stderr[-3000:])
+        yield Result(f"build of unit tests for {platform.name}", FAIL, r.stderr[-3000:])
         return
-    with ThreadPoolExecutor(os.cpu_count() or 2) as pool:  # more starve each other, and what counts time fails
-        for rows in pool.map(lambda t: run_unit(where / t, ["env", "UNDER_QEMU=1", *board.run(str(where / t))], QEMU_TIMEOUT_S),
-                             tests):
-            yield from (Result(f"{board.name} {r.name}", r.verdict, r.words) for r in rows if not boards.cannot(r.name))
+    with ThreadPoolExecutor(os.cpu_count() or 2) as pool:  # more workers would make timing tests fail
+        for rows in pool.map(lambda t: run_unit(where / t, ["env", "UNDER_QEMU=1", *platform.run(str(where / t))],
+                                                QEMU_TIMEOUT_S), tests):
+            yield from (Result(f"{platform.name} {r.name}", r.outcome, r.message) for r in rows if not platforms.is_unsupported(r.name))
 
 
-def boards_stage() -> Iterator[Result]:
+def platforms_stage() -> Iterator[Result]:
     r = subprocess.run(["make", "-s", "boards"], cwd=ROOT, capture_output=True, text=True, errors="replace")
-    cannot = r.returncode != 0 and "this takes" in r.stderr
-    yield Result("make boards", SKIP if cannot else FAIL if r.returncode else PASS, r.stderr[-3000:] if r.returncode else "")
-    if cannot:
+    unavailable = r.returncode != 0 and "this takes" in r.stderr
+    yield Result("make boards", SKIP if unavailable else FAIL if r.returncode else PASS, r.stderr[-3000:] if r.returncode else "")
+    if unavailable:
         return
-    yield from files_stage("test/boards")
-    for board in boards.foreign():
-        yield from board_units(board, boards.every())
+    yield from files_stage("test/platforms")
+    for platform in platforms.foreign():
+        yield from platform_unit_tests(platform, platforms.unit_tests())

@@ -86,7 +86,7 @@ def bench() -> Iterator[Row]:
 
 def many() -> Iterator[Row]:
     """Measures, on the dataplane alone, the time until the last of many simultaneously activated IPs is first announced."""
-    found = re.findall(r"(\d) cards: the last of (\d+) after (\d+) ms, (\d+) frames", run_unit_test("check_wire_many", SHOW_TIMES="1"))
+    found = re.findall(r"(\d) cards: the last of (\d+) after (\d+) ms, (\d+) frames", run_unit_test("check_dataplane_load", SHOW_TIMES="1"))
     assert len(found) == 2, found
     for nics, n, took, sent in found:
         yield Row(f"{int(n):,} addresses taken at once, {'one card' if nics == '1' else 'two cards'}: the last one announced",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-MEMORY_TRIM_S = 40  # three checks of an idle process by common/trim.h, plus a margin
+MEMORY_TRIM_S = 40  # three checks of an idle process by common/runtime/memtrim.h, plus a margin
 
 
 @dataclass(frozen=True)

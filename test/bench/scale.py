@@ -25,7 +25,7 @@ LOAD_MS, RATE = 10000, 5000
 
 
 def memory(lab: Lab) -> float:
-    """Returns the largest speaker's resident MiB after unused memory has been returned to the kernel (common/trim.h)."""
+    """Returns the largest speaker's resident MiB after unused memory has been returned to the kernel (common/runtime/memtrim.h)."""
     time.sleep(MEMORY_TRIM_S)
     return max(s.memory_kib() for s in lab.speakers.values()) / 1024
 

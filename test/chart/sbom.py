@@ -56,7 +56,7 @@ def rebuild(directory: Path, reference: Path, *args: str, **env: str) -> None:
     config = Image(reference).config
     labels = config["config"]["Labels"]
     epoch = int(datetime.fromisoformat(config["created"][:19] + "+00:00").timestamp())
-    subprocess.run([ROOT / "test/images", *args, str(directory)], check=True, capture_output=True, env={
+    subprocess.run([ROOT / "packaging/images", *args, str(directory)], check=True, capture_output=True, env={
         **os.environ, "FRESH": os.urandom(8).hex(), "SOURCE_DATE_EPOCH": str(epoch),
         "VERSION": labels["org.opencontainers.image.version"].removeprefix("v"), **env})
 

@@ -143,7 +143,7 @@ def test_build_with_docker(tmp_path: Path) -> None:
         add(tar, "manifest.json", b'[{"Layers":["a/layer.tar"]}]')
     (tmp_path / "docker").write_text(DOCKER)
     (tmp_path / "docker").chmod(0o755)
-    subprocess.run([ROOT / "test/images", tmp_path / "out"], check=True, stdout=subprocess.DEVNULL, env={
+    subprocess.run([ROOT / "packaging/images", tmp_path / "out"], check=True, stdout=subprocess.DEVNULL, env={
         **os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "XDG_CACHE_HOME": str(tmp_path), "VERSION": "1.2.3",
         "SOURCE_DATE_EPOCH": "7", "FRESH": "", "PREFIX": "here/lb", "SAID": f"{tmp_path}/said", "SAVED": str(image)})
     calls = re.sub(r"--platform linux/\S+ ", "", (tmp_path / "said").read_text()).split("\n")

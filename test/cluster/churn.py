@@ -180,7 +180,7 @@ class Churn:
 @dataclass(frozen=True)
 class Used:
     """Resource usage of one process: resident KiB, anonymous KiB, and open file descriptors. Growth is measured on anonymous memory,
-    because file-backed pages are dropped and reloaded (common/trim.h)."""
+    because file-backed pages are dropped and reloaded (common/runtime/memtrim.h)."""
 
     resident: int
     own: int

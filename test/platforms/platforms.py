@@ -42,12 +42,12 @@ def foreign() -> list[Platform]:
 NO_PACKET_SOCKETS = "libpcap asks SIOCETHTOOL before it opens a packet socket, which qemu answers with ENOSYS"
 NOT_UNDER_QEMU: dict[str, str] = {
     "check_relist": NO_PACKET_SOCKETS,
-    "check_wire": NO_PACKET_SOCKETS,
-    "check_wire_ask": NO_PACKET_SOCKETS,
-    "check_wire_links": NO_PACKET_SOCKETS,
-    "check_wire_many": NO_PACKET_SOCKETS,
-    "check_wire_ndp": NO_PACKET_SOCKETS,
-    "check_ringneigh": "qemu knows no RTM_GETNEIGH and answers EOPNOTSUPP",
+    "check_dataplane": NO_PACKET_SOCKETS,
+    "check_dataplane_probe": NO_PACKET_SOCKETS,
+    "check_dataplane_links": NO_PACKET_SOCKETS,
+    "check_dataplane_load": NO_PACKET_SOCKETS,
+    "check_dataplane_ndp": NO_PACKET_SOCKETS,
+    "check_neigh": "qemu knows no RTM_GETNEIGH and answers EOPNOTSUPP",
     "check_execcred:what_cannot_be_run_is_said": "qemu's vfork copies memory: posix_spawn() does not learn that exec failed",
 }
 
@@ -64,7 +64,7 @@ def tool(name: str) -> str:
 
 
 def unit_tests() -> list[str]:
-    return sorted(p.stem for p in (ROOT / "test/unit").glob("check_*.c") if p.stem not in NOT_UNDER_QEMU)
+    return sorted(p.stem for p in (ROOT / "test/unit").rglob("check_*.c") if p.stem not in NOT_UNDER_QEMU)
 
 
 def is_unsupported(row: str) -> bool:
