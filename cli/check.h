@@ -7,14 +7,14 @@
  * Anything that the API cannot show is reported as unknown and is never guessed. */
 #include "cli/commands.h"
 
-enum mark { MARK_OK, MARK_UNKNOWN, MARK_WARN, MARK_FAIL };
+enum check_level { CHECK_OK, CHECK_UNKNOWN, CHECK_WARN, CHECK_FAIL };
 
-struct check {
-        struct outlook *w;
-        struct grid g;
-        enum mark worst;
-        bool is_early; /* MetalLB is not installed yet: the API server does not serve its CRDs. */
+struct check_report {
+        struct outlook *model;
+        struct cli_table table;
+        enum check_level worst;
+        bool not_installed; /* MetalLB is not installed yet: the API server does not serve its CRDs. */
 };
 
-void check_row(struct check *c, enum mark mark, const char *what, const char *fmt, ...) PRINTF_LIKE(4, 5);
-void check_ranges(struct check *c);
+void check_add_row(struct check_report *c, enum check_level level, const char *topic, const char *fmt, ...) PRINTF_LIKE(4, 5);
+void check_ranges(struct check_report *c);

@@ -5,16 +5,16 @@
 
 #include <string.h>
 
-#define OURS       "metallb.io"
+#define METALLB_GROUP       "metallb.io"
 #define NO_EVENTS  "there are no events"
 #define NO_METRICS "nobody may read its metrics by HTTPS"
 #define NO_STATE   "its ConfigurationState is missing, or old"
 #define NO_BGP     "BGP objects do not say that nothing acts on them"
-#define NO_HOOK    "webhooks get no certificate, so that pools cannot be changed"
+#define NO_WEBHOOK_CERT    "webhooks get no certificate, so that pools cannot be changed"
 #define NO_REPORT  "nobody sees its links, its ring and what the LAN answers"
-#define NO_L2      "nobody sees which node announces a Service"
+#define NO_L2STATUS      "nobody sees which node announces a Service"
 
-const struct right rights[RIGHTS] = {
+const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES] = {
         { "controller", "list watch", "", "services", NULL, false, NULL },
         { "controller", "list watch", "", "namespaces", NULL, false, NULL },
         { "controller", "list watch", "", "nodes", NULL, false, "it may give out the address of a node" },
@@ -25,26 +25,26 @@ const struct right rights[RIGHTS] = {
         { "controller", "list watch", "discovery.k8s.io", "endpointslices", NULL, false,
                 "it says less of why nobody announces a Service" },
         { "controller", "list watch patch", "admissionregistration.k8s.io", "validatingwebhookconfigurations",
-                "metallb-webhook-configuration", false, NO_HOOK },
+                "metallb-webhook-configuration", false, NO_WEBHOOK_CERT },
         { "controller", "list watch patch", "apiextensions.k8s.io", "customresourcedefinitions",
                 "bgppeers.metallb.io", false, "BGPPeers cannot be read in another version" },
         { "controller", "create", "authentication.k8s.io", "tokenreviews", NULL, false, NO_METRICS },
         { "controller", "create", "authorization.k8s.io", "subjectaccessreviews", NULL, false, NO_METRICS },
-        { "controller", "list watch", OURS, "ipaddresspools", NULL, true, NULL },
-        { "controller", "list watch", OURS, "l2advertisements", NULL, true,
+        { "controller", "list watch", METALLB_GROUP, "ipaddresspools", NULL, true, NULL },
+        { "controller", "list watch", METALLB_GROUP, "l2advertisements", NULL, true,
                 "pools do not say whether they are advertised" },
-        { "controller", "list watch", OURS, "bgppeers", NULL, true, NO_BGP },
-        { "controller", "list watch", OURS, "bgpadvertisements", NULL, true, NO_BGP },
-        { "controller", "list watch", OURS, "bfdprofiles", NULL, true, NO_BGP },
-        { "controller", "list watch", OURS, "communities", NULL, true, NO_BGP },
-        { "controller", "list watch", OURS, "servicel2statuses", NULL, true,
+        { "controller", "list watch", METALLB_GROUP, "bgppeers", NULL, true, NO_BGP },
+        { "controller", "list watch", METALLB_GROUP, "bgpadvertisements", NULL, true, NO_BGP },
+        { "controller", "list watch", METALLB_GROUP, "bfdprofiles", NULL, true, NO_BGP },
+        { "controller", "list watch", METALLB_GROUP, "communities", NULL, true, NO_BGP },
+        { "controller", "list watch", METALLB_GROUP, "servicel2statuses", NULL, true,
                 "Services do not say who announces them" },
-        { "controller", "patch", OURS, "ipaddresspools/status", NULL, true,
+        { "controller", "patch", METALLB_GROUP, "ipaddresspools/status", NULL, true,
                 "pools show no counters and conditions" },
-        { "controller", "patch", OURS, "l2advertisements/status", NULL, true,
+        { "controller", "patch", METALLB_GROUP, "l2advertisements/status", NULL, true,
                 "advertisements show no conditions" },
-        { "controller", "list watch create patch", OURS, "configurationstates", NULL, true, NO_STATE },
-        { "controller", "patch", OURS, "configurationstates/status", NULL, true, NO_STATE },
+        { "controller", "list watch create patch", METALLB_GROUP, "configurationstates", NULL, true, NO_STATE },
+        { "controller", "patch", METALLB_GROUP, "configurationstates/status", NULL, true, NO_STATE },
         { "controller", "create", "coordination.k8s.io", "leases", NULL, true,
                 "two controllers at once would both write" },
         { "controller", "get update", "coordination.k8s.io", "leases", "metallb-controller", true,
@@ -58,17 +58,17 @@ const struct right rights[RIGHTS] = {
         { "speaker", "create patch", "", "events", NULL, false, NO_EVENTS },
         { "speaker", "create", "authentication.k8s.io", "tokenreviews", NULL, false, NO_METRICS },
         { "speaker", "create", "authorization.k8s.io", "subjectaccessreviews", NULL, false, NO_METRICS },
-        { "speaker", "list watch", OURS, "ipaddresspools", NULL, true, NULL },
-        { "speaker", "list watch", OURS, "l2advertisements", NULL, true, NULL },
-        { "speaker", "list watch create patch delete", OURS, "servicel2statuses", NULL, true, NO_L2 },
-        { "speaker", "patch", OURS, "servicel2statuses/status", NULL, true, NO_L2 },
-        { "speaker", "list watch create patch", OURS, "configurationstates", NULL, true, NO_REPORT },
-        { "speaker", "patch", OURS, "configurationstates/status", NULL, true, NO_STATE },
+        { "speaker", "list watch", METALLB_GROUP, "ipaddresspools", NULL, true, NULL },
+        { "speaker", "list watch", METALLB_GROUP, "l2advertisements", NULL, true, NULL },
+        { "speaker", "list watch create patch delete", METALLB_GROUP, "servicel2statuses", NULL, true, NO_L2STATUS },
+        { "speaker", "patch", METALLB_GROUP, "servicel2statuses/status", NULL, true, NO_L2STATUS },
+        { "speaker", "list watch create patch", METALLB_GROUP, "configurationstates", NULL, true, NO_REPORT },
+        { "speaker", "patch", METALLB_GROUP, "configurationstates/status", NULL, true, NO_STATE },
         { "speaker", "get list watch", "", "pods", NULL, true,
                 "it hears late, or not at all, of other speakers" },
 };
 
-const char *right_verb(const struct right *r, unsigned i, size_t *ret_len)
+const char *check_rbac_verb(const struct check_rbac_rule *r, unsigned i, size_t *ret_len)
 {
         const char *verb = r->verbs;
 

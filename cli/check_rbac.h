@@ -5,19 +5,19 @@
  * no I/O, clock or logging. */
 #include "common/base/base.h"
 
-struct right {
-        const char *who; /* "controller" or "speaker". */
+struct check_rbac_rule {
+        const char *component; /* "controller" or "speaker". */
         const char *verbs; /* Space-separated verbs, such as "list watch". */
         const char *group, *resource; /* API group and resource, such as "" and "services/status". */
         const char *name; /* The resource name that the rule is limited to; NULL for all objects. */
-        bool at_home; /* The permission is needed only in the install namespace, not cluster-wide. */
+        bool namespaced; /* The permission is needed only in the install namespace, not cluster-wide. */
         /* Describes the effect if the permission is missing; NULL if the component cannot work without it. */
-        const char *without;
+        const char *impact;
 };
 
-#define RIGHTS 39
-extern const struct right rights[RIGHTS];
+#define CHECK_RBAC_N_RULES 39
+extern const struct check_rbac_rule check_rbac_rules[CHECK_RBAC_N_RULES];
 
 /* Returns verb number @i of the rule and stores its length in @ret_len. Returns NULL if the rule has fewer
  * verbs. */
-const char *right_verb(const struct right *r, unsigned i, size_t *ret_len);
+const char *check_rbac_verb(const struct check_rbac_rule *r, unsigned i, size_t *ret_len);

@@ -20,62 +20,62 @@
 #include "common/kube/execrun.h"
 #include "common/runtime/log.h"
 
-#define IN_POD  "/var/run/secrets/kubernetes.io/"
-#define WATCH_S 2
+#define IN_POD_SECRETS_DIR  "/var/run/secrets/kubernetes.io/"
+#define WATCH_INTERVAL_S 2
 /* Longest error text that still fits into a message together with COMPLETENESS_SAVE_COMMAND. */
-#define WORDS_MAX  80
+#define ERROR_PREFIX_MAX  80
 #define KIND(k)    (1u << SNAP_##k)
-#define CONFIGURED (KIND(POOL) | KIND(AD) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
-#define CLUSTER    (CONFIGURED | KIND(SERVICE) | KIND(SLICE) | KIND(NAMESPACE) | KIND(L2STATUS))
+#define CONFIG_KINDS (KIND(POOL) | KIND(AD) | KIND(NODE) | KIND(CONFSTATE) | KIND(POD))
+#define CLUSTER_KINDS    (CONFIG_KINDS | KIND(SERVICE) | KIND(SLICE) | KIND(NAMESPACE) | KIND(L2STATUS))
 
-static const unsigned kinds_of[COMMANDS] = {
-        [COMMAND_STATUS] = CLUSTER,
-        [COMMAND_WHY] = CLUSTER | KIND(EVENT),
-        [COMMAND_WHO] = CLUSTER,
-        [COMMAND_POOLS] = CONFIGURED | KIND(SERVICE) | KIND(NAMESPACE),
-        [COMMAND_SPEAKERS] = CONFIGURED,
-        [COMMAND_PLAN] = CLUSTER,
-        [COMMAND_CHECK] = CLUSTER | KIND(WEBHOOK) | KIND(CONFIGMAP) | KIND(WORKLOAD) | KIND(CIDR),
+static const unsigned command_kinds[CLI_N_COMMANDS] = {
+        [CLI_CMD_STATUS] = CLUSTER_KINDS,
+        [CLI_CMD_WHY] = CLUSTER_KINDS | KIND(EVENT),
+        [CLI_CMD_WHO] = CLUSTER_KINDS,
+        [CLI_CMD_POOLS] = CONFIG_KINDS | KIND(SERVICE) | KIND(NAMESPACE),
+        [CLI_CMD_SPEAKERS] = CONFIG_KINDS,
+        [CLI_CMD_PLAN] = CLUSTER_KINDS,
+        [CLI_CMD_CHECK] = CLUSTER_KINDS | KIND(WEBHOOK) | KIND(CONFIGMAP) | KIND(WORKLOAD) | KIND(CIDR),
 };
 
-struct explain {
+struct cli_state {
         const char *program;
-        struct options o;
+        struct cli_options opts;
         struct kube_conf kube;
-        int64_t login_until_s; /* Expiry time of the credentials from a kubeconfig exec plugin. */
-        struct snapshot now, change;
+        int64_t credentials_expire_s; /* Expiry time of the credentials from a kubeconfig exec plugin. */
+        struct snapshot current, to_apply;
         char ns[256], name[256]; /* Namespace and name of the Service given to `why`. */
         /* For an argument like "svc/web", the prefix "svc"; otherwise "". If a namespace of that name
          * contains the Service, the prefix is taken as the namespace and not as the resource type. */
-        char first_ns[16];
+        char preferred_ns[16];
 };
 
 /* ---- The Service argument ---- */
 
 /* Parses the argument of `why`: "name", "namespace/name" or "svc/name". */
-static int split_service(struct explain *x, struct err *e)
+static int parse_service_name(struct cli_state *cli, struct err *e)
 {
-        const char *word = x->o.word, *slash = strchr(word, '/'), *ns = x->o.ns;
-        size_t n = slash ? (size_t)(slash - word) : 0;
+        const char *arg = cli->opts.arg, *slash = strchr(arg, '/'), *ns = cli->opts.ns;
+        size_t n = slash ? (size_t)(slash - arg) : 0;
 
-        if (slash && options_is_type(word, n)) {
-                if (!ns && !memchr(word, '.', n)) /* A prefix that contains a dot cannot be a namespace. */
-                        (void)snprintf(x->first_ns, sizeof(x->first_ns), "%.*s", (int)n, word);
-                word = slash + 1;
+        if (slash && cli_options_is_service_type(arg, n)) {
+                if (!ns && !memchr(arg, '.', n)) /* A prefix that contains a dot cannot be a namespace. */
+                        (void)snprintf(cli->preferred_ns, sizeof(cli->preferred_ns), "%.*s", (int)n, arg);
+                arg = slash + 1;
         } else if (slash) {
-                if (ns && (strlen(ns) != n || strncmp(ns, word, n) != 0))
-                        return err_set(e, -EINVAL, "two namespaces: \"%s\" and -n %s", word, ns);
-                (void)snprintf(x->ns, sizeof(x->ns), "%.*s", (int)n, word);
-                word = slash + 1;
-                ns = x->ns;
+                if (ns && (strlen(ns) != n || strncmp(ns, arg, n) != 0))
+                        return err_set(e, -EINVAL, "two namespaces: \"%s\" and -n %s", arg, ns);
+                (void)snprintf(cli->ns, sizeof(cli->ns), "%.*s", (int)n, arg);
+                arg = slash + 1;
+                ns = cli->ns;
         }
         if (!ns)
-                ns = x->kube.ns ? x->kube.ns : "default";
-        if (ns != x->ns)
-                (void)snprintf(x->ns, sizeof(x->ns), "%s", ns);
-        (void)snprintf(x->name, sizeof(x->name), "%s", word);
-        return word[0] == '\0' || strchr(word, '/') || x->ns[0] == '\0'
-                ? err_set(e, -EINVAL, "\"%s\" names no Service", x->o.word)
+                ns = cli->kube.ns ? cli->kube.ns : "default";
+        if (ns != cli->ns)
+                (void)snprintf(cli->ns, sizeof(cli->ns), "%s", ns);
+        (void)snprintf(cli->name, sizeof(cli->name), "%s", arg);
+        return arg[0] == '\0' || strchr(arg, '/') || cli->ns[0] == '\0'
+                ? err_set(e, -EINVAL, "\"%s\" names no Service", cli->opts.arg)
                 : 0;
 }
 
@@ -86,249 +86,249 @@ static int read_files(struct snapshot *s, const char *const *files, size_t n, bo
         int r = 0;
 
         for (size_t i = 0; i < n && r == 0; i++)
-                r = gather_file(s, files[i], to_apply, e);
+                r = fetch_from_file(s, files[i], to_apply, e);
         return r;
 }
 
 /* Returns the name of the file that holds the saved cluster, or NULL if there are several files. */
-static const char *only_file(const struct explain *x)
+static const char *only_file(const struct cli_state *cli)
 {
         /* For `plan`, the -f files are the change to apply, not the saved cluster. */
-        bool too = x->o.command != COMMAND_PLAN;
+        bool include_files = cli->opts.command != CLI_CMD_PLAN;
 
-        if (x->o.n_from + (too ? x->o.n_files : 0) != 1)
+        if (cli->opts.n_from + (include_files ? cli->opts.n_files : 0) != 1)
                 return NULL;
-        return x->o.n_from > 0 ? x->o.from[0] : x->o.files[0];
+        return cli->opts.n_from > 0 ? cli->opts.from[0] : cli->opts.files[0];
 }
 
-static int gather_offline(struct explain *x, struct err *e)
+static int load_from_files(struct cli_state *cli, struct err *e)
 {
-        int r = read_files(&x->now, x->o.from, x->o.n_from, false, e);
+        int r = read_files(&cli->current, cli->opts.from, cli->opts.n_from, false, e);
 
-        if (r == 0 && x->o.command != COMMAND_PLAN)
-                r = read_files(&x->now, x->o.files, x->o.n_files, false, e);
+        if (r == 0 && cli->opts.command != CLI_CMD_PLAN)
+                r = read_files(&cli->current, cli->opts.files, cli->opts.n_files, false, e);
         if (r == 0)
-                r = snapshot_seal(&x->now);
+                r = snapshot_seal(&cli->current);
         if (r == 0)
-                r = whole_cluster(&x->now, kinds_of[x->o.command], only_file(x), e);
+                r = whole_cluster(&cli->current, command_kinds[cli->opts.command], only_file(cli), e);
         if (r == -ENODATA)
                 return err_set(e, r, "%s: save it again with `" WHOLE_SAVE "`",
-                        strlen(e->text) <= WORDS_MAX ? e->text : "a file ends in the middle");
+                        strlen(e->text) <= ERROR_PREFIX_MAX ? e->text : "a file ends in the middle");
         if (r < 0)
                 return r;
-        x->now.from_files = true;
-        home_set(&x->now, x->o.installation ? x->o.installation : home_find(&x->now));
-        r = home_clear(&x->now);
-        programs_read_class(&x->now, x->o.lb_class);
+        cli->current.from_files = true;
+        home_set(&cli->current, cli->opts.install_ns ? cli->opts.install_ns : home_find(&cli->current));
+        r = home_clear(&cli->current);
+        programs_read_class(&cli->current, cli->opts.lb_class);
         return r;
 }
 
-static const char *own_namespace(const struct explain *x)
+static const char *configured_namespace(const struct cli_state *cli)
 {
         const char *env = getenv("METALLB_NAMESPACE");
 
-        if (x->o.installation)
-                return x->o.installation;
+        if (cli->opts.install_ns)
+                return cli->opts.install_ns;
         if (env && env[0] != '\0')
                 return env;
-        return x->kube.token_file && strncmp(x->kube.token_file, IN_POD, strlen(IN_POD)) == 0 ? x->kube.ns
+        return cli->kube.token_file && strncmp(cli->kube.token_file, IN_POD_SECRETS_DIR, strlen(IN_POD_SECRETS_DIR)) == 0 ? cli->kube.ns
                                                                                               : NULL;
 }
 
-static int log_in(struct explain *x, struct err *e)
+static int refresh_credentials(struct cli_state *cli, struct err *e)
 {
-        if (!x->kube.exec || time(NULL) < x->login_until_s)
+        if (!cli->kube.exec || time(NULL) < cli->credentials_expire_s)
                 return 0;
-        return execrun(&x->kube, &x->login_until_s, x->o.timeout_s, e);
+        return execrun(&cli->kube, &cli->credentials_expire_s, cli->opts.timeout_s, e);
 }
 
-static int gather_online(struct explain *x, struct check_asked *asked, struct err *e)
+static int load_from_cluster(struct cli_state *cli, struct cli_check_probes *probes, struct err *e)
 {
-        const struct gather_conf conf = { .kube = &x->kube,
-                .installation = own_namespace(x),
-                .lb_class = x->o.lb_class,
-                .kinds = kinds_of[x->o.command],
-                .service_ns = x->o.command == COMMAND_WHY ? x->ns : NULL,
-                .service_name = x->o.command == COMMAND_WHY ? x->name : NULL,
-                .service_first_ns = x->first_ns[0] != '\0' ? x->first_ns : NULL,
-                .address = x->o.command == COMMAND_WHO ? x->o.word : NULL,
-                .timeout_s = x->o.timeout_s,
-                .asked = asked };
-        int r = log_in(x, e);
+        const struct fetch_conf conf = { .kube = &cli->kube,
+                .install_ns = configured_namespace(cli),
+                .lb_class = cli->opts.lb_class,
+                .kinds = command_kinds[cli->opts.command],
+                .service_ns = cli->opts.command == CLI_CMD_WHY ? cli->ns : NULL,
+                .service_name = cli->opts.command == CLI_CMD_WHY ? cli->name : NULL,
+                .service_preferred_ns = cli->preferred_ns[0] != '\0' ? cli->preferred_ns : NULL,
+                .address = cli->opts.command == CLI_CMD_WHO ? cli->opts.arg : NULL,
+                .timeout_s = cli->opts.timeout_s,
+                .probes = probes };
+        int r = refresh_credentials(cli, e);
 
         if (r == 0)
-                r = gather_cluster(&x->now, &conf, e);
+                r = fetch_from_cluster(&cli->current, &conf, e);
         if (r == ERR_DENIED)
-                x->login_until_s = 0; /* Make the next --watch iteration fetch new credentials. */
+                cli->credentials_expire_s = 0; /* Make the next --watch iteration fetch new credentials. */
         return r;
 }
 
-static bool is_offline(const struct options *o)
+static bool is_offline(const struct cli_options *o)
 {
-        return o->n_from > 0 || (o->command != COMMAND_PLAN && o->n_files > 0);
+        return o->n_from > 0 || (o->command != CLI_CMD_PLAN && o->n_files > 0);
 }
 
 /* ---- Running commands ---- */
 
-static int answer(struct explain *x, struct page *p, const struct check_asked *asked, struct err *e)
+static int dispatch_command(struct cli_state *cli, struct cli_output *out, const struct cli_check_probes *probes, struct err *e)
 {
-        struct outlook w = { 0 };
+        struct outlook m = { 0 };
         int r;
 
-        if (x->o.command == COMMAND_PLAN)
-                return answer_plan(p, &x->now, &x->change, x->o.prune, x->o.format, e);
-        r = outlook_init(&w, &x->now);
+        if (cli->opts.command == CLI_CMD_PLAN)
+                return cli_cmd_plan(out, &cli->current, &cli->to_apply, cli->opts.prune, cli->opts.format, e);
+        r = outlook_init(&m, &cli->current);
         if (r < 0)
                 return r;
-        p->a = w.a;
-        switch (x->o.command) {
-        case COMMAND_STATUS: r = answer_status(p, &w, x->o.format, e); break;
-        case COMMAND_WHY:
-                r = answer_why(
-                        p, &w, outlook_service(&w, x->first_ns, x->name) ? x->first_ns : x->ns, x->name, e);
+        out->arena = m.a;
+        switch (cli->opts.command) {
+        case CLI_CMD_STATUS: r = cli_cmd_status(out, &m, cli->opts.format, e); break;
+        case CLI_CMD_WHY:
+                r = cli_cmd_why(
+                        out, &m, outlook_service(&m, cli->preferred_ns, cli->name) ? cli->preferred_ns : cli->ns, cli->name, e);
                 break;
-        case COMMAND_WHO: r = answer_who(p, &w, x->o.word, e); break;
-        case COMMAND_POOLS: r = answer_pools(p, &w, e); break;
-        case COMMAND_SPEAKERS: r = answer_speakers(p, &w, e); break;
-        default: r = answer_check(p, &w, asked, e); break;
+        case CLI_CMD_WHO: r = cli_cmd_who(out, &m, cli->opts.arg, e); break;
+        case CLI_CMD_POOLS: r = cli_cmd_pools(out, &m, e); break;
+        case CLI_CMD_SPEAKERS: r = cli_cmd_speakers(out, &m, e); break;
+        default: r = cli_cmd_check(out, &m, probes, e); break;
         }
-        if (r >= 0 && x->o.format <= FORMAT_WIDE)
-                answer_gaps(p, &x->now, kinds_of[x->o.command]);
-        outlook_fini(&w);
+        if (r >= 0 && cli->opts.format <= CLI_FORMAT_WIDE)
+                cli_print_missing_data(out, &cli->current, command_kinds[cli->opts.command]);
+        outlook_fini(&m);
         return r;
 }
 
-static int look(struct explain *x, struct buf *out, struct err *e)
+static int run_once(struct cli_state *cli, struct buf *out, struct err *e)
 {
-        bool asks = x->o.command == COMMAND_CHECK && !is_offline(&x->o);
-        struct page p = { .out = out,
-                .colour = !x->o.no_color && isatty(STDOUT_FILENO) && !getenv("NO_COLOR"),
-                .wide = x->o.format == FORMAT_WIDE };
-        struct check_asked asked;
+        bool run_probes = cli->opts.command == CLI_CMD_CHECK && !is_offline(&cli->opts);
+        struct cli_output output = { .buf = out,
+                .use_color = !cli->opts.no_color && isatty(STDOUT_FILENO) && !getenv("NO_COLOR"),
+                .wide = cli->opts.format == CLI_FORMAT_WIDE };
+        struct cli_check_probes probes;
         int r;
 
-        x->now.ignore_exclude = x->o.ignore_exclude;
-        x->now.now_s = (int64_t)time(NULL);
-        r = is_offline(&x->o) ? gather_offline(x, e) : gather_online(x, asks ? &asked : NULL, e);
+        cli->current.ignore_exclude = cli->opts.ignore_exclude;
+        cli->current.now_s = (int64_t)time(NULL);
+        r = is_offline(&cli->opts) ? load_from_files(cli, e) : load_from_cluster(cli, run_probes ? &probes : NULL, e);
         if (r == 0)
-                r = answer(x, &p, asks ? &asked : NULL, e);
+                r = dispatch_command(cli, &output, run_probes ? &probes : NULL, e);
         if (r >= 0 && !buf_ok(out))
                 r = -ENOMEM;
-        snapshot_fini(&x->now);
-        x->now.ns[0] = '\0';
+        snapshot_fini(&cli->current);
+        cli->current.ns[0] = '\0';
         return r;
 }
 
-static const char *words(int code, struct err *e)
+static const char *error_message(int code, struct err *e)
 {
-        return e->text[0] != '\0' ? page_clean(e->text) : err_name(code);
+        return e->text[0] != '\0' ? cli_sanitize(e->text) : err_name(code);
 }
 
-static int complain(const struct explain *x, int code, struct err *e)
+static int print_error(const struct cli_state *cli, int code, struct err *e)
 {
-        (void)fprintf(stderr, "%s: %s\n", x->program, words(code, e));
-        return ANSWER_ERROR;
+        (void)fprintf(stderr, "%s: %s\n", cli->program, error_message(code, e));
+        return CLI_EXIT_ERROR;
 }
 
-static int show(const struct explain *x, const struct buf *out)
+static int write_output(const struct cli_state *cli, const struct buf *out)
 {
         if (fwrite(buf_str(out), 1, out->len, stdout) == out->len && fflush(stdout) == 0)
                 return 0;
         if (errno != EPIPE) /* A closed pipe, as with "| head", needs no error message. */
-                (void)fprintf(stderr, "%s: cannot write the answer: %s\n", x->program, strerror(errno));
-        return ANSWER_ERROR;
+                (void)fprintf(stderr, "%s: cannot write the answer: %s\n", cli->program, strerror(errno));
+        return CLI_EXIT_ERROR;
 }
 
 /* Prints the next output or error in --watch mode. JSON and YAML are read by programs, so the documents are
  * separated as kubectl separates them and errors go to stderr. */
-static int show_next(struct explain *x, const struct buf *out, bool failed)
+static int write_watch_update(struct cli_state *cli, const struct buf *out, bool failed)
 {
-        if (failed && x->o.format > FORMAT_WIDE)
-                return fputs(buf_str(out), stderr) < 0 ? ANSWER_ERROR : 0;
+        if (failed && cli->opts.format > CLI_FORMAT_WIDE)
+                return fputs(buf_str(out), stderr) < 0 ? CLI_EXIT_ERROR : 0;
         if (isatty(STDOUT_FILENO))
                 (void)fputs("\033[H\033[2J", stdout);
-        else if (x->o.format != FORMAT_JSON)
+        else if (cli->opts.format != CLI_FORMAT_JSON)
                 (void)fputs("---\n", stdout);
-        return show(x, out);
+        return write_output(cli, out);
 }
 
 /* Repeats the command every WATCH_INTERVAL_S seconds and prints the output when it changes. Only an error in
  * the first run is fatal, because later errors may be temporary. */
-static int watch(struct explain *x)
+static int watch(struct cli_state *cli)
 {
         CLEANUP(buf_fini) struct buf last = BUF_INIT;
-        bool again = false;
+        bool is_repeat = false;
 
-        for (;; again = true) {
+        for (;; is_repeat = true) {
                 struct buf out = BUF_INIT;
                 struct err e = { "" };
-                int r = look(x, &out, &e);
+                int r = run_once(cli, &out, &e);
 
-                if (r < 0 && !again)
-                        return complain(x, r, &e);
+                if (r < 0 && !is_repeat)
+                        return print_error(cli, r, &e);
                 if (r < 0) {
                         buf_reset(&out);
-                        buf_addf(&out, "%s: %s\n", x->program, words(r, &e));
+                        buf_addf(&out, "%s: %s\n", cli->program, error_message(r, &e));
                 }
                 if (strcmp(buf_str(&out), buf_str(&last)) != 0 &&
-                        (again ? show_next(x, &out, r < 0) : show(x, &out)) != 0)
-                        return ANSWER_ERROR;
+                        (is_repeat ? write_watch_update(cli, &out, r < 0) : write_output(cli, &out)) != 0)
+                        return CLI_EXIT_ERROR;
                 buf_fini(&last);
                 last = out;
-                (void)sleep(WATCH_S);
+                (void)sleep(WATCH_INTERVAL_S);
         }
 }
 
-static int ask_all(struct explain *x)
+static int run_cluster_command(struct cli_state *cli)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };
         int r = 0;
 
-        if (!is_offline(&x->o))
-                r = kube_conf_load(&x->kube, x->o.kubeconfig, x->o.context, &e);
-        if (r == 0 && x->o.command == COMMAND_WHY)
-                r = split_service(x, &e);
-        if (r == 0 && x->o.command == COMMAND_PLAN)
-                r = read_files(&x->change, x->o.files, x->o.n_files, true, &e);
-        if (r == 0 && x->o.watch && !is_offline(&x->o))
-                return watch(x);
+        if (!is_offline(&cli->opts))
+                r = kube_conf_load(&cli->kube, cli->opts.kubeconfig, cli->opts.context, &e);
+        if (r == 0 && cli->opts.command == CLI_CMD_WHY)
+                r = parse_service_name(cli, &e);
+        if (r == 0 && cli->opts.command == CLI_CMD_PLAN)
+                r = read_files(&cli->to_apply, cli->opts.files, cli->opts.n_files, true, &e);
+        if (r == 0 && cli->opts.watch && !is_offline(&cli->opts))
+                return watch(cli);
         if (r == 0)
-                r = look(x, &out, &e);
+                r = run_once(cli, &out, &e);
         if (r < 0)
-                return complain(x, r, &e);
-        return show(x, &out) != 0 ? ANSWER_ERROR : r;
+                return print_error(cli, r, &e);
+        return write_output(cli, &out) != 0 ? CLI_EXIT_ERROR : r;
 }
 
-static int print_words(struct explain *x)
+static int run_local_command(struct cli_state *cli)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        enum command c = x->o.command;
+        enum cli_command c = cli->opts.command;
         struct err e = { "" };
         int r = 0;
 
-        if (x->o.help || c == COMMAND_NONE) {
-                options_help(&out, c, x->program);
-        } else if (c == COMMAND_HELP) {
-                c = x->o.word ? options_command(x->o.word) : COMMAND_NONE;
-                if (x->o.word && c == COMMAND_NONE)
-                        r = err_set(&e, -EINVAL, "unknown command \"%s\": see --help", x->o.word);
-                options_help(&out, c, x->program);
-        } else if (c == COMMAND_COMPLETION) {
-                r = options_completion(&out, x->o.word, x->program, &e);
-        } else if (c == COMMAND_COMPLETE) {
-                options_complete(&out, x->o.rest, x->o.n_rest);
+        if (cli->opts.help || c == CLI_CMD_NONE) {
+                cli_options_help(&out, c, cli->program);
+        } else if (c == CLI_CMD_HELP) {
+                c = cli->opts.arg ? cli_options_find_command(cli->opts.arg) : CLI_CMD_NONE;
+                if (cli->opts.arg && c == CLI_CMD_NONE)
+                        r = err_set(&e, -EINVAL, "unknown command \"%s\": see --help", cli->opts.arg);
+                cli_options_help(&out, c, cli->program);
+        } else if (c == CLI_CMD_COMPLETION) {
+                r = cli_options_completion_script(&out, cli->opts.arg, cli->program, &e);
+        } else if (c == CLI_CMD_COMPLETE) {
+                cli_options_complete(&out, cli->opts.complete_args, cli->opts.n_complete_args);
         } else {
                 buf_adds(&out, VERSION "\n");
         }
         if (r < 0)
-                return complain(x, r, &e);
-        return show(x, &out);
+                return print_error(cli, r, &e);
+        return write_output(cli, &out);
 }
 
-int explain_main(const char *program, int argc, char *const *argv)
+int cli_main(const char *program, int argc, char *const *argv)
 {
-        struct explain x = { .program = program, .now = SNAPSHOT_INIT, .change = SNAPSHOT_INIT };
+        struct cli_state cli = { .program = program, .current = SNAPSHOT_INIT, .to_apply = SNAPSHOT_INIT };
         struct err e = { "" };
         int r;
 
@@ -339,13 +339,13 @@ int explain_main(const char *program, int argc, char *const *argv)
         (void)mallopt(M_MXFAST, 0);
         /* Disable logging, because the CLI prints each error to stderr itself, once. */
         if (log_set_level("none") < 0)
-                return ANSWER_ERROR;
-        r = options_read(&x.o, argc, argv, &e);
+                return CLI_EXIT_ERROR;
+        r = cli_options_parse(&cli.opts, argc, argv, &e);
         if (r < 0)
-                return complain(&x, r, &e);
-        r = x.o.help || x.o.command == COMMAND_NONE || x.o.command >= COMMAND_COMPLETION ? print_words(&x)
-                                                                                         : ask_all(&x);
-        snapshot_fini(&x.change);
-        kube_conf_fini(&x.kube);
+                return print_error(&cli, r, &e);
+        r = cli.opts.help || cli.opts.command == CLI_CMD_NONE || cli.opts.command >= CLI_CMD_COMPLETION ? run_local_command(&cli)
+                                                                                         : run_cluster_command(&cli);
+        snapshot_fini(&cli.to_apply);
+        kube_conf_fini(&cli.kube);
         return r;
 }

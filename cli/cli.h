@@ -6,4 +6,4 @@
 
 /* Runs the tool: parses the command line (skipping argv[0]), reads the cluster, prints the result and returns
  * the exit code. @program is the command name to show in help texts and errors. */
-int explain_main(const char *program, int argc, char *const *argv);
+int cli_main(const char *program, int argc, char *const *argv);

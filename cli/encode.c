@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-static void begin(struct doc *d, const char *key)
+static void begin_member(struct encode_doc *d, const char *key)
 {
         if (!d->first && d->text.len > 0)
                 buf_addc(&d->text, ',');
@@ -18,36 +18,36 @@ static void begin(struct doc *d, const char *key)
         }
 }
 
-void doc_open(struct doc *d, const char *key, char bracket)
+void encode_open(struct encode_doc *d, const char *key, char bracket)
 {
-        begin(d, key);
+        begin_member(d, key);
         buf_addc(&d->text, bracket);
         d->first = true;
 }
 
-void doc_close(struct doc *d, char bracket)
+void encode_close(struct encode_doc *d, char bracket)
 {
         buf_addc(&d->text, bracket);
         d->first = false;
 }
 
-void doc_text(struct doc *d, const char *key, const char *text)
+void encode_string(struct encode_doc *d, const char *key, const char *text)
 {
         if (!text)
                 return;
-        begin(d, key);
+        begin_member(d, key);
         buf_add_json(&d->text, text);
 }
 
-void doc_int(struct doc *d, const char *key, int64_t n)
+void encode_int(struct encode_doc *d, const char *key, int64_t n)
 {
-        begin(d, key);
+        begin_member(d, key);
         buf_addf(&d->text, "%" PRId64, n);
 }
 
-void doc_bool(struct doc *d, const char *key, bool b)
+void encode_bool(struct encode_doc *d, const char *key, bool b)
 {
-        begin(d, key);
+        begin_member(d, key);
         buf_adds(&d->text, b ? "true" : "false");
 }
 
@@ -116,7 +116,7 @@ static void add_yaml(struct buf *out, const cJSON *v, int indent, bool at_dash)
         }
 }
 
-int doc_print(struct doc *d, struct buf *out, enum format f)
+int encode_finish(struct encode_doc *d, struct buf *out, enum cli_format f)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         int r = buf_ok(&d->text) ? json_parse(&tree, buf_str(&d->text), d->text.len) : -ENOMEM;
@@ -125,7 +125,7 @@ int doc_print(struct doc *d, struct buf *out, enum format f)
         d->first = false;
         if (r < 0)
                 return r;
-        if (f == FORMAT_YAML) {
+        if (f == CLI_FORMAT_YAML) {
                 add_yaml(out, tree, 0, false);
         } else {
                 add_json(out, tree, 0);

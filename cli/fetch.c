@@ -25,219 +25,219 @@
 #include "common/kube/kube.h"
 #include "common/kube/stream.h"
 
-#define WRITERS_MAX 8 /* Maximum number of Services on one shared IP whose field manager is fetched. */
+#define STATUS_MANAGERS_MAX 8 /* Maximum number of Services on one shared IP whose field manager is fetched. */
 #define OBJECT_MAX  (2u << 20) /* Maximum size of one object's JSON, in bytes. */
 
-struct gather;
+struct fetch_state;
 
-struct item { /* One list request. */
-        struct gather *g;
+struct fetch_list { /* One list request. */
+        struct fetch_state *fetch;
         enum snapshot_kind kind;
         struct stream *stream;
         bool narrowed; /* This request is the retry in a single namespace. */
         char path[1024];
 };
 
-struct review { /* One SubjectAccessReview, for one verb of one RBAC rule. */
-        struct gather *g;
-        size_t right;
+struct fetch_access_review { /* One SubjectAccessReview, for one verb of one RBAC rule. */
+        struct fetch_state *fetch;
+        size_t rule;
         unsigned verb;
 };
 
 #define VERBS_MAX 5
 
-struct gather {
-        const struct gather_conf *conf;
-        struct snapshot *s;
+struct fetch_state {
+        const struct fetch_conf *conf;
+        struct snapshot *snap;
         struct err *e;
         uv_loop_t loop;
         uv_timer_t timer;
         struct kube *kube;
-        struct item items[SNAP_KINDS + 1];
+        struct fetch_list lists[SNAP_KINDS + 1];
         const char *service_ns; /* Namespace of the target Service. */
-        struct review reviews[RIGHTS][VERBS_MAX];
+        struct fetch_access_review reviews[CHECK_RBAC_N_RULES][VERBS_MAX];
         size_t n_open;
-        size_t round; /* Index of the next round to start. */
-        int code; /* The first error that ended the fetch, or 0. */
-        bool ending;
+        size_t next_round; /* Index of the next round to start. */
+        int result; /* The first error that ended the fetch, or 0. */
+        bool closing;
 };
 
-static void step(struct gather *g);
+static void advance(struct fetch_state *f);
 
 static void on_kube_closed(void *ctx)
 {
         (void)ctx; /* Nothing to do: the event loop exits once the client is closed. */
 }
 
-static void end(struct gather *g, int code)
+static void finish(struct fetch_state *f, int code)
 {
-        if (g->code == 0)
-                g->code = code;
-        if (g->ending)
+        if (f->result == 0)
+                f->result = code;
+        if (f->closing)
                 return;
-        g->ending = true;
-        uv_close((uv_handle_t *)&g->timer, NULL);
-        kube_close(g->kube, on_kube_closed, NULL);
+        f->closing = true;
+        uv_close((uv_handle_t *)&f->timer, NULL);
+        kube_close(f->kube, on_kube_closed, NULL);
 }
 
 /* ---- List requests ---- */
 
-static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
+static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
         CLEANUP(json_deletep) cJSON *json = NULL;
-        struct item *it = ctx;
+        struct fetch_list *list = ctx;
         struct object *o;
-        int r = cut ? ERR_TOO_BIG : json_parse(&json, bytes, len);
+        int r = truncated ? ERR_TOO_BIG : json_parse(&json, bytes, len);
 
         if (r == 0)
-                r = snapshot_types[it->kind].decode(&o, json);
+                r = snapshot_types[list->kind].decode(&o, json);
         if (r == 0)
-                return snapshot_add(it->g->s, it->kind, o);
-        it->g->s->n_odd += r != -ENOMEM;
+                return snapshot_add(list->fetch->snap, list->kind, o);
+        list->fetch->snap->n_odd += r != -ENOMEM;
         return r == -ENOMEM ? r : 0;
 }
 
 static int on_data(void *ctx, const char *bytes, size_t len)
 {
-        struct item *it = ctx;
+        struct fetch_list *list = ctx;
 
-        return len > 0 ? stream_feed(it->stream, bytes, len) : 0;
+        return len > 0 ? stream_feed(list->stream, bytes, len) : 0;
 }
 
-static void keep_words(struct snapshot_list *l, enum snapshot_have have, const char *words)
+static void set_list_error(struct snapshot_list *l, enum snapshot_have state, const char *message)
 {
-        size_t n = MIN(strlen(words), sizeof(l->words) - 1);
+        size_t n = MIN(strlen(message), sizeof(l->words) - 1);
 
-        l->have = have;
-        memcpy(l->words, words, n);
+        l->have = state;
+        memcpy(l->words, message, n);
         l->words[n] = '\0';
 }
 
-static int ask(struct gather *g, enum snapshot_kind kind, const char *ns, bool narrowed);
+static int request_list(struct fetch_state *f, enum snapshot_kind kind, const char *ns, bool narrowed);
 
 /* Retries a forbidden cluster-wide list of a MetalLB kind in the default install namespace. Returns true if
  * the retry was sent. */
-static bool try_narrower(struct item *it)
+static bool retry_in_default_namespace(struct fetch_list *list)
 {
-        struct gather *g = it->g;
+        struct fetch_state *f = list->fetch;
 
-        if (!snapshot_types[it->kind].is_ours || g->s->ns[0] != '\0' || it->narrowed)
+        if (!snapshot_types[list->kind].is_ours || f->snap->ns[0] != '\0' || list->narrowed)
                 return false;
-        return ask(g, it->kind, HOME_NAMESPACE, true) == 0;
+        return request_list(f, list->kind, HOME_NAMESPACE, true) == 0;
 }
 
 static void on_list(void *ctx, const struct kube_response *res)
 {
-        struct item *it = ctx;
-        struct gather *g = it->g;
-        struct snapshot_list *l = &g->s->lists[it->kind];
+        struct fetch_list *list = ctx;
+        struct fetch_state *f = list->fetch;
+        struct snapshot_list *l = &f->snap->lists[list->kind];
         int r = kube_response_code(res);
 
-        g->n_open--;
+        f->n_open--;
         if (r == 0)
-                r = stream_end(it->stream);
-        it->stream = stream_free(it->stream);
-        if (g->ending)
+                r = stream_end(list->stream);
+        list->stream = stream_free(list->stream);
+        if (f->closing)
                 return;
         if (r == 0)
                 l->have = SNAP_KNOWN;
         else if (r == ERR_STRANGER)
-                return end(g,
-                        err_set(g->e, ERR_DENIED, "the API server at %s does not know who is asking: %s",
-                                kube_server(g->kube), res->error));
+                return finish(f,
+                        err_set(f->e, ERR_DENIED, "the API server at %s does not know who is asking: %s",
+                                kube_server(f->kube), res->error));
         /* The user may read only the target Service, so continue without the others. */
-        else if (r == ERR_DENIED && it->kind == SNAP_SERVICE && l->n > 0)
+        else if (r == ERR_DENIED && list->kind == SNAP_SERVICE && l->n > 0)
                 l->partial = true;
         else if (r == ERR_DENIED) {
-                if (!try_narrower(it))
-                        keep_words(l, SNAP_DENIED, res->error);
+                if (!retry_in_default_namespace(list))
+                        set_list_error(l, SNAP_DENIED, res->error);
         } else if (r == ERR_MISSING)
-                keep_words(l, SNAP_UNSERVED, res->error);
+                set_list_error(l, SNAP_UNSERVED, res->error);
         else if (r == ERR_MALFORMED) /* The response is probably a proxy's error page or a login page. */
-                return end(g,
-                        err_set(g->e, r, "what answers at %s is no API server of Kubernetes",
-                                kube_server(g->kube)));
+                return finish(f,
+                        err_set(f->e, r, "what answers at %s is no API server of Kubernetes",
+                                kube_server(f->kube)));
         else if (res->status == 0)
-                return end(g,
-                        err_set(g->e, r, "cannot reach the API server at %s: %s", kube_server(g->kube),
+                return finish(f,
+                        err_set(f->e, r, "cannot reach the API server at %s: %s", kube_server(f->kube),
                                 res->error[0] ? res->error : err_name(r)));
         else
-                keep_words(l, SNAP_FAILED, res->error[0] ? res->error : err_name(r));
-        step(g);
+                set_list_error(l, SNAP_FAILED, res->error[0] ? res->error : err_name(r));
+        advance(f);
 }
 
-static int ask_path(struct gather *g, struct item *it)
+static int send_list_request(struct fetch_state *f, struct fetch_list *list)
 {
         struct kube_call call = { .method = "GET",
-                .path = it->path,
+                .path = list->path,
                 .stream = true,
                 .on_data = on_data,
                 .on_done = on_list,
-                .ctx = it };
-        int r = stream_new(&it->stream, STREAM_LIST, OBJECT_MAX, on_object, it);
+                .ctx = list };
+        int r = stream_new(&list->stream, STREAM_LIST, OBJECT_MAX, on_object, list);
 
         if (r == 0)
-                r = kube_send(g->kube, NULL, &call);
+                r = kube_send(f->kube, NULL, &call);
         if (r < 0)
-                it->stream = stream_free(it->stream);
+                list->stream = stream_free(list->stream);
         else
-                g->n_open++;
+                f->n_open++;
         return r;
 }
 
-static int set_path(struct item *it, const struct buf *b)
+static int set_path(struct fetch_list *list, const struct buf *b)
 {
-        if (!buf_ok(b) || b->len >= sizeof(it->path))
+        if (!buf_ok(b) || b->len >= sizeof(list->path))
                 return -ENOMEM;
-        memcpy(it->path, buf_str(b), b->len + 1);
+        memcpy(list->path, buf_str(b), b->len + 1);
         return 0;
 }
 
-static void add_query(struct buf *b, const char *text, const char *word)
+static void add_query(struct buf *b, const char *text, const char *value)
 {
         buf_addc(b, strchr(buf_str(b), '?') ? '&' : '?');
         buf_adds(b, text);
-        buf_add_url(b, word);
+        buf_add_url(b, value);
 }
 
 /* Starts listing @kind in @ns, or in all namespaces if @ns is NULL. The configuration and Services are read
  * consistently. The large derived lists (EndpointSlices, ServiceL2Statuses, Events) come from the API
  * server's cache (resourceVersion=0) and may be slightly stale, because a consistent read of ten thousand
  * custom resources takes the server seconds. */
-static int ask(struct gather *g, enum snapshot_kind kind, const char *ns, bool narrowed)
+static int request_list(struct fetch_state *f, enum snapshot_kind kind, const char *ns, bool narrowed)
 {
         const struct snapshot_type *t = &snapshot_types[kind];
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct item *it = &g->items[kind];
+        struct fetch_list *list = &f->lists[kind];
 
-        *it = (struct item){ .g = g, .kind = kind, .narrowed = narrowed };
+        *list = (struct fetch_list){ .fetch = f, .kind = kind, .narrowed = narrowed };
         kube_path(&b, t->group, t->version, ns, t->plural, NULL, NULL);
         if (kind == SNAP_SERVICE && ns)
-                add_query(&b, "fieldSelector=metadata.name%3D", g->conf->service_name);
+                add_query(&b, "fieldSelector=metadata.name%3D", f->conf->service_name);
         if (kind == SNAP_SLICE || kind == SNAP_L2STATUS || kind == SNAP_EVENT)
                 add_query(&b, "resourceVersion=0", "");
         if (kind == SNAP_EVENT)
                 add_query(&b, "fieldSelector=involvedObject.kind%3DService,involvedObject.name%3D",
-                        g->conf->service_name);
+                        f->conf->service_name);
         if (kind == SNAP_SLICE && ns)
-                add_query(&b, "labelSelector=kubernetes.io%2Fservice-name%3D", g->conf->service_name);
-        if (kind == SNAP_L2STATUS && g->conf->service_name) {
-                add_query(&b, "labelSelector=metallb.io%2Fservice-name%3D", g->conf->service_name);
+                add_query(&b, "labelSelector=kubernetes.io%2Fservice-name%3D", f->conf->service_name);
+        if (kind == SNAP_L2STATUS && f->conf->service_name) {
+                add_query(&b, "labelSelector=metallb.io%2Fservice-name%3D", f->conf->service_name);
                 buf_adds(&b, ",metallb.io%2Fservice-namespace%3D");
-                buf_add_url(&b, g->service_ns);
+                buf_add_url(&b, f->service_ns);
         }
-        return set_path(it, &b) < 0 ? -ENOMEM : ask_path(g, it);
+        return set_path(list, &b) < 0 ? -ENOMEM : send_list_request(f, list);
 }
 
 /* Lists Deployments. They are stored in SNAP_WORKLOAD together with the DaemonSets. */
-static int ask_deployments(struct gather *g)
+static int request_deployments(struct fetch_state *f)
 {
-        struct item *it = &g->items[SNAP_KINDS];
+        struct fetch_list *list = &f->lists[SNAP_KINDS];
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-        *it = (struct item){ .g = g, .kind = SNAP_WORKLOAD };
+        *list = (struct fetch_list){ .fetch = f, .kind = SNAP_WORKLOAD };
         kube_path(&b, "apps", "v1", NULL, "deployments", NULL, NULL);
-        return set_path(it, &b) < 0 ? -ENOMEM : ask_path(g, it);
+        return set_path(list, &b) < 0 ? -ENOMEM : send_list_request(f, list);
 }
 
 /* ---- RBAC probes ---- */
@@ -245,35 +245,35 @@ static int ask_deployments(struct gather *g)
 static void on_review(void *ctx, const struct kube_response *res)
 {
         CLEANUP(json_deletep) cJSON *json = NULL;
-        struct review *v = ctx;
-        struct gather *g = v->g;
+        struct fetch_access_review *v = ctx;
+        struct fetch_state *f = v->fetch;
 
-        g->n_open--;
-        if (g->ending)
+        f->n_open--;
+        if (f->closing)
                 return;
         if (kube_response_code(res) == 0 && json_parse(&json, res->body, res->len) == 0) {
                 bool allowed = false;
 
                 /* An absent field means denied. */
                 (void)json_bool(json_at(json, "status"), "allowed", &allowed);
-                g->conf->asked->rights[v->right].known |= 1u << v->verb;
-                g->conf->asked->rights[v->right].allowed |= (unsigned)allowed << v->verb;
+                f->conf->probes->permissions[v->rule].known |= 1u << v->verb;
+                f->conf->probes->permissions[v->rule].allowed |= (unsigned)allowed << v->verb;
         }
-        step(g);
+        advance(f);
 }
 
-static bool is_of(const struct pod *p, const char *role)
+static bool is_component(const struct pod *p, const char *component)
 {
-        return p->account[0] != '\0' && (role[0] == 's' ? pod_is_speaker(p) : pod_is_controller(p));
+        return p->account[0] != '\0' && (component[0] == 's' ? pod_is_speaker(p) : pod_is_controller(p));
 }
 
 /* Returns the ServiceAccount of @component from its Pods or, if there are none, from its Deployment or
  * DaemonSet. Returns NULL if it is unknown. The name cannot be assumed, because it depends on the chart and
  * the release. */
-static const char *account_of(const struct snapshot *s, const char *role)
+static const char *find_service_account(const struct snapshot *s, const char *component)
 {
         SNAPSHOT_FOREACH(o, s, SNAP_POD)
-        if (is_of(pod_of(o), role))
+        if (is_component(pod_of(o), component))
                 return pod_of(o)->account;
         SNAPSHOT_FOREACH(o, s, SNAP_WORKLOAD)
         {
@@ -281,17 +281,17 @@ static const char *account_of(const struct snapshot *s, const char *role)
                         .meta = *o, .account = fact_of(o)->account, .image = fact_of(o)->text
                 };
 
-                if (strcmp(o->ns, s->ns) == 0 && is_of(&p, role))
+                if (strcmp(o->ns, s->ns) == 0 && is_component(&p, component))
                         return p.account;
         }
         return NULL;
 }
 
-static int ask_review(struct gather *g, struct review *v, const char *account)
+static int request_access_review(struct fetch_state *f, struct fetch_access_review *v, const char *account)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        const struct right *right = &rights[v->right];
-        const char *sub = strchr(right->resource, '/'), *verb;
+        const struct check_rbac_rule *rule = &check_rbac_rules[v->rule];
+        const char *sub = strchr(rule->resource, '/'), *verb;
         struct kube_call call = { .method = "POST",
                 .path = "/apis/authorization.k8s.io/v1/subjectaccessreviews",
                 .on_done = on_review,
@@ -299,88 +299,88 @@ static int ask_review(struct gather *g, struct review *v, const char *account)
         size_t len;
         int r;
 
-        verb = right_verb(right, v->verb, &len);
+        verb = check_rbac_verb(rule, v->verb, &len);
 
         buf_adds(&b,
                 "{\"apiVersion\":\"authorization.k8s.io/v1\",\"kind\":\"SubjectAccessReview\",\"spec\":{"
                 "\"user\":\"system:serviceaccount:");
-        buf_addf(&b, "%s:%s\",\"resourceAttributes\":{\"verb\":", g->s->ns, account);
+        buf_addf(&b, "%s:%s\",\"resourceAttributes\":{\"verb\":", f->snap->ns, account);
         buf_add_json_n(&b, verb, len);
         buf_adds(&b, ",\"group\":");
-        buf_add_json(&b, right->group);
+        buf_add_json(&b, rule->group);
         buf_adds(&b, ",\"resource\":");
-        buf_add_json_n(&b, right->resource, sub ? (size_t)(sub - right->resource) : strlen(right->resource));
+        buf_add_json_n(&b, rule->resource, sub ? (size_t)(sub - rule->resource) : strlen(rule->resource));
         if (sub) {
                 buf_adds(&b, ",\"subresource\":");
                 buf_add_json(&b, sub + 1);
         }
-        if (right->name) {
+        if (rule->name) {
                 buf_adds(&b, ",\"name\":");
-                buf_add_json(&b, right->name);
+                buf_add_json(&b, rule->name);
         }
-        if (right->at_home) {
+        if (rule->namespaced) {
                 buf_adds(&b, ",\"namespace\":");
-                buf_add_json(&b, g->s->ns);
+                buf_add_json(&b, f->snap->ns);
         }
         buf_adds(&b, "}}}");
         if (!buf_ok(&b))
                 return -ENOMEM;
         call.body = b.p;
         call.body_len = b.len;
-        r = kube_send(g->kube, NULL, &call);
-        g->n_open += r == 0;
+        r = kube_send(f->kube, NULL, &call);
+        f->n_open += r == 0;
         return r;
 }
 
 /* ---- Admission probe ---- */
 
-static void on_offered(void *ctx, const struct kube_response *res)
+static void on_dry_run(void *ctx, const struct kube_response *res)
 {
-        struct gather *g = ctx;
+        struct fetch_state *f = ctx;
 
-        g->n_open--;
-        if (g->ending)
+        f->n_open--;
+        if (f->closing)
                 return;
-        g->conf->asked->offered = res->status;
+        f->conf->probes->dry_run_status = res->status;
         /* Truncation is acceptable. */
-        (void)snprintf(g->conf->asked->refusal, sizeof(g->conf->asked->refusal), "%s", res->error);
-        step(g);
+        (void)snprintf(f->conf->probes->dry_run_message, sizeof(f->conf->probes->dry_run_message), "%s", res->error);
+        advance(f);
 }
 
 /* Creates a pool with a reversed range as a dry run. The CRD schema accepts such a pool, but a working
  * webhook must reject it. */
-static int offer_pool(struct gather *g)
+static int dry_run_invalid_pool(struct fetch_state *f)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT, body = BUF_INIT;
-        struct kube_call call = { .method = "POST", .on_done = on_offered, .ctx = g };
+        struct kube_call call = { .method = "POST", .on_done = on_dry_run, .ctx = f };
         int r;
 
-        kube_path(&path, "metallb.io", "v1beta1", g->s->ns, "ipaddresspools", NULL, NULL);
+        kube_path(&path, "metallb.io", "v1beta1", f->snap->ns, "ipaddresspools", NULL, NULL);
         buf_adds(&path, "?dryRun=All");
         buf_adds(&body,
                 "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"IPAddressPool\",\"metadata\":{\"name\":"
                 "\"wrong-on-purpose\",\"namespace\":");
-        buf_add_json(&body, g->s->ns);
+        buf_add_json(&body, f->snap->ns);
         buf_adds(&body, "},\"spec\":{\"addresses\":[\"198.51.100.9-198.51.100.1\"]}}");
         if (!buf_ok(&path) || !buf_ok(&body))
                 return -ENOMEM;
         call.path = buf_str(&path);
         call.body = buf_str(&body);
         call.body_len = body.len;
-        r = kube_send(g->kube, NULL, &call);
-        g->n_open += r == 0;
+        r = kube_send(f->kube, NULL, &call);
+        f->n_open += r == 0;
         return r;
 }
 
 /* ---- The target Service ---- */
 
-static const struct service *asked_about(const struct gather *g)
+static const struct service *target_service(const struct fetch_state *f)
 {
-        const struct snapshot_list *l = &g->s->lists[SNAP_SERVICE];
+        const struct snapshot_list *l = &f->snap->lists[SNAP_SERVICE];
 
-        for (size_t i = 0; g->conf->service_name && i < l->n; i++)
-                if (strcmp(l->v[i]->name, g->conf->service_name) == 0 &&
-                        strcmp(l->v[i]->ns, g->service_ns) == 0)
+        for (size_t i = 0; f->conf->service_name && i < l->n; i++)
+                if (strcmp(l->v[i]->name, f->conf->service_name) == 0 &&
+                        strcmp(l->v[i]->ns, f->service_ns) == 0)
                         return service_of(l->v[i]);
         return NULL;
 }
@@ -388,7 +388,7 @@ static const struct service *asked_about(const struct gather *g)
 /* Returns true if the controller reports that the Service has the IPs it requested, and the Service does not
  * allow sharing. Such a Service can be diagnosed from itself and the pools, without fetching other
  * Services. */
-static bool is_settled(const struct service *v)
+static bool is_fully_allocated(const struct service *v)
 {
         const struct condition *c = condition_get(&v->conditions, PLAN_CONDITION);
 
@@ -399,17 +399,17 @@ static bool is_settled(const struct service *v)
 
 /* Returns true if another Service has one of the target's IPs. The endpoints of that Service then affect the
  * election too. */
-static bool is_shared(const struct gather *g)
+static bool target_shares_ip(const struct fetch_state *f)
 {
-        const struct snapshot_list *l = &g->s->lists[SNAP_SERVICE];
-        const struct service *mine = asked_about(g);
+        const struct snapshot_list *l = &f->snap->lists[SNAP_SERVICE];
+        const struct service *target = target_service(f);
 
-        for (size_t i = 0; mine && i < l->n; i++)
+        for (size_t i = 0; target && i < l->n; i++)
                 for (size_t k = 0; k < service_of(l->v[i])->n_ingress; k++)
-                        for (size_t m = 0; m < mine->n_ingress; m++)
-                                if ((strcmp(l->v[i]->name, mine->meta.name) != 0 ||
-                                            strcmp(l->v[i]->ns, mine->meta.ns) != 0) &&
-                                        strcmp(service_of(l->v[i])->ingress[k].ip, mine->ingress[m].ip) == 0)
+                        for (size_t m = 0; m < target->n_ingress; m++)
+                                if ((strcmp(l->v[i]->name, target->meta.name) != 0 ||
+                                            strcmp(l->v[i]->ns, target->meta.ns) != 0) &&
+                                        strcmp(service_of(l->v[i])->ingress[k].ip, target->ingress[m].ip) == 0)
                                         return true;
         return false;
 }
@@ -419,22 +419,22 @@ static bool is_shared(const struct gather *g)
 static void on_service(void *ctx, const struct kube_response *res)
 {
         CLEANUP(json_deletep) cJSON *json = NULL;
-        struct gather *g = ctx;
+        struct fetch_state *f = ctx;
         struct object *o;
         int r = kube_response_code(res);
 
-        g->n_open--;
-        if (g->ending)
+        f->n_open--;
+        if (f->closing)
                 return;
         if (r == 0)
                 r = json_parse(&json, res->body, res->len);
         if (r == 0)
                 r = writer_decode(&o, json);
         if (r == 0)
-                r = snapshot_add(g->s, SNAP_WRITER, o);
+                r = snapshot_add(f->snap, SNAP_WRITER, o);
         if (r == -ENOMEM) /* After any other error the field manager just stays unknown. */
-                return end(g, r);
-        step(g);
+                return finish(f, r);
+        advance(f);
 }
 
 static bool is_announced(const struct snapshot *s, const struct object *o)
@@ -446,38 +446,38 @@ static bool is_announced(const struct snapshot *s, const struct object *o)
         return false;
 }
 
-static int ask_service(struct gather *g, const struct object *o)
+static int request_service(struct fetch_state *f, const struct object *o)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct kube_call call = { .method = "GET", .on_done = on_service, .ctx = g };
+        struct kube_call call = { .method = "GET", .on_done = on_service, .ctx = f };
         int r;
 
         kube_path(&b, "", "v1", o->ns, "services", o->name, NULL);
         if (!buf_ok(&b))
                 return -ENOMEM;
         call.path = buf_str(&b);
-        r = kube_send(g->kube, NULL, &call);
-        g->n_open += r == 0;
+        r = kube_send(f->kube, NULL, &call);
+        f->n_open += r == 0;
         return r;
 }
 
-static int ask_writers(struct gather *g)
+static int round_status_managers(struct fetch_state *f)
 {
-        const struct snapshot_list *l = &g->s->lists[SNAP_SERVICE];
-        const struct service *mine = asked_about(g);
+        const struct snapshot_list *l = &f->snap->lists[SNAP_SERVICE];
+        const struct service *target = target_service(f);
         struct ip ip;
-        bool by_ip = g->conf->address && ip_parse(&ip, g->conf->address) == 0;
+        bool by_ip = f->conf->address && ip_parse(&ip, f->conf->address) == 0;
         int r = 0;
 
-        for (size_t i = 0, n = 0; i < l->n && r == 0 && n < WRITERS_MAX; i++) {
+        for (size_t i = 0, n = 0; i < l->n && r == 0 && n < STATUS_MANAGERS_MAX; i++) {
                 const struct service *s = service_of(l->v[i]);
 
-                if (s != mine && !(by_ip && service_ingress_of(s->ingress, s->n_ingress, &ip)))
+                if (s != target && !(by_ip && service_ingress_of(s->ingress, s->n_ingress, &ip)))
                         continue;
                 /* is_announced() scans all ServiceL2Statuses, so it is called last. */
-                if (s->n_ingress == 0 || is_announced(g->s, l->v[i]))
+                if (s->n_ingress == 0 || is_announced(f->snap, l->v[i]))
                         continue;
-                r = ask_service(g, l->v[i]);
+                r = request_service(f, l->v[i]);
                 n++;
         }
         return r;
@@ -487,169 +487,169 @@ static int ask_writers(struct gather *g)
 
 /* In "svc/web", "svc" is normally kubectl's resource type but may also be a namespace. This round looks for
  * the Service in that namespace. */
-static int ask_meant(struct gather *g)
+static int round_preferred_namespace(struct fetch_state *f)
 {
-        const char *ns = g->conf->service_first_ns;
+        const char *ns = f->conf->service_preferred_ns;
 
-        return ns ? ask(g, SNAP_SERVICE, ns, false) : 0;
+        return ns ? request_list(f, SNAP_SERVICE, ns, false) : 0;
 }
 
-static int ask_first(struct gather *g)
+static int round_lists(struct fetch_state *f)
 {
         int r = 0;
 
-        if (g->conf->service_first_ns && g->s->lists[SNAP_SERVICE].n > 0)
-                g->service_ns = g->conf->service_first_ns;
+        if (f->conf->service_preferred_ns && f->snap->lists[SNAP_SERVICE].n > 0)
+                f->service_ns = f->conf->service_preferred_ns;
         for (size_t k = 0; k < SNAP_KINDS && r == 0; k++) {
-                bool of_one = k == SNAP_EVENT || k == SNAP_SLICE || k == SNAP_SERVICE;
-                const char *ns = snapshot_types[k].is_ours && g->s->ns[0] ? g->s->ns
-                        : of_one                                          ? g->service_ns
+                bool is_per_service = k == SNAP_EVENT || k == SNAP_SLICE || k == SNAP_SERVICE;
+                const char *ns = snapshot_types[k].is_ours && f->snap->ns[0] ? f->snap->ns
+                        : is_per_service                                          ? f->service_ns
                         : k == SNAP_CONFIGMAP                             ? "kube-system"
                                                                           : NULL;
 
-                if ((g->conf->kinds & (1u << k)) && k != SNAP_POD &&
-                        (k != SNAP_EVENT || g->conf->service_name))
-                        r = ask(g, k, ns, false);
+                if ((f->conf->kinds & (1u << k)) && k != SNAP_POD &&
+                        (k != SNAP_EVENT || f->conf->service_name))
+                        r = request_list(f, k, ns, false);
         }
-        if (r == 0 && (g->conf->kinds & (1u << SNAP_WORKLOAD)))
-                r = ask_deployments(g);
+        if (r == 0 && (f->conf->kinds & (1u << SNAP_WORKLOAD)))
+                r = request_deployments(f);
         return r;
 }
 
-static int ask_others(struct gather *g)
+static int round_other_services(struct fetch_state *f)
 {
-        const struct service *mine = asked_about(g);
+        const struct service *target = target_service(f);
 
-        g->s->lists[SNAP_SERVICE].lone = mine && is_settled(mine);
-        return mine && !is_settled(mine) ? ask(g, SNAP_SERVICE, NULL, false) : 0;
+        f->snap->lists[SNAP_SERVICE].lone = target && is_fully_allocated(target);
+        return target && !is_fully_allocated(target) ? request_list(f, SNAP_SERVICE, NULL, false) : 0;
 }
 
-static int ask_where(struct gather *g)
+static int round_pods_and_endpoints(struct fetch_state *f)
 {
-        int r = is_shared(g) ? ask(g, SNAP_SLICE, NULL, false) : 0;
+        int r = target_shares_ip(f) ? request_list(f, SNAP_SLICE, NULL, false) : 0;
 
-        if (g->s->ns[0] == '\0')
-                home_set(g->s, home_find(g->s));
-        if (r == 0 && (g->conf->kinds & (1u << SNAP_POD)))
-                r = ask(g, SNAP_POD, g->s->ns, false);
+        if (f->snap->ns[0] == '\0')
+                home_set(f->snap, home_find(f->snap));
+        if (r == 0 && (f->conf->kinds & (1u << SNAP_POD)))
+                r = request_list(f, SNAP_POD, f->snap->ns, false);
         return r;
 }
 
 /* Sends the probes of `check`. This round is last because it needs the ServiceAccounts from the Pod and
  * workload lists. */
-static int ask_beside(struct gather *g)
+static int round_probes(struct fetch_state *f)
 {
         size_t len;
         int r;
 
-        if (!g->conf->asked || g->s->lists[SNAP_POOL].have != SNAP_KNOWN)
+        if (!f->conf->probes || f->snap->lists[SNAP_POOL].have != SNAP_KNOWN)
                 return 0;
-        r = offer_pool(g);
-        for (size_t i = 0; i < RIGHTS; i++) {
-                const char *account = account_of(g->s, rights[i].who);
+        r = dry_run_invalid_pool(f);
+        for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++) {
+                const char *account = find_service_account(f->snap, check_rbac_rules[i].component);
 
-                for (unsigned k = 0; r == 0 && account && right_verb(&rights[i], k, &len); k++) {
-                        g->reviews[i][k] = (struct review){ g, i, k };
-                        r = ask_review(g, &g->reviews[i][k], account);
+                for (unsigned k = 0; r == 0 && account && check_rbac_verb(&check_rbac_rules[i], k, &len); k++) {
+                        f->reviews[i][k] = (struct fetch_access_review){ f, i, k };
+                        r = request_access_review(f, &f->reviews[i][k], account);
                 }
         }
         return r;
 }
 
-static void step(struct gather *g)
+static void advance(struct fetch_state *f)
 {
         static int (*const rounds[])(
-                struct gather * g) = { ask_meant, ask_first, ask_others, ask_where, ask_writers, ask_beside };
+                struct fetch_state * f) = { round_preferred_namespace, round_lists, round_other_services, round_pods_and_endpoints, round_status_managers, round_probes };
         int r = 0;
 
-        while (r == 0 && g->n_open == 0 && g->round < ARRAY_LEN(rounds) && !g->ending)
-                r = rounds[g->round++](g);
-        if (!g->ending && (r < 0 || g->n_open == 0))
-                end(g, r);
+        while (r == 0 && f->n_open == 0 && f->next_round < ARRAY_LEN(rounds) && !f->closing)
+                r = rounds[f->next_round++](f);
+        if (!f->closing && (r < 0 || f->n_open == 0))
+                finish(f, r);
 }
 
 static void on_timeout(uv_timer_t *t)
 {
-        struct gather *g = container_of(t, struct gather, timer);
+        struct fetch_state *f = container_of(t, struct fetch_state, timer);
 
-        end(g,
-                err_set(g->e, -ETIMEDOUT, "the API server at %s did not answer within %u s",
-                        kube_server(g->kube), g->conf->timeout_s));
+        finish(f,
+                err_set(f->e, -ETIMEDOUT, "the API server at %s did not answer within %u s",
+                        kube_server(f->kube), f->conf->timeout_s));
 }
 
 /* Returns true if RBAC lets the user read the Service but not the pools, L2Advertisements or Nodes. `why`
  * then prints the conditions that the controller wrote on the Service. */
-static bool is_hearsay(const struct snapshot *s, const struct gather_conf *conf)
+static bool use_conditions_only(const struct snapshot *s, const struct fetch_conf *conf)
 {
-        static const enum snapshot_kind deciding[] = { SNAP_POOL, SNAP_AD, SNAP_NODE };
+        static const enum snapshot_kind needed[] = { SNAP_POOL, SNAP_AD, SNAP_NODE };
         bool any = false;
 
-        for (size_t i = 0; i < ARRAY_LEN(deciding); i++)
-                any |= s->lists[deciding[i]].have == SNAP_DENIED;
+        for (size_t i = 0; i < ARRAY_LEN(needed); i++)
+                any |= s->lists[needed[i]].have == SNAP_DENIED;
         return any && conf->service_name && snapshot_knows(s, SNAP_SERVICE);
 }
 
 /* Fails if a list that the command cannot work without is unavailable. @allow_not_installed accepts missing
  * CRDs, so that `check` can run before the installation. */
-static int check_whole(const struct snapshot *s, unsigned kinds, bool early, struct err *e)
+static int check_required_lists(const struct snapshot *s, unsigned kinds, bool allow_not_installed, struct err *e)
 {
-        static const enum snapshot_kind vital[] = { SNAP_POOL, SNAP_AD, SNAP_SERVICE, SNAP_NODE };
+        static const enum snapshot_kind required[] = { SNAP_POOL, SNAP_AD, SNAP_SERVICE, SNAP_NODE };
 
-        for (size_t i = 0; i < ARRAY_LEN(vital); i++) {
-                const struct snapshot_list *l = &s->lists[vital[i]];
+        for (size_t i = 0; i < ARRAY_LEN(required); i++) {
+                const struct snapshot_list *l = &s->lists[required[i]];
 
-                if (!(kinds & (1u << vital[i])) || l->have == SNAP_KNOWN ||
-                        (early && l->have == SNAP_UNSERVED) || (s->is_hearsay && l->have == SNAP_DENIED))
+                if (!(kinds & (1u << required[i])) || l->have == SNAP_KNOWN ||
+                        (allow_not_installed && l->have == SNAP_UNSERVED) || (s->is_hearsay && l->have == SNAP_DENIED))
                         continue;
                 if (l->have == SNAP_DENIED)
                         return err_set(e, ERR_DENIED, "not allowed: %s", l->words);
                 if (l->have == SNAP_UNSERVED)
                         return err_set(e, ERR_MISSING, "MetalLB is not installed: the API server knows no %s",
-                                snapshot_types[vital[i]].plural);
-                return err_set(e, ERR_BUSY, "cannot list %s: %s", snapshot_types[vital[i]].plural, l->words);
+                                snapshot_types[required[i]].plural);
+                return err_set(e, ERR_BUSY, "cannot list %s: %s", snapshot_types[required[i]].plural, l->words);
         }
         return 0;
 }
 
-static int run(struct gather *g)
+static int run(struct fetch_state *f)
 {
-        int r = uv_timer_init(&g->loop, &g->timer), closed;
+        int r = uv_timer_init(&f->loop, &f->timer), closed;
 
         if (r < 0)
                 return r;
-        r = kube_new(&g->kube, &g->loop, g->conf->kube, &(struct kube_limits){ 0 }, NULL, g->e);
+        r = kube_new(&f->kube, &f->loop, f->conf->kube, &(struct kube_limits){ 0 }, NULL, f->e);
         if (r < 0) {
-                uv_close((uv_handle_t *)&g->timer, NULL);
-                (void)uv_run(&g->loop, UV_RUN_DEFAULT);
-                closed = uv_loop_close(&g->loop);
+                uv_close((uv_handle_t *)&f->timer, NULL);
+                (void)uv_run(&f->loop, UV_RUN_DEFAULT);
+                closed = uv_loop_close(&f->loop);
                 assert(closed == 0);
                 return r;
         }
-        uv_timer_start(&g->timer, on_timeout, (uint64_t)g->conf->timeout_s * 1000, 0);
-        step(g);
-        (void)uv_run(&g->loop, UV_RUN_DEFAULT);
-        closed = uv_loop_close(&g->loop);
+        uv_timer_start(&f->timer, on_timeout, (uint64_t)f->conf->timeout_s * 1000, 0);
+        advance(f);
+        (void)uv_run(&f->loop, UV_RUN_DEFAULT);
+        closed = uv_loop_close(&f->loop);
         assert(closed == 0);
-        return g->code;
+        return f->result;
 }
 
-int gather_cluster(struct snapshot *ret, const struct gather_conf *conf, struct err *e)
+int fetch_from_cluster(struct snapshot *ret, const struct fetch_conf *conf, struct err *e)
 {
-        struct gather g = { .conf = conf, .s = ret, .e = e, .service_ns = conf->service_ns };
+        struct fetch_state f = { .conf = conf, .snap = ret, .e = e, .service_ns = conf->service_ns };
         int r;
 
-        if (conf->asked)
-                *conf->asked = (struct check_asked){ .offered = -1 };
-        if (conf->installation)
-                home_set(ret, conf->installation);
-        r = uv_loop_init(&g.loop);
+        if (conf->probes)
+                *conf->probes = (struct cli_check_probes){ .dry_run_status = -1 };
+        if (conf->install_ns)
+                home_set(ret, conf->install_ns);
+        r = uv_loop_init(&f.loop);
         if (r == 0)
-                r = run(&g);
-        for (size_t i = 0; i < ARRAY_LEN(g.items); i++)
-                stream_free(g.items[i].stream);
-        ret->is_hearsay = is_hearsay(ret, conf);
+                r = run(&f);
+        for (size_t i = 0; i < ARRAY_LEN(f.lists); i++)
+                stream_free(f.lists[i].stream);
+        ret->is_hearsay = use_conditions_only(ret, conf);
         if (r == 0)
-                r = check_whole(ret, conf->kinds, conf->asked != NULL, e);
+                r = check_required_lists(ret, conf->kinds, conf->probes != NULL, e);
         if (r < 0)
                 return r;
         r = home_clear(ret);

@@ -23,14 +23,14 @@ static int read_all(struct buf *ret, const char *path, struct err *e)
 
         if (!f)
                 return err_set(e, -errno, "%s: %s", path, strerror(errno));
-        ret->max = GATHER_FILE_MAX;
+        ret->max = FETCH_FILE_MAX;
         while ((n = fread(chunk, 1, sizeof(chunk), f)) > 0 && buf_ok(ret))
                 buf_add(ret, chunk, n);
         if (ferror(f))
                 r = err_set(e, -errno, "%s: %s", path, strerror(errno));
         else if (!buf_ok(ret))
                 r = err_set(e, ERR_TOO_BIG, "%s: larger than %zu bytes, or no memory for it", path,
-                        GATHER_FILE_MAX);
+                        FETCH_FILE_MAX);
         if (!is_stdin)
                 (void)fclose(f); /* The file was only read, so a close error does not matter. */
         return r;
@@ -46,7 +46,7 @@ static int is_manifest(const struct dirent *d)
                 (strcmp(dot, ".yaml") == 0 || strcmp(dot, ".yml") == 0 || strcmp(dot, ".json") == 0);
 }
 
-static int gather_folder(struct snapshot *s, const char *path, bool to_apply, struct err *e)
+static int load_directory(struct snapshot *s, const char *path, bool to_apply, struct err *e)
 {
         struct dirent **found;
         int n = scandir(path, &found, is_manifest, alphasort), r = 0;
@@ -58,21 +58,21 @@ static int gather_folder(struct snapshot *s, const char *path, bool to_apply, st
 
                 buf_addf(&file, "%s/%s", path, found[i]->d_name);
                 if (r == 0)
-                        r = buf_ok(&file) ? gather_file(s, buf_str(&file), to_apply, e) : -ENOMEM;
+                        r = buf_ok(&file) ? fetch_from_file(s, buf_str(&file), to_apply, e) : -ENOMEM;
                 free(found[i]);
         }
         free(found);
         return n == 0 ? err_set(e, -ENOENT, "%s: no .yaml, .yml or .json file is in it", path) : r;
 }
 
-int gather_file(struct snapshot *s, const char *path, bool to_apply, struct err *e)
+int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         int r = read_all(&text, path, e);
 
         if (r == -EISDIR)
-                return gather_folder(s, path, to_apply, e);
+                return load_directory(s, path, to_apply, e);
         if (r < 0)
                 return r;
         /* Try the JSON parser first, because it is faster and accepts larger files. Parse anything else as
@@ -81,11 +81,11 @@ int gather_file(struct snapshot *s, const char *path, bool to_apply, struct err 
         if (r == ERR_MALFORMED)
                 r = json_parse_all(&tree, buf_str(&text), text.len);
         if (r < 0 && r != -ENOMEM)
-                r = yaml_parse_large(&tree, buf_str(&text), text.len, GATHER_FILE_MAX / 10, e);
-        if (r == ERR_TOO_BIG && text.len > GATHER_FILE_MAX / 10)
+                r = yaml_parse_large(&tree, buf_str(&text), text.len, FETCH_FILE_MAX / 10, e);
+        if (r == ERR_TOO_BIG && text.len > FETCH_FILE_MAX / 10)
                 (void)err_set(e, r, "too large for YAML: save it as JSON, by -o json");
         if (r == ERR_MALFORMED)
-                r = misread_explain(e, buf_str(&text), text.len);
+                r = yaml_errors_explain(e, buf_str(&text), text.len);
         if (r == 0 && !whole_list(tree))
                 r = err_set(e, -ENODATA, "it ends in the middle");
         if (r < 0)

@@ -11,18 +11,18 @@ int main(int argc, char **argv)
         static char complete[] = "__complete";
         const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
         const char *name = slash ? slash + 1 : argc > 0 ? argv[0] : "";
-        char **words;
+        char **args;
         int r;
 
         if (strcmp(name, "kubectl_complete-metallb") != 0)
-                return explain_main("kubectl metallb", argc, argv);
-        words = calloc((size_t)argc + 2, sizeof(*words));
-        if (!words)
+                return cli_main("kubectl metallb", argc, argv);
+        args = calloc((size_t)argc + 2, sizeof(*args));
+        if (!args)
                 return 1;
-        words[0] = argv[0];
-        words[1] = complete;
-        memcpy(words + 2, argv + 1, (size_t)(argc - 1) * sizeof(*words));
-        r = explain_main("kubectl metallb", argc + 1, words);
-        free(words);
+        args[0] = argv[0];
+        args[1] = complete;
+        memcpy(args + 2, argv + 1, (size_t)(argc - 1) * sizeof(*args));
+        r = cli_main("kubectl metallb", argc + 1, args);
+        free(args);
         return r;
 }

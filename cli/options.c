@@ -10,44 +10,44 @@
 
 #define FOR(c)  (1u << (c))
 #define FOR_ALL 0xffffffffu
-#define FOR_LOOKS \
-        (FOR(COMMAND_STATUS) | FOR(COMMAND_WHY) | FOR(COMMAND_WHO) | FOR(COMMAND_POOLS) | \
-                FOR(COMMAND_SPEAKERS) | FOR(COMMAND_PLAN) | FOR(COMMAND_CHECK))
+#define FOR_CLUSTER_COMMANDS \
+        (FOR(CLI_CMD_STATUS) | FOR(CLI_CMD_WHY) | FOR(CLI_CMD_WHO) | FOR(CLI_CMD_POOLS) | \
+                FOR(CLI_CMD_SPEAKERS) | FOR(CLI_CMD_PLAN) | FOR(CLI_CMD_CHECK))
 
 static const struct {
-        enum command command;
-        const char *name, *word, *help, *examples; /* In examples, "%p" is replaced by the program name. */
+        enum cli_command command;
+        const char *name, *arg_name, *help, *examples; /* In examples, "%p" is replaced by the program name. */
 } commands[] = {
-        { COMMAND_STATUS, "status", NULL, "problems first, then Services, pools and speakers",
+        { CLI_CMD_STATUS, "status", NULL, "problems first, then Services, pools and speakers",
                 "%p status\n%p status -o wide\n%p status -o json\n%p status --watch\n" },
-        { COMMAND_WHY, "why", "SERVICE", "the whole story of one Service; the first line names the cause",
+        { CLI_CMD_WHY, "why", "SERVICE", "the whole story of one Service; the first line names the cause",
                 "%p why web -n shop\n%p why shop/web\n%p why shop/web --from cluster.yaml\n" },
-        { COMMAND_WHO, "who", "ADDRESS", "who holds an address, and who answers for it",
+        { CLI_CMD_WHO, "who", "ADDRESS", "who holds an address, and who answers for it",
                 "%p who 192.168.1.240\n%p who fd00::240\n" },
-        { COMMAND_POOLS, "pools", NULL, "what is in use, free and withheld, and who advertises it",
+        { CLI_CMD_POOLS, "pools", NULL, "what is in use, free and withheld, and who advertises it",
                 "%p pools\n" },
-        { COMMAND_SPEAKERS, "speakers", NULL,
+        { CLI_CMD_SPEAKERS, "speakers", NULL,
                 "their versions and links, and the ring as each of them sees it", "%p speakers\n" },
-        { COMMAND_PLAN, "plan", NULL, "what applying pools and advertisements would change",
+        { CLI_CMD_PLAN, "plan", NULL, "what applying pools and advertisements would change",
                 "%p plan -f pools.yaml\n%p plan -f pools.yaml -f ads.yaml -o json\n"
                 "%p plan -f all.yaml --prune              # what is not in the files goes\n" WHOLE_SAVE
                 " > now.yaml\n"
                 "%p plan -f pools.yaml --from now.yaml    # without a cluster\n" },
-        { COMMAND_CHECK, "check", NULL, "preflight: what in this cluster would keep layer 2 from working",
+        { CLI_CMD_CHECK, "check", NULL, "preflight: what in this cluster would keep layer 2 from working",
                 "%p check\n" },
-        { COMMAND_COMPLETION, "completion", "SHELL", "a completion script for bash, zsh or fish",
+        { CLI_CMD_COMPLETION, "completion", "SHELL", "a completion script for bash, zsh or fish",
                 "source <(%p completion bash)\nln -s kubectl-metallb kubectl_complete-metallb   # for kubectl itself\n" },
-        { COMMAND_VERSION, "version", NULL, "the version of this program", "%p version\n" },
-        { COMMAND_HELP, "help", "COMMAND", "this text, or that of a command", "%p help plan\n" },
+        { CLI_CMD_VERSION, "version", NULL, "the version of this program", "%p version\n" },
+        { CLI_CMD_HELP, "help", "COMMAND", "this text, or that of a command", "%p help plan\n" },
 };
 
-enum flag_id {
+enum cli_flag_id {
         F_NAMESPACE,
-        F_INSTALLATION,
+        F_INSTALL_NAMESPACE,
         F_KUBECONFIG,
         F_CONTEXT,
         F_CLASS,
-        F_IGNORE,
+        F_IGNORE_EXCLUDE,
         F_OUTPUT,
         F_FILE,
         F_FROM,
@@ -59,54 +59,54 @@ enum flag_id {
 };
 
 static const struct {
-        enum flag_id id;
+        enum cli_flag_id id;
         char short_name;
         const char *name, *value; /* value is the placeholder shown in the help; NULL for a boolean flag. */
         unsigned for_commands;
         const char *help;
 } flags[] = {
-        { F_NAMESPACE, 'n', "namespace", "NS", FOR(COMMAND_WHY),
+        { F_NAMESPACE, 'n', "namespace", "NS", FOR(CLI_CMD_WHY),
                 "namespace of the Service; default: that of the kubeconfig context, or \"default\"" },
-        { F_FILE, 'f', "filename", "FILE", FOR_LOOKS,
+        { F_FILE, 'f', "filename", "FILE", FOR_CLUSTER_COMMANDS,
                 "plan: pools and advertisements to be applied; else the same as --from. YAML or JSON, also a folder; \"-\" is stdin" },
-        { F_PRUNE, 0, "prune", NULL, FOR(COMMAND_PLAN),
+        { F_PRUNE, 0, "prune", NULL, FOR(CLI_CMD_PLAN),
                 "the files are the whole configuration: other pools and advertisements would be deleted" },
-        { F_OUTPUT, 'o', "output", "FORMAT", FOR(COMMAND_STATUS) | FOR(COMMAND_PLAN),
+        { F_OUTPUT, 'o', "output", "FORMAT", FOR(CLI_CMD_STATUS) | FOR(CLI_CMD_PLAN),
                 "wide, json or yaml (plan: json or yaml)" },
-        { F_WATCH, 'w', "watch", NULL, FOR(COMMAND_STATUS),
+        { F_WATCH, 'w', "watch", NULL, FOR(CLI_CMD_STATUS),
                 "look again every two seconds, show what changed" },
-        { F_FROM, 0, "from", "FILE", FOR_LOOKS,
+        { F_FROM, 0, "from", "FILE", FOR_CLUSTER_COMMANDS,
                 "a saved cluster instead of a real one; `help plan` shows how to save it; may be repeated" },
-        { F_INSTALLATION, 0, "metallb-namespace", "NS", FOR_LOOKS,
+        { F_INSTALL_NAMESPACE, 0, "metallb-namespace", "NS", FOR_CLUSTER_COMMANDS,
                 "where pools and speakers are; default: where they are found" },
-        { F_CLASS, 0, "lb-class", "CLASS", FOR_LOOKS,
+        { F_CLASS, 0, "lb-class", "CLASS", FOR_CLUSTER_COMMANDS,
                 "loadBalancerClass of this installation; default: what its pods are told" },
-        { F_IGNORE, 0, "ignore-exclude-lb", NULL, FOR_LOOKS,
+        { F_IGNORE_EXCLUDE, 0, "ignore-exclude-lb", NULL, FOR_CLUSTER_COMMANDS,
                 "nodes with the exclude label announce too; default: what the speakers are told" },
-        { F_KUBECONFIG, 0, "kubeconfig", "FILE", FOR_LOOKS,
+        { F_KUBECONFIG, 0, "kubeconfig", "FILE", FOR_CLUSTER_COMMANDS,
                 "how to reach the API server; default: $KUBECONFIG, the pod's account, ~/.kube/config" },
-        { F_CONTEXT, 0, "context", "NAME", FOR_LOOKS, "context of the kubeconfig; default: its current one" },
-        { F_TIMEOUT, 0, "timeout", "SECONDS", FOR_LOOKS, "give up after this time; default 15" },
-        { F_NO_COLOR, 0, "no-color", NULL, FOR_LOOKS,
+        { F_CONTEXT, 0, "context", "NAME", FOR_CLUSTER_COMMANDS, "context of the kubeconfig; default: its current one" },
+        { F_TIMEOUT, 0, "timeout", "SECONDS", FOR_CLUSTER_COMMANDS, "give up after this time; default 15" },
+        { F_NO_COLOR, 0, "no-color", NULL, FOR_CLUSTER_COMMANDS,
                 "no colours, also on a terminal (as with $NO_COLOR set)" },
         { F_HELP, 'h', "help", NULL, FOR_ALL, "help, with examples" },
 };
 
 /* ---- Parsing ---- */
 
-static int set_format(struct options *o, const char *text, struct err *e)
+static int set_format(struct cli_options *o, const char *text, struct err *e)
 {
         static const char *const names[] = { "text", "wide", "json", "yaml" };
 
         for (size_t i = 0; i < ARRAY_LEN(names); i++)
                 if (strcmp(text, names[i]) == 0) {
-                        o->format = (enum format)i;
+                        o->format = (enum cli_format)i;
                         return 0;
                 }
         return err_set(e, -EINVAL, "--output is wide, json or yaml, not \"%s\"", text);
 }
 
-static int set_timeout(struct options *o, const char *text, struct err *e)
+static int set_timeout(struct cli_options *o, const char *text, struct err *e)
 {
         char *end;
         unsigned long s;
@@ -126,28 +126,28 @@ static int add_file(const char **list, size_t *n, const char *name, struct err *
 {
         if (name[0] == '\0')
                 return err_set(e, -EINVAL, "a file without a name: is a variable not set?");
-        if (*n == OPTIONS_FILES)
-                return err_set(e, -EINVAL, "more than %d files", OPTIONS_FILES);
+        if (*n == CLI_OPTIONS_FILES_MAX)
+                return err_set(e, -EINVAL, "more than %d files", CLI_OPTIONS_FILES_MAX);
         list[(*n)++] = name;
         return 0;
 }
 
 /* Treats an empty value as not given, as kubectl does. An empty value usually comes from an unset shell
  * variable. */
-static const char *given(const char *value)
+static const char *null_if_empty(const char *value)
 {
         return value[0] != '\0' ? value : NULL;
 }
 
-static int set_flag(struct options *o, enum flag_id id, const char *value, struct err *e)
+static int set_flag(struct cli_options *o, enum cli_flag_id id, const char *value, struct err *e)
 {
         switch (id) {
-        case F_NAMESPACE: o->ns = given(value); break;
-        case F_INSTALLATION: o->installation = given(value); break;
+        case F_NAMESPACE: o->ns = null_if_empty(value); break;
+        case F_INSTALL_NAMESPACE: o->install_ns = null_if_empty(value); break;
         case F_KUBECONFIG: o->kubeconfig = value; break;
-        case F_CONTEXT: o->context = given(value); break;
+        case F_CONTEXT: o->context = null_if_empty(value); break;
         case F_CLASS: o->lb_class = value; break;
-        case F_IGNORE: o->ignore_exclude = true; break;
+        case F_IGNORE_EXCLUDE: o->ignore_exclude = true; break;
         case F_OUTPUT: return set_format(o, value, e);
         case F_FILE: return add_file(o->files, &o->n_files, value, e);
         case F_FROM: return add_file(o->from, &o->n_from, value, e);
@@ -183,15 +183,15 @@ static size_t find_flag(const char *arg, const char **ret_value)
         return SIZE_MAX;
 }
 
-enum command options_command(const char *name)
+enum cli_command cli_options_find_command(const char *name)
 {
         for (size_t i = 0; i < ARRAY_LEN(commands); i++)
                 if (strcmp(commands[i].name, name) == 0)
                         return commands[i].command;
-        return strcmp(name, "__complete") == 0 ? COMMAND_COMPLETE : COMMAND_NONE;
+        return strcmp(name, "__complete") == 0 ? CLI_CMD_COMPLETE : CLI_CMD_NONE;
 }
 
-static const char *command_name(enum command c)
+static const char *command_name(enum cli_command c)
 {
         for (size_t i = 0; i < ARRAY_LEN(commands); i++)
                 if (commands[i].command == c)
@@ -199,51 +199,51 @@ static const char *command_name(enum command c)
         return "";
 }
 
-static bool takes_word(enum command c)
+static bool takes_argument(enum cli_command c)
 {
         for (size_t i = 0; i < ARRAY_LEN(commands); i++)
                 if (commands[i].command == c)
-                        return commands[i].word != NULL;
+                        return commands[i].arg_name != NULL;
         return false;
 }
 
-bool options_is_type(const char *word, size_t n)
+bool cli_options_is_service_type(const char *arg, size_t n)
 {
         static const char *const types[] = { "svc", "service", "services" };
 
-        if (n > 4 && memcmp(word + n - 4, ".v1.", 4) == 0)
+        if (n > 4 && memcmp(arg + n - 4, ".v1.", 4) == 0)
                 n -= 4;
         for (size_t i = 0; i < ARRAY_LEN(types); i++)
-                if (strlen(types[i]) == n && strncasecmp(word, types[i], n) == 0)
+                if (strlen(types[i]) == n && strncasecmp(arg, types[i], n) == 0)
                         return true;
         return false;
 }
 
-static int take_word(struct options *o, const char *word, struct err *e)
+static int parse_positional(struct cli_options *o, const char *arg, struct err *e)
 {
-        if (o->command == COMMAND_NONE) {
-                o->command = options_command(word);
-                return o->command == COMMAND_NONE
-                        ? err_set(e, -EINVAL, "unknown command \"%s\": see --help", word)
+        if (o->command == CLI_CMD_NONE) {
+                o->command = cli_options_find_command(arg);
+                return o->command == CLI_CMD_NONE
+                        ? err_set(e, -EINVAL, "unknown command \"%s\": see --help", arg)
                         : 0;
         }
-        if (o->command == COMMAND_WHY && o->word && options_is_type(o->word, strlen(o->word))) {
-                o->word = word; /* In "why svc web", the name replaces the resource type. */
+        if (o->command == CLI_CMD_WHY && o->arg && cli_options_is_service_type(o->arg, strlen(o->arg))) {
+                o->arg = arg; /* In "why svc web", the name replaces the resource type. */
                 return 0;
         }
-        if (o->word || !takes_word(o->command))
-                return err_set(e, -EINVAL, "\"%s\" is one word too many for %s%s", word,
+        if (o->arg || !takes_argument(o->command))
+                return err_set(e, -EINVAL, "\"%s\" is one word too many for %s%s", arg,
                         command_name(o->command),
-                        o->command == COMMAND_PLAN ? ": each file needs a -f of its own" : "");
-        o->word = word;
+                        o->command == CLI_CMD_PLAN ? ": each file needs a -f of its own" : "");
+        o->arg = arg;
         return 0;
 }
 
-static int complain_use(const struct options *o, size_t flag, struct err *e)
+static int misplaced_flag_error(const struct cli_options *o, size_t flag, struct err *e)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-        if (o->command == COMMAND_NONE)
+        if (o->command == CLI_CMD_NONE)
                 return err_set(e, -EINVAL, "--%s is not for use without a command", flags[flag].name);
         for (size_t i = 0; i < ARRAY_LEN(commands); i++)
                 if (flags[flag].for_commands & FOR(commands[i].command))
@@ -252,28 +252,28 @@ static int complain_use(const struct options *o, size_t flag, struct err *e)
                 command_name(o->command), buf_str(&b));
 }
 
-static int check_use(const struct options *o, unsigned seen, struct err *e)
+static int validate_options(const struct cli_options *o, unsigned seen, struct err *e)
 {
-        if (o->help || o->command == COMMAND_HELP)
+        if (o->help || o->command == CLI_CMD_HELP)
                 return 0;
         for (size_t i = 0; i < ARRAY_LEN(flags); i++)
                 if ((seen & (1u << i)) && !(flags[i].for_commands & FOR(o->command)))
-                        return complain_use(o, i, e);
-        if (o->command == COMMAND_WHY && !o->word)
+                        return misplaced_flag_error(o, i, e);
+        if (o->command == CLI_CMD_WHY && !o->arg)
                 return err_set(e, -EINVAL, "why which Service? `why NAME -n NAMESPACE`");
-        if (o->command == COMMAND_WHO && !o->word)
+        if (o->command == CLI_CMD_WHO && !o->arg)
                 return err_set(e, -EINVAL, "who has which address? `who ADDRESS`");
-        if (o->command == COMMAND_PLAN && o->n_files == 0)
+        if (o->command == CLI_CMD_PLAN && o->n_files == 0)
                 return err_set(e, -EINVAL, "plan what? `plan -f FILE`");
-        if (o->command == COMMAND_PLAN && o->format == FORMAT_WIDE)
+        if (o->command == CLI_CMD_PLAN && o->format == CLI_FORMAT_WIDE)
                 return err_set(e, -EINVAL, "--output of plan is json or yaml");
         return 0;
 }
 
-int options_read(struct options *ret, int argc, char *const *argv, struct err *e)
+int cli_options_parse(struct cli_options *ret, int argc, char *const *argv, struct err *e)
 {
-        struct options o = { .timeout_s = 15 };
-        bool only_words = false;
+        struct cli_options o = { .timeout_s = 15 };
+        bool flags_ended = false;
         unsigned seen = 0;
         int r;
 
@@ -281,17 +281,17 @@ int options_read(struct options *ret, int argc, char *const *argv, struct err *e
                 const char *arg = argv[i], *value;
                 size_t f;
 
-                if (o.command == COMMAND_COMPLETE) {
-                        o.rest = argv + i;
-                        o.n_rest = (size_t)(argc - i);
+                if (o.command == CLI_CMD_COMPLETE) {
+                        o.complete_args = argv + i;
+                        o.n_complete_args = (size_t)(argc - i);
                         break;
                 }
-                if (!only_words && strcmp(arg, "--") == 0) {
-                        only_words = true;
+                if (!flags_ended && strcmp(arg, "--") == 0) {
+                        flags_ended = true;
                         continue;
                 }
-                if (only_words || arg[0] != '-' || arg[1] == '\0') {
-                        r = take_word(&o, arg, e);
+                if (flags_ended || arg[0] != '-' || arg[1] == '\0') {
+                        r = parse_positional(&o, arg, e);
                         if (r < 0)
                                 return r;
                         continue;
@@ -310,7 +310,7 @@ int options_read(struct options *ret, int argc, char *const *argv, struct err *e
                         return r;
                 seen |= 1u << f;
         }
-        r = check_use(&o, seen, e);
+        r = validate_options(&o, seen, e);
         if (r == 0)
                 *ret = o;
         return r;
@@ -344,7 +344,7 @@ static void add_flags(struct buf *out, unsigned which)
 
                 /* Except for `plan`, -f is only an alias of --from and is not listed. */
                 if (!(flags[i].for_commands & which) ||
-                        (flags[i].id == F_FILE && !(which & FOR(COMMAND_PLAN))))
+                        (flags[i].id == F_FILE && !(which & FOR(CLI_CMD_PLAN))))
                         continue;
                 if (flags[i].short_name)
                         buf_addf(&name, "-%c, ", flags[i].short_name);
@@ -357,21 +357,21 @@ static void add_flags(struct buf *out, unsigned which)
         }
 }
 
-void options_help(struct buf *out, enum command c, const char *program)
+void cli_options_help(struct buf *out, enum cli_command c, const char *program)
 {
         for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
-                if (commands[i].command != c || c == COMMAND_HELP)
+                if (commands[i].command != c || c == CLI_CMD_HELP)
                         continue;
                 buf_addf(out, "%s %s%s%s: %s\n\nExamples:\n", program, commands[i].name,
-                        commands[i].word ? " " : "", commands[i].word ? commands[i].word : "",
+                        commands[i].arg_name ? " " : "", commands[i].arg_name ? commands[i].arg_name : "",
                         commands[i].help);
                 add_examples(out, commands[i].examples, program);
                 add_flags(out, FOR(c));
-                if (c == COMMAND_PLAN)
+                if (c == CLI_CMD_PLAN)
                         buf_adds(out, "\nExit code: 0 nothing would change, 2 something would, 1 error.\n");
-                else if (c == COMMAND_CHECK)
+                else if (c == CLI_CMD_CHECK)
                         buf_adds(out, "\nExit code: 0 nothing is wrong, 2 something is, 1 error.\n");
-                else if (c < COMMAND_COMPLETION)
+                else if (c < CLI_CMD_COMPLETION)
                         buf_adds(out, "\nExit code: 0 answered, whatever is wrong there; 1 error.\n");
                 return;
         }
@@ -379,19 +379,19 @@ void options_help(struct buf *out, enum command c, const char *program)
                 "%s answers why a Service of type LoadBalancer has no address, or is not reached.\n\nCommands:\n",
                 program);
         for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
-                buf_addf(out, "  %-11s %-8s %s\n", commands[i].name, commands[i].word ? commands[i].word : "",
+                buf_addf(out, "  %-11s %-8s %s\n", commands[i].name, commands[i].arg_name ? commands[i].arg_name : "",
                         commands[i].help);
         }
         buf_addf(out, "\nExamples:\n  %s status\n  %s why shop/web\n  %s plan -f pools.yaml\n", program,
                 program, program);
-        add_flags(out, FOR_LOOKS);
+        add_flags(out, FOR_CLUSTER_COMMANDS);
         buf_adds(out,
                 "\nExit code: 0 answered, 1 error, 2 something would change (plan) or is wrong (check).\n");
 }
 
 /* ---- Shell completion ---- */
 
-int options_completion(struct buf *out, const char *shell, const char *program, struct err *e)
+int cli_options_completion_script(struct buf *out, const char *shell, const char *program, struct err *e)
 {
         static const char bash[] =
                 "# bash completion for kubectl-metallb. For `kubectl metallb` itself, with kubectl 1.26 or later:\n"
@@ -427,23 +427,23 @@ int options_completion(struct buf *out, const char *shell, const char *program, 
         return 0;
 }
 
-static void offer(struct buf *out, const char *text, const char *help, const char *start)
+static void add_candidate(struct buf *out, const char *text, const char *help, const char *start)
 {
         if (strncmp(text, start, strlen(start)) == 0)
                 buf_addf(out, "%s\t%s\n", text, help);
 }
 
-void options_complete(struct buf *out, char *const *words, size_t n)
+void cli_options_complete(struct buf *out, char *const *args, size_t n)
 {
-        const char *last = n > 0 ? words[n - 1] : "", *before = n > 1 ? words[n - 2] : "", *unused;
-        enum command c = COMMAND_NONE;
+        const char *last = n > 0 ? args[n - 1] : "", *before = n > 1 ? args[n - 2] : "", *unused;
+        enum cli_command c = CLI_CMD_NONE;
         bool files = false;
 
-        for (size_t i = 0; i + 1 < n && c == COMMAND_NONE; i++)
-                c = options_command(words[i]);
+        for (size_t i = 0; i + 1 < n && c == CLI_CMD_NONE; i++)
+                c = cli_options_find_command(args[i]);
         if (strcmp(before, "-o") == 0 || strcmp(before, "--output") == 0) {
-                for (size_t i = c == COMMAND_PLAN; i < 3; i++)
-                        offer(out, ((const char *const[]){ "wide", "json", "yaml" })[i], "", last);
+                for (size_t i = c == CLI_CMD_PLAN; i < 3; i++)
+                        add_candidate(out, ((const char *const[]){ "wide", "json", "yaml" })[i], "", last);
         } else if (before[0] == '-' && before[1] != '\0' && find_flag(before, &unused) != SIZE_MAX &&
                 flags[find_flag(before, &unused)].value) {
                 files = true;
@@ -452,15 +452,15 @@ void options_complete(struct buf *out, char *const *words, size_t n)
                         CLEANUP(buf_fini) struct buf name = BUF_INIT;
 
                         buf_addf(&name, "--%s", flags[i].name);
-                        if (flags[i].for_commands & (c == COMMAND_NONE ? FOR_LOOKS : FOR(c)))
-                                offer(out, buf_str(&name), flags[i].help, last);
+                        if (flags[i].for_commands & (c == CLI_CMD_NONE ? FOR_CLUSTER_COMMANDS : FOR(c)))
+                                add_candidate(out, buf_str(&name), flags[i].help, last);
                 }
-        } else if (c == COMMAND_NONE || c == COMMAND_HELP) {
+        } else if (c == CLI_CMD_NONE || c == CLI_CMD_HELP) {
                 for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-                        offer(out, commands[i].name, commands[i].help, last);
-        } else if (c == COMMAND_COMPLETION) {
+                        add_candidate(out, commands[i].name, commands[i].help, last);
+        } else if (c == CLI_CMD_COMPLETION) {
                 for (size_t i = 0; i < 3; i++)
-                        offer(out, ((const char *const[]){ "bash", "zsh", "fish" })[i], "", last);
+                        add_candidate(out, ((const char *const[]){ "bash", "zsh", "fish" })[i], "", last);
         }
         /* cobra's directive: ":0" allows file name completion and ":4" disables it. */
         buf_adds(out, files ? ":0\n" : ":4\n");

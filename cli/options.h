@@ -6,51 +6,51 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 
-enum command {
-        COMMAND_NONE,
-        COMMAND_STATUS,
-        COMMAND_WHY,
-        COMMAND_WHO,
-        COMMAND_POOLS,
-        COMMAND_SPEAKERS,
-        COMMAND_PLAN,
-        COMMAND_CHECK,
-        COMMAND_COMPLETION,
-        COMMAND_COMPLETE, /* The hidden command "__complete", which completion scripts call. */
-        COMMAND_VERSION,
-        COMMAND_HELP,
-        COMMANDS
+enum cli_command {
+        CLI_CMD_NONE,
+        CLI_CMD_STATUS,
+        CLI_CMD_WHY,
+        CLI_CMD_WHO,
+        CLI_CMD_POOLS,
+        CLI_CMD_SPEAKERS,
+        CLI_CMD_PLAN,
+        CLI_CMD_CHECK,
+        CLI_CMD_COMPLETION,
+        CLI_CMD_COMPLETE, /* The hidden command "__complete", which completion scripts call. */
+        CLI_CMD_VERSION,
+        CLI_CMD_HELP,
+        CLI_N_COMMANDS
 };
 
-#define OPTIONS_FILES 64
+#define CLI_OPTIONS_FILES_MAX 64
 
-struct options { /* The parsed command line. Strings are borrowed from argv. */
-        enum command command;
-        const char *word; /* The command's positional argument, or NULL. */
+struct cli_options { /* The parsed command line. Strings are borrowed from argv. */
+        enum cli_command command;
+        const char *arg; /* The command's positional argument, or NULL. */
         bool help;
         const char *ns; /* -n, --namespace */
-        const char *installation; /* --metallb-namespace */
+        const char *install_ns; /* --metallb-namespace */
         const char *kubeconfig, *context, *lb_class;
-        enum format format;
-        const char *files[OPTIONS_FILES], *from[OPTIONS_FILES];
+        enum cli_format format;
+        const char *files[CLI_OPTIONS_FILES_MAX], *from[CLI_OPTIONS_FILES_MAX];
         size_t n_files, n_from;
         bool watch, no_color, prune, ignore_exclude;
         unsigned timeout_s;
-        char *const *rest; /* For CLI_CMD_COMPLETE: the arguments typed so far. */
-        size_t n_rest;
+        char *const *complete_args; /* For CLI_CMD_COMPLETE: the arguments typed so far. */
+        size_t n_complete_args;
 };
 
 /* Parses the command line, skipping argv[0]. Returns 0, or -EINVAL with a message. */
-int options_read(struct options *ret, int argc, char *const *argv, struct err *e) MUST_CHECK;
-enum command options_command(const char *name); /* Returns the command called @name, or CLI_CMD_NONE. */
+int cli_options_parse(struct cli_options *ret, int argc, char *const *argv, struct err *e) MUST_CHECK;
+enum cli_command cli_options_find_command(const char *name); /* Returns the command called @name, or CLI_CMD_NONE. */
 /* Returns true if the first @n bytes of @arg are one of kubectl's names for the Service type, such as "svc",
  * "services" or "service.v1.". */
-bool options_is_type(const char *word, size_t n);
+bool cli_options_is_service_type(const char *arg, size_t n);
 /* Writes the help for command @c, or the general help for CLI_CMD_NONE. @program is the command name to show,
  * such as "kubectl metallb". */
-void options_help(struct buf *out, enum command c, const char *program);
+void cli_options_help(struct buf *out, enum cli_command c, const char *program);
 /* Writes the completion script for bash, zsh or fish. Returns 0, or -EINVAL with a message. */
-int options_completion(struct buf *out, const char *shell, const char *program, struct err *e) MUST_CHECK;
+int cli_options_completion_script(struct buf *out, const char *shell, const char *program, struct err *e) MUST_CHECK;
 /* Writes the completion candidates for the last of @args, one per line. The format is that of cobra's
  * __complete, which kubectl expects from plugins. */
-void options_complete(struct buf *out, char *const *words, size_t n);
+void cli_options_complete(struct buf *out, char *const *args, size_t n);

@@ -14,72 +14,72 @@
 #include "common/diagnose/completeness.h"
 #include "common/diagnose/link_rank.h"
 
-enum what { RENUMBERED, RELEASED, GIVEN, SILENCED, ANNOUNCED, MOVED, WHATS };
+enum cli_change_kind { RENUMBERED, RELEASED, ASSIGNED, WITHDRAWN, ANNOUNCED, MOVED, N_CHANGE_KINDS };
 
 static const struct {
-        const char *word, *name;
-} whats[WHATS] = {
+        const char *label, *json_name;
+} change_names[N_CHANGE_KINDS] = {
         [RENUMBERED] = { "renumbered", "renumbered" },
         [RELEASED] = { "released", "released" },
-        [GIVEN] = { "given an address", "given" },
-        [SILENCED] = { "no longer announced", "noLongerAnnounced" },
+        [ASSIGNED] = { "given an address", "given" },
+        [WITHDRAWN] = { "no longer announced", "noLongerAnnounced" },
         [ANNOUNCED] = { "announced", "announced" },
         [MOVED] = { "moves", "moved" },
 };
 
-struct change {
+struct cli_plan_change {
         const char *key, *ns, *name;
-        enum what what;
+        enum cli_change_kind kind;
         const char *text, *before, *after; /* before and after are NULL if there is no such value. */
 };
 
-struct side { /* The IPs of one Service and the pools that they come from. */
+struct cli_plan_allocation { /* The IPs of one Service and the pools that they come from. */
         struct ip ips[2];
         const char *pools[2];
         size_t n;
 };
 
-struct compare {
-        struct page *p;
-        struct arena *a;
-        const struct snapshot *now;
-        struct snapshot then; /* The cluster after the change. Its objects are borrowed. */
-        struct outlook w0, w1;
+struct cli_plan {
+        struct cli_output *out;
+        struct arena *arena;
+        const struct snapshot *current;
+        struct snapshot proposed; /* The cluster after the change. Its objects are borrowed. */
+        struct outlook old_model, new_model;
         /* Allocations, parallel to the list of current Services. baseline is the result of reconciling
          * without the change. */
-        struct side *before, *due, *after;
-        struct change *v;
-        size_t n, room, count[WHATS];
-        struct apply files;
+        struct cli_plan_allocation *before, *baseline, *after;
+        struct cli_plan_change *changes;
+        size_t n, cap, count[N_CHANGE_KINDS];
+        struct plan_apply files;
 };
 
 /* ---- Predicting IPs ---- */
 
-static void note_side(struct compare *c, struct side *ret, const struct outlook_service *s)
+static void read_allocation(struct cli_plan *c, struct cli_plan_allocation *ret, const struct outlook_service *s)
 {
         struct ipam_held h;
 
-        *ret = (struct side){ .n = 0 };
-        if (!ipam_get(c->w0.ipam, s->key, &h))
+        *ret = (struct cli_plan_allocation){ .n = 0 };
+        if (!ipam_get(c->old_model.ipam, s->key, &h))
                 return;
         ret->n = h.n;
         for (size_t i = 0; i < h.n; i++) {
                 ret->ips[i] = h.ips[i];
-                ret->pools[i] = arena_dup(c->a, h.pools[i]);
+                ret->pools[i] = arena_dup(c->arena, h.pools[i]);
         }
 }
 
-static int set_new_pools(struct compare *c)
+static int set_new_pools(struct cli_plan *c)
 {
-        const struct snapshot_list *l = &c->then.lists[SNAP_POOL];
-        const struct pool **pools = arena_calloc(c->a, l->n + 1, sizeof(const struct pool *));
+        const struct snapshot_list *l = &c->proposed.lists[SNAP_POOL];
+        const struct pool **pools = arena_calloc(c->arena, l->n + 1, sizeof(const struct pool *));
         int r;
 
         if (!pools)
                 return -ENOMEM;
         for (size_t i = 0; i < l->n; i++)
                 pools[i] = pool_of(l->v[i]);
-        r = ipam_set_pools(c->w0.ipam, pools, l->n, 0);
+        r = ipam_set_pools(c->old_model.ipam, pools, l->n, 0);
         return MIN(r, 0);
 }
 
@@ -95,124 +95,124 @@ static int by_age(const void *a, const void *b)
 
 /* Reconciles every Service, oldest first. Then reconciles the Services that were waiting for a released IP,
  * until none is left. */
-static int replan_all(struct compare *c)
+static int replan_all(struct cli_plan *c)
 {
-        size_t n = c->now->lists[SNAP_SERVICE].n, turns = 4 * n + 16;
-        struct outlook_service **v = arena_calloc(c->a, n + 1, sizeof(struct outlook_service *));
+        size_t n = c->current->lists[SNAP_SERVICE].n, budget = 4 * n + 16;
+        struct outlook_service **v = arena_calloc(c->arena, n + 1, sizeof(struct outlook_service *));
         const char *key;
         int r = v ? 0 : -ENOMEM;
 
         for (size_t i = 0; r == 0 && i < n; i++) {
-                const struct object *o = c->now->lists[SNAP_SERVICE].v[i];
+                const struct object *o = c->current->lists[SNAP_SERVICE].v[i];
 
-                v[i] = outlook_service(&c->w0, o->ns, o->name);
+                v[i] = outlook_service(&c->old_model, o->ns, o->name);
         }
         if (r == 0)
                 qsort(v, n, sizeof(struct outlook_service *), by_age);
         for (size_t i = 0; r == 0 && i < n; i++)
-                r = outlook_replan(&c->w0, v[i]);
-        while (r == 0 && turns-- > 0 && (key = ipam_woken(c->w0.ipam))) {
+                r = outlook_replan(&c->old_model, v[i]);
+        while (r == 0 && budget-- > 0 && (key = ipam_woken(c->old_model.ipam))) {
                 struct outlook_service *s;
 
-                HASH_FIND_STR(c->w0.services, key, s);
-                r = s && s->o ? outlook_replan(&c->w0, s) : 0;
+                HASH_FIND_STR(c->old_model.services, key, s);
+                r = s && s->o ? outlook_replan(&c->old_model, s) : 0;
         }
         return r;
 }
 
 /* Fills the proposed snapshot with copies of the Services that have their predicted IPs. */
-static int make_services(struct compare *c)
+static int build_proposed_services(struct cli_plan *c)
 {
-        const struct snapshot_list *now = &c->now->lists[SNAP_SERVICE];
-        struct snapshot_list *l = &c->then.lists[SNAP_SERVICE];
-        struct service *copies = arena_calloc(c->a, now->n + 1, sizeof(*copies));
+        const struct snapshot_list *current = &c->current->lists[SNAP_SERVICE];
+        struct snapshot_list *l = &c->proposed.lists[SNAP_SERVICE];
+        struct service *copies = arena_calloc(c->arena, current->n + 1, sizeof(*copies));
         char text[IP_TEXT_MAX];
 
         *l = (struct snapshot_list){ .have = SNAP_KNOWN };
-        l->v = arena_calloc(c->a, now->n + 1, sizeof(const struct object *));
-        if (!arena_ok(c->a))
+        l->v = arena_calloc(c->arena, current->n + 1, sizeof(const struct object *));
+        if (!arena_ok(c->arena))
                 return -ENOMEM;
-        for (size_t i = 0; i < now->n; i++) {
-                const struct side *s = &c->after[i];
-                struct service_ingress *ingress = arena_calloc(c->a, s->n, sizeof(*ingress));
+        for (size_t i = 0; i < current->n; i++) {
+                const struct cli_plan_allocation *s = &c->after[i];
+                struct service_ingress *ingress = arena_calloc(c->arena, s->n, sizeof(*ingress));
 
-                copies[i] = *service_of(now->v[i]);
+                copies[i] = *service_of(current->v[i]);
                 l->v[l->n++] = &copies[i].meta;
-                if (!copies[i].is_load_balancer || !service_class_matches(&copies[i], c->now->lb_class))
+                if (!copies[i].is_load_balancer || !service_class_matches(&copies[i], c->current->lb_class))
                         continue;
                 copies[i].ingress = ingress;
                 copies[i].n_ingress = s->n;
                 for (size_t k = 0; ingress && k < s->n; k++)
                         ingress[k] =
-                                (struct service_ingress){ .ip = arena_dup(c->a, ip_format(&s->ips[k], text)),
+                                (struct service_ingress){ .ip = arena_dup(c->arena, ip_format(&s->ips[k], text)),
                                         .hostname = "",
                                         .ip_mode = "" };
         }
-        return arena_ok(c->a) ? 0 : -ENOMEM;
+        return arena_ok(c->arena) ? 0 : -ENOMEM;
 }
 
-static int note_sides(struct compare *c, struct side **ret)
+static int read_allocations(struct cli_plan *c, struct cli_plan_allocation **ret)
 {
-        const struct snapshot_list *l = &c->now->lists[SNAP_SERVICE];
+        const struct snapshot_list *l = &c->current->lists[SNAP_SERVICE];
 
-        *ret = arena_calloc(c->a, l->n + 1, sizeof(**ret));
+        *ret = arena_calloc(c->arena, l->n + 1, sizeof(**ret));
         for (size_t i = 0; *ret && i < l->n; i++)
-                note_side(c, &(*ret)[i], outlook_service(&c->w0, l->v[i]->ns, l->v[i]->name));
+                read_allocation(c, &(*ret)[i], outlook_service(&c->old_model, l->v[i]->ns, l->v[i]->name));
         return *ret ? 0 : -ENOMEM;
 }
 
 /* Computes the allocations before and after the change. A Service that is only waiting for the controller
  * would get an IP even without the change, so a baseline is simulated first and the ipam is then reset. */
-static int allocate(struct compare *c)
+static int simulate_allocation(struct cli_plan *c)
 {
-        int r = outlook_claim(&c->w0);
+        int r = outlook_claim(&c->old_model);
 
         if (r == 0)
-                r = note_sides(c, &c->before);
+                r = read_allocations(c, &c->before);
         if (r == 0)
                 r = replan_all(c);
         if (r == 0)
-                r = note_sides(c, &c->due);
+                r = read_allocations(c, &c->baseline);
         if (r == 0)
-                r = outlook_claim(&c->w0);
+                r = outlook_claim(&c->old_model);
         if (r == 0)
                 r = set_new_pools(c);
         if (r == 0)
                 r = replan_all(c);
         if (r == 0)
-                r = note_sides(c, &c->after);
-        return r == 0 ? make_services(c) : r;
+                r = read_allocations(c, &c->after);
+        return r == 0 ? build_proposed_services(c) : r;
 }
 
 /* ---- Comparing ---- */
 
-static void add(struct compare *c, const struct outlook_service *s, enum what what, const char *before,
+static void add_change(struct cli_plan *c, const struct outlook_service *s, enum cli_change_kind kind, const char *before,
         const char *after, const char *text)
 {
-        if (c->n == c->room)
+        if (c->n == c->cap)
                 return;
-        c->v[c->n++] = (struct change){ .key = s->key,
+        c->changes[c->n++] = (struct cli_plan_change){ .key = s->key,
                 .ns = s->o->meta.ns,
                 .name = s->o->meta.name,
-                .what = what,
+                .kind = kind,
                 .before = before,
                 .after = after,
                 .text = text };
-        c->count[what]++;
+        c->count[kind]++;
 }
 
-static const char *side_text(struct compare *c, const struct side *s)
+static const char *format_allocation(struct cli_plan *c, const struct cli_plan_allocation *s)
 {
         char text[IP_TEXT_MAX];
         const char *t = "";
 
         for (size_t i = 0; i < s->n; i++)
                 t = arena_printf(
-                        c->a, "%s%s%s (%s)", t, i ? "," : "", ip_format(&s->ips[i], text), s->pools[i]);
+                        c->arena, "%s%s%s (%s)", t, i ? "," : "", ip_format(&s->ips[i], text), s->pools[i]);
         return t;
 }
 
-static bool holds(const struct side *s, const struct ip *ip)
+static bool has_ip(const struct cli_plan_allocation *s, const struct ip *ip)
 {
         for (size_t i = 0; i < s->n; i++)
                 if (ip_equal(&s->ips[i], ip))
@@ -220,22 +220,22 @@ static bool holds(const struct side *s, const struct ip *ip)
         return false;
 }
 
-static bool is_same(const struct side *a, const struct side *b)
+static bool is_same(const struct cli_plan_allocation *a, const struct cli_plan_allocation *b)
 {
         bool same = b->n == a->n;
 
         for (size_t i = 0; i < a->n; i++)
-                same &= holds(b, &a->ips[i]);
+                same &= has_ip(b, &a->ips[i]);
         return same;
 }
 
 /* Returns the IPs that are in @a but not in @b. */
-static struct side without(const struct side *a, const struct side *b)
+static struct cli_plan_allocation subtract(const struct cli_plan_allocation *a, const struct cli_plan_allocation *b)
 {
-        struct side s = { .n = 0 };
+        struct cli_plan_allocation s = { .n = 0 };
 
         for (size_t i = 0; i < a->n; i++) {
-                if (holds(b, &a->ips[i]))
+                if (has_ip(b, &a->ips[i]))
                         continue;
                 s.ips[s.n] = a->ips[i];
                 s.pools[s.n++] = a->pools[i];
@@ -243,56 +243,56 @@ static struct side without(const struct side *a, const struct side *b)
         return s;
 }
 
-static const char *why_less(struct compare *c, const struct outlook_service *s)
+static const char *describe_release(struct cli_plan *c, const struct outlook_service *s)
 {
         char text[IPAM_WHY_TEXT_MAX];
 
         if (s->why[0] || !s->refusals)
                 return s->why;
-        return arena_dup(c->a, ipam_why_text(s->refusals, text));
+        return arena_dup(c->arena, ipam_why_text(s->refusals, text));
 }
 
-static void compare_addresses(struct compare *c, const struct outlook_service *s, size_t i)
+static void compare_addresses(struct cli_plan *c, const struct outlook_service *s, size_t i)
 {
-        const struct side *b = &c->before[i], *a = &c->after[i];
-        struct side lost = without(b, a), won = without(a, b);
+        const struct cli_plan_allocation *b = &c->before[i], *a = &c->after[i];
+        struct cli_plan_allocation lost = subtract(b, a), gained = subtract(a, b);
         const char *before, *after;
 
-        if (is_same(a, b) || is_same(a, &c->due[i]))
+        if (is_same(a, b) || is_same(a, &c->baseline[i]))
                 return;
-        before = b->n > 0 ? side_text(c, b) : NULL;
-        after = a->n > 0 ? side_text(c, a) : NULL;
+        before = b->n > 0 ? format_allocation(c, b) : NULL;
+        after = a->n > 0 ? format_allocation(c, a) : NULL;
         if (lost.n == 0)
-                add(c, s, GIVEN, before, after, side_text(c, &won));
-        else if (won.n == 0)
-                add(c, s, RELEASED, before, after,
-                        arena_printf(c->a, "%s: %s", side_text(c, &lost), why_less(c, s)));
+                add_change(c, s, ASSIGNED, before, after, format_allocation(c, &gained));
+        else if (gained.n == 0)
+                add_change(c, s, RELEASED, before, after,
+                        arena_printf(c->arena, "%s: %s", format_allocation(c, &lost), describe_release(c, s)));
         else
-                add(c, s, RENUMBERED, before, after, arena_printf(c->a, "%s -> %s", before, after));
+                add_change(c, s, RENUMBERED, before, after, arena_printf(c->arena, "%s -> %s", before, after));
 }
 
 /* Finds the highest-ranked candidate whose link is up. *ret is NULL if there is none. */
-static int first_able(struct outlook *w, const struct outlook_claim *c, const char **ret)
+static int first_usable_candidate(struct outlook *m, const struct outlook_claim *c, const char **ret)
 {
         struct outlook_election e;
         uint32_t best = UINT32_MAX;
-        int r = outlook_elect(w, c->address, &e);
+        int r = outlook_elect(m, c->address, &e);
 
         *ret = NULL;
         if (r < 0 || outlook_outcome(&e, c) != ELECT_ANNOUNCED)
                 return r;
-        for (size_t i = 0; i < w->t->n_nodes; i++) {
+        for (size_t i = 0; i < m->t->n_nodes; i++) {
                 uint32_t rank = e.places[i].rank;
 
-                if (rank == 0 || rank >= best || links_of(w, &e, &c->ip, i) >= LINKS_DOWN)
+                if (rank == 0 || rank >= best || links_of(m, &e, &c->ip, i) >= LINKS_DOWN)
                         continue;
                 best = rank;
-                *ret = w->t->nodes[i].name;
+                *ret = m->t->nodes[i].name;
         }
         return 0;
 }
 
-static const struct outlook_claim *claim_of(const struct outlook_service *s, const struct ip *ip)
+static const struct outlook_claim *find_claim(const struct outlook_service *s, const struct ip *ip)
 {
         for (size_t i = 0; s && i < s->n_claims; i++)
                 if (ip_equal(&s->claims[i].ip, ip))
@@ -300,258 +300,258 @@ static const struct outlook_claim *claim_of(const struct outlook_service *s, con
         return NULL;
 }
 
-static int say_silenced(struct compare *c, const struct outlook_service *s0, struct outlook_service *s1,
-        const struct outlook_claim *c1, const char *before)
+static int add_withdrawal(struct cli_plan *c, const struct outlook_service *old_svc, struct outlook_service *new_svc,
+        const struct outlook_claim *new_claim, const char *before)
 {
         enum level level;
-        struct verdict v;
-        int r = judge_service(&v, &c->w1, s1);
+        struct verdict result;
+        int r = judge_service(&result, &c->new_model, new_svc);
 
         if (r == 0)
-                add(c, s0, SILENCED, before, NULL,
-                        arena_dup(c->a, judge_headline_of(&c->w1, &v, c1, &level)));
+                add_change(c, old_svc, WITHDRAWN, before, NULL,
+                        arena_dup(c->arena, judge_headline_of(&c->new_model, &result, new_claim, &level)));
         return r;
 }
 
 /* Compares the announcing node of an IP that the Service keeps. If the election gives the same node before
  * and after, the change does not move the IP. Otherwise the node that really announces the IP is reported as
  * the previous node. */
-static int compare_announcer(struct compare *c, const struct outlook_service *s0, struct outlook_service *s1,
-        const struct outlook_claim *c0)
+static int compare_announcer(struct cli_plan *c, const struct outlook_service *old_svc, struct outlook_service *new_svc,
+        const struct outlook_claim *old_claim)
 {
-        const struct outlook_claim *c1 = claim_of(s1, &c0->ip);
-        const char *n0, *n1, *really;
+        const struct outlook_claim *new_claim = find_claim(new_svc, &old_claim->ip);
+        const char *old_node, *new_node, *actual_node;
         char ip[IP_TEXT_MAX];
         int r;
 
-        if (!c1)
+        if (!new_claim)
                 return 0;
-        r = first_able(&c->w0, c0, &n0);
+        r = first_usable_candidate(&c->old_model, old_claim, &old_node);
         if (r == 0)
-                r = first_able(&c->w1, c1, &n1);
-        if (r < 0 || (!n0 && !n1) || (n0 && n1 && strcmp(n0, n1) == 0))
+                r = first_usable_candidate(&c->new_model, new_claim, &new_node);
+        if (r < 0 || (!old_node && !new_node) || (old_node && new_node && strcmp(old_node, new_node) == 0))
                 return r;
-        really = outlook_announcer(&c->w0, s0, n1 ? n1 : "");
-        if (n0 && really[0] != '\0')
-                n0 = really;
-        if (n0 && n1 && strcmp(n0, n1) == 0)
+        actual_node = outlook_announcer(&c->old_model, old_svc, new_node ? new_node : "");
+        if (old_node && actual_node[0] != '\0')
+                old_node = actual_node;
+        if (old_node && new_node && strcmp(old_node, new_node) == 0)
                 return 0;
-        ip_format(&c0->ip, ip);
-        if (!n1)
-                return say_silenced(c, s0, s1, c1, n0);
-        if (n0)
-                add(c, s0, MOVED, n0, n1, arena_printf(c->a, "%s: %s -> %s", ip, n0, n1));
+        ip_format(&old_claim->ip, ip);
+        if (!new_node)
+                return add_withdrawal(c, old_svc, new_svc, new_claim, old_node);
+        if (old_node)
+                add_change(c, old_svc, MOVED, old_node, new_node, arena_printf(c->arena, "%s: %s -> %s", ip, old_node, new_node));
         else
-                add(c, s0, ANNOUNCED, NULL, n1, arena_printf(c->a, "%s by %s", ip, n1));
+                add_change(c, old_svc, ANNOUNCED, NULL, new_node, arena_printf(c->arena, "%s by %s", ip, new_node));
         return 0;
 }
 
 /* Reports a withdrawal if a Service that was announced gets a new IP that no node would announce. */
-static int compare_new(struct compare *c, const struct outlook_service *s0, struct outlook_service *s1,
-        const struct outlook_claim *c1)
+static int compare_new_ip(struct cli_plan *c, const struct outlook_service *old_svc, struct outlook_service *new_svc,
+        const struct outlook_claim *new_claim)
 {
-        const char *n0, *n1;
+        const char *old_node, *new_node;
         int r;
 
-        if (s0->n_claims == 0 || claim_of(s0, &c1->ip))
+        if (old_svc->n_claims == 0 || find_claim(old_svc, &new_claim->ip))
                 return 0;
-        r = first_able(&c->w1, c1, &n1);
-        if (r == 0 && !n1)
-                r = first_able(&c->w0, s0->claims, &n0);
-        return r == 0 && !n1 && n0 ? say_silenced(c, s0, s1, c1, n0) : r;
+        r = first_usable_candidate(&c->new_model, new_claim, &new_node);
+        if (r == 0 && !new_node)
+                r = first_usable_candidate(&c->old_model, old_svc->claims, &old_node);
+        return r == 0 && !new_node && old_node ? add_withdrawal(c, old_svc, new_svc, new_claim, old_node) : r;
 }
 
 /* Adds a note for each new range in the files that is outside the subnets of all nodes. */
-static void note_subnets(struct compare *c)
+static void warn_off_subnet_ranges(struct cli_plan *c)
 {
         char ip[IP_TEXT_MAX];
 
-        SNAPSHOT_FOREACH(o, &c->then, SNAP_POOL)
+        SNAPSHOT_FOREACH(o, &c->proposed, SNAP_POOL)
         for (size_t i = 0; i < pool_of(o)->n_ranges; i++) {
                 const struct ip *first = &pool_of(o)->ranges[i].first;
 
-                if (apply_has(&c->files, SNAP_POOL, o->name) && links_any_subnet(&c->w0) &&
-                        !links_is_near(&c->w0, first) && !cluster_pool_of(c->w0.cluster, first))
-                        apply_say(&c->files,
+                if (plan_apply_files_contain(&c->files, SNAP_POOL, o->name) && links_any_subnet(&c->old_model) &&
+                        !links_is_near(&c->old_model, first) && !cluster_pool_of(c->old_model.cluster, first))
+                        plan_apply_add_note(&c->files,
                                 "IPAddressPool %s: %s is in no subnet of any node: who is on the LAN needs a route",
                                 o->name, ip_format(first, ip));
         }
 }
 
-static int compare_all(struct compare *c)
+static int compare_all(struct cli_plan *c)
 {
-        const struct snapshot_list *l = &c->now->lists[SNAP_SERVICE];
+        const struct snapshot_list *l = &c->current->lists[SNAP_SERVICE];
         int r = 0;
 
-        c->room = 3 * l->n;
-        c->v = arena_calloc(c->a, c->room + 1, sizeof(*c->v));
-        if (!c->v)
+        c->cap = 3 * l->n;
+        c->changes = arena_calloc(c->arena, c->cap + 1, sizeof(*c->changes));
+        if (!c->changes)
                 return -ENOMEM;
         for (size_t i = 0; i < l->n && r == 0; i++) {
-                struct outlook_service *s0 = outlook_service(&c->w0, l->v[i]->ns, l->v[i]->name);
-                struct outlook_service *s1 = outlook_service(&c->w1, l->v[i]->ns, l->v[i]->name);
+                struct outlook_service *old_svc = outlook_service(&c->old_model, l->v[i]->ns, l->v[i]->name);
+                struct outlook_service *new_svc = outlook_service(&c->new_model, l->v[i]->ns, l->v[i]->name);
 
-                compare_addresses(c, s0, i);
-                for (size_t k = 0; k < s0->n_claims && r == 0; k++)
-                        r = compare_announcer(c, s0, s1, &s0->claims[k]);
-                for (size_t k = 0; k < s1->n_claims && r == 0; k++)
-                        r = compare_new(c, s0, s1, &s1->claims[k]);
+                compare_addresses(c, old_svc, i);
+                for (size_t k = 0; k < old_svc->n_claims && r == 0; k++)
+                        r = compare_announcer(c, old_svc, new_svc, &old_svc->claims[k]);
+                for (size_t k = 0; k < new_svc->n_claims && r == 0; k++)
+                        r = compare_new_ip(c, old_svc, new_svc, &new_svc->claims[k]);
         }
-        return r == 0 && !arena_ok(c->a) ? -ENOMEM : r;
+        return r == 0 && !arena_ok(c->arena) ? -ENOMEM : r;
 }
 
 /* ---- Output ---- */
 
-static int by_what(const void *a, const void *b)
+static int by_kind_and_key(const void *a, const void *b)
 {
-        const struct change *x = a, *y = b;
+        const struct cli_plan_change *x = a, *y = b;
 
-        if (x->what != y->what)
-                return x->what < y->what ? -1 : 1;
+        if (x->kind != y->kind)
+                return x->kind < y->kind ? -1 : 1;
         return strcmp(x->key, y->key);
 }
 
-static void say_text(const struct compare *c)
+static void print_text(const struct cli_plan *c)
 {
-        struct page *p = c->p;
-        struct grid g = GRID_INIT(p);
+        struct cli_output *out = c->out;
+        struct cli_table table = CLI_TABLE_INIT(out);
         const char *sep = "";
 
-        for (const struct apply_note *n = c->files.notes; n; n = n->next)
-                page_line(p, TINT_NONE, "%s", n->text);
+        for (const struct plan_apply_note *n = c->files.notes; n; n = n->next)
+                cli_print_line(out, CLI_COLOR_NONE, "%s", n->text);
         if (c->n == 0) {
-                page_line(p, TINT_GOOD, "no Service would change");
+                cli_print_line(out, CLI_COLOR_GOOD, "no Service would change");
                 return;
         }
         for (size_t i = 0; i < c->n; i++) {
-                const struct change *x = &c->v[i];
+                const struct cli_plan_change *x = &c->changes[i];
 
-                grid_row(&g);
-                grid_cell(&g, TINT_NONE, "%s", x->key);
-                grid_cell(&g, x->what <= RELEASED || x->what == SILENCED ? TINT_BAD : TINT_WARN, "%s",
-                        whats[x->what].word);
-                grid_cell(&g, TINT_NONE, "%s", x->text);
+                cli_table_add_row(&table);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", x->key);
+                cli_table_add_cell(&table, x->kind <= RELEASED || x->kind == WITHDRAWN ? CLI_COLOR_BAD : CLI_COLOR_WARN, "%s",
+                        change_names[x->kind].label);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", x->text);
         }
-        grid_print(&g, 0);
-        for (size_t i = 0; i < WHATS; i++) {
+        cli_table_print(&table, 0);
+        for (size_t i = 0; i < N_CHANGE_KINDS; i++) {
                 if (c->count[i] == 0)
                         continue;
-                page_say(p, TINT_BOLD, "%s%zu %s", sep, c->count[i], whats[i].word);
+                cli_print(out, CLI_COLOR_BOLD, "%s%zu %s", sep, c->count[i], change_names[i].label);
                 sep = ", ";
         }
-        buf_addc(p->out, '\n');
+        buf_addc(out->buf, '\n');
 }
 
 /* Fails if the loadBalancerClass or the required Namespace labels are unknown. Without them the plan could
  * wrongly report "no Service would change". */
-static int check_known(const struct compare *c, struct err *e)
+static int check_known(const struct cli_plan *c, struct err *e)
 {
         int r;
 
-        if (c->now->class_unknown)
+        if (c->current->class_unknown)
                 return err_set(e, ERR_MISSING,
                         "which loadBalancerClass this installation serves is not known here: say it with --lb-class "
                         "(--lb-class \"\": those without one)");
-        r = whole_labels(c->now, e);
-        return r < 0 ? r : whole_labels(&c->then, e);
+        r = whole_labels(c->current, e);
+        return r < 0 ? r : whole_labels(&c->proposed, e);
 }
 
-static int say_doc(const struct compare *c, enum format f)
+static int print_document(const struct cli_plan *c, enum cli_format f)
 {
-        struct doc d = { .first = true };
+        struct encode_doc d = { .first = true };
 
-        doc_open(&d, NULL, '{');
-        doc_bool(&d, "changes", c->n > 0);
-        doc_open(&d, "summary", '{');
-        for (size_t i = 0; i < WHATS; i++)
-                doc_int(&d, whats[i].name, (int64_t)c->count[i]);
-        doc_close(&d, '}');
-        doc_open(&d, "services", '[');
+        encode_open(&d, NULL, '{');
+        encode_bool(&d, "changes", c->n > 0);
+        encode_open(&d, "summary", '{');
+        for (size_t i = 0; i < N_CHANGE_KINDS; i++)
+                encode_int(&d, change_names[i].json_name, (int64_t)c->count[i]);
+        encode_close(&d, '}');
+        encode_open(&d, "services", '[');
         for (size_t i = 0; i < c->n; i++) {
-                const struct change *x = &c->v[i];
+                const struct cli_plan_change *x = &c->changes[i];
 
-                doc_open(&d, NULL, '{');
-                doc_text(&d, "namespace", x->ns);
-                doc_text(&d, "name", x->name);
-                doc_text(&d, "change", whats[x->what].name);
-                doc_text(&d, "before", x->before);
-                doc_text(&d, "after", x->after);
-                doc_text(&d, "text", x->text);
-                doc_close(&d, '}');
+                encode_open(&d, NULL, '{');
+                encode_string(&d, "namespace", x->ns);
+                encode_string(&d, "name", x->name);
+                encode_string(&d, "change", change_names[x->kind].json_name);
+                encode_string(&d, "before", x->before);
+                encode_string(&d, "after", x->after);
+                encode_string(&d, "text", x->text);
+                encode_close(&d, '}');
         }
-        doc_close(&d, ']');
-        doc_open(&d, "notes", '[');
-        for (const struct apply_note *n = c->files.notes; n; n = n->next)
-                doc_text(&d, NULL, n->text);
-        for (size_t i = 0; i < ANSWER_GAPS; i++)
-                doc_text(&d, NULL, answer_gap(c->a, c->now, ~0u, i));
-        doc_close(&d, ']');
-        doc_close(&d, '}');
-        return doc_print(&d, c->p->out, f);
+        encode_close(&d, ']');
+        encode_open(&d, "notes", '[');
+        for (const struct plan_apply_note *n = c->files.notes; n; n = n->next)
+                encode_string(&d, NULL, n->text);
+        for (size_t i = 0; i < CLI_N_MISSING_DATA_NOTES; i++)
+                encode_string(&d, NULL, cli_missing_data_note(c->arena, c->current, ~0u, i));
+        encode_close(&d, ']');
+        encode_close(&d, '}');
+        return encode_finish(&d, c->out->buf, f);
 }
 
-static int warn(struct compare *c)
+static int add_webhook_warnings(struct cli_plan *c)
 {
-        struct announced_speakers said;
-        int r = announced_ask_outlook(&said, &c->w0);
+        struct announced_speakers speakers;
+        int r = announced_ask_outlook(&speakers, &c->old_model);
 
         if (r < 0)
                 return r;
-        apply_warn(&c->files, &c->then, &said);
-        announced_speakers_fini(&said);
+        plan_apply_warn(&c->files, &c->proposed, &speakers);
+        announced_speakers_fini(&speakers);
         return 0;
 }
 
-static int compare_and_say(struct compare *c, enum format f, struct err *e)
+static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
 {
-        int r = apply_files(&c->files, &c->then, e);
+        int r = plan_apply_files(&c->files, &c->proposed, e);
 
         if (r == 0)
                 r = check_known(c, e);
         if (r == 0)
-                r = outlook_init(&c->w0, c->now);
+                r = outlook_init(&c->old_model, c->current);
         if (r == 0)
-                r = warn(c);
+                r = add_webhook_warnings(c);
         if (r == 0)
-                r = allocate(c);
+                r = simulate_allocation(c);
         /* No speaker has reported an announcement for the proposed state. */
-        c->then.lists[SNAP_L2STATUS] = (struct snapshot_list){ .have = SNAP_KNOWN };
+        c->proposed.lists[SNAP_L2STATUS] = (struct snapshot_list){ .have = SNAP_KNOWN };
         /* An object that is missing from the proposed state is really absent, not merely missing from a
          * file. */
-        c->then.from_files = false;
+        c->proposed.from_files = false;
         if (r == 0)
-                r = outlook_init(&c->w1, &c->then);
+                r = outlook_init(&c->new_model, &c->proposed);
         if (r == 0)
                 r = compare_all(c);
         if (r < 0)
                 return r;
-        note_subnets(c);
-        qsort(c->v, c->n, sizeof(*c->v), by_what);
-        if (f == FORMAT_JSON || f == FORMAT_YAML)
-                r = say_doc(c, f);
+        warn_off_subnet_ranges(c);
+        qsort(c->changes, c->n, sizeof(*c->changes), by_kind_and_key);
+        if (f == CLI_FORMAT_JSON || f == CLI_FORMAT_YAML)
+                r = print_document(c, f);
         else {
-                say_text(c);
-                answer_gaps(c->p, c->now, ~0u);
+                print_text(c);
+                cli_print_missing_data(c->out, c->current, ~0u);
         }
-        return r < 0 ? r : c->n > 0 ? ANSWER_FOUND : ANSWER_FINE;
+        return r < 0 ? r : c->n > 0 ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;
 }
 
-int answer_plan(struct page *p, const struct snapshot *now, const struct snapshot *change, bool prune,
-        enum format f, struct err *e)
+int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const struct snapshot *change, bool prune,
+        enum cli_format f, struct err *e)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(1 << 16);
-        struct compare c = { .p = p, .a = a, .now = now, .then = *now };
+        struct cli_plan c = { .out = out, .arena = a, .current = current, .proposed = *current };
         int r;
 
         if (!a)
                 return -ENOMEM;
-        p->a = a;
-        c.files = (struct apply){ .a = a, .now = now, .files = change, .prune = prune };
-        r = whole_pools(now, e);
+        out->arena = a;
+        c.files = (struct plan_apply){ .arena = a, .current = current, .files = change, .prune = prune };
+        r = whole_pools(current, e);
         if (r == 0)
-                r = compare_and_say(&c, f, e);
-        outlook_fini(&c.w0);
-        outlook_fini(&c.w1);
-        p->a = NULL;
+                r = run_plan(&c, f, e);
+        outlook_fini(&c.old_model);
+        outlook_fini(&c.new_model);
+        out->arena = NULL;
         return r;
 }

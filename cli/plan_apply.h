@@ -8,31 +8,31 @@
 #include "common/diagnose/condition.h"
 #include "common/diagnose/snapshot.h"
 
-struct apply_note {
+struct plan_apply_note {
         const char *text;
-        const struct apply_note *next;
+        const struct plan_apply_note *next;
 };
 
-struct apply {
-        struct arena *a; /* Borrowed arena for everything that this module allocates. */
-        const struct snapshot *now; /* The current cluster, sealed. */
+struct plan_apply {
+        struct arena *arena; /* Borrowed arena for everything that this module allocates. */
+        const struct snapshot *current; /* The current cluster, sealed. */
         const struct snapshot *files; /* The objects to apply. Not sealed, so they are in file order. */
         bool prune; /* Objects that are not in the files are deleted at the end. */
         /* Notes for the user, in order, and the tail of that list. */
-        const struct apply_note *notes, **next_note;
+        const struct plan_apply_note *notes, **next_note;
 };
 
 /* Fills the pool and L2Advertisement lists of @proposed. The lists are allocated in apply->arena and borrow
  * their objects from apply->current and apply->files. Sets the namespace and creation time of the objects in
  * the files. Returns 0, -EINVAL with a message, or -ENOMEM. */
-int apply_files(struct apply *x, struct snapshot *then, struct err *e) MUST_CHECK;
+int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct err *e) MUST_CHECK;
 
 /* Adds the warnings that the webhooks would give for objects that are accepted but do not have their intended
  * effect. */
-void apply_warn(struct apply *x, const struct snapshot *then, const struct announced_speakers *said);
+void plan_apply_warn(struct plan_apply *apply, const struct snapshot *proposed, const struct announced_speakers *speakers);
 
 /* Appends a note. */
-void apply_say(struct apply *x, const char *fmt, ...) PRINTF_LIKE(2, 3);
+void plan_apply_add_note(struct plan_apply *apply, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
 /* Returns true if the files contain an object of this kind and name for the install namespace. */
-bool apply_has(const struct apply *x, enum snapshot_kind kind, const char *name);
+bool plan_apply_files_contain(const struct plan_apply *apply, enum snapshot_kind kind, const char *name);

@@ -13,462 +13,462 @@
 #define SERVICES_MAX 25 /* Maximum number of Services shown without -o wide. */
 #define PROBLEMS_MAX 25
 
-struct problem {
+struct cli_status_problem {
         enum level level;
         const char *kind, *name, *text;
 };
 
-struct status {
-        struct outlook *w;
-        struct announced_speakers said;
-        struct advert_world adverts;
-        struct verdict *v; /* One diagnosis per LoadBalancer Service of this installation's class. */
-        size_t n, n_good;
+struct cli_status {
+        struct outlook *model;
+        struct announced_speakers speakers;
+        struct advert_world l2adv_input;
+        struct verdict *results; /* One diagnosis per LoadBalancer Service of this installation's class. */
+        size_t n, n_announced;
         /* Services of another loadBalancerClass, and how many of them have no IP. */
-        size_t n_others, n_others_pending;
+        size_t n_other_class, n_other_class_pending;
         /* Number of controller Pods, and how many of them are ready. */
         size_t controllers, controllers_ready;
-        struct problem *problems;
-        size_t n_problems, room;
+        struct cli_status_problem *problems;
+        size_t n_problems, problems_cap;
 };
 
 static void add_problem(
-        struct status *s, enum level level, const char *kind, const char *name, const char *text)
+        struct cli_status *s, enum level level, const char *kind, const char *name, const char *text)
 {
-        if (s->n_problems < s->room)
-                s->problems[s->n_problems++] = (struct problem){ level, kind, name, text };
+        if (s->n_problems < s->problems_cap)
+                s->problems[s->n_problems++] = (struct cli_status_problem){ level, kind, name, text };
 }
 
 /* ---- Finding problems ---- */
 
 /* Returns true if the Service counts as announced. If no report is available, the elected node is assumed to
  * announce it. */
-static bool is_announced(const struct verdict *v)
+static bool is_announced(const struct verdict *result)
 {
-        bool any = v->n_addresses > 0 && v->level < LEVEL_WARN;
+        bool any = result->n_addresses > 0 && result->level < LEVEL_WARN;
 
-        for (size_t i = 0; i < v->n_addresses; i++)
-                any |= v->addresses[i].announcer[0] != '\0';
-        return any && v->level < LEVEL_BAD;
+        for (size_t i = 0; i < result->n_addresses; i++)
+                any |= result->addresses[i].announcer[0] != '\0';
+        return any && result->level < LEVEL_BAD;
 }
 
-static int judge_services(struct status *s)
+static int diagnose_services(struct cli_status *s)
 {
         struct outlook_service *x;
         int r = 0;
 
-        for (x = s->w->services; x && r == 0; x = x->hh.next) {
-                struct verdict *v = &s->v[s->n];
+        for (x = s->model->services; x && r == 0; x = x->hh.next) {
+                struct verdict *result = &s->results[s->n];
 
                 if (!x->o || x->reason == ELECT_NOT_LOAD_BALANCER)
                         continue;
                 if (x->reason == ELECT_OTHER_CLASS) {
-                        s->n_others++;
-                        s->n_others_pending += x->o->n_ingress == 0;
+                        s->n_other_class++;
+                        s->n_other_class_pending += x->o->n_ingress == 0;
                         continue;
                 }
-                r = judge_service(v, s->w, x);
+                r = judge_service(result, s->model, x);
                 s->n++;
-                if (r < 0 || v->n_findings == 0)
+                if (r < 0 || result->n_findings == 0)
                         continue;
-                s->n_good += is_announced(v);
-                if (v->level >= LEVEL_WARN)
-                        add_problem(s, v->level, "Service", x->key, judge_headline(s->w, v));
+                s->n_announced += is_announced(result);
+                if (result->level >= LEVEL_WARN)
+                        add_problem(s, result->level, "Service", x->key, judge_headline(s->model, result));
         }
         return r;
 }
 
-static void judge_pools(struct status *s)
+static void diagnose_pools(struct cli_status *s)
 {
-        struct outlook *w = s->w;
+        struct outlook *m = s->model;
 
-        for (size_t i = 0; w->ipam && i < ipam_n_pools(w->ipam); i++) {
-                struct advert_verdict *v = arena_calloc(w->a, 1, sizeof(*v));
+        for (size_t i = 0; m->ipam && i < ipam_n_pools(m->ipam); i++) {
+                struct advert_verdict *result = arena_calloc(m->a, 1, sizeof(*result));
                 struct ipam_pool_info info;
                 const struct object *o;
 
-                if (!v || !ipam_pool_at(w->ipam, i, &info))
+                if (!result || !ipam_pool_at(m->ipam, i, &info))
                         continue;
-                o = snapshot_find(w->s, SNAP_POOL, w->s->ns, info.name);
+                o = snapshot_find(m->s, SNAP_POOL, m->s->ns, info.name);
                 if (info.error) {
-                        add_problem(s, LEVEL_BAD, "IPAddressPool", info.name, arena_dup(w->a, info.error));
+                        add_problem(s, LEVEL_BAD, "IPAddressPool", info.name, arena_dup(m->a, info.error));
                         continue;
                 }
                 if (o)
-                        advert_judge_pool(v, &s->adverts, pool_of(o));
-                if (o && !v->ok)
-                        add_problem(s, LEVEL_WARN, "IPAddressPool", info.name, v->message);
+                        advert_judge_pool(result, &s->l2adv_input, pool_of(o));
+                if (o && !result->ok)
+                        add_problem(s, LEVEL_WARN, "IPAddressPool", info.name, result->message);
                 if (info.counts.available[0] + info.counts.available[1] == 0)
                         add_problem(s, LEVEL_WARN, "IPAddressPool", info.name,
-                                arena_printf(w->a, "no address is free (%" PRId64 " of %" PRId64 " in use)",
+                                arena_printf(m->a, "no address is free (%" PRId64 " of %" PRId64 " in use)",
                                         info.counts.assigned[0] + info.counts.assigned[1],
                                         info.counts.capacity[0] + info.counts.capacity[1]));
         }
-        SNAPSHOT_FOREACH(o, w->s, SNAP_AD)
+        SNAPSHOT_FOREACH(o, m->s, SNAP_AD)
         {
-                struct advert_verdict *v = arena_calloc(w->a, 1, sizeof(*v));
+                struct advert_verdict *result = arena_calloc(m->a, 1, sizeof(*result));
 
-                if (!v)
+                if (!result)
                         return;
-                advert_judge(v, &s->adverts, l2adv_of(o));
-                if (!v->ok)
-                        add_problem(s, LEVEL_WARN, "L2Advertisement", o->name, v->message);
+                advert_judge(result, &s->l2adv_input, l2adv_of(o));
+                if (!result->ok)
+                        add_problem(s, LEVEL_WARN, "L2Advertisement", o->name, result->message);
         }
 }
 
-static void judge_programs(struct status *s)
+static void diagnose_components(struct cli_status *s)
 {
-        struct outlook *w = s->w;
+        struct outlook *m = s->model;
 
-        SNAPSHOT_FOREACH(o, w->s, SNAP_POD)
+        SNAPSHOT_FOREACH(o, m->s, SNAP_POD)
         {
                 s->controllers += pod_is_controller(pod_of(o));
                 s->controllers_ready += pod_is_controller(pod_of(o)) && pod_of(o)->ready;
         }
-        if (snapshot_knows(w->s, SNAP_POD) && s->controllers_ready == 0)
+        if (snapshot_knows(m->s, SNAP_POD) && s->controllers_ready == 0)
                 add_problem(s, LEVEL_BAD, "Pod", "controller",
                         s->controllers > 0 ? "no controller pod is ready: nothing is given or taken back"
                                            : "there is no controller pod: nothing is given or taken back");
-        for (size_t i = 0; w->speakers_known && i < w->t->n_nodes; i++) {
-                const struct outlook_speaker *x = &w->speakers[i];
-                const char *alone = x->lives ? judge_isolation(w, x, "it") : NULL;
+        for (size_t i = 0; m->speakers_known && i < m->t->n_nodes; i++) {
+                const struct outlook_speaker *x = &m->speakers[i];
+                const char *isolation = x->lives ? judge_isolation(m, x, "it") : NULL;
 
-                if (alone)
-                        add_problem(s, LEVEL_BAD, "Speaker", x->node, alone);
+                if (isolation)
+                        add_problem(s, LEVEL_BAD, "Speaker", x->node, isolation);
                 else if (!x->lives && (x->pod || x->state))
                         add_problem(s, LEVEL_WARN, "Speaker", x->node,
                                 x->gone > x->alive ? "the other speakers do not reach it"
                                                    : "its pod is not ready");
         }
-        SNAPSHOT_FOREACH(o, w->s, SNAP_CONFSTATE)
+        SNAPSHOT_FOREACH(o, m->s, SNAP_CONFSTATE)
         if (strcmp(confstate_of(o)->result, "Invalid") == 0)
                 add_problem(s, LEVEL_BAD, "ConfigurationState", o->name, confstate_of(o)->summary);
 }
 
 static int by_level(const void *a, const void *b)
 {
-        const struct problem *x = a, *y = b;
+        const struct cli_status_problem *x = a, *y = b;
 
         if (x->level != y->level)
                 return x->level > y->level ? -1 : 1;
         return (x > y) - (x < y); /* Keep problems of the same level in the order in which they were found. */
 }
 
-static int judge_all(struct status *s)
+static int diagnose_all(struct cli_status *s)
 {
-        const struct snapshot_list *l = s->w->s->lists;
-        size_t n = HASH_COUNT(s->w->services);
+        const struct snapshot_list *l = s->model->s->lists;
+        size_t n = HASH_COUNT(s->model->services);
         int r;
 
-        s->room = n + 2 * l[SNAP_POOL].n + l[SNAP_AD].n + l[SNAP_CONFSTATE].n + s->w->t->n_nodes + 2;
-        s->v = arena_calloc(s->w->a, n + 1, sizeof(*s->v));
-        s->problems = arena_calloc(s->w->a, s->room, sizeof(*s->problems));
-        if (!arena_ok(s->w->a))
+        s->problems_cap = n + 2 * l[SNAP_POOL].n + l[SNAP_AD].n + l[SNAP_CONFSTATE].n + s->model->t->n_nodes + 2;
+        s->results = arena_calloc(s->model->a, n + 1, sizeof(*s->results));
+        s->problems = arena_calloc(s->model->a, s->problems_cap, sizeof(*s->problems));
+        if (!arena_ok(s->model->a))
                 return -ENOMEM;
-        s->adverts = (struct advert_world){ l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v, l[SNAP_AD].n,
-                l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(s->w->s, SNAP_NODE), &s->said };
-        r = announced_ask_outlook(&s->said, s->w);
+        s->l2adv_input = (struct advert_world){ l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v, l[SNAP_AD].n,
+                l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(s->model->s, SNAP_NODE), &s->speakers };
+        r = announced_ask_outlook(&s->speakers, s->model);
         if (r == 0)
-                r = outlook_allocate(s->w);
+                r = outlook_allocate(s->model);
         if (r == 0)
-                r = judge_services(s);
+                r = diagnose_services(s);
         if (r < 0)
                 return r;
-        judge_pools(s);
-        judge_programs(s);
+        diagnose_pools(s);
+        diagnose_components(s);
         qsort(s->problems, s->n_problems, sizeof(*s->problems), by_level);
-        return arena_ok(s->w->a) ? 0 : -ENOMEM;
+        return arena_ok(s->model->a) ? 0 : -ENOMEM;
 }
 
 /* ---- Text output ---- */
 
-static void say_problems(struct page *p, const struct status *s)
+static void print_problems(struct cli_output *out, const struct cli_status *s)
 {
-        struct grid g = GRID_INIT(p);
+        struct cli_table table = CLI_TABLE_INIT(out);
 
         if (s->n_problems == 0) {
-                page_line(p, TINT_GOOD, "no problems");
+                cli_print_line(out, CLI_COLOR_GOOD, "no problems");
                 return;
         }
-        page_line(p, TINT_BOLD, "PROBLEMS");
-        for (size_t i = 0; i < s->n_problems && (i < PROBLEMS_MAX || p->wide); i++) {
-                const struct problem *x = &s->problems[i];
+        cli_print_line(out, CLI_COLOR_BOLD, "PROBLEMS");
+        for (size_t i = 0; i < s->n_problems && (i < PROBLEMS_MAX || out->wide); i++) {
+                const struct cli_status_problem *x = &s->problems[i];
 
-                grid_row(&g);
-                grid_cell(&g, TINT_NONE, "%s", x->kind);
-                grid_cell(&g, TINT_NONE, "%s", x->name);
-                grid_cell(&g, x->level == LEVEL_BAD ? TINT_BAD : TINT_WARN, "%s", x->text);
+                cli_table_add_row(&table);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", x->kind);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", x->name);
+                cli_table_add_cell(&table, x->level == LEVEL_BAD ? CLI_COLOR_BAD : CLI_COLOR_WARN, "%s", x->text);
         }
-        grid_print(&g, 2);
-        if (g.n < s->n_problems)
-                page_line(p, TINT_DIM, "  and %zu more: -o wide lists all", s->n_problems - g.n);
+        cli_table_print(&table, 2);
+        if (table.n < s->n_problems)
+                cli_print_line(out, CLI_COLOR_DIM, "  and %zu more: -o wide lists all", s->n_problems - table.n);
 }
 
-static const char *addresses_of(struct outlook *w, const struct verdict *v)
+static const char *format_addresses(struct outlook *m, const struct verdict *result)
 {
         const char *t = "";
 
-        for (size_t i = 0; i < v->n_addresses; i++)
-                t = arena_printf(w->a, "%s%s%s", t, i ? "," : "", v->addresses[i].text);
+        for (size_t i = 0; i < result->n_addresses; i++)
+                t = arena_printf(m->a, "%s%s%s", t, i ? "," : "", result->addresses[i].text);
         return t[0] ? t : "<pending>";
 }
 
-static const char *announcer_of(const struct verdict *v)
+static const char *announcer_of(const struct verdict *result)
 {
-        const char *who = "-";
+        const char *node = "-";
 
-        for (size_t i = 0; i < v->n_addresses; i++)
-                if (v->addresses[i].reason == ELECT_ANNOUNCED || v->addresses[i].announcer[0])
-                        who = v->addresses[i].announcer[0] ? v->addresses[i].announcer : "-";
-        return who;
+        for (size_t i = 0; i < result->n_addresses; i++)
+                if (result->addresses[i].reason == ELECT_ANNOUNCED || result->addresses[i].announcer[0])
+                        node = result->addresses[i].announcer[0] ? result->addresses[i].announcer : "-";
+        return node;
 }
 
-static const char *line_of(struct outlook *w, const struct verdict *v)
+static const char *format_candidates(struct outlook *m, const struct verdict *result)
 {
-        const struct outlook_election *e = v->n_addresses > 0 ? &v->addresses[0].election : NULL;
+        const struct outlook_election *e = result->n_addresses > 0 ? &result->addresses[0].election : NULL;
         const char *t = "";
 
         for (uint32_t rank = 1; e && e->places && rank <= 3; rank++)
-                for (size_t i = 0; i < w->t->n_nodes; i++)
+                for (size_t i = 0; i < m->t->n_nodes; i++)
                         if (e->places[i].rank == rank)
-                                t = arena_printf(w->a, "%s%s%s", t, t[0] ? "," : "", w->t->nodes[i].name);
+                                t = arena_printf(m->a, "%s%s%s", t, t[0] ? "," : "", m->t->nodes[i].name);
         return t[0] ? t : "-";
 }
 
-static const char *pool_name_of(const struct verdict *v)
+static const char *pool_name_of(const struct verdict *result)
 {
-        return v->n_addresses > 0 && v->addresses[0].election.pool
-                ? (*v->addresses[0].election.pool->object)->name
+        return result->n_addresses > 0 && result->addresses[0].election.pool
+                ? (*result->addresses[0].election.pool->object)->name
                 : "-";
 }
 
-static void say_controller(struct page *p, const struct status *s)
+static void print_controller(struct cli_output *out, const struct cli_status *s)
 {
-        const struct snapshot *now = s->w->s;
+        const struct snapshot *snap = s->model->s;
 
-        buf_addc(p->out, '\n');
-        page_say(p, TINT_BOLD, "CONTROLLER");
-        if (snapshot_knows(now, SNAP_POD))
-                page_say(p, TINT_DIM, "   %zu ready", s->controllers_ready);
+        buf_addc(out->buf, '\n');
+        cli_print(out, CLI_COLOR_BOLD, "CONTROLLER");
+        if (snapshot_knows(snap, SNAP_POD))
+                cli_print(out, CLI_COLOR_DIM, "   %zu ready", s->controllers_ready);
         else
-                page_say(p, TINT_DIM, "   unknown");
-        if (now->lb_class[0] != '\0')
-                page_line(p, TINT_DIM, ", serves loadBalancerClass \"%s\"", now->lb_class);
-        else if (now->class_unknown)
-                page_line(p, TINT_DIM, ", and which loadBalancerClass it serves");
+                cli_print(out, CLI_COLOR_DIM, "   unknown");
+        if (snap->lb_class[0] != '\0')
+                cli_print_line(out, CLI_COLOR_DIM, ", serves loadBalancerClass \"%s\"", snap->lb_class);
+        else if (snap->class_unknown)
+                cli_print_line(out, CLI_COLOR_DIM, ", and which loadBalancerClass it serves");
         else
-                page_line(p, TINT_DIM, ", serves Services without a loadBalancerClass");
+                cli_print_line(out, CLI_COLOR_DIM, ", serves Services without a loadBalancerClass");
 }
 
-static void say_services(struct page *p, const struct status *s)
+static void print_services(struct cli_output *out, const struct cli_status *s)
 {
-        struct grid g = GRID_INIT(p);
+        struct cli_table table = CLI_TABLE_INIT(out);
 
-        buf_addc(p->out, '\n');
-        page_say(p, TINT_BOLD, "SERVICES");
-        page_say(p, TINT_DIM, "   %zu of type LoadBalancer, %zu announced", s->n, s->n_good);
-        if (s->n_others > 0)
-                page_say(p, TINT_DIM, "; %zu of another loadBalancerClass, %zu of them without an address",
-                        s->n_others, s->n_others_pending);
-        buf_addc(p->out, '\n');
-        for (size_t i = 0; i < s->n && (i < SERVICES_MAX || p->wide); i++) {
-                const struct verdict *v = &s->v[i];
+        buf_addc(out->buf, '\n');
+        cli_print(out, CLI_COLOR_BOLD, "SERVICES");
+        cli_print(out, CLI_COLOR_DIM, "   %zu of type LoadBalancer, %zu announced", s->n, s->n_announced);
+        if (s->n_other_class > 0)
+                cli_print(out, CLI_COLOR_DIM, "; %zu of another loadBalancerClass, %zu of them without an address",
+                        s->n_other_class, s->n_other_class_pending);
+        buf_addc(out->buf, '\n');
+        for (size_t i = 0; i < s->n && (i < SERVICES_MAX || out->wide); i++) {
+                const struct verdict *result = &s->results[i];
 
-                if (g.n == 0) {
-                        grid_row(&g);
-                        grid_cell(&g, TINT_DIM, "NAME");
-                        grid_cell(&g, TINT_DIM, "ADDRESS");
-                        grid_cell(&g, TINT_DIM, "POOL");
-                        grid_cell(&g, TINT_DIM, "NODE");
-                        if (p->wide)
-                                grid_cell(&g, TINT_DIM, "LINE");
+                if (table.n == 0) {
+                        cli_table_add_row(&table);
+                        cli_table_add_cell(&table, CLI_COLOR_DIM, "NAME");
+                        cli_table_add_cell(&table, CLI_COLOR_DIM, "ADDRESS");
+                        cli_table_add_cell(&table, CLI_COLOR_DIM, "POOL");
+                        cli_table_add_cell(&table, CLI_COLOR_DIM, "NODE");
+                        if (out->wide)
+                                cli_table_add_cell(&table, CLI_COLOR_DIM, "LINE");
                 }
-                grid_row(&g);
-                grid_cell(&g, v->level == LEVEL_BAD ? TINT_BAD : TINT_NONE, "%s", v->s->key);
-                grid_cell(&g, TINT_NONE, "%s", addresses_of(s->w, v));
-                grid_cell(&g, TINT_NONE, "%s", pool_name_of(v));
-                grid_cell(&g, TINT_NONE, "%s", announcer_of(v));
-                if (p->wide)
-                        grid_cell(&g, TINT_NONE, "%s", line_of(s->w, v));
+                cli_table_add_row(&table);
+                cli_table_add_cell(&table, result->level == LEVEL_BAD ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", result->s->key);
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_addresses(s->model, result));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", pool_name_of(result));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", announcer_of(result));
+                if (out->wide)
+                        cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_candidates(s->model, result));
         }
-        grid_print(&g, 2);
-        if (g.n > 0 && g.n - 1 < s->n)
-                page_line(p, TINT_DIM, "  and %zu more: -o wide lists all", s->n - (g.n - 1));
+        cli_table_print(&table, 2);
+        if (table.n > 0 && table.n - 1 < s->n)
+                cli_print_line(out, CLI_COLOR_DIM, "  and %zu more: -o wide lists all", s->n - (table.n - 1));
 }
 
-static bool is_empty(const struct status *s)
+static bool is_empty(const struct cli_status *s)
 {
-        return s->w->s->lists[SNAP_POOL].n == 0 && s->w->s->lists[SNAP_AD].n == 0 && s->n == 0;
+        return s->model->s->lists[SNAP_POOL].n == 0 && s->model->s->lists[SNAP_AD].n == 0 && s->n == 0;
 }
 
-static int say_all(struct page *p, struct status *s, struct err *e)
+static int print_all(struct cli_output *out, struct cli_status *s, struct err *e)
 {
         int r;
 
         if (is_empty(s)) {
-                page_line(p, TINT_NONE,
+                cli_print_line(out, CLI_COLOR_NONE,
                         "nothing to do: no IPAddressPool in %s, and no Service of type LoadBalancer",
-                        s->w->s->ns);
+                        s->model->s->ns);
                 if (s->n_problems == 0)
                         return 0;
         }
-        say_problems(p, s);
-        say_controller(p, s);
-        say_services(p, s);
-        buf_addc(p->out, '\n');
-        page_line(p, TINT_BOLD, "POOLS");
-        r = answer_pools(p, s->w, e);
+        print_problems(out, s);
+        print_controller(out, s);
+        print_services(out, s);
+        buf_addc(out->buf, '\n');
+        cli_print_line(out, CLI_COLOR_BOLD, "POOLS");
+        r = cli_cmd_pools(out, s->model, e);
         if (r < 0)
                 return r;
-        buf_addc(p->out, '\n');
-        page_line(p, TINT_BOLD, "SPEAKERS");
-        return answer_speakers(p, s->w, e);
+        buf_addc(out->buf, '\n');
+        cli_print_line(out, CLI_COLOR_BOLD, "SPEAKERS");
+        return cli_cmd_speakers(out, s->model, e);
 }
 
 /* ---- JSON and YAML output ---- */
 
-static void doc_controller(struct doc *d, const struct status *s)
+static void encode_controller(struct encode_doc *d, const struct cli_status *s)
 {
-        const struct snapshot *now = s->w->s;
+        const struct snapshot *snap = s->model->s;
 
-        doc_open(d, "controller", '{');
-        if (snapshot_knows(now, SNAP_POD)) {
-                doc_int(d, "pods", (int64_t)s->controllers);
-                doc_int(d, "ready", (int64_t)s->controllers_ready);
+        encode_open(d, "controller", '{');
+        if (snapshot_knows(snap, SNAP_POD)) {
+                encode_int(d, "pods", (int64_t)s->controllers);
+                encode_int(d, "ready", (int64_t)s->controllers_ready);
         }
-        if (!now->class_unknown)
-                doc_text(d, "loadBalancerClass", now->lb_class);
-        doc_close(d, '}');
-        doc_open(d, "otherClasses", '{');
-        doc_int(d, "services", (int64_t)s->n_others);
-        doc_int(d, "pending", (int64_t)s->n_others_pending);
-        doc_close(d, '}');
+        if (!snap->class_unknown)
+                encode_string(d, "loadBalancerClass", snap->lb_class);
+        encode_close(d, '}');
+        encode_open(d, "otherClasses", '{');
+        encode_int(d, "services", (int64_t)s->n_other_class);
+        encode_int(d, "pending", (int64_t)s->n_other_class_pending);
+        encode_close(d, '}');
 }
 
-static void doc_services(struct doc *d, const struct status *s)
+static void encode_services(struct encode_doc *d, const struct cli_status *s)
 {
         static const char *const levels[] = { "good", "note", "warning", "bad" };
 
-        doc_open(d, "services", '[');
+        encode_open(d, "services", '[');
         for (size_t i = 0; i < s->n; i++) {
-                const struct verdict *v = &s->v[i];
+                const struct verdict *result = &s->results[i];
 
-                doc_open(d, NULL, '{');
-                doc_text(d, "namespace", v->s->o->meta.ns);
-                doc_text(d, "name", v->s->o->meta.name);
-                doc_text(d, "level", levels[v->level]);
-                doc_text(d, "cause", judge_headline(s->w, v));
-                doc_open(d, "addresses", '[');
-                for (size_t k = 0; k < v->n_addresses; k++) {
-                        const struct judged_address *a = &v->addresses[k];
+                encode_open(d, NULL, '{');
+                encode_string(d, "namespace", result->s->o->meta.ns);
+                encode_string(d, "name", result->s->o->meta.name);
+                encode_string(d, "level", levels[result->level]);
+                encode_string(d, "cause", judge_headline(s->model, result));
+                encode_open(d, "addresses", '[');
+                for (size_t k = 0; k < result->n_addresses; k++) {
+                        const struct judged_address *a = &result->addresses[k];
 
-                        doc_open(d, NULL, '{');
-                        doc_text(d, "ip", a->text);
-                        doc_text(d, "pool", a->election.pool ? (*a->election.pool->object)->name : NULL);
-                        doc_text(d, "elected", a->elected[0] ? a->elected : NULL);
-                        doc_text(d, "announcedBy", a->announcer[0] ? a->announcer : NULL);
-                        doc_text(d, "reason", elect_reason_name(a->reason));
-                        doc_close(d, '}');
+                        encode_open(d, NULL, '{');
+                        encode_string(d, "ip", a->text);
+                        encode_string(d, "pool", a->election.pool ? (*a->election.pool->object)->name : NULL);
+                        encode_string(d, "elected", a->elected[0] ? a->elected : NULL);
+                        encode_string(d, "announcedBy", a->announcer[0] ? a->announcer : NULL);
+                        encode_string(d, "reason", elect_reason_name(a->reason));
+                        encode_close(d, '}');
                 }
-                doc_close(d, ']');
-                doc_close(d, '}');
+                encode_close(d, ']');
+                encode_close(d, '}');
         }
-        doc_close(d, ']');
+        encode_close(d, ']');
 }
 
-static void doc_pools(struct doc *d, const struct status *s)
+static void encode_pools(struct encode_doc *d, const struct cli_status *s)
 {
         static const char *const families[] = { "ipv4", "ipv6" };
 
-        doc_open(d, "pools", '[');
-        for (size_t i = 0; s->w->ipam && i < ipam_n_pools(s->w->ipam); i++) {
+        encode_open(d, "pools", '[');
+        for (size_t i = 0; s->model->ipam && i < ipam_n_pools(s->model->ipam); i++) {
                 struct ipam_pool_info info;
 
-                if (!ipam_pool_at(s->w->ipam, i, &info))
+                if (!ipam_pool_at(s->model->ipam, i, &info))
                         continue;
-                doc_open(d, NULL, '{');
-                doc_text(d, "name", info.name);
-                doc_text(d, "error", info.error);
-                doc_bool(d, "autoAssign", info.auto_assign);
-                doc_int(d, "services", (int64_t)info.n_services);
+                encode_open(d, NULL, '{');
+                encode_string(d, "name", info.name);
+                encode_string(d, "error", info.error);
+                encode_bool(d, "autoAssign", info.auto_assign);
+                encode_int(d, "services", (int64_t)info.n_services);
                 for (size_t f = 0; f < 2; f++) {
                         if (info.counts.capacity[f] == 0)
                                 continue;
-                        doc_open(d, families[f], '{');
-                        doc_int(d, "capacity", info.counts.capacity[f]);
-                        doc_int(d, "assigned", info.counts.assigned[f]);
-                        doc_int(d, "available", info.counts.available[f]);
-                        doc_int(d, "withheld", info.counts.withheld[f]);
-                        doc_close(d, '}');
+                        encode_open(d, families[f], '{');
+                        encode_int(d, "capacity", info.counts.capacity[f]);
+                        encode_int(d, "assigned", info.counts.assigned[f]);
+                        encode_int(d, "available", info.counts.available[f]);
+                        encode_int(d, "withheld", info.counts.withheld[f]);
+                        encode_close(d, '}');
                 }
-                doc_close(d, '}');
+                encode_close(d, '}');
         }
-        doc_close(d, ']');
+        encode_close(d, ']');
 }
 
-static void doc_speakers(struct doc *d, const struct status *s)
+static void encode_speakers(struct encode_doc *d, const struct cli_status *s)
 {
-        const struct outlook *w = s->w;
+        const struct outlook *m = s->model;
 
-        doc_open(d, "speakers", '[');
-        for (size_t i = 0; i < w->t->n_nodes; i++) {
-                const struct outlook_speaker *x = &w->speakers[i];
+        encode_open(d, "speakers", '[');
+        for (size_t i = 0; i < m->t->n_nodes; i++) {
+                const struct outlook_speaker *x = &m->speakers[i];
 
-                doc_open(d, NULL, '{');
-                doc_text(d, "node", x->node);
-                if (w->speakers_known)
-                        doc_bool(d, "alive", x->lives);
-                doc_text(d, "pod", x->pod ? x->pod->meta.name : NULL);
-                doc_text(d, "version", x->report ? x->report->version : x->pod ? pod_version(x->pod) : NULL);
-                doc_open(d, "links", '[');
+                encode_open(d, NULL, '{');
+                encode_string(d, "node", x->node);
+                if (m->speakers_known)
+                        encode_bool(d, "alive", x->lives);
+                encode_string(d, "pod", x->pod ? x->pod->meta.name : NULL);
+                encode_string(d, "version", x->report ? x->report->version : x->pod ? pod_version(x->pod) : NULL);
+                encode_open(d, "links", '[');
                 for (size_t k = 0; x->report && k < x->report->n_links; k++) {
                         const struct nodereport_link *l = &x->report->links[k];
 
-                        doc_open(d, NULL, '{');
-                        doc_text(d, "name", l->name);
-                        doc_text(d, "mac", mac_text(w->a, l->mac));
-                        doc_bool(d, "up", l->up);
-                        doc_close(d, '}');
+                        encode_open(d, NULL, '{');
+                        encode_string(d, "name", l->name);
+                        encode_string(d, "mac", mac_text(m->a, l->mac));
+                        encode_bool(d, "up", l->up);
+                        encode_close(d, '}');
                 }
-                doc_close(d, ']');
-                doc_close(d, '}');
+                encode_close(d, ']');
+                encode_close(d, '}');
         }
-        doc_close(d, ']');
+        encode_close(d, ']');
 }
 
-static int doc_all(struct page *p, const struct status *s, enum format f)
+static int print_document(struct cli_output *out, const struct cli_status *s, enum cli_format f)
 {
-        struct doc d = { .first = true };
+        struct encode_doc d = { .first = true };
 
-        doc_open(&d, NULL, '{');
-        doc_text(&d, "namespace", s->w->s->ns);
-        doc_open(&d, "problems", '[');
+        encode_open(&d, NULL, '{');
+        encode_string(&d, "namespace", s->model->s->ns);
+        encode_open(&d, "problems", '[');
         for (size_t i = 0; i < s->n_problems; i++) {
-                const struct problem *x = &s->problems[i];
+                const struct cli_status_problem *x = &s->problems[i];
 
-                doc_open(&d, NULL, '{');
-                doc_text(&d, "level", x->level == LEVEL_BAD ? "bad" : "warning");
-                doc_text(&d, "kind", x->kind);
-                doc_text(&d, "name", x->name);
-                doc_text(&d, "text", x->text);
-                doc_close(&d, '}');
+                encode_open(&d, NULL, '{');
+                encode_string(&d, "level", x->level == LEVEL_BAD ? "bad" : "warning");
+                encode_string(&d, "kind", x->kind);
+                encode_string(&d, "name", x->name);
+                encode_string(&d, "text", x->text);
+                encode_close(&d, '}');
         }
-        doc_close(&d, ']');
-        doc_controller(&d, s);
-        doc_services(&d, s);
-        doc_pools(&d, s);
-        doc_speakers(&d, s);
-        doc_close(&d, '}');
-        return doc_print(&d, p->out, f);
+        encode_close(&d, ']');
+        encode_controller(&d, s);
+        encode_services(&d, s);
+        encode_pools(&d, s);
+        encode_speakers(&d, s);
+        encode_close(&d, '}');
+        return encode_finish(&d, out->buf, f);
 }
 
-int answer_status(struct page *p, struct outlook *w, enum format f, struct err *e)
+int cli_cmd_status(struct cli_output *out, struct outlook *m, enum cli_format f, struct err *e)
 {
-        struct status s = { .w = w };
-        int r = judge_all(&s);
+        struct cli_status s = { .model = m };
+        int r = diagnose_all(&s);
 
         if (r == 0)
-                r = f == FORMAT_JSON || f == FORMAT_YAML ? doc_all(p, &s, f) : say_all(p, &s, e);
-        announced_speakers_fini(&s.said);
+                r = f == CLI_FORMAT_JSON || f == CLI_FORMAT_YAML ? print_document(out, &s, f) : print_all(out, &s, e);
+        announced_speakers_fini(&s.speakers);
         return r;
 }

@@ -8,40 +8,40 @@
 #include <stdio.h>
 #include <string.h>
 
-struct grid_row {
-        struct grid_row *next;
+struct cli_table_row {
+        struct cli_table_row *next;
         size_t n;
         struct {
                 const char *text;
-                enum tint tint;
-        } cells[GRID_COLUMNS];
+                enum cli_color color;
+        } cells[CLI_TABLE_COLUMNS_MAX];
 };
 
-static const char *const codes[] = {
-        [TINT_NONE] = "",
-        [TINT_GOOD] = "\033[32m",
-        [TINT_WARN] = "\033[33m",
-        [TINT_BAD] = "\033[31m",
-        [TINT_DIM] = "\033[2m",
-        [TINT_BOLD] = "\033[1m",
+static const char *const ansi_codes[] = {
+        [CLI_COLOR_NONE] = "",
+        [CLI_COLOR_GOOD] = "\033[32m",
+        [CLI_COLOR_WARN] = "\033[33m",
+        [CLI_COLOR_BAD] = "\033[31m",
+        [CLI_COLOR_DIM] = "\033[2m",
+        [CLI_COLOR_BOLD] = "\033[1m",
 };
 
-char *page_clean(char *text)
+char *cli_sanitize(char *text)
 {
         for (char *c = text; *c; c++) {
                 /* Terminals also interpret the C1 controls U+0080 to U+009F. In UTF-8 these are 0xc2 followed
                  * by a byte below 0xa0. */
-                bool high = c != text && c[-1] == '\xc2' && (unsigned char)*c < 0xa0;
+                bool is_c1_control = c != text && c[-1] == '\xc2' && (unsigned char)*c < 0xa0;
 
-                if (high)
+                if (is_c1_control)
                         c[-1] = '?';
-                if (high || (unsigned char)*c < ' ' || *c == 0x7f)
+                if (is_c1_control || (unsigned char)*c < ' ' || *c == 0x7f)
                         *c = '?';
         }
         return text;
 }
 
-static const char *PRINTF_LIKE(2, 0) vtext(struct arena *a, const char *fmt, va_list ap)
+static const char *PRINTF_LIKE(2, 0) format_sanitized(struct arena *a, const char *fmt, va_list ap)
 {
         char small[512];
         va_list again;
@@ -54,68 +54,68 @@ static const char *PRINTF_LIKE(2, 0) vtext(struct arena *a, const char *fmt, va_
         if (big)
                 (void)vsnprintf(big, (size_t)n + 1, fmt, again);
         va_end(again);
-        return big ? page_clean(big) : "";
+        return big ? cli_sanitize(big) : "";
 }
 
-static void put(struct page *p, enum tint tint, const char *text)
+static void write_colored(struct cli_output *out, enum cli_color color, const char *text)
 {
-        bool dress = p->colour && tint != TINT_NONE && text[0] != '\0';
+        bool colored = out->use_color && color != CLI_COLOR_NONE && text[0] != '\0';
 
-        if (dress)
-                buf_adds(p->out, codes[tint]);
-        buf_adds(p->out, text);
-        if (dress)
-                buf_adds(p->out, "\033[0m");
+        if (colored)
+                buf_adds(out->buf, ansi_codes[color]);
+        buf_adds(out->buf, text);
+        if (colored)
+                buf_adds(out->buf, "\033[0m");
 }
 
-void page_say(struct page *p, enum tint tint, const char *fmt, ...)
-{
-        va_list ap;
-
-        va_start(ap, fmt);
-        put(p, tint, vtext(p->a, fmt, ap));
-        va_end(ap);
-}
-
-void page_line(struct page *p, enum tint tint, const char *fmt, ...)
+void cli_print(struct cli_output *out, enum cli_color color, const char *fmt, ...)
 {
         va_list ap;
 
         va_start(ap, fmt);
-        put(p, tint, vtext(p->a, fmt, ap));
+        write_colored(out, color, format_sanitized(out->arena, fmt, ap));
         va_end(ap);
-        buf_addc(p->out, '\n');
 }
 
-void grid_row(struct grid *g)
+void cli_print_line(struct cli_output *out, enum cli_color color, const char *fmt, ...)
 {
-        struct grid_row *r = arena_calloc(g->p->a, 1, sizeof(*r));
+        va_list ap;
+
+        va_start(ap, fmt);
+        write_colored(out, color, format_sanitized(out->arena, fmt, ap));
+        va_end(ap);
+        buf_addc(out->buf, '\n');
+}
+
+void cli_table_add_row(struct cli_table *table)
+{
+        struct cli_table_row *r = arena_calloc(table->p->arena, 1, sizeof(*r));
 
         if (!r)
                 return;
-        if (g->last)
-                g->last->next = r;
+        if (table->last)
+                table->last->next = r;
         else
-                g->first = r;
-        g->last = r;
-        g->n++;
+                table->first = r;
+        table->last = r;
+        table->n++;
 }
 
-void grid_cell(struct grid *g, enum tint tint, const char *fmt, ...)
+void cli_table_add_cell(struct cli_table *table, enum cli_color color, const char *fmt, ...)
 {
-        struct grid_row *r = g->last;
+        struct cli_table_row *r = table->last;
         va_list ap;
 
-        if (!r || r->n == GRID_COLUMNS)
+        if (!r || r->n == CLI_TABLE_COLUMNS_MAX)
                 return;
         va_start(ap, fmt);
-        r->cells[r->n].text = vtext(g->p->a, fmt, ap);
-        r->cells[r->n++].tint = tint;
+        r->cells[r->n].text = format_sanitized(table->p->arena, fmt, ap);
+        r->cells[r->n++].color = color;
         va_end(ap);
 }
 
 /* Returns the number of characters in a UTF-8 string. */
-static size_t width(const char *text)
+static size_t display_width(const char *text)
 {
         size_t n = 0;
 
@@ -124,38 +124,38 @@ static size_t width(const char *text)
         return n;
 }
 
-void grid_print(struct grid *g, unsigned indent)
+void cli_table_print(struct cli_table *table, unsigned indent)
 {
-        size_t widest[GRID_COLUMNS] = { 0 };
+        size_t widest[CLI_TABLE_COLUMNS_MAX] = { 0 };
 
-        for (const struct grid_row *r = g->first; r; r = r->next)
+        for (const struct cli_table_row *r = table->first; r; r = r->next)
                 for (size_t i = 0; i < r->n; i++)
-                        widest[i] = MAX(widest[i], width(r->cells[i].text));
-        for (const struct grid_row *r = g->first; r; r = r->next) {
-                buf_addf(g->p->out, "%*s", (int)indent, "");
+                        widest[i] = MAX(widest[i], display_width(r->cells[i].text));
+        for (const struct cli_table_row *r = table->first; r; r = r->next) {
+                buf_addf(table->p->buf, "%*s", (int)indent, "");
                 for (size_t i = 0; i < r->n; i++) {
-                        put(g->p, r->cells[i].tint, r->cells[i].text);
+                        write_colored(table->p, r->cells[i].color, r->cells[i].text);
                         if (i + 1 < r->n)
                                 buf_addf(
-                                        g->p->out, "%*s", (int)(widest[i] + 3 - width(r->cells[i].text)), "");
+                                        table->p->buf, "%*s", (int)(widest[i] + 3 - display_width(r->cells[i].text)), "");
                 }
-                buf_addc(g->p->out, '\n');
+                buf_addc(table->p->buf, '\n');
         }
 }
 
-const char *page_age(int64_t s, char out[static AGE_MAX])
+const char *cli_format_age(int64_t s, char out[static CLI_AGE_MAX])
 {
         if (s < 0)
                 s = 0;
         if (s < 120)
-                (void)snprintf(out, AGE_MAX, "%" PRId64 "s", s);
+                (void)snprintf(out, CLI_AGE_MAX, "%" PRId64 "s", s);
         else if (s < 600)
-                (void)snprintf(out, AGE_MAX, "%" PRId64 "m%" PRId64 "s", s / 60, s % 60);
+                (void)snprintf(out, CLI_AGE_MAX, "%" PRId64 "m%" PRId64 "s", s / 60, s % 60);
         else if (s < 3 * 3600)
-                (void)snprintf(out, AGE_MAX, "%" PRId64 "m", s / 60);
+                (void)snprintf(out, CLI_AGE_MAX, "%" PRId64 "m", s / 60);
         else if (s < 48 * 3600)
-                (void)snprintf(out, AGE_MAX, "%" PRId64 "h", s / 3600);
+                (void)snprintf(out, CLI_AGE_MAX, "%" PRId64 "h", s / 3600);
         else
-                (void)snprintf(out, AGE_MAX, "%" PRId64 "d", s / 86400 % 1000000);
+                (void)snprintf(out, CLI_AGE_MAX, "%" PRId64 "d", s / 86400 % 1000000);
         return out;
 }

@@ -8,41 +8,41 @@
 #include "common/base/arena.h"
 #include "common/base/buf.h"
 
-enum tint { TINT_NONE, TINT_GOOD, TINT_WARN, TINT_BAD, TINT_DIM, TINT_BOLD };
+enum cli_color { CLI_COLOR_NONE, CLI_COLOR_GOOD, CLI_COLOR_WARN, CLI_COLOR_BAD, CLI_COLOR_DIM, CLI_COLOR_BOLD };
 
-struct page {
-        struct buf *out; /* Receives the output. Borrowed. */
-        struct arena *a; /* Holds formatted text and table cells. Borrowed. */
-        bool colour;
+struct cli_output {
+        struct buf *buf; /* Receives the output. Borrowed. */
+        struct arena *arena; /* Holds formatted text and table cells. Borrowed. */
+        bool use_color;
         bool wide;
 };
 
 /* Replaces control characters with '?' in place, for text that is not printed through struct cli_output. */
-char *page_clean(char *text);
+char *cli_sanitize(char *text);
 
 /* Prints text without a trailing newline. */
-void page_say(struct page *p, enum tint tint, const char *fmt, ...) PRINTF_LIKE(3, 4);
-void page_line(struct page *p, enum tint tint, const char *fmt, ...) PRINTF_LIKE(3, 4);
+void cli_print(struct cli_output *out, enum cli_color color, const char *fmt, ...) PRINTF_LIKE(3, 4);
+void cli_print_line(struct cli_output *out, enum cli_color color, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
-#define GRID_COLUMNS 10
+#define CLI_TABLE_COLUMNS_MAX 10
 
-struct grid {
-        struct page *p;
-        struct grid_row *first, *last;
+struct cli_table {
+        struct cli_output *p;
+        struct cli_table_row *first, *last;
         size_t n; /* Number of rows. */
 };
 
-#define GRID_INIT(page) \
+#define CLI_TABLE_INIT(page) \
         { \
                 .p = (page) \
         }
 
-void grid_row(struct grid *g); /* Starts a new row. */
-void grid_cell(struct grid *g, enum tint tint, const char *fmt, ...) PRINTF_LIKE(3, 4);
+void cli_table_add_row(struct cli_table *table); /* Starts a new row. */
+void cli_table_add_cell(struct cli_table *table, enum cli_color color, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* Prints the table, indented by @indent spaces. Each column is as wide as its widest cell, and columns are
  * three spaces apart. An empty table prints nothing. */
-void grid_print(struct grid *g, unsigned indent);
+void cli_table_print(struct cli_table *table, unsigned indent);
 
 /* Buffer size for cli_format_age(), which formats an age as kubectl does: "5s", "3m10s", "7h", "12d". */
-#define AGE_MAX 16
-const char *page_age(int64_t seconds, char out[static AGE_MAX]);
+#define CLI_AGE_MAX 16
+const char *cli_format_age(int64_t seconds, char out[static CLI_AGE_MAX]);

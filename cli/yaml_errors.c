@@ -46,45 +46,45 @@ static bool find_bad_byte(struct err *e, const char *text, size_t len)
 
 /* ---- Line-based checks ---- */
 
-struct lines { /* Iterates over the lines of a text. */
-        const char *next, *end, *at;
+struct yaml_line_reader { /* Iterates over the lines of a text. */
+        const char *next, *end, *start;
         size_t len, number;
 };
 
-static bool next_line(struct lines *l)
+static bool next_line(struct yaml_line_reader *l)
 {
         const char *stop;
 
         if (l->next == l->end)
                 return false;
-        l->at = l->next;
-        stop = memchr(l->at, '\n', (size_t)(l->end - l->at));
-        l->len = (size_t)((stop ? stop : l->end) - l->at);
+        l->start = l->next;
+        stop = memchr(l->start, '\n', (size_t)(l->end - l->start));
+        l->len = (size_t)((stop ? stop : l->end) - l->start);
         l->next = stop ? stop + 1 : l->end;
         l->number++;
         return true;
 }
 
-static bool begins(const struct lines *l, const char *word)
+static bool starts_with(const struct yaml_line_reader *l, const char *word)
 {
         size_t n = strlen(word);
 
-        return l->len >= n && memcmp(l->at, word, n) == 0;
+        return l->len >= n && memcmp(l->start, word, n) == 0;
 }
 
 /* Detects a missing "---". Every object has exactly one "apiVersion:" and one "kind:", and in a top-level
  * object they start in the first column, so a repeated key marks a second object. */
 static bool find_second_object(struct err *e, const char *text, size_t len)
 {
-        static const char *const members[] = { "apiVersion:", "kind:" };
-        struct lines l = { .next = text, .end = text + len };
-        bool seen[ARRAY_LEN(members)] = { false };
+        static const char *const keys[] = { "apiVersion:", "kind:" };
+        struct yaml_line_reader l = { .next = text, .end = text + len };
+        bool seen[ARRAY_LEN(keys)] = { false };
 
         while (next_line(&l)) {
-                if (begins(&l, "---"))
+                if (starts_with(&l, "---"))
                         memset(seen, 0, sizeof(seen));
-                for (size_t i = 0; i < ARRAY_LEN(members); i++) {
-                        if (!begins(&l, members[i]))
+                for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+                        if (!starts_with(&l, keys[i]))
                                 continue;
                         if (seen[i]) {
                                 (void)err_set(
@@ -99,21 +99,21 @@ static bool find_second_object(struct err *e, const char *text, size_t len)
 
 /* Checks whether the line named in the parser's message is indented with a tab or contains an unrendered
  * template. */
-static bool find_odd_line(struct err *e, const char *text, size_t len)
+static bool find_tab_or_template(struct err *e, const char *text, size_t len)
 {
-        struct lines l = { .next = text, .end = text + len };
-        size_t number = 0, blanks = 0;
+        struct yaml_line_reader l = { .next = text, .end = text + len };
+        size_t number = 0, spaces = 0;
 
         if (sscanf(e->text, "line %zu:", &number) != 1)
                 return false;
         while (l.number < number)
                 if (!next_line(&l))
                         return false;
-        while (blanks < l.len && l.at[blanks] == ' ')
-                blanks++;
-        if (blanks < l.len && l.at[blanks] == '\t')
+        while (spaces < l.len && l.start[spaces] == ' ')
+                spaces++;
+        if (spaces < l.len && l.start[spaces] == '\t')
                 (void)err_set(e, 0, "line %zu: it is indented by a tab, where YAML wants blanks", number);
-        else if (memmem(l.at, l.len, "{{", 2))
+        else if (memmem(l.start, l.len, "{{", 2))
                 (void)err_set(
                         e, 0, "line %zu: a template is no YAML yet: render it first (helm template)", number);
         else
@@ -121,26 +121,26 @@ static bool find_odd_line(struct err *e, const char *text, size_t len)
         return true;
 }
 
-static bool is_cut_json(const char *text, size_t len)
+static bool is_truncated_json(const char *text, size_t len)
 {
-        static const char blanks[] = " \t\r\n";
+        static const char spaces[] = " \t\r\n";
 
-        while (len > 0 && memchr(blanks, text[len - 1], sizeof(blanks) - 1))
+        while (len > 0 && memchr(spaces, text[len - 1], sizeof(spaces) - 1))
                 len--;
-        while (len > 0 && memchr(blanks, *text, sizeof(blanks) - 1)) {
+        while (len > 0 && memchr(spaces, *text, sizeof(spaces) - 1)) {
                 text++;
                 len--;
         }
         return len > 0 && (*text == '{' || *text == '[') && text[len - 1] != '}' && text[len - 1] != ']';
 }
 
-int misread_explain(struct err *e, const char *text, size_t len)
+int yaml_errors_explain(struct err *e, const char *text, size_t len)
 {
         if (find_bad_byte(e, text, len))
                 return ERR_MALFORMED;
-        if (is_cut_json(text, len))
+        if (is_truncated_json(text, len))
                 return err_set(e, -ENODATA, "it ends in the middle");
-        if (find_odd_line(e, text, len))
+        if (find_tab_or_template(e, text, len))
                 return ERR_MALFORMED;
         if (strstr(e->text, "<document start>"))
                 (void)err_set(e, 0, "%s: " SEPARATOR, e->text);

@@ -7,4 +7,4 @@
 /* Replaces the parser's message in @e with a more helpful one if the cause is recognised, such as an invalid
  * byte or a missing "---" between two objects. Line numbers start at 1. Returns ERR_MALFORMED, or -ENODATA if
  * the text is truncated. */
-int misread_explain(struct err *e, const char *text, size_t len);
+int yaml_errors_explain(struct err *e, const char *text, size_t len);

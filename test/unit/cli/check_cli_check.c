@@ -36,68 +36,68 @@ static const struct {
         const char *name, *objects, *row;
         int code;
 } cases[] = {
-        { "kube-vip for Services", VIP(", {name: svc_enable, value: 'true'}", ""), RIVAL, ANSWER_FOUND },
-        { "kube-vip by a flag", VIP("", ", --services"), RIVAL, ANSWER_FOUND },
-        { "kube-vip, told elsewhere", VIP(", {name: svc_enable, valueFrom: {}}", ""), RIVAL, ANSWER_FOUND },
+        { "kube-vip for Services", VIP(", {name: svc_enable, value: 'true'}", ""), RIVAL, CLI_EXIT_FINDINGS },
+        { "kube-vip by a flag", VIP("", ", --services"), RIVAL, CLI_EXIT_FINDINGS },
+        { "kube-vip, told elsewhere", VIP(", {name: svc_enable, valueFrom: {}}", ""), RIVAL, CLI_EXIT_FINDINGS },
         { "kube-vip for the control plane", VIP(", {name: svc_enable, value: 'false'}", ""), NONE,
-                ANSWER_FINE },
+                CLI_EXIT_OK },
         { "ServiceLB in our own namespace",
                 "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: svclb, namespace: metallb-system}\n"
                 "spec: {template: {spec: {containers: [{image: rancher/klipper-lb}]}}}\n",
                 "FAIL      other controllers   ServiceLB of k3s in metallb-system/svclb gives out addresses too\n",
-                ANSWER_FOUND },
-        { "kube-vip for nothing else", VIP("", ""), NONE, ANSWER_FINE },
+                CLI_EXIT_FINDINGS },
+        { "kube-vip for nothing else", VIP("", ""), NONE, CLI_EXIT_OK },
         { "strictARP, where nothing tells", "",
                 "unknown   strictARP           no ConfigMap kube-system/kube-proxy that can be read\n",
-                ANSWER_FINE },
-        { "... but a speaker", ANSWERED, ANSWERS, ANSWER_FOUND },
+                CLI_EXIT_OK },
+        { "... but a speaker", ANSWERED, ANSWERS, CLI_EXIT_FINDINGS },
         { "strictARP", IPVS("true"),
-                "ok        strictARP           kube-proxy is in mode ipvs with strictARP\n", ANSWER_FINE },
-        { "... that kube-proxy has not read yet", IPVS("true") ANSWERED, ANSWERS, ANSWER_FOUND },
+                "ok        strictARP           kube-proxy is in mode ipvs with strictARP\n", CLI_EXIT_OK },
+        { "... that kube-proxy has not read yet", IPVS("true") ANSWERED, ANSWERS, CLI_EXIT_FINDINGS },
         { "no strictARP, as a speaker sees, too", IPVS("false") ANSWERED,
                 "FAIL      strictARP           kube-proxy is in mode ipvs without strictARP: every node answers for every "
                 "address\n",
-                ANSWER_FOUND },
+                CLI_EXIT_FINDINGS },
         { "a ring in pieces", PIECE("3") PIECE("4") PIECE("5") PIECE("6") PIECE("7") PIECE("8") PIECE("9"),
-                "FAIL      port 7946           ... and 2 more like that\n", ANSWER_FOUND },
+                "FAIL      port 7946           ... and 2 more like that\n", CLI_EXIT_FINDINGS },
         { "rings of one, which never heard of each other", ALONE("1") ALONE("2"),
                 "FAIL      port 7946           n1 hears 0 of 1 other speakers: TCP and UDP 7946 open?\n"
                 "FAIL      port 7946           n2 hears 0 of 1 other speakers: TCP and UDP 7946 open?\n",
-                ANSWER_FOUND },
+                CLI_EXIT_FINDINGS },
         { "a ring whose speakers have not been told of each other, but met",
                 SPEAKER("n1", MET) SPEAKER("n2", MET),
-                "ok        port 7946           the 2 speakers that tell reach each other\n", ANSWER_FINE },
+                "ok        port 7946           the 2 speakers that tell reach each other\n", CLI_EXIT_OK },
         { "a pool in part beside the nodes", POOL("far", "addresses: [192.168.1.250-192.168.2.9]"),
                 "warning   subnets             pool far: 192.168.1.250-192.168.2.9 is only in part in a subnet of a node",
-                ANSWER_FINE },
+                CLI_EXIT_OK },
         { "a range that holds nodes",
                 POOL("x", "addresses: [10.9.9.0/24, 10.0.0.0/24]") NODE(
                         META("n1") "status: {addresses: [{type: InternalIP, address: 10.0.0.1}]}\n")
                         NODE(META("n2") "status: {addresses: [{type: InternalIP, address: 10.0.0.2}]}\n"),
                 "warning   ranges              pool x: 10.0.0.0/24 holds 10.0.0.1 of node n1, which is never given out (and 1 "
                 "more)\n",
-                ANSWER_FINE },
+                CLI_EXIT_OK },
         { "a range among pods",
                 POOL("x", "addresses: [10.9.9.0/24, 10.244.1.9/32]")
                         NODE(META("n1") "spec: {podCIDRs: [10.244.1.0/24]}\n"),
                 "FAIL      ranges              pool x: 10.244.1.9/32 overlaps the pods of node n1 (10.244.1.0/24)\n",
-                ANSWER_FOUND },
+                CLI_EXIT_FINDINGS },
         { "a range that holds a cluster IP", POOL("x", "addresses: [10.96.0.0/24]"),
                 "FAIL      ranges              pool x: 10.96.0.0/24 holds the cluster IP 10.96.0.5 of Service shop/web\n",
-                ANSWER_FOUND },
+                CLI_EXIT_FINDINGS },
         { "a range among cluster IPs",
                 POOL("x", "addresses: [10.97.0.0/24]") "---\napiVersion: networking.k8s.io/v1\nkind: ServiceCIDR\n" META(
                         "kubernetes") "spec: {cidrs: [10.96.0.0/12, 'fd00::/112']}\n",
                 "FAIL      ranges              pool x: 10.97.0.0/24 overlaps the cluster IPs of Services (10.96.0.0/12)\n",
-                ANSWER_FOUND },
+                CLI_EXIT_FINDINGS },
         { "too many to be listed",
                 POOL("x",
                         "addresses: [10.96.0.5/32, 10.0.1.0/24, 10.0.2.0/24, 10.0.3.0/24, 10.0.4.0/24, 10.0.5.0/24, "
                         "10.0.6.0/24]"),
-                "warning   subnets             pool x: and 2 more\n", ANSWER_FOUND },
+                "warning   subnets             pool x: and 2 more\n", CLI_EXIT_FINDINGS },
         { "a pool beside the nodes", POOL("far", "addresses: [10.9.9.0/24]"),
                 "warning   subnets             pool far: 10.9.9.0/24 is in no subnet of any node",
-                ANSWER_FINE },
+                CLI_EXIT_OK },
 };
 
 #define HOOK(ca) \
@@ -120,62 +120,62 @@ static const struct {
 } asked_cases[] = {
         { "a wrong pool is refused", HOOK("x"), 403, DENIED, NULL, NULL,
                 "ok        admission           a wrong pool is refused (a dry run: nothing was stored)\n",
-                ANSWER_FINE },
+                CLI_EXIT_OK },
         { "by somebody else", HOOK("x"), 403, "admission webhook \"policy.example\" denied the request: no",
                 NULL, NULL,
                 "unknown   admission           nobody could offer a wrong pool: admission webhook \"policy",
-                ANSWER_FINE },
+                CLI_EXIT_OK },
         { "who asks may not", HOOK("x"), 403, "ipaddresspools.metallb.io is forbidden", NULL, NULL,
                 "unknown   admission           nobody could offer a wrong pool: ipaddresspools.metallb.io is forbidden\n",
-                ANSWER_FINE },
+                CLI_EXIT_OK },
         { "nobody answers the API server", HOOK("x"), 500, "failed calling webhook: connection refused", NULL,
                 NULL,
                 "FAIL      admission           pools cannot be changed: failed calling webhook: connection refused\n",
-                ANSWER_FOUND },
+                CLI_EXIT_FINDINGS },
         { "no answer at all", HOOK("x"), 0, "", NULL, NULL,
                 "FAIL      admission           pools cannot be changed: the API server does not answer\n",
-                ANSWER_FOUND },
+                CLI_EXIT_FINDINGS },
         { "it would be stored", HOOK("x"), 201, "", NULL, NULL,
                 "FAIL      admission           a wrong pool would be stored: the webhook does not answer\n",
-                ANSWER_FOUND },
+                CLI_EXIT_FINDINGS },
         { "all is allowed", "", 403, DENIED, NULL, NULL,
                 "ok        RBAC                controller and speakers may do what they need\n",
-                ANSWER_FINE },
+                CLI_EXIT_OK },
         { "a right that is missing", "", 403, DENIED, "speaker", "nodes",
                 "FAIL      RBAC                the speaker may not list nodes: it cannot do its work\n",
-                ANSWER_FOUND },
+                CLI_EXIT_FINDINGS },
         { "nothing tells who the speakers are", "", 403, DENIED, "speaker", NULL,
                 "unknown   RBAC                what speakers may do: who asks is not allowed to, or nothing tells the account\n",
-                ANSWER_FINE },
+                CLI_EXIT_OK },
         { "one that is less", "", 403, DENIED, "controller", "events",
                 "warning   RBAC                the controller may not create events: there are no events\n",
-                ANSWER_FINE },
+                CLI_EXIT_OK },
 };
 
 START_TEST(check_says_what_was_asked)
 {
-        struct check_asked asked = { .offered = asked_cases[_i].offered };
+        struct cli_check_probes asked = { .dry_run_status = asked_cases[_i].offered };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct page p = { .out = &out };
+        struct cli_output p = { .buf = &out };
         struct snapshot s;
         struct outlook w;
         int r;
 
-        memcpy(asked.refusal, asked_cases[_i].refusal, strlen(asked_cases[_i].refusal) + 1);
-        for (size_t i = 0; i < RIGHTS; i++) {
-                asked.rights[i].known = asked.rights[i].allowed = ~0u;
-                if (!asked_cases[_i].who || strcmp(rights[i].who, asked_cases[_i].who) != 0)
+        memcpy(asked.dry_run_message, asked_cases[_i].refusal, strlen(asked_cases[_i].refusal) + 1);
+        for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++) {
+                asked.permissions[i].known = asked.permissions[i].allowed = ~0u;
+                if (!asked_cases[_i].who || strcmp(check_rbac_rules[i].component, asked_cases[_i].who) != 0)
                         continue;
                 if (!asked_cases[_i].resource)
-                        asked.rights[i].known = 0;
-                else if (strcmp(rights[i].resource, asked_cases[_i].resource) == 0)
-                        asked.rights[i].allowed = ~1u;
+                        asked.permissions[i].known = 0;
+                else if (strcmp(check_rbac_rules[i].resource, asked_cases[_i].resource) == 0)
+                        asked.permissions[i].allowed = ~1u;
         }
         build(&s, asked_cases[_i].objects);
         read_into(&s, CONTROLLER("True", ""));
         ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.a = w.a;
-        r = answer_check(&p, &w, &asked, NULL);
+        p.arena = w.a;
+        r = cli_cmd_check(&p, &w, &asked, NULL);
         ck_assert_msg(
                 strstr(buf_str(&out), asked_cases[_i].row), "%s:\n%s", asked_cases[_i].name, buf_str(&out));
         ck_assert_msg(r == asked_cases[_i].code, "%s: %d", asked_cases[_i].name, r);
@@ -199,8 +199,8 @@ START_TEST(check_before_anything_is_installed)
                 CLEAR,
         };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct check_asked asked = { .offered = -1 };
-        struct page p = { .out = &out };
+        struct cli_check_probes asked = { .dry_run_status = -1 };
+        struct cli_output p = { .buf = &out };
         struct snapshot s = SNAPSHOT_INIT;
         struct outlook w;
 
@@ -218,8 +218,8 @@ START_TEST(check_before_anything_is_installed)
         s.lists[SNAP_POOL].have = s.lists[SNAP_AD].have = SNAP_UNSERVED;
         ck_assert_int_eq(snapshot_seal(&s), 0);
         ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.a = w.a;
-        ck_assert_int_eq(answer_check(&p, &w, &asked, NULL), ANSWER_FOUND);
+        p.arena = w.a;
+        ck_assert_int_eq(cli_cmd_check(&p, &w, &asked, NULL), CLI_EXIT_FINDINGS);
         for (size_t i = 0; i < ARRAY_LEN(rows); i++)
                 ck_assert_msg(strstr(buf_str(&out), rows[i]), "%s in:\n%s", rows[i], buf_str(&out));
         ck_assert_msg(
@@ -232,7 +232,7 @@ END_TEST
 START_TEST(check_has_the_row)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct page p = { .out = &out };
+        struct cli_output p = { .buf = &out };
         struct snapshot s;
         struct outlook w;
         int r;
@@ -240,8 +240,8 @@ START_TEST(check_has_the_row)
         build(&s, cases[_i].objects);
         read_into(&s, CONTROLLER("True", ""));
         ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.a = w.a;
-        r = answer_check(&p, &w, NULL, NULL);
+        p.arena = w.a;
+        r = cli_cmd_check(&p, &w, NULL, NULL);
         ck_assert_msg(strstr(buf_str(&out), cases[_i].row), "%s:\n%s", cases[_i].name, buf_str(&out));
         ck_assert_int_eq(r, cases[_i].code);
         outlook_fini(&w);

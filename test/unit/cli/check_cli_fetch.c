@@ -149,7 +149,7 @@ static pid_t serve(const char *objects, const char *denied, char url[static URL_
         (1u << SNAP_SERVICE | 1u << SNAP_NODE | 1u << SNAP_POOL | 1u << SNAP_AD | 1u << SNAP_L2STATUS | \
                 1u << SNAP_NAMESPACE | 1u << SNAP_POD | 1u << SNAP_WORKLOAD)
 
-static void look(struct snapshot *s, const char *objects, const char *denied, struct gather_conf *conf)
+static void look(struct snapshot *s, const char *objects, const char *denied, struct fetch_conf *conf)
 {
         char url[URL_MAX];
         pid_t pid = serve(objects, denied, url);
@@ -160,7 +160,7 @@ static void look(struct snapshot *s, const char *objects, const char *denied, st
         conf->kube = &kube;
         conf->kinds = KINDS;
         conf->timeout_s = 20;
-        ck_assert_msg(gather_cluster(s, conf, &e) == 0, "%s", e.text);
+        ck_assert_msg(fetch_from_cluster(s, conf, &e) == 0, "%s", e.text);
         ck_assert_int_eq(kill(pid, SIGKILL), 0);
         ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
 }
@@ -171,10 +171,10 @@ START_TEST(a_page_to_log_in_at_is_no_cluster)
         char url[URL_MAX], want[URL_MAX + 64];
         pid_t pid = serve("", "html", url);
         const struct kube_conf kube = { .server = url };
-        const struct gather_conf conf = { .kube = &kube, .kinds = KINDS, .timeout_s = 20 };
+        const struct fetch_conf conf = { .kube = &kube, .kinds = KINDS, .timeout_s = 20 };
         struct err e = { "" };
 
-        ck_assert_int_eq(gather_cluster(&s, &conf, &e), ERR_MALFORMED);
+        ck_assert_int_eq(fetch_from_cluster(&s, &conf, &e), ERR_MALFORMED);
         (void)snprintf(want, sizeof(want), "what answers at %s is no API server of Kubernetes", url);
         ck_assert_str_eq(e.text, want);
         ck_assert_int_eq(kill(pid, SIGKILL), 0);
@@ -191,7 +191,7 @@ END_TEST
 
 START_TEST(pools_elsewhere_do_not_count)
 {
-        struct gather_conf conf = { .kube = NULL };
+        struct fetch_conf conf = { .kube = NULL };
         struct snapshot s;
 
         look(&s, STRAY POOL("lan", "addresses: [192.168.1.0/24]") NODE(META("n1")) SERVICE("web", "", ""), "",
@@ -206,7 +206,7 @@ END_TEST
 /* "why svc/web" selects the Service in the namespace "svc" if that Service exists. */
 START_TEST(a_namespace_may_be_called_svc)
 {
-        struct gather_conf conf = { .service_ns = "shop", .service_name = "web", .service_first_ns = "svc" };
+        struct fetch_conf conf = { .service_ns = "shop", .service_name = "web", .service_preferred_ns = "svc" };
         struct snapshot s;
 
         look(&s, _i ? SERVICE("web", "", "") SERVICES_WEB : SERVICE("web", "", ""), "", &conf);
@@ -231,23 +231,23 @@ enum { INSTALLED, EARLY, NO_PROGRAM, N_CASES };
  * ServiceAccount must come from the DaemonSet. */
 START_TEST(check_asks)
 {
-        struct check_asked asked;
-        struct gather_conf conf = { .asked = &asked };
+        struct cli_check_probes asked;
+        struct fetch_conf conf = { .probes = &asked };
         struct snapshot s;
 
         look(&s, _i == NO_PROGRAM ? NODE(META("n1")) : NODE(META("n1")) PROGRAMS, _i == EARLY ? "early" : "",
                 &conf);
         ck_assert_int_eq(s.lists[SNAP_POOL].have, _i == EARLY ? SNAP_UNSERVED : SNAP_KNOWN);
-        ck_assert_int_eq(asked.offered, _i == EARLY ? -1 : 403);
-        ck_assert_str_eq(asked.refusal, _i == EARLY ? "" : "denied the request");
-        for (size_t i = 0; i < RIGHTS; i++) {
-                bool deletes = strcmp(rights[i].verbs, "list watch create patch delete") == 0;
+        ck_assert_int_eq(asked.dry_run_status, _i == EARLY ? -1 : 403);
+        ck_assert_str_eq(asked.dry_run_message, _i == EARLY ? "" : "denied the request");
+        for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++) {
+                bool deletes = strcmp(check_rbac_rules[i].verbs, "list watch create patch delete") == 0;
                 unsigned verbs = 1;
 
-                for (const char *v = rights[i].verbs; *v; v++)
+                for (const char *v = check_rbac_rules[i].verbs; *v; v++)
                         verbs += *v == ' ';
-                ck_assert_uint_eq(asked.rights[i].known, _i ? 0 : (1u << verbs) - 1);
-                ck_assert_uint_eq(asked.rights[i].allowed, _i ? 0 : (1u << (verbs - deletes)) - 1);
+                ck_assert_uint_eq(asked.permissions[i].known, _i ? 0 : (1u << verbs) - 1);
+                ck_assert_uint_eq(asked.permissions[i].allowed, _i ? 0 : (1u << (verbs - deletes)) - 1);
         }
         snapshot_fini(&s);
 }
@@ -267,7 +267,7 @@ static const struct {
 START_TEST(who_wrote_a_status_is_asked_where_it_matters)
 {
         const char *ip = writers[_i].address;
-        struct gather_conf conf = {
+        struct fetch_conf conf = {
                 .address = ip, .service_ns = ip ? NULL : "shop", .service_name = ip ? NULL : "web"
         };
         const struct object *o;
@@ -306,9 +306,9 @@ static const struct {
 
 START_TEST(a_tenant_reads_what_the_controller_says)
 {
-        struct gather_conf conf = { .service_ns = "shop", .service_name = "web" };
+        struct fetch_conf conf = { .service_ns = "shop", .service_name = "web" };
         CLEANUP(buf_fini) struct buf out = BUF_INIT, all = BUF_INIT;
-        struct page p = { .out = &out };
+        struct cli_output p = { .buf = &out };
         struct snapshot s;
         struct outlook w;
 
@@ -319,10 +319,10 @@ START_TEST(a_tenant_reads_what_the_controller_says)
         look(&s, buf_str(&all), tenants[_i].denied, &conf);
         ck_assert(s.is_hearsay);
         ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.a = w.a;
-        ck_assert_int_eq(answer_why(&p, &w, "shop", "web", NULL), 0);
+        p.arena = w.a;
+        ck_assert_int_eq(cli_cmd_why(&p, &w, "shop", "web", NULL), 0);
         ck_assert_str_eq(buf_str(&out) + strlen("shop/web: "), tenants[_i].lines);
-        ck_assert_int_eq(answer_why(&p, &w, "shop", "other", NULL), ERR_MISSING);
+        ck_assert_int_eq(cli_cmd_why(&p, &w, "shop", "other", NULL), ERR_MISSING);
         outlook_fini(&w);
         snapshot_fini(&s);
 }
@@ -332,7 +332,7 @@ END_TEST
  * continues with a partial list. */
 START_TEST(others_may_be_closed)
 {
-        struct gather_conf conf = { .service_ns = "shop", .service_name = "web" };
+        struct fetch_conf conf = { .service_ns = "shop", .service_name = "web" };
         struct snapshot s;
 
         look(&s, SERVICE("web", "", "") SERVICES_WEB, "/v1/services", &conf);

@@ -23,7 +23,7 @@ static int read_text(struct snapshot *s, const char *text, size_t len, struct er
         ck_assert_int_ge(fd, 0);
         ck_assert_int_eq(write(fd, text, len), (ssize_t)len);
         ck_assert_int_eq(close(fd), 0);
-        r = gather_file(s, path, false, e);
+        r = fetch_from_file(s, path, false, e);
         ck_assert_int_eq(unlink(path), 0);
         if (r < 0) /* Strip the "PATH: " prefix from the message. */
                 memmove(e->text, e->text + strlen(path) + 2, strlen(e->text) - strlen(path) - 1);
@@ -92,7 +92,7 @@ END_TEST
 
 START_TEST(a_large_file_is_better_as_json)
 {
-        size_t len = GATHER_FILE_MAX / 10 + 1;
+        size_t len = FETCH_FILE_MAX / 10 + 1;
         CLEANUP(freep) char *text = malloc(len);
         struct snapshot s = SNAPSHOT_INIT;
         struct err e = { "" };
@@ -206,11 +206,11 @@ START_TEST(who_announces_may_be_missing)
 
         s.from_files = true;
         read_into(&s, SERVICE("web", "", ""));
-        ck_assert_ptr_null(answer_gap(a, &s, ~0u, SNAP_L2STATUS)); /* No Service has an IP to announce. */
+        ck_assert_ptr_null(cli_missing_data_note(a, &s, ~0u, SNAP_L2STATUS)); /* No Service has an IP to announce. */
         read_into(&s, SERVICE("dns", HAS("192.168.1.240"), ""));
         /* The command does not use this kind. */
-        ck_assert_ptr_null(answer_gap(a, &s, 1u << SNAP_POOL, SNAP_L2STATUS));
-        ck_assert_str_eq(answer_gap(a, &s, ~0u, SNAP_L2STATUS),
+        ck_assert_ptr_null(cli_missing_data_note(a, &s, 1u << SNAP_POOL, SNAP_L2STATUS));
+        ck_assert_str_eq(cli_missing_data_note(a, &s, ~0u, SNAP_L2STATUS),
                 "the files hold no ServiceL2Status: nobody announces, or it was not saved");
         snapshot_fini(&s);
 }

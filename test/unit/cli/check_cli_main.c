@@ -41,7 +41,7 @@ static int run(const char *program, const char *line, char out[static OUT_MAX])
                 argv[argc++] = word;
         fd = memfd_create("out", MFD_CLOEXEC);
         ck_assert(fflush(stdout) == 0 && dup2(fd, 1) == 1 && dup2(fd, 2) == 2);
-        r = explain_main(program, argc, argv);
+        r = cli_main(program, argc, argv);
         ck_assert(fflush(stdout) == 0 && dup2(saved[0], 1) == 1 && dup2(saved[1], 2) == 2);
         n = pread(fd, out, OUT_MAX - 1, 0);
         ck_assert_int_ge(n, 0);
@@ -124,7 +124,7 @@ START_TEST(a_full_disk_is_told)
             fd = memfd_create("out", MFD_CLOEXEC), r;
 
         ck_assert(fflush(stdout) == 0 && dup2(full, 1) == 1 && dup2(fd, 2) == 2);
-        r = explain_main("it", ARRAY_LEN(argv), argv);
+        r = cli_main("it", ARRAY_LEN(argv), argv);
         __fpurge(stdout);
         ck_assert(dup2(saved[0], 1) == 1 && dup2(saved[1], 2) == 2);
         ck_assert_int_gt(pread(fd, out, sizeof(out) - 1, 0), 0);

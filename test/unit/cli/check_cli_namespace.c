@@ -90,15 +90,15 @@ START_TEST(a_stray_pool_is_named)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s = SNAPSHOT_INIT;
-        struct page p = { .out = &out };
+        struct cli_output p = { .buf = &out };
         struct outlook w;
 
         read_into(&s, IN("IPAddressPool", "default", "a") IN("ConfigurationState", "lb", "speaker-n1"));
         home_set(&s, home_find(&s));
         ck_assert_int_eq(home_clear(&s), 0);
         ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.a = w.a;
-        ck_assert_int_eq(answer_pools(&p, &w, NULL), 0);
+        p.arena = w.a;
+        ck_assert_int_eq(cli_cmd_pools(&p, &w, NULL), 0);
         ck_assert_str_eq(buf_str(&out),
                 "no IPAddressPool in namespace lb; IPAddressPool a is in namespace default, where it counts for nothing\n");
         outlook_fini(&w);

@@ -68,11 +68,11 @@ START_TEST(lines_are_read)
 {
         char line[128], *words[WORDS_MAX];
         struct err e = { "" };
-        struct options o;
+        struct cli_options o;
         int r;
 
         memcpy(line, lines[_i].line, strlen(lines[_i].line) + 1);
-        r = options_read(&o, split(words, line), words, &e);
+        r = cli_options_parse(&o, split(words, line), words, &e);
         ck_assert_msg((r == 0) == !lines[_i].error, "%s: %s", lines[_i].line, e.text);
         if (lines[_i].error)
                 ck_assert_msg(strncmp(e.text, lines[_i].error, strlen(lines[_i].error)) == 0, "%s", e.text);
@@ -84,10 +84,10 @@ START_TEST(fields_are_filled)
         char line[] =
                 "plan -f a --from=b -f c -o yaml --prune --timeout 7 --lb-class x/y --metallb-namespace m";
         char *words[WORDS_MAX];
-        struct options o;
+        struct cli_options o;
 
-        ck_assert_int_eq(options_read(&o, split(words, line), words, NULL), 0);
-        ck_assert(o.command == COMMAND_PLAN && o.format == FORMAT_YAML && o.prune && o.timeout_s == 7);
+        ck_assert_int_eq(cli_options_parse(&o, split(words, line), words, NULL), 0);
+        ck_assert(o.command == CLI_CMD_PLAN && o.format == CLI_FORMAT_YAML && o.prune && o.timeout_s == 7);
         ck_assert(o.n_files == 2 && o.n_from == 1);
         ck_assert_str_eq(o.files[1], "c");
         ck_assert_str_eq(o.from[0], "b");
@@ -98,10 +98,10 @@ START_TEST(an_empty_value_is_none)
 {
         char line[] = "why web -n= --context= --metallb-namespace= --lb-class=";
         char *words[WORDS_MAX];
-        struct options o;
+        struct cli_options o;
 
-        ck_assert_int_eq(options_read(&o, split(words, line), words, NULL), 0);
-        ck_assert(!o.ns && !o.context && !o.installation);
+        ck_assert_int_eq(cli_options_parse(&o, split(words, line), words, NULL), 0);
+        ck_assert(!o.ns && !o.context && !o.install_ns);
         /* An empty class is kept: it means Services without a loadBalancerClass. */
         ck_assert_str_eq(o.lb_class, "");
 }
@@ -111,11 +111,11 @@ START_TEST(every_command_has_help_and_examples)
 {
         CLEANUP(buf_fini) struct buf all = BUF_INIT;
 
-        options_help(&all, COMMAND_NONE, "prog");
-        for (enum command c = COMMAND_STATUS; c <= COMMAND_COMPLETION; c++) {
+        cli_options_help(&all, CLI_CMD_NONE, "prog");
+        for (enum cli_command c = CLI_CMD_STATUS; c <= CLI_CMD_COMPLETION; c++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
-                options_help(&out, c, "prog");
+                cli_options_help(&out, c, "prog");
                 ck_assert_msg(strstr(buf_str(&out), "Examples:\n  ") && strstr(buf_str(&out), "--help"), "%s",
                         buf_str(&out));
                 ck_assert(!strchr(buf_str(&out), '%'));
@@ -146,7 +146,7 @@ START_TEST(words_are_completed)
 
         memcpy(line, completions[_i].line, strlen(completions[_i].line) + 1);
         n = split(words, line);
-        options_complete(&out, words + 1, (size_t)n - 1);
+        cli_options_complete(&out, words + 1, (size_t)n - 1);
         ck_assert_msg(strncmp(buf_str(&out), want, strlen(want)) == 0, "%s", buf_str(&out));
         ck_assert_int_eq(buf_str(&out)[out.len - 1], '\n');
 }
@@ -158,9 +158,9 @@ START_TEST(scripts_for_shells)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };
 
-        ck_assert_int_eq(options_completion(&out, shells[_i], "prog", &e), 0);
+        ck_assert_int_eq(cli_options_completion_script(&out, shells[_i], "prog", &e), 0);
         ck_assert(strstr(buf_str(&out), "kubectl-metallb __complete"));
-        ck_assert_int_eq(options_completion(&out, "csh", "prog", &e), -EINVAL);
+        ck_assert_int_eq(cli_options_completion_script(&out, "csh", "prog", &e), -EINVAL);
 }
 END_TEST
 
@@ -204,15 +204,15 @@ START_TEST(columns_and_foreign_text)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct page p = { .out = &out, .a = a, .colour = _i == 1 };
-        struct grid g = GRID_INIT(&p);
+        struct cli_output p = { .buf = &out, .arena = a, .use_color = _i == 1 };
+        struct cli_table g = CLI_TABLE_INIT(&p);
 
         for (int i = 0; i < 2; i++) {
-                grid_row(&g);
-                grid_cell(&g, TINT_BAD, "%s", i ? "b\xc3\xa4" : "a\033[2Jz\xc2\x9b");
-                grid_cell(&g, TINT_NONE, "%d", i);
+                cli_table_add_row(&g);
+                cli_table_add_cell(&g, CLI_COLOR_BAD, "%s", i ? "b\xc3\xa4" : "a\033[2Jz\xc2\x9b");
+                cli_table_add_cell(&g, CLI_COLOR_NONE, "%d", i);
         }
-        grid_print(&g, 1);
+        cli_table_print(&g, 1);
         ck_assert_str_eq(buf_str(&out),
                 _i ? " \033[31ma?[2Jz??\033[0m   0\n \033[31mb\xc3\xa4\033[0m         1\n"
                    : " a?[2Jz??   0\n b\xc3\xa4         1\n");
@@ -234,37 +234,37 @@ static const struct {
 
 START_TEST(ages_are_short)
 {
-        char text[AGE_MAX];
+        char text[CLI_AGE_MAX];
 
-        page_age(ages[_i].s, text);
+        cli_format_age(ages[_i].s, text);
         if (ages[_i].text[0] != '\0')
                 ck_assert_str_eq(text, ages[_i].text);
 }
 END_TEST
 
-static int make_doc(struct buf *out, enum format f)
+static int make_doc(struct buf *out, enum cli_format f)
 {
-        struct doc d = { .first = true };
+        struct encode_doc d = { .first = true };
 
-        doc_open(&d, NULL, '{');
-        doc_text(&d, "a", "x: \"y\"");
-        doc_text(&d, "gone", NULL);
-        doc_open(&d, "empty", '[');
-        doc_close(&d, ']');
-        doc_open(&d, "list", '[');
-        doc_open(&d, NULL, '{');
-        doc_int(&d, "n", -3);
-        doc_bool(&d, "b", true);
-        doc_close(&d, '}');
-        doc_text(&d, NULL, "yes");
-        doc_close(&d, ']');
-        doc_close(&d, '}');
-        return doc_print(&d, out, f);
+        encode_open(&d, NULL, '{');
+        encode_string(&d, "a", "x: \"y\"");
+        encode_string(&d, "gone", NULL);
+        encode_open(&d, "empty", '[');
+        encode_close(&d, ']');
+        encode_open(&d, "list", '[');
+        encode_open(&d, NULL, '{');
+        encode_int(&d, "n", -3);
+        encode_bool(&d, "b", true);
+        encode_close(&d, '}');
+        encode_string(&d, NULL, "yes");
+        encode_close(&d, ']');
+        encode_close(&d, '}');
+        return encode_finish(&d, out, f);
 }
 
 START_TEST(documents_read_back)
 {
-        static const enum format formats[] = { FORMAT_JSON, FORMAT_YAML };
+        static const enum cli_format formats[] = { CLI_FORMAT_JSON, CLI_FORMAT_YAML };
         CLEANUP(json_deletep) cJSON *tree = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) char *again = NULL;

@@ -145,16 +145,16 @@ static const struct {
 };
 
 static int run_plan_as(struct buf *out, const struct snapshot *now, const char *files, bool prune,
-        enum format f, struct err *e)
+        enum cli_format f, struct err *e)
 {
         struct snapshot change = SNAPSHOT_INIT;
-        struct page p = { .out = out };
+        struct cli_output p = { .buf = out };
         bool paused = fault_pause();
         int r;
 
         read_into(&change, files);
         fault_resume(paused);
-        r = answer_plan(&p, now, &change, prune, f, e);
+        r = cli_cmd_plan(&p, now, &change, prune, f, e);
         if (r >= 0 && !buf_ok(out))
                 r = -ENOMEM;
         snapshot_fini(&change);
@@ -163,7 +163,7 @@ static int run_plan_as(struct buf *out, const struct snapshot *now, const char *
 
 static int run_plan(struct buf *out, const struct snapshot *now, const char *files, bool prune, struct err *e)
 {
-        return run_plan_as(out, now, files, prune, FORMAT_TEXT, e);
+        return run_plan_as(out, now, files, prune, CLI_FORMAT_TEXT, e);
 }
 
 START_TEST(plan_says_what_changes)
@@ -247,7 +247,7 @@ START_TEST(what_is_missing_is_said)
 
         build(&s, "");
         s.lists[SNAP_NAMESPACE].have = SNAP_DENIED;
-        ck_assert_int_eq(run_plan_as(&out, &s, AD("ad", ""), false, _i ? FORMAT_YAML : FORMAT_TEXT, NULL), 0);
+        ck_assert_int_eq(run_plan_as(&out, &s, AD("ad", ""), false, _i ? CLI_FORMAT_YAML : CLI_FORMAT_TEXT, NULL), 0);
         ck_assert_msg(strstr(buf_str(&out), "not allowed to read namespaces"), "%s", buf_str(&out));
         snapshot_fini(&s);
 }
@@ -260,7 +260,7 @@ START_TEST(programs_are_told_the_same)
 
         build(&s, "");
         ck_assert_int_eq(
-                run_plan_as(&out, &s, POOL("more", "addresses: [192.168.1.0/25]"), false, FORMAT_JSON, NULL),
+                run_plan_as(&out, &s, POOL("more", "addresses: [192.168.1.0/25]"), false, CLI_FORMAT_JSON, NULL),
                 0);
         ck_assert_msg(strstr(buf_str(&out), "\"notes\": [\n        \"IPAddressPool more is new\"\n    ]"),
                 "%s", buf_str(&out));

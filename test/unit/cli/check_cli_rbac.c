@@ -25,12 +25,12 @@ static void read_manifests(cJSON **ret)
         ck_assert_int_eq(yaml_parse_all(ret, text, n, NULL), 0);
 }
 
-static bool has_verb(const struct right *r, const char *verb)
+static bool has_verb(const struct check_rbac_rule *r, const char *verb)
 {
         const char *v;
         size_t len;
 
-        for (unsigned i = 0; (v = right_verb(r, i, &len)); i++)
+        for (unsigned i = 0; (v = check_rbac_verb(r, i, &len)); i++)
                 if (strlen(verb) == len && strncmp(v, verb, len) == 0)
                         return true;
         return false;
@@ -38,11 +38,11 @@ static bool has_verb(const struct right *r, const char *verb)
 
 static bool is_asked(const struct granted *g)
 {
-        for (size_t i = 0; i < RIGHTS; i++)
-                if (strcmp(rights[i].who, g->who) == 0 && strcmp(rights[i].group, g->group) == 0 &&
-                        strcmp(rights[i].resource, g->resource) == 0 && rights[i].at_home == g->at_home &&
-                        strcmp(rights[i].name ? rights[i].name : "", g->name) == 0 &&
-                        has_verb(&rights[i], g->verb))
+        for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++)
+                if (strcmp(check_rbac_rules[i].component, g->who) == 0 && strcmp(check_rbac_rules[i].group, g->group) == 0 &&
+                        strcmp(check_rbac_rules[i].resource, g->resource) == 0 && check_rbac_rules[i].namespaced == g->at_home &&
+                        strcmp(check_rbac_rules[i].name ? check_rbac_rules[i].name : "", g->name) == 0 &&
+                        has_verb(&check_rbac_rules[i], g->verb))
                         return true;
         return false;
 }
@@ -96,8 +96,8 @@ START_TEST(each_right_of_the_manifests_is_asked_about)
                 cJSON_ArrayForEach (rule, json_at(doc, "rules"))
                         granted += look_at_rule(&g, rule);
         }
-        for (size_t i = 0; i < RIGHTS; i++)
-                for (unsigned k = 0; right_verb(&rights[i], k, &len); k++)
+        for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++)
+                for (unsigned k = 0; check_rbac_verb(&check_rbac_rules[i], k, &len); k++)
                         asked++;
         ck_assert_uint_eq(asked, granted);
 }

@@ -50,16 +50,16 @@ static const struct {
                 "no address is free" },
 };
 
-static int ask_status(struct buf *out, const struct snapshot *s, enum format f)
+static int ask_status(struct buf *out, const struct snapshot *s, enum cli_format f)
 {
-        struct page p = { .out = out };
+        struct cli_output p = { .buf = out };
         struct outlook w;
         int r = outlook_init(&w, s);
 
         if (r < 0)
                 return r;
-        p.a = w.a;
-        r = answer_status(&p, &w, f, NULL);
+        p.arena = w.a;
+        r = cli_cmd_status(&p, &w, f, NULL);
         outlook_fini(&w);
         return r >= 0 && !buf_ok(out) ? -ENOMEM : r;
 }
@@ -70,7 +70,7 @@ START_TEST(status_tells)
         struct snapshot s;
 
         build(&s, cases[_i].objects);
-        ck_assert_int_eq(ask_status(&out, &s, FORMAT_TEXT), 0);
+        ck_assert_int_eq(ask_status(&out, &s, CLI_FORMAT_TEXT), 0);
         for (size_t i = 0; i < 2 && cases[_i].has[i]; i++)
                 ck_assert_msg(
                         strstr(buf_str(&out), cases[_i].has[i]), "%s:\n%s", cases[_i].name, buf_str(&out));
@@ -82,7 +82,7 @@ END_TEST
 
 static int ask_as(struct buf *out, const struct snapshot *s, int i)
 {
-        return ask_status(out, s, i == 0 ? FORMAT_WIDE : FORMAT_JSON);
+        return ask_status(out, s, i == 0 ? CLI_FORMAT_WIDE : CLI_FORMAT_JSON);
 }
 
 START_TEST(status_survives_no_memory)

@@ -300,14 +300,14 @@ static const struct {
 
 static int ask_why(struct buf *out, const struct snapshot *s)
 {
-        struct page p = { .out = out };
+        struct cli_output p = { .buf = out };
         struct outlook w;
         int r = outlook_init(&w, s);
 
         if (r < 0)
                 return r;
-        p.a = w.a;
-        r = answer_why(&p, &w, "shop", "web", NULL);
+        p.arena = w.a;
+        r = cli_cmd_why(&p, &w, "shop", "web", NULL);
         if (r >= 0 && !buf_ok(out))
                 r = -ENOMEM;
         outlook_fini(&w);
