@@ -136,8 +136,8 @@ static bool check_webhooks(struct check_report *c)
                         continue;
                 n++;
                 SNAPSHOT_FOREACH(e, s, SNAP_SLICE)
-                usable |= strcmp(e->ns, s->ns) == 0 && strcmp(slice_of(e)->service, slash + 1) == 0 &&
-                        claim_has_usable(slice_of(e));
+                usable |= strcmp(e->ns, s->ns) == 0 && strcmp(endpointslice_of(e)->service, slash + 1) == 0 &&
+                        claim_has_usable(endpointslice_of(e));
                 if (!fact_of(o)->is_fine)
                         check_add_row(c, CHECK_FAIL, "webhook", "%s has no caBundle: pools cannot be changed",
                                 o->name);
@@ -163,10 +163,10 @@ static const char *describe_kernel_reply(struct outlook *m)
                 const struct outlook_speaker *s = &m->speakers[i];
                 char ip[IP_TEXT_MAX];
 
-                for (size_t k = 0; s->lives && s->report && k < s->report->n_wrong; k++)
-                        if (s->report->wrong[k].why == NODEREPORT_KERNEL)
-                                return arena_printf(m->a, "%s: %s", ip_format(&s->report->wrong[k].ip, ip),
-                                        judge_heard(m, s, &s->report->wrong[k]));
+                for (size_t k = 0; s->lives && s->report && k < s->report->n_anomalies; k++)
+                        if (s->report->anomalies[k].reason == NODEREPORT_KERNEL)
+                                return arena_printf(m->a, "%s: %s", ip_format(&s->report->anomalies[k].ip, ip),
+                                        judge_heard(m, s, &s->report->anomalies[k]));
         }
         return NULL;
 }
@@ -293,7 +293,7 @@ static void check_memberlist_connectivity(struct check_report *c)
                 const struct nodereport *r = reporter->report;
                 const char *isolation;
 
-                if (!r || !r->has_ring || !reporter->lives)
+                if (!r || !r->has_memberlist || !reporter->lives)
                         continue;
                 reports++;
                 isolation = judge_isolation(c->model, reporter, reporter->node);
@@ -302,13 +302,13 @@ static void check_memberlist_connectivity(struct check_report *c)
                 for (size_t k = 0; k < r->n_members && !isolation; k++) {
                         const struct outlook_speaker *s = outlook_speaker(c->model, r->members[k].name);
 
-                        if (!s || !s->pod || !s->pod->ready || r->members[k].life == NODEREPORT_ALIVE)
+                        if (!s || !s->pod || !s->pod->ready || r->members[k].state == NODEREPORT_ALIVE)
                                 continue;
                         if (n_unreachable++ >= CLI_UNREACHABLE_PAIRS_MAX)
                                 continue;
                         check_add_row(c, CHECK_FAIL, "port 7946",
                                 "%s sees %s %s although its pod is ready: TCP and UDP 7946 open?", reporter->node,
-                                s->node, nodereport_life_name(r->members[k].life));
+                                s->node, nodereport_member_state_name(r->members[k].state));
                 }
         }
         if (n_unreachable > CLI_UNREACHABLE_PAIRS_MAX)

@@ -264,7 +264,7 @@ static void on_review(void *ctx, const struct kube_response *res)
 
 static bool is_component(const struct pod *p, const char *component)
 {
-        return p->account[0] != '\0' && (component[0] == 's' ? pod_is_speaker(p) : pod_is_controller(p));
+        return p->service_account[0] != '\0' && (component[0] == 's' ? pod_is_speaker(p) : pod_is_controller(p));
 }
 
 /* Returns the ServiceAccount of @component from its Pods or, if there are none, from its Deployment or
@@ -274,15 +274,15 @@ static const char *find_service_account(const struct snapshot *s, const char *co
 {
         SNAPSHOT_FOREACH(o, s, SNAP_POD)
         if (is_component(pod_of(o), component))
-                return pod_of(o)->account;
+                return pod_of(o)->service_account;
         SNAPSHOT_FOREACH(o, s, SNAP_WORKLOAD)
         {
                 const struct pod p = {
-                        .meta = *o, .account = fact_of(o)->account, .image = fact_of(o)->text
+                        .meta = *o, .service_account = fact_of(o)->account, .image = fact_of(o)->text
                 };
 
                 if (strcmp(o->ns, s->ns) == 0 && is_component(&p, component))
-                        return p.account;
+                        return p.service_account;
         }
         return NULL;
 }
@@ -472,7 +472,7 @@ static int round_status_managers(struct fetch_state *f)
         for (size_t i = 0, n = 0; i < l->n && r == 0 && n < STATUS_MANAGERS_MAX; i++) {
                 const struct service *s = service_of(l->v[i]);
 
-                if (s != target && !(by_ip && service_ingress_of(s->ingress, s->n_ingress, &ip)))
+                if (s != target && !(by_ip && service_find_ingress(s->ingress, s->n_ingress, &ip)))
                         continue;
                 /* is_announced() scans all ServiceL2Statuses, so it is called last. */
                 if (s->n_ingress == 0 || is_announced(f->snap, l->v[i]))

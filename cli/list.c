@@ -28,7 +28,7 @@ static const char *format_l2advs(struct outlook *m, const struct object *pool)
         const char *t = "";
 
         SNAPSHOT_FOREACH(o, m->s, SNAP_AD)
-        if (l2adv_covers(l2adv_of(o), pool))
+        if (l2adv_selects_pool(l2adv_of(o), pool))
                 t = arena_printf(
                         m->a, "%s%s%s%s", t, t[0] ? "," : "", o->name, l2adv_of(o)->error ? "(invalid)" : "");
         return t[0] ? t : "-";
@@ -101,14 +101,14 @@ static const char *format_membership(struct outlook *m, const struct nodereport 
 
         if (!r)
                 return "-";
-        if (!r->has_ring)
+        if (!r->has_memberlist)
                 return "no ring";
-        for (size_t i = 0; i < NODEREPORT_LIVES; i++)
-                if (r->lives[i] > 0)
-                        t = arena_printf(m->a, "%s%s%zu %s", t, t[0] ? ", " : "", r->lives[i], state_names[i]);
+        for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
+                if (r->state_counts[i] > 0)
+                        t = arena_printf(m->a, "%s%s%zu %s", t, t[0] ? ", " : "", r->state_counts[i], state_names[i]);
         return arena_printf(m->a, "%s%s%s%s", t[0] ? t : "nobody", judge_is_seeking(r) ? ", not joined" : "",
                 r->leaving ? ", leaving" : "",
-                r->withhold_until_s > m->s->now_s ? ", waits after a start" : "");
+                r->failback_until_s > m->s->now_s ? ", waits after a start" : "");
 }
 
 static const char *format_speaker_state(const struct outlook *m, const struct outlook_speaker *s)
@@ -132,9 +132,9 @@ static void print_speaker_problems(struct cli_output *out, struct outlook *m)
                 const struct nodereport *r = m->speakers[i].report;
 
                 for (size_t k = 0; r && k < r->n_members; k++)
-                        if (r->members[k].life != NODEREPORT_ALIVE && n_unreachable++ < CLI_UNREACHABLE_PAIRS_MAX)
+                        if (r->members[k].state != NODEREPORT_ALIVE && n_unreachable++ < CLI_UNREACHABLE_PAIRS_MAX)
                                 cli_print_line(out, CLI_COLOR_WARN, "%s sees %s %s", m->speakers[i].node,
-                                        r->members[k].name, nodereport_life_name(r->members[k].life));
+                                        r->members[k].name, nodereport_member_state_name(r->members[k].state));
         }
         if (n_unreachable > CLI_UNREACHABLE_PAIRS_MAX)
                 cli_print_line(out, CLI_COLOR_WARN, "... and %zu more like that", n_unreachable - CLI_UNREACHABLE_PAIRS_MAX);
@@ -142,18 +142,18 @@ static void print_speaker_problems(struct cli_output *out, struct outlook *m)
                 const struct nodereport *r = m->speakers[i].report;
                 char ip[IP_TEXT_MAX];
 
-                for (size_t k = 0; r && k < r->n_held + r->n_wrong; k++) {
+                for (size_t k = 0; r && k < r->n_blocked + r->n_anomalies; k++) {
                         const struct nodereport_address *x =
-                                k < r->n_held ? &r->held[k] : &r->wrong[k - r->n_held];
+                                k < r->n_blocked ? &r->blocked[k] : &r->anomalies[k - r->n_blocked];
 
                         cli_print_line(out, CLI_COLOR_WARN, "%s: %s %s%s%s%s%s", m->speakers[i].node,
                                 ip_format(&x->ip, ip),
-                                k < r->n_held ? "held back, since it is answered by " : "answered wrongly: ",
-                                x->why == NODEREPORT_SILENT           ? "nobody answers"
-                                        : x->why == NODEREPORT_KERNEL ? "its own kernel, which has it"
+                                k < r->n_blocked ? "held back, since it is answered by " : "answered wrongly: ",
+                                x->reason == NODEREPORT_NO_REPLY           ? "nobody answers"
+                                        : x->reason == NODEREPORT_KERNEL ? "its own kernel, which has it"
                                                                       : mac_text(m->a, x->mac),
-                                x->link[0] ? " on " : "", x->link,
-                                x->why == NODEREPORT_MORE ? " beside its owner" : "");
+                                x->iface[0] ? " on " : "", x->iface,
+                                x->reason == NODEREPORT_EXTRA_REPLY ? " beside its owner" : "");
                 }
         }
 }
@@ -167,10 +167,10 @@ static void print_alive_members(struct cli_output *out, struct outlook *m)
                 const char *t = "";
 
                 for (size_t k = 0; r && k < r->n_members; k++)
-                        if (r->members[k].life == NODEREPORT_ALIVE)
+                        if (r->members[k].state == NODEREPORT_ALIVE)
                                 t = arena_printf(m->a, "%s%s%s%s", t, t[0] ? " " : "", r->members[k].name,
-                                        r->members[k].ours ? "" : "(MetalLB)");
-                if (!r || !r->has_ring)
+                                        r->members[k].is_native ? "" : "(MetalLB)");
+                if (!r || !r->has_memberlist)
                         continue;
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s sees", m->speakers[i].node);

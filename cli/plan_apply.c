@@ -123,7 +123,7 @@ static void set_server_metadata(const struct plan_apply *apply, const struct obj
 
 static const char *error_of(const struct object *o, enum snapshot_kind kind)
 {
-        return kind == SNAP_POOL ? pool_of(o)->error : l2adv_mistake(l2adv_of(o));
+        return kind == SNAP_POOL ? pool_of(o)->error : l2adv_config_error(l2adv_of(o));
 }
 
 static int apply_one(

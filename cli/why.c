@@ -80,7 +80,7 @@ static void print_endpoints(struct cli_output *out, const struct verdict *result
         cli_print(out, CLI_COLOR_DIM, "endpoints   ");
         for (const struct outlook_endpoints *e = result->s->slices; e; e = e->next)
                 for (size_t i = 0; i < e->o->n_nodes; i++) {
-                        const struct slice_node *n = &e->o->nodes[i];
+                        const struct endpointslice_node *n = &e->o->nodes[i];
 
                         cli_print(out, CLI_COLOR_NONE, "%s%s: %u ready", sep, n->node[0] ? n->node : "(no node)",
                                 n->usable);
@@ -259,8 +259,8 @@ static int print_events(struct cli_output *out, struct outlook *m, const struct 
         {
                 const struct event *e = event_of(o);
 
-                if (strcmp(e->kind, "Service") == 0 && strcmp(e->on_ns, s->meta.ns) == 0 &&
-                        strcmp(e->on_name, s->meta.name) == 0)
+                if (strcmp(e->involved_kind, "Service") == 0 && strcmp(e->involved_ns, s->meta.ns) == 0 &&
+                        strcmp(e->involved_name, s->meta.name) == 0)
                         events[n++] = e;
         }
         qsort(events, n, sizeof(const struct event *), by_time);
@@ -408,7 +408,7 @@ static int print_other_owners(struct cli_output *out, struct outlook *m, const s
                 struct verdict result;
                 int r;
 
-                if (!s->o || !service_ingress_of(s->o->ingress, s->o->n_ingress, ip))
+                if (!s->o || !service_find_ingress(s->o->ingress, s->o->n_ingress, ip))
                         continue;
                 r = judge_service(&result, m, s);
                 if (r < 0)

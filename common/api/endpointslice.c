@@ -8,7 +8,7 @@
 
 #define SERVICE_NAME_LABEL "kubernetes.io/service-name"
 
-struct place { /* One endpoint. The node name is borrowed from the JSON tree. */
+struct endpointslice_endpoint { /* One endpoint. The node name is borrowed from the JSON tree. */
         const char *node;
         bool usable;
 };
@@ -25,22 +25,22 @@ static bool is_usable(const cJSON *endpoint)
         return ready || serving;
 }
 
-static int by_node(const void *a, const void *b)
+static int compare_by_node(const void *a, const void *b)
 {
-        const struct place *x = a, *y = b;
+        const struct endpointslice_endpoint *x = a, *y = b;
 
         return strcmp(x->node, y->node);
 }
 
-static bool starts_node(const struct place *p, size_t i)
+static bool is_first_of_node(const struct endpointslice_endpoint *p, size_t i)
 {
         return i == 0 || strcmp(p[i - 1].node, p[i].node) != 0;
 }
 
-static const struct slice_servers *servers_of(struct object *o, const cJSON *json, const cJSON *endpoints)
+static const struct endpointslice_api_servers *decode_api_servers(struct object *o, const cJSON *json, const cJSON *endpoints)
 {
         const cJSON *ports = NULL, *item;
-        struct slice_servers *s;
+        struct endpointslice_api_servers *s;
         struct ip *ips;
         int64_t port = 0;
 
@@ -53,7 +53,7 @@ static const struct slice_servers *servers_of(struct object *o, const cJSON *jso
         ips = arena_calloc(o->arena, (size_t)cJSON_GetArraySize(endpoints), sizeof(*ips));
         if (!s || !ips)
                 return NULL;
-        *s = (struct slice_servers){ .ips = ips, .port = (uint16_t)port };
+        *s = (struct endpointslice_api_servers){ .ips = ips, .port = (uint16_t)port };
         cJSON_ArrayForEach (item, endpoints) {
                 const cJSON *addresses = NULL;
 
@@ -64,34 +64,34 @@ static const struct slice_servers *servers_of(struct object *o, const cJSON *jso
         return s;
 }
 
-static int fill(struct object *o, const cJSON *json)
+static int fill_endpointslice(struct object *o, const cJSON *json)
 {
-        struct slice *s = (struct slice *)o;
+        struct endpointslice *s = (struct endpointslice *)o;
         const cJSON *list = NULL, *item, *labels = json_at(json_at(json, "metadata"), "labels");
-        CLEANUP(freep) struct place *places = NULL;
+        CLEANUP(freep) struct endpointslice_endpoint *endpoints = NULL;
         size_t n = 0, n_nodes = 0;
 
         s->service = object_text(o->arena, labels, SERVICE_NAME_LABEL);
         if (json_arr(json, "endpoints", &list) < 0 || cJSON_GetArraySize(list) == 0)
                 return 0;
-        s->servers = servers_of(o, json, list);
-        places = calloc((size_t)cJSON_GetArraySize(list), sizeof(*places));
-        if (!places)
+        s->api_servers = decode_api_servers(o, json, list);
+        endpoints = calloc((size_t)cJSON_GetArraySize(list), sizeof(*endpoints));
+        if (!endpoints)
                 return -ENOMEM;
         cJSON_ArrayForEach (item, list) {
                 if (!cJSON_IsObject(item))
                         continue;
-                places[n++] = (struct place){ .node = json_str_at(item, "nodeName", ""),
+                endpoints[n++] = (struct endpointslice_endpoint){ .node = json_str_at(item, "nodeName", ""),
                         .usable = is_usable(item) };
         }
-        qsort(places, n, sizeof(*places), by_node);
+        qsort(endpoints, n, sizeof(*endpoints), compare_by_node);
         for (size_t i = 0; i < n; i++)
-                n_nodes += starts_node(places, i);
+                n_nodes += is_first_of_node(endpoints, i);
         s->nodes = arena_calloc(o->arena, n_nodes, sizeof(*s->nodes));
         for (size_t i = 0; s->nodes && i < n; i++) {
-                if (starts_node(places, i))
-                        s->nodes[s->n_nodes++].node = arena_dup(o->arena, places[i].node);
-                if (places[i].usable)
+                if (is_first_of_node(endpoints, i))
+                        s->nodes[s->n_nodes++].node = arena_dup(o->arena, endpoints[i].node);
+                if (endpoints[i].usable)
                         s->nodes[s->n_nodes - 1].usable++;
                 else
                         s->nodes[s->n_nodes - 1].not_usable++;
@@ -99,9 +99,9 @@ static int fill(struct object *o, const cJSON *json)
         return 0;
 }
 
-int slice_decode(struct object **ret, const cJSON *json)
+int endpointslice_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct slice), .lean = true, .fill = fill };
+        static const struct object_kind kind = { .size = sizeof(struct endpointslice), .minimal_metadata = true, .fill = fill_endpointslice };
 
         return object_build(ret, &kind, json);
 }

@@ -7,7 +7,7 @@
  * the API servers), the uid, labels and annotations are dropped. */
 #include "common/api/object.h"
 
-struct slice_node {
+struct endpointslice_node {
         const char *node; /* endpoints[].nodeName; "" if absent. */
         /* Number of endpoints that are ready or serving. An absent ready condition counts as true. */
         uint32_t usable;
@@ -16,24 +16,24 @@ struct slice_node {
 
 /* The usable endpoints of the EndpointSlice default/kubernetes, in which the API servers publish their own
  * addresses. */
-struct slice_servers {
+struct endpointslice_api_servers {
         struct ip *ips;
         size_t n;
         uint16_t port;
 };
 
-struct slice {
+struct endpointslice {
         struct object meta;
         const char *service; /* Value of the label kubernetes.io/service-name; "" if absent. */
-        struct slice_node *nodes; /* One entry per node, sorted by node name. */
+        struct endpointslice_node *nodes; /* One entry per node, sorted by node name. */
         size_t n_nodes;
         /* Set only for default/kubernetes, and only if that EndpointSlice has an endpoint and a port.
          * Otherwise NULL. */
-        const struct slice_servers *servers;
+        const struct endpointslice_api_servers *api_servers;
 };
 
-int slice_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-static inline const struct slice *slice_of(const struct object *o)
+int endpointslice_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+static inline const struct endpointslice *endpointslice_of(const struct object *o)
 {
-        return (const struct slice *)o;
+        return (const struct endpointslice *)o;
 }

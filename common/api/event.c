@@ -4,29 +4,29 @@
 
 #include <string.h>
 
-static const char *first_of(struct arena *a, const cJSON *json, const char *path, const char *other)
+static const char *first_nonempty(struct arena *a, const cJSON *json, const char *path, const char *fallback_path)
 {
         const char *text = json_str_at(json, path, "");
 
-        return arena_dup(a, text[0] != '\0' ? text : json_str_at(json, other, ""));
+        return arena_dup(a, text[0] != '\0' ? text : json_str_at(json, fallback_path, ""));
 }
 
 static int fill_event(struct object *o, const cJSON *json)
 {
         struct event *e = (struct event *)o;
-        const cJSON *on = json_at(json, "involvedObject");
-        const char *at = json_str_at(json, "lastTimestamp", "");
+        const cJSON *involved = json_at(json, "involvedObject");
+        const char *timestamp = json_str_at(json, "lastTimestamp", "");
 
-        e->kind = object_text(o->arena, on, "kind");
-        e->on_ns = object_text(o->arena, on, "namespace");
-        e->on_name = object_text(o->arena, on, "name");
+        e->involved_kind = object_text(o->arena, involved, "kind");
+        e->involved_ns = object_text(o->arena, involved, "namespace");
+        e->involved_name = object_text(o->arena, involved, "name");
         e->reason = object_text(o->arena, json, "reason");
         e->message = object_text(o->arena, json, "message");
-        e->source = first_of(o->arena, json, "source.component", "reportingComponent");
-        e->host = first_of(o->arena, json, "source.host", "reportingInstance");
+        e->component = first_nonempty(o->arena, json, "source.component", "reportingComponent");
+        e->host = first_nonempty(o->arena, json, "source.host", "reportingInstance");
         e->is_warning = strcmp(json_str_at(json, "type", ""), "Warning") == 0;
         e->count = json_int_clamped(json, "count", 1);
-        if (json_time(at, &e->last_s) < 0 && json_time(json_str_at(json, "eventTime", ""), &e->last_s) < 0)
+        if (json_time(timestamp, &e->last_s) < 0 && json_time(json_str_at(json, "eventTime", ""), &e->last_s) < 0)
                 e->last_s = o->created_s;
         return 0;
 }

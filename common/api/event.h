@@ -6,9 +6,9 @@
 
 struct event {
         struct object meta;
-        const char *kind, *on_ns, *on_name; /* Fields of involvedObject. */
+        const char *involved_kind, *involved_ns, *involved_name; /* Fields of involvedObject. */
         const char *reason, *message;
-        const char *source; /* source.component, falling back to reportingComponent. */
+        const char *component; /* source.component, falling back to reportingComponent. */
         const char *host; /* source.host, falling back to reportingInstance. */
         bool is_warning;
         int64_t count; /* Number of occurrences; 1 if absent. */

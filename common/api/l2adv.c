@@ -14,32 +14,32 @@ static int fill_selectors(struct selector_list *ret, struct l2adv *l, const cJSO
 
         if (r == 0 || r == -ENOMEM)
                 return r;
-        object_complain(&l->warning, l->meta.arena, "%s", e.text);
-        r = selector_list_salvage(ret, l->meta.arena, list);
-        l->is_cut |= r > 0;
+        object_set_error(&l->warning, l->meta.arena, "%s", e.text);
+        r = selector_list_parse_lenient(ret, l->meta.arena, list);
+        l->has_invalid_selector |= r > 0;
         return MIN(r, 0);
 }
 
-static void sort_unique(struct str_list *texts, struct arena *a)
+static void sort_unique(struct str_list *strings, struct arena *a)
 {
         size_t kept = 0;
 
-        texts->v = arena_sort(a, texts->v, texts->n);
-        for (size_t i = 0; texts->v && i < texts->n; i++)
-                if (kept == 0 || strcmp(texts->v[kept - 1], texts->v[i]) != 0)
-                        texts->v[kept++] = texts->v[i];
-        texts->n = kept;
+        strings->v = arena_sort(a, strings->v, strings->n);
+        for (size_t i = 0; strings->v && i < strings->n; i++)
+                if (kept == 0 || strcmp(strings->v[kept - 1], strings->v[i]) != 0)
+                        strings->v[kept++] = strings->v[i];
+        strings->n = kept;
 }
 
 static int fill_preferences(struct l2adv *l, const cJSON *spec)
 {
         const cJSON *list = json_at(spec, "preferredNodeSelectors"), *item;
         struct err e = { "" };
-        size_t at = 0;
+        size_t position = 0;
 
         if (list && !cJSON_IsArray(list)) {
-                object_complain(&l->warning, l->meta.arena, "preferredNodeSelectors is not a list");
-                l->is_cut = true;
+                object_set_error(&l->warning, l->meta.arena, "preferredNodeSelectors is not a list");
+                l->has_invalid_selector = true;
         }
         if (!cJSON_IsArray(list))
                 return 0;
@@ -52,13 +52,13 @@ static int fill_preferences(struct l2adv *l, const cJSON *spec)
                 int r = selector_parse(
                         &p->nodes, l->meta.arena, cJSON_GetObjectItemCaseSensitive(item, "preference"), &e);
 
-                at++;
+                position++;
                 if (r == -ENOMEM)
                         return r;
                 if (r < 0) {
-                        (void)err_wrap(&e, r, "preferredNodeSelectors[%zu]", at - 1);
-                        object_complain(&l->warning, l->meta.arena, "%s", e.text);
-                        l->is_cut = true;
+                        (void)err_wrap(&e, r, "preferredNodeSelectors[%zu]", position - 1);
+                        object_set_error(&l->warning, l->meta.arena, "%s", e.text);
+                        l->has_invalid_selector = true;
                         continue;
                 }
                 /* The CRD schema requires a weight of 1..100. Clamp the weight anyway, so that sums of
@@ -70,7 +70,7 @@ static int fill_preferences(struct l2adv *l, const cJSON *spec)
         return 0;
 }
 
-static int fill(struct object *o, const cJSON *json)
+static int fill_l2adv(struct object *o, const cJSON *json)
 {
         struct l2adv *l = (struct l2adv *)o;
         const cJSON *spec = json_at(json, "spec");
@@ -82,13 +82,13 @@ static int fill(struct object *o, const cJSON *json)
                 { "nodeSelectors", &l->node_selectors },
                 { "serviceSelectors", &l->service_selectors },
         };
-        const char *twice;
+        const char *duplicate;
 
         l->pools = str_list_field(o->arena, spec, "ipAddressPools", &l->error);
-        twice = str_list_repeated(&l->pools, o->arena);
-        if (twice) {
-                object_complain(
-                        &l->warning, o->arena, "duplicate definition of ipAddressPools \"%s\"", twice);
+        duplicate = str_list_find_duplicate(&l->pools, o->arena);
+        if (duplicate) {
+                object_set_error(
+                        &l->warning, o->arena, "duplicate definition of ipAddressPools \"%s\"", duplicate);
                 sort_unique(&l->pools, o->arena);
         }
         for (size_t i = 0; i < ARRAY_LEN(selectors); i++)
@@ -102,12 +102,12 @@ static int fill(struct object *o, const cJSON *json)
 
 int l2adv_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct l2adv), .fill = fill };
+        static const struct object_kind kind = { .size = sizeof(struct l2adv), .fill = fill_l2adv };
 
         return object_build(ret, &kind, json);
 }
 
-bool l2adv_covers(const struct l2adv *l, const struct object *pool)
+bool l2adv_selects_pool(const struct l2adv *l, const struct object *pool)
 {
         if (l->pools.n == 0 && l->pool_selectors.n == 0)
                 return true;

@@ -24,7 +24,7 @@ struct l2adv {
         /* A problem that leaves the L2Advertisement usable, or NULL. The valid parts are filled in and
          * apply. */
         const char *warning;
-        bool is_cut; /* At least one selector could not be parsed. Such a selector matches nothing. */
+        bool has_invalid_selector; /* At least one selector could not be parsed. Such a selector matches nothing. */
         struct condition_list conditions;
 };
 
@@ -35,10 +35,10 @@ static inline const struct l2adv *l2adv_of(const struct object *o)
 }
 
 /* Returns the error or, if there is no error, the warning. Returns NULL if @l is fully valid. */
-static inline const char *l2adv_mistake(const struct l2adv *l)
+static inline const char *l2adv_config_error(const struct l2adv *l)
 {
         return l->error ? l->error : l->warning;
 }
 
 /* True if @l selects @pool by name or by label, or selects all pools. Does not check l->error. */
-bool l2adv_covers(const struct l2adv *l, const struct object *pool);
+bool l2adv_selects_pool(const struct l2adv *l, const struct object *pool);

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define KEPT       40
+#define PREFIX_BYTES       40
 #define HASH_BYTES 11
 
 const char *label_value(char out[static LABEL_VALUE_MAX], const char *name)
@@ -21,9 +21,9 @@ const char *label_value(char out[static LABEL_VALUE_MAX], const char *name)
         out[0] = '\0';
         if (EVP_Digest(name, len, digest, NULL, EVP_sha256(), NULL) != 1)
                 return out;
-        memcpy(out, name, KEPT);
-        out[KEPT] = '-';
-        at = KEPT + 1;
+        memcpy(out, name, PREFIX_BYTES);
+        out[PREFIX_BYTES] = '-';
+        at = PREFIX_BYTES + 1;
         for (size_t i = 0; i < HASH_BYTES; i++)
                 at += (size_t)snprintf(out + at, LABEL_VALUE_MAX - at, "%02x", digest[i]);
         return out;

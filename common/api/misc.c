@@ -7,11 +7,11 @@
 static void fill_ips(struct pod *p, const cJSON *status)
 {
         const cJSON *list = NULL, *item;
-        size_t room = 1;
+        size_t capacity = 1;
 
         if (json_arr(status, "podIPs", &list) == 0)
-                room += (size_t)cJSON_GetArraySize(list);
-        p->ips = arena_calloc(p->meta.arena, room, sizeof(*p->ips));
+                capacity += (size_t)cJSON_GetArraySize(list);
+        p->ips = arena_calloc(p->meta.arena, capacity, sizeof(*p->ips));
         if (!p->ips)
                 return;
         cJSON_ArrayForEach (item, list) {
@@ -28,7 +28,7 @@ static int fill_pod(struct object *o, const cJSON *json)
         const cJSON *status = json_at(json, "status"), *conditions = NULL, *item;
 
         p->node = object_text(o->arena, json_at(json, "spec"), "nodeName");
-        p->account = object_text(o->arena, json_at(json, "spec"), "serviceAccountName");
+        p->service_account = object_text(o->arena, json_at(json, "spec"), "serviceAccountName");
         p->phase = object_text(o->arena, status, "phase");
         (void)json_arr(status, "conditions", &conditions);
         cJSON_ArrayForEach (item, conditions) {
@@ -93,7 +93,7 @@ static int fill_config_map(struct object *o, const cJSON *json)
 {
         const char *text = json_str_at(json_at(json, "data"), "config", "");
 
-        ((struct config_map *)o)->old = strstr(text, "address-pools") != NULL;
+        ((struct config_map *)o)->is_legacy_config = strstr(text, "address-pools") != NULL;
         return 0;
 }
 

@@ -11,7 +11,7 @@ struct pod {
         struct ip *ips; /* The valid addresses in status.podIPs, falling back to status.podIP. */
         size_t n_ips;
         bool ready; /* The Ready condition is "True". */
-        const char *account; /* spec.serviceAccountName; "" if absent. */
+        const char *service_account; /* spec.serviceAccountName; "" if absent. */
         const char *image; /* Image of the first container; "" if absent. */
         struct str_list args; /* Arguments of the first container. */
 };
@@ -53,7 +53,7 @@ static inline const struct bgppeer *bgppeer_of(const struct object *o)
  * MetalLB before 0.13. */
 struct config_map {
         struct object meta;
-        bool old;
+        bool is_legacy_config;
 };
 
 int config_map_decode(struct object **ret, const cJSON *json) MUST_CHECK;

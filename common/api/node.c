@@ -12,9 +12,9 @@ static bool is_true(const cJSON *condition)
 static void fill_addresses(struct node *n, const cJSON *list)
 {
         const cJSON *item;
-        size_t room = cJSON_IsArray(list) ? (size_t)cJSON_GetArraySize(list) : 0;
+        size_t capacity = cJSON_IsArray(list) ? (size_t)cJSON_GetArraySize(list) : 0;
 
-        n->addresses = arena_calloc(n->meta.arena, room, sizeof(*n->addresses));
+        n->addresses = arena_calloc(n->meta.arena, capacity, sizeof(*n->addresses));
         if (!n->addresses)
                 return;
         cJSON_ArrayForEach (item, list) {
@@ -28,10 +28,10 @@ static void fill_addresses(struct node *n, const cJSON *list)
 
 static void fill_pod_cidrs(struct node *n, const cJSON *list)
 {
-        size_t room = cJSON_IsArray(list) ? (size_t)cJSON_GetArraySize(list) : 0;
+        size_t capacity = cJSON_IsArray(list) ? (size_t)cJSON_GetArraySize(list) : 0;
         const cJSON *item;
 
-        n->pod_cidrs = arena_calloc(n->meta.arena, room, sizeof(*n->pod_cidrs));
+        n->pod_cidrs = arena_calloc(n->meta.arena, capacity, sizeof(*n->pod_cidrs));
         if (!n->pod_cidrs)
                 return;
         cJSON_ArrayForEach (item, list) {
@@ -41,7 +41,7 @@ static void fill_pod_cidrs(struct node *n, const cJSON *list)
         }
 }
 
-static int fill(struct object *o, const cJSON *json)
+static int fill_node(struct object *o, const cJSON *json)
 {
         struct node *n = (struct node *)o;
         const cJSON *item, *conditions = json_at(json, "status.conditions");
@@ -64,7 +64,7 @@ static int fill(struct object *o, const cJSON *json)
 
 int node_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct node), .fill = fill };
+        static const struct object_kind kind = { .size = sizeof(struct node), .fill = fill_node };
 
         return object_build(ret, &kind, json);
 }

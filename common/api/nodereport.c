@@ -11,31 +11,31 @@
 #include "common/base/json.h"
 #include "common/base/mac.h"
 
-#define TAIL 64 /* Bytes reserved for closing brackets, the keys of empty lists and "cut". */
+#define TAIL_RESERVE 64 /* Bytes reserved for closing brackets, the keys of empty lists and "cut". */
 
-static const char *const lives[NODEREPORT_LIVES] = { "alive", "suspect", "dead", "left" };
-static const char *const whys[NODEREPORT_WHYS] = { "hold", "conflict", "silent", "other", "more", "kernel" };
+static const char *const state_names[NODEREPORT_N_MEMBER_STATES] = { "alive", "suspect", "dead", "left" };
+static const char *const reason_names[NODEREPORT_N_REASONS] = { "hold", "conflict", "silent", "other", "more", "kernel" };
 static const uint8_t no_mac[6];
 
-const char *nodereport_life_name(enum nodereport_life l)
+const char *nodereport_member_state_name(enum nodereport_member_state state)
 {
-        return lives[l];
+        return state_names[state];
 }
 
 /* ---- Encoding ---- */
 
-static int by_member(const void *a, const void *b)
+static int compare_members(const void *a, const void *b)
 {
         return strcmp(
                 ((const struct nodereport_member *)a)->name, ((const struct nodereport_member *)b)->name);
 }
 
-static int by_link(const void *a, const void *b)
+static int compare_links(const void *a, const void *b)
 {
         return strcmp(((const struct nodereport_link *)a)->name, ((const struct nodereport_link *)b)->name);
 }
 
-static int by_address(const void *a, const void *b)
+static int compare_addresses(const void *a, const void *b)
 {
         const struct nodereport_address *x = a, *y = b;
         int cmp = ip_cmp(&x->ip, &y->ip);
@@ -43,7 +43,7 @@ static int by_address(const void *a, const void *b)
         return cmp != 0 ? cmp : memcmp(x->mac, y->mac, sizeof(x->mac));
 }
 
-static int by_prefix(const void *a, const void *b)
+static int compare_prefixes(const void *a, const void *b)
 {
         const struct ip_prefix *x = a, *y = b;
         int cmp = ip_cmp(&x->ip, &y->ip);
@@ -51,7 +51,7 @@ static int by_prefix(const void *a, const void *b)
         return cmp != 0 ? cmp : (int)x->len - (int)y->len;
 }
 
-static void in_order(void *v, size_t n, size_t size, int (*cmp)(const void *a, const void *b))
+static void sort_array(void *v, size_t n, size_t size, int (*cmp)(const void *a, const void *b))
 {
         if (n > 1)
                 qsort(v, n, size, cmp);
@@ -85,36 +85,36 @@ static void put_member(struct buf *b, const struct nodereport *r, size_t i)
 
         buf_adds(b, "{\"n\":");
         buf_add_json(b, m->name);
-        buf_addf(b, ",\"s\":\"%s\"", lives[m->life]);
+        buf_addf(b, ",\"s\":\"%s\"", state_names[m->state]);
         if (m->ip.family != IP_NONE) {
                 buf_adds(b, ",\"ip\":");
                 put_ip(b, &m->ip);
         }
-        buf_adds(b, m->ours ? ",\"ours\":true}" : "}");
+        buf_adds(b, m->is_native ? ",\"ours\":true}" : "}");
 }
 
 static void put_address(struct buf *b, const struct nodereport_address *a)
 {
         buf_adds(b, "{\"ip\":");
         put_ip(b, &a->ip);
-        buf_addf(b, ",\"s\":\"%s\"", whys[a->why]);
+        buf_addf(b, ",\"s\":\"%s\"", reason_names[a->reason]);
         if (memcmp(a->mac, no_mac, sizeof(no_mac)) != 0)
                 put_mac(b, a->mac);
-        put_text(b, "if", a->link);
+        put_text(b, "if", a->iface);
         put_text(b, "node", a->node);
         if (a->since_s > 0)
                 buf_addf(b, ",\"since\":%lld", (long long)a->since_s);
         buf_adds(b, "}");
 }
 
-static void put_held(struct buf *b, const struct nodereport *r, size_t i)
+static void put_blocked(struct buf *b, const struct nodereport *r, size_t i)
 {
-        put_address(b, &r->held[i]);
+        put_address(b, &r->blocked[i]);
 }
 
-static void put_wrong(struct buf *b, const struct nodereport *r, size_t i)
+static void put_anomaly(struct buf *b, const struct nodereport *r, size_t i)
 {
-        put_address(b, &r->wrong[i]);
+        put_address(b, &r->anomalies[i]);
 }
 
 static void put_link(struct buf *b, const struct nodereport *r, size_t i)
@@ -139,9 +139,9 @@ static void put_list(struct buf *b, const char *key, struct nodereport *r, size_
         bool first = true;
 
         for (size_t i = 0; i < n && buf_ok(b); i++) {
-                size_t mark = b->len;
+                size_t rollback_len = b->len;
 
-                if (put == put_member && n > NODEREPORT_MEMBERS && r->members[i].life == NODEREPORT_ALIVE)
+                if (put == put_member && n > NODEREPORT_MEMBERS_MAX && r->members[i].state == NODEREPORT_ALIVE)
                         continue;
                 if (first)
                         buf_addf(b, ",\"%s\":[", key);
@@ -150,10 +150,10 @@ static void put_list(struct buf *b, const char *key, struct nodereport *r, size_
                 put(b, r, i);
                 if (!buf_ok(b))
                         return;
-                if (b->len > NODEREPORT_MAX - TAIL) {
-                        b->len = mark;
-                        b->p[mark] = '\0';
-                        r->cut = true;
+                if (b->len > NODEREPORT_MAX - TAIL_RESERVE) {
+                        b->len = rollback_len;
+                        b->p[rollback_len] = '\0';
+                        r->truncated = true;
                         break;
                 }
                 first = false;
@@ -162,41 +162,41 @@ static void put_list(struct buf *b, const char *key, struct nodereport *r, size_
                 buf_adds(b, "]");
 }
 
-static void put_ring(struct buf *b, struct nodereport *r)
+static void put_memberlist(struct buf *b, struct nodereport *r)
 {
-        if (!r->has_ring)
+        if (!r->has_memberlist)
                 return;
         buf_addf(b, ",\"ring\":{\"joined\":%s", r->joined ? "true" : "false");
         buf_adds(b, r->leaving ? ",\"leaving\":true" : "");
-        if (r->withhold_until_s > 0)
-                buf_addf(b, ",\"withhold\":%lld", (long long)r->withhold_until_s);
-        memset(r->lives, 0, sizeof(r->lives));
+        if (r->failback_until_s > 0)
+                buf_addf(b, ",\"withhold\":%lld", (long long)r->failback_until_s);
+        memset(r->state_counts, 0, sizeof(r->state_counts));
         for (size_t i = 0; i < r->n_members; i++)
-                r->lives[r->members[i].life]++;
-        for (size_t i = 0; i < NODEREPORT_LIVES; i++)
-                if (r->lives[i] > 0)
-                        buf_addf(b, ",\"%s\":%zu", lives[i], r->lives[i]);
+                r->state_counts[r->members[i].state]++;
+        for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
+                if (r->state_counts[i] > 0)
+                        buf_addf(b, ",\"%s\":%zu", state_names[i], r->state_counts[i]);
         put_list(b, "members", r, r->n_members, put_member);
         buf_adds(b, "}");
 }
 
 void nodereport_encode(struct buf *out, struct nodereport *r)
 {
-        in_order(r->members, r->n_members, sizeof(*r->members), by_member);
-        in_order(r->held, r->n_held, sizeof(*r->held), by_address);
-        in_order(r->wrong, r->n_wrong, sizeof(*r->wrong), by_address);
-        in_order(r->links, r->n_links, sizeof(*r->links), by_link);
+        sort_array(r->members, r->n_members, sizeof(*r->members), compare_members);
+        sort_array(r->blocked, r->n_blocked, sizeof(*r->blocked), compare_addresses);
+        sort_array(r->anomalies, r->n_anomalies, sizeof(*r->anomalies), compare_addresses);
+        sort_array(r->links, r->n_links, sizeof(*r->links), compare_links);
         for (size_t i = 0; i < r->n_links; i++)
-                in_order(r->links[i].subnets, r->links[i].n_subnets, sizeof(struct ip_prefix), by_prefix);
-        r->cut = false;
+                sort_array(r->links[i].subnets, r->links[i].n_subnets, sizeof(struct ip_prefix), compare_prefixes);
+        r->truncated = false;
         buf_adds(out, "{\"v\":1");
         put_text(out, "ver", r->version);
-        buf_adds(out, r->all_nodes ? ",\"allnodes\":true" : "");
-        put_ring(out, r);
-        put_list(out, "held", r, r->n_held, put_held);
-        put_list(out, "wrong", r, r->n_wrong, put_wrong);
+        buf_adds(out, r->ignore_exclude_lb ? ",\"allnodes\":true" : "");
+        put_memberlist(out, r);
+        put_list(out, "held", r, r->n_blocked, put_blocked);
+        put_list(out, "wrong", r, r->n_anomalies, put_anomaly);
         put_list(out, "links", r, r->n_links, put_link);
-        buf_adds(out, r->cut ? ",\"cut\":true}" : "}");
+        buf_adds(out, r->truncated ? ",\"cut\":true}" : "}");
 }
 
 /* ---- Decoding ---- */
@@ -227,7 +227,7 @@ static bool mac_parse(uint8_t out[static 6], const char *text)
 
 /* Stores the JSON array @key in *@ret and allocates one element of @size bytes per array item. Returns the
  * elements, or NULL if the array is absent or empty. */
-static void *list_of(struct arena *a, const cJSON *obj, const char *key, size_t size, const cJSON **ret)
+static void *alloc_for_list(struct arena *a, const cJSON *obj, const char *key, size_t size, const cJSON **ret)
 {
         *ret = NULL;
         if (json_arr(obj, key, ret) < 0)
@@ -235,73 +235,73 @@ static void *list_of(struct arena *a, const cJSON *obj, const char *key, size_t 
         return arena_calloc(a, (size_t)cJSON_GetArraySize(*ret), size);
 }
 
-static int64_t seconds(const cJSON *obj, const char *key)
+static int64_t get_nonnegative(const cJSON *obj, const char *key)
 {
         return MAX(json_int_clamped(obj, key, 0), (int64_t)0);
 }
 
-static bool flag(const cJSON *obj, const char *key)
+static bool get_flag(const cJSON *obj, const char *key)
 {
-        bool yes = false;
+        bool value = false;
 
-        (void)json_bool(obj, key, &yes); /* An absent key means false. */
-        return yes;
+        (void)json_bool(obj, key, &value); /* An absent key means false. */
+        return value;
 }
 
-static void get_members(struct nodereport *r, struct arena *a, const cJSON *ring)
+static void get_members(struct nodereport *r, struct arena *a, const cJSON *memberlist)
 {
         const cJSON *list, *item;
 
-        r->members = list_of(a, ring, "members", sizeof(*r->members), &list);
+        r->members = alloc_for_list(a, memberlist, "members", sizeof(*r->members), &list);
         if (!r->members)
                 return;
         cJSON_ArrayForEach (item, list) {
                 struct nodereport_member *m = &r->members[r->n_members];
-                size_t life = index_of(json_str_at(item, "s", ""), lives, NODEREPORT_LIVES);
+                size_t state = index_of(json_str_at(item, "s", ""), state_names, NODEREPORT_N_MEMBER_STATES);
 
                 *m = (struct nodereport_member){ .name = arena_dup(a, json_str_at(item, "n", "")),
-                        .ours = flag(item, "ours") };
-                if (m->name[0] == '\0' || life == NODEREPORT_LIVES)
+                        .is_native = get_flag(item, "ours") };
+                if (m->name[0] == '\0' || state == NODEREPORT_N_MEMBER_STATES)
                         continue;
-                m->life = (enum nodereport_life)life;
+                m->state = (enum nodereport_member_state)state;
                 if (ip_parse(&m->ip, json_str_at(item, "ip", "")) < 0)
                         m->ip = (struct ip){ .family = IP_NONE };
                 r->n_members++;
         }
 }
 
-static void get_ring(struct nodereport *r, struct arena *a, const cJSON *ring)
+static void get_memberlist(struct nodereport *r, struct arena *a, const cJSON *memberlist)
 {
-        r->has_ring = true;
-        r->joined = flag(ring, "joined");
-        r->leaving = flag(ring, "leaving");
-        r->withhold_until_s = seconds(ring, "withhold");
-        for (size_t i = 0; i < NODEREPORT_LIVES; i++)
-                r->lives[i] = (size_t)MIN(seconds(ring, lives[i]), (int64_t)UINT32_MAX);
-        get_members(r, a, ring);
+        r->has_memberlist = true;
+        r->joined = get_flag(memberlist, "joined");
+        r->leaving = get_flag(memberlist, "leaving");
+        r->failback_until_s = get_nonnegative(memberlist, "withhold");
+        for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
+                r->state_counts[i] = (size_t)MIN(get_nonnegative(memberlist, state_names[i]), (int64_t)UINT32_MAX);
+        get_members(r, a, memberlist);
 }
 
 static struct nodereport_address *get_addresses(
         struct arena *a, const cJSON *tree, const char *key, unsigned first, unsigned end, size_t *ret_n)
 {
         const cJSON *list, *item;
-        struct nodereport_address *v = list_of(a, tree, key, sizeof(*v), &list);
+        struct nodereport_address *v = alloc_for_list(a, tree, key, sizeof(*v), &list);
         size_t n = 0;
 
         if (!v)
                 return NULL;
         cJSON_ArrayForEach (item, list) {
-                size_t why = index_of(json_str_at(item, "s", ""), whys, NODEREPORT_WHYS);
-                struct nodereport_address *at = &v[n];
+                size_t reason = index_of(json_str_at(item, "s", ""), reason_names, NODEREPORT_N_REASONS);
+                struct nodereport_address *entry = &v[n];
 
-                *at = (struct nodereport_address){ .why = (enum nodereport_why)why };
-                if (why < first || why >= end || ip_parse(&at->ip, json_str_at(item, "ip", "")) < 0)
+                *entry = (struct nodereport_address){ .reason = (enum nodereport_reason)reason };
+                if (reason < first || reason >= end || ip_parse(&entry->ip, json_str_at(item, "ip", "")) < 0)
                         continue;
                 /* On failure the MAC address stays zero (unknown). */
-                (void)mac_parse(at->mac, json_str_at(item, "mac", ""));
-                at->link = arena_dup(a, json_str_at(item, "if", ""));
-                at->node = arena_dup(a, json_str_at(item, "node", ""));
-                at->since_s = seconds(item, "since");
+                (void)mac_parse(entry->mac, json_str_at(item, "mac", ""));
+                entry->iface = arena_dup(a, json_str_at(item, "if", ""));
+                entry->node = arena_dup(a, json_str_at(item, "node", ""));
+                entry->since_s = get_nonnegative(item, "since");
                 n++;
         }
         *ret_n = n;
@@ -312,7 +312,7 @@ static void get_subnets(struct nodereport_link *l, struct arena *a, const cJSON 
 {
         const cJSON *list, *net;
 
-        l->subnets = list_of(a, item, "nets", sizeof(*l->subnets), &list);
+        l->subnets = alloc_for_list(a, item, "nets", sizeof(*l->subnets), &list);
         if (!l->subnets)
                 return;
         cJSON_ArrayForEach (net, list) {
@@ -326,14 +326,14 @@ static void get_links(struct nodereport *r, struct arena *a, const cJSON *tree)
 {
         const cJSON *list, *item;
 
-        r->links = list_of(a, tree, "links", sizeof(*r->links), &list);
+        r->links = alloc_for_list(a, tree, "links", sizeof(*r->links), &list);
         if (!r->links)
                 return;
         cJSON_ArrayForEach (item, list) {
                 struct nodereport_link *l = &r->links[r->n_links];
 
                 *l = (struct nodereport_link){ .name = arena_dup(a, json_str_at(item, "n", "")),
-                        .up = flag(item, "up") };
+                        .up = get_flag(item, "up") };
                 if (l->name[0] == '\0' || !mac_parse(l->mac, json_str_at(item, "mac", "")))
                         continue;
                 get_subnets(l, a, item);
@@ -346,7 +346,7 @@ int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
         CLEANUP(json_deletep) cJSON *tree = NULL;
         size_t len = strnlen(text, NODEREPORT_MAX + 1);
         struct nodereport r = { .version = "" };
-        const cJSON *ring = NULL;
+        const cJSON *memberlist = NULL;
         int code;
 
         if (len > NODEREPORT_MAX)
@@ -357,12 +357,12 @@ int nodereport_decode(struct nodereport *ret, struct arena *a, const char *text)
         if (json_int_clamped(tree, "v", 0) < 1)
                 return ERR_MALFORMED;
         r.version = arena_dup(a, json_str_at(tree, "ver", ""));
-        r.cut = flag(tree, "cut");
-        r.all_nodes = flag(tree, "allnodes");
-        if (json_obj(tree, "ring", &ring) == 0)
-                get_ring(&r, a, ring);
-        r.held = get_addresses(a, tree, "held", NODEREPORT_HOLD, NODEREPORT_CONFLICT + 1, &r.n_held);
-        r.wrong = get_addresses(a, tree, "wrong", NODEREPORT_SILENT, NODEREPORT_WHYS, &r.n_wrong);
+        r.truncated = get_flag(tree, "cut");
+        r.ignore_exclude_lb = get_flag(tree, "allnodes");
+        if (json_obj(tree, "ring", &memberlist) == 0)
+                get_memberlist(&r, a, memberlist);
+        r.blocked = get_addresses(a, tree, "held", NODEREPORT_BLOCKED_BY_PEER, NODEREPORT_CONFLICT + 1, &r.n_blocked);
+        r.anomalies = get_addresses(a, tree, "wrong", NODEREPORT_NO_REPLY, NODEREPORT_N_REASONS, &r.n_anomalies);
         get_links(&r, a, tree);
         if (!arena_ok(a))
                 return -ENOMEM;

@@ -23,8 +23,8 @@
 #define NODEREPORT_ANNOTATION "metallb.io/node-report"
 #define NODEREPORT_MAX        32768 /* Maximum size of the encoded report in bytes. */
 /* With more members than this, only members that are not alive are listed. */
-#define NODEREPORT_MEMBERS 64
-#define NODEREPORT_LINKS   64 /* Interfaces beyond this number are omitted. */
+#define NODEREPORT_MEMBERS_MAX 64
+#define NODEREPORT_LINKS_MAX   64 /* Interfaces beyond this number are omitted. */
 
 struct nodereport_link { /* An interface on which this node announces or could announce. */
         const char *name;
@@ -34,60 +34,60 @@ struct nodereport_link { /* An interface on which this node announces or could a
         size_t n_subnets;
 };
 
-enum nodereport_life {
+enum nodereport_member_state {
         NODEREPORT_ALIVE,
         NODEREPORT_SUSPECT,
         NODEREPORT_DEAD,
         NODEREPORT_LEFT,
-        NODEREPORT_LIVES
+        NODEREPORT_N_MEMBER_STATES
 };
 
 struct nodereport_member { /* A member of the memberlist cluster. The reporting node is listed too. */
         const char *name;
-        enum nodereport_life life;
+        enum nodereport_member_state state;
         struct ip ip; /* The family is IP_NONE if the address is unknown. */
-        bool ours; /* True for a metallb-c speaker, false for MetalLB's Go speaker. */
+        bool is_native; /* True for a metallb-c speaker, false for MetalLB's Go speaker. */
 };
 
-enum nodereport_why {
+enum nodereport_reason {
         /* Reasons in the blocked list. This node is elected for the VIP but does not announce it, because
          * another MAC address already answers for the VIP. */
-        NODEREPORT_HOLD, /* The MAC address belongs to another cluster member. */
+        NODEREPORT_BLOCKED_BY_PEER, /* The MAC address belongs to another cluster member. */
         NODEREPORT_CONFLICT, /* The MAC address belongs to a host outside the cluster. */
         /* Reasons in the anomalies list. Except for NODEREPORT_KERNEL, each is the result of a probe that
          * this node sent for another node's VIP. */
-        NODEREPORT_SILENT, /* No host replied. */
-        NODEREPORT_OTHER, /* Only a MAC address other than the owner's replied. */
-        NODEREPORT_MORE, /* Another MAC address replied in addition to the owner. */
+        NODEREPORT_NO_REPLY, /* No host replied. */
+        NODEREPORT_WRONG_REPLY, /* Only a MAC address other than the owner's replied. */
+        NODEREPORT_EXTRA_REPLY, /* Another MAC address replied in addition to the owner. */
         /* This node's kernel answers for the VIP, because the VIP is configured on a local interface. */
         NODEREPORT_KERNEL,
-        NODEREPORT_WHYS
+        NODEREPORT_N_REASONS
 };
 
 struct nodereport_address {
         struct ip ip;
-        enum nodereport_why why;
+        enum nodereport_reason reason;
         uint8_t mac[6]; /* MAC address that answers for the VIP; all zero if unknown. */
-        const char *link; /* Interface on which the MAC address was seen; "" if unknown. */
+        const char *iface; /* Interface on which the MAC address was seen; "" if unknown. */
         const char *node; /* Node that owns the VIP; "" if unknown. */
         int64_t since_s; /* Unix time at which the condition began; 0 if unknown. */
 };
 
 struct nodereport {
         const char *version;
-        bool cut;
-        bool all_nodes; /* --ignore-exclude-lb is set, so nodes with the exclude label also announce. */
-        bool has_ring; /* Memberlist is in use. If false, all memberlist fields are zero. */
+        bool truncated;
+        bool ignore_exclude_lb; /* --ignore-exclude-lb is set, so nodes with the exclude label also announce. */
+        bool has_memberlist; /* Memberlist is in use. If false, all memberlist fields are zero. */
         bool joined; /* The speaker has reached another speaker, or has tried every known speaker. */
         bool leaving; /* The speaker is handing over all its VIPs and shutting down. */
         /* Unix time at which the failback delay ends; 0 if there is none. Until then, this newly started or
          * recovered speaker does not take VIPs from other nodes. */
-        int64_t withhold_until_s;
-        size_t lives[NODEREPORT_LIVES]; /* Number of members in each state. */
+        int64_t failback_until_s;
+        size_t state_counts[NODEREPORT_N_MEMBER_STATES]; /* Number of members in each state. */
         struct nodereport_member *members;
         size_t n_members;
-        struct nodereport_address *held, *wrong;
-        size_t n_held, n_wrong;
+        struct nodereport_address *blocked, *anomalies;
+        size_t n_blocked, n_anomalies;
         struct nodereport_link *links;
         size_t n_links;
 };
@@ -95,10 +95,10 @@ struct nodereport {
 /* True if the report lists every interface of its node. */
 static inline bool nodereport_has_all_links(const struct nodereport *r)
 {
-        return !r->cut && r->n_links < NODEREPORT_LINKS;
+        return !r->truncated && r->n_links < NODEREPORT_LINKS_MAX;
 }
 
-const char *nodereport_life_name(enum nodereport_life l);
+const char *nodereport_member_state_name(enum nodereport_member_state state);
 
 /* Encodes @r into @out, which must be empty. First sorts the lists of @r (by name or address) and computes
  * state_counts, so equal content always gives equal text. Check buf_ok(@out) for failure. */

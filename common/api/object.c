@@ -7,26 +7,26 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SCRATCH 4096 /* Large enough to measure most objects without a second block. */
+#define MEASURE_ARENA_SIZE 4096 /* Large enough to measure most objects without a second block. */
 
 const char *const object_annotation_prefixes[] = { "metallb.io/", "metallb.universe.tf/", NULL };
 
 struct object *object_free(struct object *o)
 {
-        if (o && o->kept > 0)
-                o->kept--;
+        if (o && o->extra_refs > 0)
+                o->extra_refs--;
         else if (o)
                 (void)arena_free(o->arena);
         return NULL;
 }
 
-struct object *object_keep(const struct object *o)
+struct object *object_ref(const struct object *o)
 {
         /* Casting away const is safe, because only this file reads the reference count. */
-        struct object *mine = (struct object *)(uintptr_t)o;
+        struct object *writable = (struct object *)(uintptr_t)o;
 
-        mine->kept++;
-        return mine;
+        writable->extra_refs++;
+        return writable;
 }
 
 const char *object_text(struct arena *a, const cJSON *obj, const char *key)
@@ -37,7 +37,7 @@ const char *object_text(struct arena *a, const cJSON *obj, const char *key)
         return text[0] != '\0' ? arena_dup(a, text) : "";
 }
 
-void object_complain(const char **error, struct arena *a, const char *fmt, ...)
+void object_set_error(const char **error, struct arena *a, const char *fmt, ...)
 {
         char text[sizeof(struct err)];
         va_list ap;
@@ -58,7 +58,7 @@ void object_complain(const char **error, struct arena *a, const char *fmt, ...)
         *error = arena_dup(a, text);
 }
 
-static int64_t time_of(const cJSON *obj, const char *key)
+static int64_t get_time(const cJSON *obj, const char *key)
 {
         const char *text = "";
         int64_t seconds = 0;
@@ -68,35 +68,35 @@ static int64_t time_of(const cJSON *obj, const char *key)
         return seconds;
 }
 
-static void fill_metadata(struct object *o, bool lean, const cJSON *meta)
+static void fill_metadata(struct object *o, bool minimal_metadata, const cJSON *meta)
 {
         int64_t generation = json_int_clamped(meta, "generation", 0);
         const char *text;
 
         o->ns = object_text(o->arena, meta, "namespace");
         o->name = object_text(o->arena, meta, "name");
-        o->uid = lean ? "" : object_text(o->arena, meta, "uid");
-        o->rv = object_text(o->arena, meta, "resourceVersion");
+        o->uid = minimal_metadata ? "" : object_text(o->arena, meta, "uid");
+        o->resource_version = object_text(o->arena, meta, "resourceVersion");
         o->generation = generation > 0 && generation <= UINT32_MAX ? (uint32_t)generation : 0;
-        o->created_s = time_of(meta, "creationTimestamp");
+        o->created_s = get_time(meta, "creationTimestamp");
         o->deleting = json_str(meta, "deletionTimestamp", &text) == 0;
-        if (lean)
+        if (minimal_metadata)
                 return;
         o->labels = kv_list_from(o->arena, json_at(meta, "labels"));
         o->annotations =
                 kv_list_from_prefixed(o->arena, json_at(meta, "annotations"), object_annotation_prefixes);
 }
 
-static int build_in(struct object **ret, size_t room, const struct object_kind *kind, const cJSON *json)
+static int build_in_arena(struct object **ret, size_t arena_bytes, const struct object_kind *kind, const cJSON *json)
 {
-        CLEANUP(arena_freep) struct arena *a = arena_new(room);
+        CLEANUP(arena_freep) struct arena *a = arena_new(arena_bytes);
         struct object *o = a ? arena_calloc(a, 1, kind->size) : NULL;
         int r;
 
         if (!o)
                 return -ENOMEM;
         o->arena = a;
-        fill_metadata(o, kind->lean, json_at(json, "metadata"));
+        fill_metadata(o, kind->minimal_metadata, json_at(json, "metadata"));
         r = kind->fill ? kind->fill(o, json) : 0;
         if (r < 0 || !arena_ok(a))
                 return -ENOMEM;
@@ -116,8 +116,8 @@ int object_build(struct object **ret, const struct object_kind *kind, const cJSO
         (void)json_str(json_at(json, "metadata"), "name", &name);
         if (name[0] == '\0')
                 return ERR_MALFORMED;
-        r = build_in(&measured, SCRATCH, kind, json);
-        return r < 0 ? r : build_in(ret, arena_used(measured->arena), kind, json);
+        r = build_in_arena(&measured, MEASURE_ARENA_SIZE, kind, json);
+        return r < 0 ? r : build_in_arena(ret, arena_used(measured->arena), kind, json);
 }
 
 struct condition_list condition_list_from(struct arena *a, const cJSON *json)
@@ -142,7 +142,7 @@ struct condition_list condition_list_from(struct arena *a, const cJSON *json)
                         .reason = object_text(a, item, "reason"),
                         .message = object_text(a, item, "message"),
                         .observed_generation = json_int_clamped(item, "observedGeneration", 0),
-                        .last_transition_s = time_of(item, "lastTransitionTime"),
+                        .last_transition_s = get_time(item, "lastTransitionTime"),
                 };
         }
         return l;
@@ -182,7 +182,7 @@ struct str_list str_list_field(struct arena *a, const cJSON *obj, const char *fi
         struct str_list l = str_list_from(a, list);
 
         if (list && (!cJSON_IsArray(list) || l.n != (size_t)cJSON_GetArraySize(list)))
-                object_complain(error, a, "%s is not a list of texts", field);
+                object_set_error(error, a, "%s is not a list of texts", field);
         return l;
 }
 
@@ -194,7 +194,7 @@ bool str_list_has(const struct str_list *l, const char *text)
         return false;
 }
 
-const char *str_list_repeated(const struct str_list *l, struct arena *a)
+const char *str_list_find_duplicate(const struct str_list *l, struct arena *a)
 {
         const char **sorted = arena_sort(a, l->v, l->n);
 

@@ -18,11 +18,11 @@ struct object { /* Object metadata. This struct is the first member of every dec
         const char *ns; /* Namespace; "" for cluster-scoped kinds. */
         const char *name;
         const char *uid;
-        const char *rv; /* metadata.resourceVersion, an opaque string. */
+        const char *resource_version; /* metadata.resourceVersion, an opaque string. */
         int64_t created_s; /* metadata.creationTimestamp as Unix time; 0 if absent. */
         uint32_t generation; /* metadata.generation; 0 if absent. */
         bool deleting; /* metadata.deletionTimestamp is set. */
-        uint16_t kept; /* Number of object_ref() calls that no object_free() has matched yet. */
+        uint16_t extra_refs; /* Number of object_ref() calls that no object_free() has matched yet. */
         struct kv_list labels;
         /* Only the annotations whose key starts with one of object_annotation_prefixes. */
         struct kv_list annotations;
@@ -40,13 +40,13 @@ typedef int (*object_decode_fn)(struct object **ret, const cJSON *json);
 struct object *object_free(struct object *o);
 /* Takes an extra reference to @o, which object_free() releases. Lets a caller keep an old version of an
  * object after a newer version has replaced it. Not thread-safe. */
-struct object *object_keep(const struct object *o);
+struct object *object_ref(const struct object *o);
 DEFINE_CLEANUP(struct object, object_free);
 
 /* Describes a kind to object_build(). Used only by decoders. */
 struct object_kind {
         size_t size; /* Size of the kind's struct, which starts with a struct object. */
-        bool lean; /* Do not keep the uid, labels and annotations; they stay "" or empty. */
+        bool minimal_metadata; /* Do not keep the uid, labels and annotations; they stay "" or empty. */
         /* Copies the kind's fields from @json into @o, which is zeroed except for the metadata. Allocate
          * strings and arrays from o->arena; object_build() checks the arena for failure. The callback runs
          * twice per object, the first time only to measure the size. Returns 0 or -ENOMEM. NULL for a kind
@@ -58,7 +58,7 @@ struct object_kind {
 int object_build(struct object **ret, const struct object_kind *kind, const cJSON *json) MUST_CHECK;
 /* Stores a formatted message of printable ASCII in *@error, allocated from @a. Does nothing if *@error is
  * already set, so the first error wins. */
-void object_complain(const char **error, struct arena *a, const char *fmt, ...) PRINTF_LIKE(3, 4);
+void object_set_error(const char **error, struct arena *a, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* Returns a copy of the string member @key, or "" if the member is absent or not a string. */
 const char *object_text(struct arena *a, const cJSON *obj, const char *key);
 
@@ -88,4 +88,4 @@ struct str_list str_list_from(struct arena *a, const cJSON *json);
 struct str_list str_list_field(struct arena *a, const cJSON *obj, const char *field, const char **error);
 bool str_list_has(const struct str_list *l, const char *text);
 /* Returns a string that occurs more than once in @l, or NULL. Allocates a sorted copy of the list from @a. */
-const char *str_list_repeated(const struct str_list *l, struct arena *a);
+const char *str_list_find_duplicate(const struct str_list *l, struct arena *a);

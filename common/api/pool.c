@@ -8,14 +8,14 @@
 
 #include "common/api/service.h"
 
-struct entry { /* A parsed range and its index in spec.addresses. */
+struct pool_range_entry { /* A parsed range and its index in spec.addresses. */
         struct ip_range range;
-        size_t at;
+        size_t index;
 };
 
-static int by_first(const void *a, const void *b)
+static int compare_by_first_address(const void *a, const void *b)
 {
-        const struct entry *x = a, *y = b;
+        const struct pool_range_entry *x = a, *y = b;
 
         return ip_cmp(&x->range.first, &y->range.first);
 }
@@ -23,32 +23,32 @@ static int by_first(const void *a, const void *b)
 /* Sets the pool's error if two of its ranges overlap. After sorting by first address, any overlap shows up
  * between adjacent ranges. A pool of ten thousand entries therefore does not need a hundred million
  * comparisons. */
-static void check_overlap(struct pool *p, struct entry *v, size_t n)
+static void check_overlap(struct pool *p, struct pool_range_entry *v, size_t n)
 {
-        qsort(v, n, sizeof(*v), by_first);
+        qsort(v, n, sizeof(*v), compare_by_first_address);
         for (size_t i = 1; i < n; i++) {
                 if (!ip_range_overlaps(&v[i - 1].range, &v[i].range))
                         continue;
-                object_complain(&p->error, p->meta.arena,
+                object_set_error(&p->error, p->meta.arena,
                         "CIDR \"%.80s\" overlaps with already defined CIDR \"%.80s\"",
-                        p->addresses.v[MAX(v[i - 1].at, v[i].at)], p->addresses.v[MIN(v[i - 1].at, v[i].at)]);
+                        p->addresses.v[MAX(v[i - 1].index, v[i].index)], p->addresses.v[MIN(v[i - 1].index, v[i].index)]);
                 return;
         }
 }
 
 static int fill_ranges(struct pool *p, const cJSON *list)
 {
-        CLEANUP(freep) struct entry *entries = NULL;
+        CLEANUP(freep) struct pool_range_entry *entries = NULL;
         struct err e;
 
         p->addresses = str_list_from(p->meta.arena, list);
         if (p->addresses.n == 0) {
-                object_complain(
+                object_set_error(
                         &p->error, p->meta.arena, "pool has no prefixes defined: spec.addresses is empty");
                 return 0;
         }
         if (p->addresses.n != (size_t)cJSON_GetArraySize(list))
-                object_complain(&p->error, p->meta.arena, "spec.addresses holds an entry that is no text");
+                object_set_error(&p->error, p->meta.arena, "spec.addresses holds an entry that is no text");
         entries = calloc(p->addresses.n, sizeof(*entries));
         p->ranges = arena_calloc(p->meta.arena, p->addresses.n, sizeof(*p->ranges));
         if (!entries || !p->ranges)
@@ -57,9 +57,9 @@ static int fill_ranges(struct pool *p, const cJSON *list)
                 struct ip_range *range = &p->ranges[p->n_ranges];
 
                 if (ip_range_parse(range, p->addresses.v[i], &e) < 0)
-                        object_complain(&p->error, p->meta.arena, "%s", e.text);
+                        object_set_error(&p->error, p->meta.arena, "%s", e.text);
                 else
-                        entries[p->n_ranges++] = (struct entry){ .range = *range, .at = i };
+                        entries[p->n_ranges++] = (struct pool_range_entry){ .range = *range, .index = i };
         }
         check_overlap(p, entries, p->n_ranges);
         return 0;
@@ -81,20 +81,20 @@ static int fill_reserved(struct pool *p)
 {
         const char *text = service_annotation(&p->meta, POOL_RESERVED_ANNOTATION);
         CLEANUP(freep) char *copy = NULL;
-        size_t room = 1;
-        char *rest;
+        size_t capacity = 1;
+        char *cursor;
         struct err e;
 
         if (!text)
                 return 0;
-        copy = rest = strdup(text);
+        copy = cursor = strdup(text);
         for (const char *c = text; *c; c++)
-                room += *c == ',' || *c == '\n';
-        p->reserved = arena_calloc(p->meta.arena, room, sizeof(*p->reserved));
+                capacity += *c == ',' || *c == '\n';
+        p->reserved = arena_calloc(p->meta.arena, capacity, sizeof(*p->reserved));
         if (!copy || !p->reserved)
                 return -ENOMEM;
-        while (rest) {
-                char *part = strsep(&rest, ",\n");
+        while (cursor) {
+                char *part = strsep(&cursor, ",\n");
                 size_t len;
 
                 part += strspn(part, " \t\r\n");
@@ -107,7 +107,7 @@ static int fill_reserved(struct pool *p)
                         p->n_reserved++;
                 } else {
                         (void)err_wrap(&e, 0, "annotation " POOL_RESERVED_ANNOTATION);
-                        object_complain(&p->error, p->meta.arena, "%s", e.text);
+                        object_set_error(&p->error, p->meta.arena, "%s", e.text);
                 }
         }
         return 0;
@@ -124,22 +124,22 @@ static int fill_selectors(
         if (r == -ENOMEM)
                 return r;
         if (r < 0)
-                object_complain(&p->error, p->meta.arena, "%s", e.text);
+                object_set_error(&p->error, p->meta.arena, "%s", e.text);
         return 0;
 }
 
 static int fill_allocation(struct pool *p, const cJSON *allocation)
 {
-        const char *twice;
+        const char *duplicate;
         int r;
 
-        p->pinned = true;
+        p->has_service_allocation = true;
         p->priority = MAX(json_int_clamped(allocation, "priority", 0), (int64_t)0);
         p->namespaces = str_list_field(p->meta.arena, allocation, "namespaces", &p->error);
-        twice = str_list_repeated(&p->namespaces, p->meta.arena);
-        if (twice)
-                object_complain(
-                        &p->error, p->meta.arena, "duplicate definition in namespaces field: \"%s\"", twice);
+        duplicate = str_list_find_duplicate(&p->namespaces, p->meta.arena);
+        if (duplicate)
+                object_set_error(
+                        &p->error, p->meta.arena, "duplicate definition in namespaces field: \"%s\"", duplicate);
         r = fill_selectors(&p->ns_selectors, p, allocation, "namespaceSelectors");
         return r < 0 ? r : fill_selectors(&p->service_selectors, p, allocation, "serviceSelectors");
 }
@@ -163,12 +163,12 @@ static void fill_status(struct pool *p, const cJSON *json)
                 if (!cJSON_IsNumber(cJSON_GetObjectItemCaseSensitive(status, counters[i].key)))
                         p->has_status = false;
         }
-        p->withheld4 = json_int_clamped(status, "withheldIPv4", 0);
-        p->withheld6 = json_int_clamped(status, "withheldIPv6", 0);
+        p->reserved4 = json_int_clamped(status, "withheldIPv4", 0);
+        p->reserved6 = json_int_clamped(status, "withheldIPv6", 0);
         p->conditions = condition_list_from(p->meta.arena, json_at(status, "conditions"));
 }
 
-static int fill(struct object *o, const cJSON *json)
+static int fill_pool(struct object *o, const cJSON *json)
 {
         struct pool *p = (struct pool *)o;
         const cJSON *spec = json_at(json, "spec"), *allocation = NULL;
@@ -180,7 +180,7 @@ static int fill(struct object *o, const cJSON *json)
         fill_status(p, json);
         r = fill_ranges(p, json_at(spec, "addresses"));
         if (json_obj(spec, "serviceAllocation", &allocation) == -EPROTOTYPE)
-                object_complain(&p->error, o->arena, "serviceAllocation is not an object");
+                object_set_error(&p->error, o->arena, "serviceAllocation is not an object");
         if (r == 0 && allocation)
                 r = fill_allocation(p, allocation);
         return r < 0 ? r : fill_reserved(p);
@@ -188,7 +188,7 @@ static int fill(struct object *o, const cJSON *json)
 
 int pool_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct pool), .fill = fill };
+        static const struct object_kind kind = { .size = sizeof(struct pool), .fill = fill_pool };
 
         return object_build(ret, &kind, json);
 }

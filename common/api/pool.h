@@ -20,7 +20,7 @@ struct pool {
         size_t n_reserved;
         bool auto_assign; /* spec.autoAssign; true if absent. */
         bool avoid_buggy_ips;
-        bool pinned; /* spec.serviceAllocation is present. */
+        bool has_service_allocation; /* spec.serviceAllocation is present. */
         /* spec.serviceAllocation.priority. 0 (or absent) ranks last. A negative value is read as 0 and does
          * not set pool.error. */
         int64_t priority;
@@ -31,7 +31,7 @@ struct pool {
         /* Counters from the status; valid only if has_status is true. */
         int64_t assigned4, assigned6, available4, available6;
         /* status.withheldIPv4 and withheldIPv6; 0 if absent, as with older CRDs. */
-        int64_t withheld4, withheld6;
+        int64_t reserved4, reserved6;
         struct condition_list conditions;
 };
 

@@ -17,7 +17,7 @@
 #define NAME_MAX_LEN      63 /* Maximum length of a label name or label value. */
 #define SUBDOMAIN_MAX_LEN 253 /* Maximum length of the prefix of a label key. */
 
-enum op { OP_IN, OP_NOT_IN, OP_EXISTS, OP_DOES_NOT_EXIST };
+enum selector_op { OP_IN, OP_NOT_IN, OP_EXISTS, OP_DOES_NOT_EXIST };
 
 static const struct {
         const char *name;
@@ -29,15 +29,15 @@ static const struct {
         [OP_DOES_NOT_EXIST] = { "DoesNotExist", false },
 };
 
-struct requirement {
+struct selector_requirement {
         const char *key;
-        enum op op;
+        enum selector_op op;
         const char **values; /* Sorted. */
         size_t n_values;
 };
 
 struct selector {
-        struct requirement *v;
+        struct selector_requirement *v;
         const char **texts; /* The text form of each requirement. */
         size_t n, n_labels; /* The first n_labels of the n requirements come from matchLabels. */
         const char *canonical;
@@ -50,7 +50,7 @@ static int kv_cmp(const void *a, const void *b)
         return strcmp(x->key, y->key);
 }
 
-static bool is_wanted(const cJSON *item, const char *const *prefixes)
+static bool should_keep(const cJSON *item, const char *const *prefixes)
 {
         if (!cJSON_IsString(item))
                 return false;
@@ -64,7 +64,7 @@ static bool is_wanted(const cJSON *item, const char *const *prefixes)
 
 /* Returns a static string for a well-known label or annotation key, or else a copy in the arena. This saves
  * memory, because most of the thousands of cached objects have some of these keys. */
-static const char *key_text(struct arena *a, const char *key)
+static const char *intern_key(struct arena *a, const char *key)
 {
         static const char *const known[] = {
                 "app.kubernetes.io/component",
@@ -92,14 +92,14 @@ struct kv_list kv_list_from_prefixed(struct arena *a, const cJSON *json, const c
         if (!cJSON_IsObject(json))
                 return l;
         cJSON_ArrayForEach (item, json)
-                n += is_wanted(item, prefixes);
+                n += should_keep(item, prefixes);
         l.v = arena_calloc(a, n, sizeof(*l.v));
         if (!l.v)
                 return l;
         cJSON_ArrayForEach (item, json) {
-                if (!is_wanted(item, prefixes))
+                if (!should_keep(item, prefixes))
                         continue;
-                l.v[l.n].key = key_text(a, item->string);
+                l.v[l.n].key = intern_key(a, item->string);
                 l.v[l.n++].value = arena_dup(a, item->valuestring);
         }
         qsort(l.v, l.n, sizeof(*l.v), kv_cmp);
@@ -150,7 +150,7 @@ static bool is_alnum(char c)
 }
 
 /* True for 1 to 63 characters of [A-Za-z0-9-_.] that start and end with a letter or digit. */
-static bool is_name(const char *p, size_t len)
+static bool is_label_name(const char *p, size_t len)
 {
         if (len == 0 || len > NAME_MAX_LEN || !is_alnum(p[0]) || !is_alnum(p[len - 1]))
                 return false;
@@ -184,34 +184,34 @@ static bool is_label_key(const char *key)
 
         if (slash && !is_subdomain(key, (size_t)(slash - key)))
                 return false;
-        return slash ? is_name(slash + 1, strlen(slash + 1)) : is_name(key, strlen(key));
+        return slash ? is_label_name(slash + 1, strlen(slash + 1)) : is_label_name(key, strlen(key));
 }
 
 static bool is_label_value(const char *value)
 {
-        return value[0] == '\0' || is_name(value, strlen(value));
+        return value[0] == '\0' || is_label_name(value, strlen(value));
 }
 
-static const char *requirement_text(struct arena *a, const struct requirement *q)
+static const char *requirement_text(struct arena *a, const struct selector_requirement *req)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-        if (q->op == OP_DOES_NOT_EXIST)
+        if (req->op == OP_DOES_NOT_EXIST)
                 buf_addc(&b, '!');
-        buf_adds(&b, q->key);
-        if (q->op == OP_IN && q->n_values == 1) {
-                buf_addf(&b, "=%s", q->values[0]);
-        } else if (ops[q->op].has_values) {
-                buf_adds(&b, q->op == OP_IN ? " in (" : " notin (");
-                for (size_t i = 0; i < q->n_values; i++)
-                        buf_addf(&b, "%s%s", i > 0 ? "," : "", q->values[i]);
+        buf_adds(&b, req->key);
+        if (req->op == OP_IN && req->n_values == 1) {
+                buf_addf(&b, "=%s", req->values[0]);
+        } else if (ops[req->op].has_values) {
+                buf_adds(&b, req->op == OP_IN ? " in (" : " notin (");
+                for (size_t i = 0; i < req->n_values; i++)
+                        buf_addf(&b, "%s%s", i > 0 ? "," : "", req->values[i]);
                 buf_addc(&b, ')');
         }
         return buf_ok(&b) ? arena_dup_n(a, buf_str(&b), b.len) : NULL;
 }
 
 /* Joins the strings with commas, skipping any string that equals its predecessor. */
-static const char *join(struct arena *a, const char *const *texts, size_t n)
+static const char *join_unique(struct arena *a, const char *const *texts, size_t n)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -221,22 +221,22 @@ static const char *join(struct arena *a, const char *const *texts, size_t n)
         return buf_ok(&b) ? arena_dup_n(a, buf_str(&b), b.len) : NULL;
 }
 
-static int add_label(struct requirement *q, struct arena *a, const cJSON *item, struct err *e)
+static int add_label(struct selector_requirement *req, struct arena *a, const cJSON *item, struct err *e)
 {
         if (!is_label_key(item->string))
                 return err_set(e, -EINVAL, "matchLabels: \"%.100s\" is no label key", item->string);
         if (!cJSON_IsString(item) || !is_label_value(item->valuestring))
                 return err_set(
                         e, -EINVAL, "matchLabels: the value of \"%.100s\" is no label value", item->string);
-        *q = (struct requirement){ .key = arena_dup(a, item->string), .op = OP_IN, .n_values = 1 };
-        q->values = arena_calloc(a, 1, sizeof(*q->values));
-        if (!q->values)
+        *req = (struct selector_requirement){ .key = arena_dup(a, item->string), .op = OP_IN, .n_values = 1 };
+        req->values = arena_calloc(a, 1, sizeof(*req->values));
+        if (!req->values)
                 return -ENOMEM;
-        q->values[0] = arena_dup(a, item->valuestring);
+        req->values[0] = arena_dup(a, item->valuestring);
         return 0;
 }
 
-static int read_values(struct requirement *q, struct arena *a, const cJSON *json, struct err *e)
+static int read_values(struct selector_requirement *req, struct arena *a, const cJSON *json, struct err *e)
 {
         const char **values;
         const cJSON *item;
@@ -247,21 +247,21 @@ static int read_values(struct requirement *q, struct arena *a, const cJSON *json
                         return err_set(e, -EINVAL, "values[%zu] is no label value", n);
                 n++;
         }
-        if (ops[q->op].has_values != (n > 0))
-                return err_set(e, -EINVAL, "operator %s %s values", ops[q->op].name,
-                        ops[q->op].has_values ? "needs" : "takes no");
+        if (ops[req->op].has_values != (n > 0))
+                return err_set(e, -EINVAL, "operator %s %s values", ops[req->op].name,
+                        ops[req->op].has_values ? "needs" : "takes no");
         if (n == 0)
                 return 0;
         values = arena_calloc(a, n, sizeof(*values));
         if (!values)
                 return -ENOMEM;
         cJSON_ArrayForEach (item, json)
-                values[q->n_values++] = arena_dup(a, item->valuestring);
-        q->values = arena_sort(a, values, n);
-        return q->values ? 0 : -ENOMEM;
+                values[req->n_values++] = arena_dup(a, item->valuestring);
+        req->values = arena_sort(a, values, n);
+        return req->values ? 0 : -ENOMEM;
 }
 
-static int read_expression(struct requirement *q, struct arena *a, const cJSON *json, struct err *e)
+static int read_expression(struct selector_requirement *req, struct arena *a, const cJSON *json, struct err *e)
 {
         const char *key = "", *op = "";
         const cJSON *values = NULL;
@@ -274,17 +274,17 @@ static int read_expression(struct requirement *q, struct arena *a, const cJSON *
                 return err_set(e, -EINVAL, "values is not a list");
         if (!is_label_key(key))
                 return err_set(e, -EINVAL, "key \"%.100s\" is no label key", key);
-        *q = (struct requirement){ .key = arena_dup(a, key) };
+        *req = (struct selector_requirement){ .key = arena_dup(a, key) };
         for (size_t i = 0; i < ARRAY_LEN(ops); i++) {
                 if (strcmp(ops[i].name, op) == 0) {
-                        q->op = (enum op)i;
-                        return read_values(q, a, values, e);
+                        req->op = (enum selector_op)i;
+                        return read_values(req, a, values, e);
                 }
         }
         return err_set(e, -EINVAL, "unknown operator \"%.60s\", want In, NotIn, Exists or DoesNotExist", op);
 }
 
-static size_t count(const cJSON *json)
+static size_t array_size(const cJSON *json)
 {
         return json ? (size_t)cJSON_GetArraySize(json) : 0;
 }
@@ -309,9 +309,9 @@ static int read_requirements(
         return 0;
 }
 
-static int by_key(const void *a, const void *b)
+static int compare_by_key(const void *a, const void *b)
 {
-        const struct requirement *x = a, *y = b;
+        const struct selector_requirement *x = a, *y = b;
 
         return strcmp(x->key, y->key);
 }
@@ -332,44 +332,44 @@ int selector_parse(const struct selector **ret, struct arena *a, const cJSON *js
         s = arena_calloc(a, 1, sizeof(*s));
         if (!s)
                 return -ENOMEM;
-        s->v = arena_calloc(a, count(labels) + count(expressions), sizeof(*s->v));
+        s->v = arena_calloc(a, array_size(labels) + array_size(expressions), sizeof(*s->v));
         /* Allocate one extra element so that the array is never NULL. */
-        s->texts = arena_calloc(a, count(labels) + count(expressions) + 1, sizeof(*s->texts));
+        s->texts = arena_calloc(a, array_size(labels) + array_size(expressions) + 1, sizeof(*s->texts));
         if (!arena_ok(a))
                 return -ENOMEM;
         r = read_requirements(s, a, labels, expressions, e);
         if (r < 0)
                 return r;
         if (s->n_labels > 1)
-                qsort(s->v, s->n_labels, sizeof(*s->v), by_key);
+                qsort(s->v, s->n_labels, sizeof(*s->v), compare_by_key);
         for (size_t i = 0; i < s->n; i++) {
                 s->texts[i] = requirement_text(a, &s->v[i]);
                 if (!s->texts[i])
                         return -ENOMEM;
         }
         sorted = arena_sort(a, s->texts, s->n);
-        s->canonical = sorted || s->n == 0 ? join(a, sorted, s->n) : NULL;
+        s->canonical = sorted || s->n == 0 ? join_unique(a, sorted, s->n) : NULL;
         if (!s->canonical || !arena_ok(a))
                 return -ENOMEM;
         *ret = s;
         return 0;
 }
 
-static bool is_listed(const struct requirement *q, const char *value)
+static bool has_value(const struct selector_requirement *req, const char *value)
 {
-        for (size_t i = 0; i < q->n_values; i++)
-                if (strcmp(q->values[i], value) == 0)
+        for (size_t i = 0; i < req->n_values; i++)
+                if (strcmp(req->values[i], value) == 0)
                         return true;
         return false;
 }
 
-static bool requirement_matches(const struct requirement *q, const struct kv_list *labels)
+static bool requirement_matches(const struct selector_requirement *req, const struct kv_list *labels)
 {
-        const char *value = kv_get(labels, q->key);
+        const char *value = kv_get(labels, req->key);
 
-        switch (q->op) {
-        case OP_IN: return value && is_listed(q, value);
-        case OP_NOT_IN: return !value || !is_listed(q, value);
+        switch (req->op) {
+        case OP_IN: return value && has_value(req, value);
+        case OP_NOT_IN: return !value || !has_value(req, value);
         case OP_EXISTS: return value != NULL;
         case OP_DOES_NOT_EXIST: return value == NULL;
         }
@@ -390,7 +390,7 @@ const char *selector_text(const struct selector *s)
 }
 
 /* Returns the first string that occurs more than once in @sorted, or NULL. */
-static const char *repeated(const char *const *sorted, size_t n)
+static const char *find_duplicate(const char *const *sorted, size_t n)
 {
         for (size_t i = 1; i < n; i++)
                 if (strcmp(sorted[i - 1], sorted[i]) == 0)
@@ -398,45 +398,45 @@ static const char *repeated(const char *const *sorted, size_t n)
         return NULL;
 }
 
-static int check_expressions(const struct selector *s, struct arena *a, const char *field, struct err *e)
+static int check_duplicate_expressions(const struct selector *s, struct arena *a, const char *field, struct err *e)
 {
-        const char **sorted, *twice;
+        const char **sorted, *duplicate;
 
         for (size_t i = s->n_labels; i < s->n; i++) {
-                twice = repeated(s->v[i].values, s->v[i].n_values);
-                if (twice)
+                duplicate = find_duplicate(s->v[i].values, s->v[i].n_values);
+                if (duplicate)
                         return err_set(e, -EINVAL, "duplicate definition of %s expression value \"%s\"",
-                                field, twice);
+                                field, duplicate);
         }
         sorted = arena_sort(a, s->texts + s->n_labels, s->n - s->n_labels);
         if (!arena_ok(a))
                 return -ENOMEM;
-        twice = repeated(sorted, s->n - s->n_labels);
-        return twice ? err_set(e, -EINVAL, "duplicate definition of %s expression \"%s\"", field, twice) : 0;
+        duplicate = find_duplicate(sorted, s->n - s->n_labels);
+        return duplicate ? err_set(e, -EINVAL, "duplicate definition of %s expression \"%s\"", field, duplicate) : 0;
 }
 
 /* Rejects a list that contains the same selector twice. MetalLB does not treat selectors with the same
  * expressions in a different order as duplicates. This check does the same, because every configuration that
  * MetalLB accepts must load. */
-static int check_selectors(
+static int check_duplicate_selectors(
         const struct selector *const *v, size_t n, struct arena *a, const char *field, struct err *e)
 {
-        const char **written = arena_calloc(a, n, sizeof(*written)), **sorted, *twice;
+        const char **written = arena_calloc(a, n, sizeof(*written)), **sorted, *duplicate;
 
         for (size_t i = 0; written && i < n; i++) {
-                const char *labels = join(a, v[i]->texts, v[i]->n_labels);
-                const char *rest = join(a, v[i]->texts + v[i]->n_labels, v[i]->n - v[i]->n_labels);
+                const char *labels = join_unique(a, v[i]->texts, v[i]->n_labels);
+                const char *expressions = join_unique(a, v[i]->texts + v[i]->n_labels, v[i]->n - v[i]->n_labels);
 
-                if (!labels || !rest)
+                if (!labels || !expressions)
                         return -ENOMEM;
-                written[i] = arena_printf(a, "%s;%s", labels, rest);
+                written[i] = arena_printf(a, "%s;%s", labels, expressions);
         }
         sorted = written ? arena_sort(a, written, n) : NULL;
         if (!arena_ok(a))
                 return -ENOMEM;
-        twice = sorted ? repeated(sorted, n) : NULL;
-        for (size_t i = 0; twice && i < n; i++)
-                if (strcmp(written[i], twice) == 0)
+        duplicate = sorted ? find_duplicate(sorted, n) : NULL;
+        for (size_t i = 0; duplicate && i < n; i++)
+                if (strcmp(written[i], duplicate) == 0)
                         return err_set(
                                 e, -EINVAL, "duplicate definition of %s \"%s\"", field, selector_text(v[i]));
         return 0;
@@ -451,19 +451,19 @@ int selector_list_parse(struct selector_list *ret, struct arena *a, const cJSON 
 
         if (json && !cJSON_IsNull(json) && !cJSON_IsArray(json))
                 return err_set(e, -EINVAL, "%s is not a list", field);
-        l.v = arena_calloc(a, count(json), sizeof(*l.v));
+        l.v = arena_calloc(a, array_size(json), sizeof(*l.v));
         if (!arena_ok(a))
                 return -ENOMEM;
         cJSON_ArrayForEach (item, json) {
                 r = selector_parse(&l.v[l.n], a, item, e);
                 if (r < 0)
                         return err_wrap(e, r, "%s[%zu]", field, l.n);
-                r = allow_duplicates ? 0 : check_expressions(l.v[l.n], a, field, e);
+                r = allow_duplicates ? 0 : check_duplicate_expressions(l.v[l.n], a, field, e);
                 if (r < 0)
                         return r;
                 l.n++;
         }
-        r = allow_duplicates ? 0 : check_selectors(l.v, l.n, a, field, e);
+        r = allow_duplicates ? 0 : check_duplicate_selectors(l.v, l.n, a, field, e);
         if (r == 0)
                 *ret = l;
         return r;
@@ -479,15 +479,15 @@ static const struct selector *match_nothing(struct arena *a)
         s->v = arena_calloc(a, 1, sizeof(*s->v));
         if (!s->v)
                 return NULL;
-        s->v[0] = (struct requirement){ .key = "", .op = OP_IN };
+        s->v[0] = (struct selector_requirement){ .key = "", .op = OP_IN };
         s->n = 1;
         s->canonical = "";
         return s;
 }
 
-int selector_list_salvage(struct selector_list *ret, struct arena *a, const cJSON *json)
+int selector_list_parse_lenient(struct selector_list *ret, struct arena *a, const cJSON *json)
 {
-        size_t n = cJSON_IsArray(json) ? count(json) : 1;
+        size_t n = cJSON_IsArray(json) ? array_size(json) : 1;
         struct selector_list l = { .v = arena_calloc(a, n, sizeof(*l.v)) };
         const cJSON *item = cJSON_IsArray(json) ? json->child : json;
         int n_bad = 0;
@@ -516,7 +516,7 @@ bool selector_list_matches(const struct selector_list *l, const struct kv_list *
         return l->n == 0;
 }
 
-bool selector_list_is_lost(const struct selector_list *l)
+bool selector_list_all_invalid(const struct selector_list *l)
 {
         for (size_t i = 0; i < l->n; i++)
                 if (l->v[i]->n == 0 || l->v[i]->v[0].op != OP_IN || l->v[i]->v[0].n_values > 0)
@@ -537,13 +537,13 @@ static const struct selector *selector_dup(struct arena *a, const struct selecto
         s->canonical = arena_dup(a, from->canonical);
         s->v = arena_calloc(a, from->n, sizeof(*s->v));
         for (size_t i = 0; s->v && i < from->n; i++) {
-                const struct requirement *q = &from->v[i];
+                const struct selector_requirement *req = &from->v[i];
 
-                s->v[i] = (struct requirement){ .key = arena_dup(a, q->key), .op = q->op };
-                s->v[i].values = arena_calloc(a, q->n_values, sizeof(*q->values));
-                for (size_t j = 0; s->v[i].values && j < q->n_values; j++)
-                        s->v[i].values[j] = arena_dup(a, q->values[j]);
-                s->v[i].n_values = q->n_values;
+                s->v[i] = (struct selector_requirement){ .key = arena_dup(a, req->key), .op = req->op };
+                s->v[i].values = arena_calloc(a, req->n_values, sizeof(*req->values));
+                for (size_t j = 0; s->v[i].values && j < req->n_values; j++)
+                        s->v[i].values[j] = arena_dup(a, req->values[j]);
+                s->v[i].n_values = req->n_values;
         }
         return s;
 }

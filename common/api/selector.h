@@ -55,10 +55,10 @@ int selector_list_parse(struct selector_list *ret, struct arena *a, const cJSON 
 /* Compiles the usable part of a list that selector_list_parse() rejected. Duplicates are harmless and are
  * kept. Each invalid entry becomes a selector that matches nothing. Returns the number of invalid entries, or
  * -ENOMEM. */
-int selector_list_salvage(struct selector_list *ret, struct arena *a, const cJSON *json) MUST_CHECK;
+int selector_list_parse_lenient(struct selector_list *ret, struct arena *a, const cJSON *json) MUST_CHECK;
 /* True if any selector matches, or if the list is empty. */
 bool selector_list_matches(const struct selector_list *l, const struct kv_list *labels);
 /* True if the list is not empty and selector_list_parse_lenient() found every entry invalid. */
-bool selector_list_is_lost(const struct selector_list *l);
+bool selector_list_all_invalid(const struct selector_list *l);
 /* Makes a deep copy of @l in @a that does not depend on the original's arena. Returns 0 or -ENOMEM. */
 int selector_list_dup(struct selector_list *ret, struct arena *a, const struct selector_list *l) MUST_CHECK;

@@ -6,38 +6,38 @@
 #include <stdio.h>
 #include <string.h>
 
-static bool text_is(const cJSON *obj, const char *key, const char *want)
+static bool member_equals(const cJSON *obj, const char *key, const char *want)
 {
         const char *text;
 
         return json_str(obj, key, &text) == 0 && strcmp(text, want) == 0;
 }
 
-static struct str_list cluster_ips(struct arena *a, const cJSON *spec)
+static struct str_list decode_cluster_ips(struct arena *a, const cJSON *spec)
 {
         struct str_list l = str_list_from(a, json_at(spec, "clusterIPs"));
-        const char *one = "";
+        const char *single_ip = "";
 
         if (l.n == 0)
-                (void)json_str(spec, "clusterIP", &one);
-        if (one[0] == '\0')
+                (void)json_str(spec, "clusterIP", &single_ip);
+        if (single_ip[0] == '\0')
                 return l;
         l.v = arena_calloc(a, 1, sizeof(*l.v));
         if (l.v)
-                l.v[l.n++] = arena_dup(a, one);
+                l.v[l.n++] = arena_dup(a, single_ip);
         return l;
 }
 
-static enum service_ip_policy ip_policy(const cJSON *spec)
+static enum service_ip_policy decode_ip_policy(const cJSON *spec)
 {
-        if (text_is(spec, "ipFamilyPolicy", "PreferDualStack"))
+        if (member_equals(spec, "ipFamilyPolicy", "PreferDualStack"))
                 return SERVICE_PREFER_DUAL_STACK;
-        if (text_is(spec, "ipFamilyPolicy", "RequireDualStack"))
+        if (member_equals(spec, "ipFamilyPolicy", "RequireDualStack"))
                 return SERVICE_REQUIRE_DUAL_STACK;
         return SERVICE_SINGLE_STACK;
 }
 
-static const char *protocol(struct arena *a, const cJSON *port)
+static const char *decode_protocol(struct arena *a, const cJSON *port)
 {
         static const char *const known[] = { "TCP", "UDP", "SCTP" };
         const char *text = known[0];
@@ -63,7 +63,7 @@ static void fill_ports(struct service *s, const cJSON *spec)
 
                 (void)json_int(item, "port", &port);
                 s->ports[s->n_ports++] = (struct service_port){
-                        .protocol = protocol(s->meta.arena, item),
+                        .protocol = decode_protocol(s->meta.arena, item),
                         .port = port > 0 && port <= UINT16_MAX ? (uint16_t)port : 0,
                 };
         }
@@ -71,7 +71,7 @@ static void fill_ports(struct service *s, const cJSON *spec)
 
 /* Stores the ports of an ingress entry as compact JSON. The list is never interpreted, but must be written
  * back when the status is rewritten. */
-static int ingress_ports(const char **ret, struct arena *a, const cJSON *item)
+static int decode_ingress_ports(const char **ret, struct arena *a, const cJSON *item)
 {
         const cJSON *list = NULL;
         char *text;
@@ -102,18 +102,18 @@ static int fill_ingress(struct service *s, const cJSON *json)
                 in->ip = object_text(a, item, "ip");
                 in->hostname = object_text(a, item, "hostname");
                 in->ip_mode = object_text(a, item, "ipMode");
-                if (ingress_ports(&in->ports, a, item) < 0)
+                if (decode_ingress_ports(&in->ports, a, item) < 0)
                         return -ENOMEM;
         }
         return 0;
 }
 
-static void fill_kind(struct service *s, const cJSON *spec)
+static void fill_type_and_class(struct service *s, const cJSON *spec)
 {
         const char *text;
 
-        s->is_load_balancer = text_is(spec, "type", "LoadBalancer");
-        s->local_policy = text_is(spec, "externalTrafficPolicy", "Local");
+        s->is_load_balancer = member_equals(spec, "type", "LoadBalancer");
+        s->local_policy = member_equals(spec, "externalTrafficPolicy", "Local");
         if (json_str(spec, "loadBalancerClass", &text) == 0)
                 s->lb_class = arena_dup(s->meta.arena, text);
 }
@@ -123,7 +123,7 @@ static int fill_announced(struct object *o, const cJSON *json)
         const cJSON *list = json_at(json, "status.loadBalancer.ingress"), *item;
         struct service *s = (struct service *)o;
 
-        fill_kind(s, json_at(json, "spec"));
+        fill_type_and_class(s, json_at(json, "spec"));
         s->lb_ip = "";
         if (!cJSON_IsArray(list))
                 return 0;
@@ -142,11 +142,11 @@ static int fill_brief(struct object *o, const cJSON *json)
         struct service *s = (struct service *)o;
         const cJSON *spec = json_at(json, "spec"), *families = NULL, *first;
 
-        fill_kind(s, spec);
+        fill_type_and_class(s, spec);
         (void)json_bool(spec, "publishNotReadyAddresses", &s->publish_not_ready);
         s->lb_ip = object_text(o->arena, spec, "loadBalancerIP");
-        s->cluster_ips = cluster_ips(o->arena, spec);
-        s->ip_policy = ip_policy(spec);
+        s->cluster_ips = decode_cluster_ips(o->arena, spec);
+        s->ip_policy = decode_ip_policy(spec);
         (void)json_arr(spec, "ipFamilies", &families);
         first = families ? families->child : NULL;
         s->ipv6_first = cJSON_IsString(first) && strcmp(first->valuestring, "IPv6") == 0;
@@ -157,7 +157,7 @@ static int fill_brief(struct object *o, const cJSON *json)
 
 /* Decodes spec.externalIPs. Entries that do not parse are skipped without an error, because the API server
  * accepts only valid addresses. */
-static const struct ip *external_ips(struct arena *a, const cJSON *spec)
+static const struct ip *decode_external_ips(struct arena *a, const cJSON *spec)
 {
         const cJSON *list = json_at(spec, "externalIPs"), *item;
         int n = cJSON_IsArray(list) ? cJSON_GetArraySize(list) : 0;
@@ -183,12 +183,12 @@ const char *service_ingress_manager(const cJSON *json)
         return *name == '\0' || strcmp(name, "controller") == 0 || strcasestr(name, "metallb") ? NULL : name;
 }
 
-static int fill(struct object *o, const cJSON *json)
+static int fill_service(struct object *o, const cJSON *json)
 {
         struct service *s = (struct service *)o;
 
-        s->ingress_by = arena_dup(o->arena, service_ingress_manager(json));
-        s->external_ips = external_ips(o->arena, json_at(json, "spec"));
+        s->ingress_manager = arena_dup(o->arena, service_ingress_manager(json));
+        s->external_ips = decode_external_ips(o->arena, json_at(json, "spec"));
         s->conditions = condition_list_from(o->arena, json_at(json, "status.conditions"));
         return fill_brief(o, json);
 }
@@ -209,18 +209,18 @@ int service_decode_brief(struct object **ret, const cJSON *json)
 
 int service_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct service), .fill = fill };
+        static const struct object_kind kind = { .size = sizeof(struct service), .fill = fill_service };
 
         return object_build(ret, &kind, json);
 }
 
-const struct service_ingress *service_ingress_of(
+const struct service_ingress *service_find_ingress(
         const struct service_ingress *v, size_t n, const struct ip *ip)
 {
-        struct ip there;
+        struct ip entry_ip;
 
         for (size_t i = 0; i < n; i++)
-                if (ip_parse(&there, v[i].ip) == 0 && ip_equal(&there, ip))
+                if (ip_parse(&entry_ip, v[i].ip) == 0 && ip_equal(&entry_ip, ip))
                         return &v[i];
         return NULL;
 }

@@ -34,7 +34,7 @@ struct service {
         struct kv_list selector;
         struct service_port *ports;
         struct service_ingress *ingress;
-        const char *ingress_by; /* The result of service_ingress_manager(). */
+        const char *ingress_manager; /* The result of service_ingress_manager(). */
         uint32_t n_ports, n_ingress;
         struct condition_list conditions; /* status.conditions. */
 };
@@ -55,7 +55,7 @@ static inline const struct service *service_of(const struct object *o)
  * borrowed from @json. */
 const char *service_ingress_manager(const cJSON *json);
 /* Returns the ingress entry with address @ip, or NULL if there is none. */
-const struct service_ingress *service_ingress_of(
+const struct service_ingress *service_find_ingress(
         const struct service_ingress *v, size_t n, const struct ip *ip);
 /* True if spec.loadBalancerClass matches the --lb-class flag: either both are unset, or both are set and
  * equal. An @lb_class of "" means unset. */

@@ -123,7 +123,7 @@ static bool is_taken(const struct service *s, const struct object *pool, const s
         for (size_t i = 0; i < ads->n; i++) {
                 const struct l2adv *l = l2adv_of(ads->v[i]);
 
-                if (!l->error && l2adv_covers(l, pool) &&
+                if (!l->error && l2adv_selects_pool(l, pool) &&
                         selector_list_matches(&l->service_selectors, &s->meta.labels) &&
                         (!nodes || selects_any(l, nodes)))
                         return true;
@@ -279,18 +279,18 @@ static int take_heard(struct announced_speakers *to, struct outlook *w)
         size_t room = 0;
 
         for (size_t i = 0; i < w->t->n_nodes; i++)
-                room += w->speakers[i].report ? w->speakers[i].report->n_wrong : 0;
+                room += w->speakers[i].report ? w->speakers[i].report->n_anomalies : 0;
         to->heard = arena_calloc(to->arena, room + 1, sizeof(*to->heard));
         if (!to->heard)
                 return -ENOMEM;
         for (size_t i = 0; i < w->t->n_nodes; i++) {
                 const struct outlook_speaker *s = &w->speakers[i];
 
-                for (size_t k = 0; s->lives && s->report && k < s->report->n_wrong; k++) {
-                        const struct nodereport_address *x = &s->report->wrong[k];
+                for (size_t k = 0; s->lives && s->report && k < s->report->n_anomalies; k++) {
+                        const struct nodereport_address *x = &s->report->anomalies[k];
 
-                        to->heard[to->n_heard++] = (struct announced_heard){ x->ip, x->why,
-                                arena_dup(to->arena, x->why == NODEREPORT_KERNEL ? s->node : x->node),
+                        to->heard[to->n_heard++] = (struct announced_heard){ x->ip, x->reason,
+                                arena_dup(to->arena, x->reason == NODEREPORT_KERNEL ? s->node : x->node),
                                 arena_dup(to->arena, judge_heard(w, s, x)) };
                 }
         }
@@ -431,7 +431,7 @@ bool announced_misheard(struct announced_why *ret, const struct service *s,
                         if (!node)
                                 continue;
                         *ret = (struct announced_why){
-                                .reason = h->why == NODEREPORT_SILENT ? "NobodyAnswers" : "AnotherAnswers"
+                                .reason = h->why == NODEREPORT_NO_REPLY ? "NobodyAnswers" : "AnotherAnswers"
                         };
                         add(ret, "%s is announced by %s, but %s", s->ingress[i].ip, node, h->words);
                         return true;

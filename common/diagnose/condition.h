@@ -61,7 +61,7 @@ bool announced_in_part(struct announced_why *ret, const struct service *s, const
  * reply. */
 struct announced_heard {
         struct ip ip;
-        enum nodereport_why why;
+        enum nodereport_reason why;
         /* The announcing node, or "" if unknown. For NODEREPORT_KERNEL: the node whose kernel replies
          * although it does not announce the IP. */
         const char *node;

@@ -18,7 +18,7 @@ static int fill(struct object *o, const cJSON *json)
 
 int writer_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct fact), .lean = true, .fill = fill };
+        static const struct object_kind kind = { .size = sizeof(struct fact), .minimal_metadata = true, .fill = fill };
 
         return object_build(ret, &kind, json);
 }

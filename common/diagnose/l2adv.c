@@ -162,7 +162,7 @@ void advert_judge(struct advert_verdict *ret, const struct advert_world *w, cons
                 add(ret, "not all of it is used: %s", a->warning);
         }
         for (size_t i = 0; i < w->n_pools && !any; i++)
-                any = l2adv_covers(a, w->pools[i]);
+                any = l2adv_selects_pool(a, w->pools[i]);
         if (!any) {
                 fail(ret, "NoPools");
                 add(ret, "it selects no pool");
@@ -179,7 +179,7 @@ void advert_judge(struct advert_verdict *ret, const struct advert_world *w, cons
                 return;
         }
         for (size_t i = 0; i < w->n_pools && ret->ok; i++)
-                if (l2adv_covers(a, w->pools[i]))
+                if (l2adv_selects_pool(a, w->pools[i]))
                         add_name(&l, "announces the addresses of pools ", w->pools[i]->name);
         end_names(&l);
         clean(ret);
@@ -214,7 +214,7 @@ enum how { WORKS, INVALID, NO_NODE, NO_INTERFACE, N_HOW };
 
 static enum how how_it_is(const struct advert_world *w, const struct l2adv *a)
 {
-        if (a->error || selector_list_is_lost(&a->service_selectors))
+        if (a->error || selector_list_all_invalid(&a->service_selectors))
                 return INVALID;
         if (!selects_some_node(w, a))
                 return NO_NODE;
@@ -233,7 +233,7 @@ void advert_judge_pool(struct advert_verdict *ret, const struct advert_world *w,
                 for (size_t i = 0; i < w->n_ads; i++) {
                         const struct l2adv *a = l2adv_of(w->ads[i]);
 
-                        if (l2adv_covers(a, &pool->meta) && how_it_is(w, a) == how)
+                        if (l2adv_selects_pool(a, &pool->meta) && how_it_is(w, a) == how)
                                 add_name(&l, before[how], a->meta.name);
                 }
                 end_names(&l);

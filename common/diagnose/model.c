@@ -57,7 +57,7 @@ static bool is_deaf_to(const struct outlook_speaker *s, const char *node)
 
         for (size_t i = 0; r && i < r->n_members; i++)
                 if (strcmp(r->members[i].name, node) == 0)
-                        return r->members[i].life == NODEREPORT_DEAD;
+                        return r->members[i].state == NODEREPORT_DEAD;
         return false;
 }
 
@@ -69,8 +69,8 @@ static void take_votes(struct outlook *w, const struct outlook_speaker *from)
         const struct nodereport *r = from->report;
         size_t total = 0;
 
-        for (size_t i = 0; i < NODEREPORT_LIVES; i++)
-                total += r->lives[i];
+        for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
+                total += r->state_counts[i];
         for (size_t i = 0; i < w->t->n_nodes && total > r->n_members; i++)
                 w->speakers[i].alive += &w->speakers[i] != from;
         for (size_t m = 0; m < r->n_members; m++) {
@@ -78,8 +78,8 @@ static void take_votes(struct outlook *w, const struct outlook_speaker *from)
 
                 if (!s || s == from)
                         continue;
-                s->theirs |= !r->members[m].ours && r->members[m].life == NODEREPORT_ALIVE;
-                if (r->members[m].life == NODEREPORT_ALIVE || r->members[m].life == NODEREPORT_SUSPECT) {
+                s->theirs |= !r->members[m].is_native && r->members[m].state == NODEREPORT_ALIVE;
+                if (r->members[m].state == NODEREPORT_ALIVE || r->members[m].state == NODEREPORT_SUSPECT) {
                         s->alive += total <= r->n_members;
                 } else {
                         s->alive -= total > r->n_members && s->alive > 0;
@@ -110,15 +110,15 @@ static void take_hearing(struct outlook *w, size_t from)
 
         if (!hears)
                 return;
-        for (size_t i = 0; i < NODEREPORT_LIVES; i++)
-                total += r->lives[i];
+        for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
+                total += r->state_counts[i];
         if (total > r->n_members) /* The member list is abbreviated, so unlisted members are alive. */
                 memset(hears, 0xff, words * sizeof(*hears));
         for (size_t i = 0; i < r->n_members; i++) {
                 const struct outlook_speaker *x = outlook_speaker(w, r->members[i].name);
                 size_t at = x ? (size_t)(x - w->speakers) : 0;
 
-                if (x && r->members[i].life <= NODEREPORT_SUSPECT)
+                if (x && r->members[i].state <= NODEREPORT_SUSPECT)
                         elect_set_bit(hears, at);
                 else if (x)
                         hears[at / 64] &= ~((uint64_t)1 << at % 64);
@@ -131,8 +131,8 @@ static void take_reports(struct outlook *w)
                 const struct nodereport *r = w->speakers[i].report;
 
                 if (r)
-                        w->all_nodes |= r->all_nodes;
-                if (r && r->has_ring && w->speakers[i].is_vouched)
+                        w->all_nodes |= r->ignore_exclude_lb;
+                if (r && r->has_memberlist && w->speakers[i].is_vouched)
                         take_votes(w, &w->speakers[i]);
         }
 }
@@ -197,7 +197,7 @@ static int read_speakers(struct outlook *w)
                 struct outlook_speaker *s = &w->speakers[i];
 
                 s->lives = s->is_vouched ? s->gone <= s->alive : s->gone < s->alive;
-                if (s->lives && s->report && s->report->has_ring)
+                if (s->lives && s->report && s->report->has_memberlist)
                         take_hearing(w, i);
                 w->n_speakers += s->lives;
                 w->t->nodes[i].has_speaker = s->lives || !w->speakers_known;
@@ -318,7 +318,7 @@ static void take_hearsay(struct outlook *w)
                 const struct event *e = event_of(o);
                 struct outlook_service *s =
                         strcmp(e->reason, "nodeAssigned") == 0 && strstr(e->message, "\"layer2\"")
-                        ? outlook_service(w, e->on_ns, e->on_name)
+                        ? outlook_service(w, e->involved_ns, e->involved_name)
                         : NULL;
 
                 if (s && (!s->assigned || e->last_s > s->assigned->last_s))
@@ -354,13 +354,13 @@ static int add_services(struct outlook *w)
         {
                 struct outlook_endpoints *e;
 
-                s = outlook_service(w, o->ns, slice_of(o)->service);
+                s = outlook_service(w, o->ns, endpointslice_of(o)->service);
                 if (!s)
                         continue;
                 e = arena_calloc(w->a, 1, sizeof(*e));
                 if (!e)
                         return -ENOMEM;
-                *e = (struct outlook_endpoints){ slice_of(o), s->slices };
+                *e = (struct outlook_endpoints){ endpointslice_of(o), s->slices };
                 s->slices = e;
                 s->any_endpoint |= claim_has_usable(e->o);
         }

@@ -23,7 +23,7 @@ struct outlook_claim { /* One IP of one Service. */
 };
 
 struct outlook_endpoints {
-        const struct slice *o;
+        const struct endpointslice *o;
         struct outlook_endpoints *next;
 };
 

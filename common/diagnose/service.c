@@ -202,20 +202,20 @@ static const char *mac_owner(struct outlook *w, const uint8_t mac[static 6])
 static const char *heard_by(
         struct outlook *w, const struct outlook_speaker *s, const struct nodereport_address *x)
 {
-        return arena_printf(w->a, "heard by %s%s%s", s->node, x->link[0] ? " on " : "", x->link);
+        return arena_printf(w->a, "heard by %s%s%s", s->node, x->iface[0] ? " on " : "", x->iface);
 }
 
 const char *judge_heard(
         struct outlook *w, const struct outlook_speaker *s, const struct nodereport_address *x)
 {
-        if (x->why == NODEREPORT_SILENT)
+        if (x->reason == NODEREPORT_NO_REPLY)
                 return arena_printf(w->a, "nobody answers on the LAN when %s asks for it", s->node);
-        if (x->why == NODEREPORT_KERNEL)
+        if (x->reason == NODEREPORT_KERNEL)
                 return arena_printf(w->a,
                         "the kernel of %s answers for it too: it has it on %s, and strictARP is off", s->node,
-                        x->link);
+                        x->iface);
         return arena_printf(w->a, "%s answers for it%s (%s)", mac_owner(w, x->mac),
-                x->why == NODEREPORT_MORE ? " too" : " instead of the announcing node", heard_by(w, s, x));
+                x->reason == NODEREPORT_EXTRA_REPLY ? " too" : " instead of the announcing node", heard_by(w, s, x));
 }
 
 /* Describes the foreign host that blocks a node from announcing @ip, or returns NULL. If @announcer is not
@@ -227,10 +227,10 @@ static const char *stranger(struct outlook *w, const struct ip *ip, const char *
 
                 if (announcer[0] != '\0' && strcmp(announcer, s->node) != 0)
                         continue;
-                for (size_t k = 0; s->lives && s->report && k < s->report->n_held; k++) {
-                        const struct nodereport_address *x = &s->report->held[k];
+                for (size_t k = 0; s->lives && s->report && k < s->report->n_blocked; k++) {
+                        const struct nodereport_address *x = &s->report->blocked[k];
 
-                        if (ip_equal(&x->ip, ip) && x->why == NODEREPORT_CONFLICT)
+                        if (ip_equal(&x->ip, ip) && x->reason == NODEREPORT_CONFLICT)
                                 return arena_printf(w->a, "%s answers for it, so %s holds back (%s)",
                                         mac_owner(w, x->mac), s->node, heard_by(w, s, x));
                 }
@@ -242,7 +242,7 @@ static const char *stranger(struct outlook *w, const struct ip *ip, const char *
  * the node whose kernel replied has become the announcer. */
 static bool is_over(const struct outlook_speaker *s, const struct nodereport_address *x, const char *node)
 {
-        if (x->why == NODEREPORT_KERNEL)
+        if (x->reason == NODEREPORT_KERNEL)
                 return strcmp(s->node, node) == 0;
         return x->node[0] != '\0' && strcmp(x->node, node) != 0;
 }
@@ -257,10 +257,10 @@ static const char *misheard(struct outlook *w, const struct ip *ip, const char *
         for (size_t i = 0; i < w->t->n_nodes; i++) {
                 const struct outlook_speaker *s = &w->speakers[i];
 
-                for (size_t k = 0; s->lives && s->report && k < s->report->n_wrong; k++) {
-                        const struct nodereport_address *x = &s->report->wrong[k];
+                for (size_t k = 0; s->lives && s->report && k < s->report->n_anomalies; k++) {
+                        const struct nodereport_address *x = &s->report->anomalies[k];
 
-                        if (!ip_equal(&x->ip, ip) || is_over(s, x, node) || (worst && x->why <= worst->why))
+                        if (!ip_equal(&x->ip, ip) || is_over(s, x, node) || (worst && x->reason <= worst->reason))
                                 continue;
                         worst = x;
                         by = s;
@@ -274,9 +274,9 @@ const char *judge_isolation(struct outlook *w, const struct outlook_speaker *s, 
         const struct nodereport *r = s->report;
         size_t others = w->n_speakers - 1, heard = 0;
 
-        if (!r || !r->has_ring)
+        if (!r || !r->has_memberlist)
                 return NULL;
-        heard = r->lives[NODEREPORT_ALIVE] + r->lives[NODEREPORT_SUSPECT];
+        heard = r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT];
         heard -= heard > 0; /* Do not count the speaker itself. */
         return 2 * heard < others
                 ? arena_printf(w->a, "%s hears %zu of %zu other speakers: TCP and UDP 7946 open?", who, heard,
@@ -308,9 +308,9 @@ static const char *invalid_text(struct outlook *w, const struct cluster_pool *po
         {
                 const struct l2adv *l = l2adv_of(o);
 
-                if ((l->error || l->is_cut) && (l->pool_selectors.n > 0 || l2adv_covers(l, *pool->object)))
+                if ((l->error || l->has_invalid_selector) && (l->pool_selectors.n > 0 || l2adv_selects_pool(l, *pool->object)))
                         return arena_printf(
-                                w->a, "; L2Advertisement %s is invalid: %s", o->name, l2adv_mistake(l));
+                                w->a, "; L2Advertisement %s is invalid: %s", o->name, l2adv_config_error(l));
         }
         return "";
 }
@@ -369,21 +369,21 @@ static const char *why_not(struct judge *j, const struct judged_address *a)
 
 bool judge_is_seeking(const struct nodereport *r)
 {
-        return r->has_ring && !r->joined && r->lives[NODEREPORT_ALIVE] + r->lives[NODEREPORT_SUSPECT] <= 1;
+        return r->has_memberlist && !r->joined && r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT] <= 1;
 }
 
 /* Uses the elected speaker's report to explain why it does not announce @ip yet. */
 static const char *hesitation(struct outlook *w, const struct nodereport *r, const struct ip *ip)
 {
-        for (size_t i = 0; r && i < r->n_held; i++)
-                if (ip_equal(&r->held[i].ip, ip) && r->held[i].why == NODEREPORT_HOLD)
+        for (size_t i = 0; r && i < r->n_blocked; i++)
+                if (ip_equal(&r->blocked[i].ip, ip) && r->blocked[i].reason == NODEREPORT_BLOCKED_BY_PEER)
                         return arena_printf(w->a, "another node still answers for it, %s",
-                                r->held[i].node[0] ? r->held[i].node : mac_text(w->a, r->held[i].mac));
-        if (r && r->has_ring && r->leaving)
+                                r->blocked[i].node[0] ? r->blocked[i].node : mac_text(w->a, r->blocked[i].mac));
+        if (r && r->has_memberlist && r->leaving)
                 return "its speaker is ending";
         if (r && judge_is_seeking(r))
                 return "its speaker still looks for the others";
-        if (r && r->withhold_until_s > w->s->now_s)
+        if (r && r->failback_until_s > w->s->now_s)
                 return "its speaker has just started and waits";
         return "no speaker says yet that it announces it";
 }

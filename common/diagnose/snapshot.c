@@ -153,7 +153,7 @@ static int decode_workload(struct object **ret, const cJSON *json)
 
 const struct snapshot_type snapshot_types[SNAP_KINDS] = {
         [SNAP_SERVICE] = { "Service", "services", "", "v1", service_decode, false },
-        [SNAP_SLICE] = { "EndpointSlice", "endpointslices", "discovery.k8s.io", "v1", slice_decode, false },
+        [SNAP_SLICE] = { "EndpointSlice", "endpointslices", "discovery.k8s.io", "v1", endpointslice_decode, false },
         [SNAP_NODE] = { "Node", "nodes", "", "v1", node_decode, false },
         [SNAP_NAMESPACE] = { "Namespace", "namespaces", "", "v1", metadata_decode, false },
         [SNAP_POOL] = { "IPAddressPool", "ipaddresspools", "metallb.io", "v1beta1", pool_decode, true },

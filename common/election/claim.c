@@ -31,7 +31,7 @@ enum elect_reason claim_addresses(
         return n > 0 ? ELECT_ANNOUNCED : ELECT_NO_IP;
 }
 
-bool claim_has_usable(const struct slice *slice)
+bool claim_has_usable(const struct endpointslice *slice)
 {
         for (size_t i = 0; i < slice->n_nodes; i++)
                 if (slice->nodes[i].usable > 0)
@@ -39,10 +39,10 @@ bool claim_has_usable(const struct slice *slice)
         return false;
 }
 
-void claim_local(const struct cluster *c, const struct slice *slice, uint64_t *map)
+void claim_local(const struct cluster *c, const struct endpointslice *slice, uint64_t *map)
 {
         for (size_t i = 0; i < slice->n_nodes; i++) {
-                const struct slice_node *n = &slice->nodes[i];
+                const struct endpointslice_node *n = &slice->nodes[i];
                 size_t at = n->usable > 0 && n->node[0] != '\0' ? cluster_node_index(c, n->node) : SIZE_MAX;
 
                 if (at != SIZE_MAX)

@@ -15,9 +15,9 @@
 enum elect_reason claim_addresses(
         const struct service *s, const char *lb_class, struct ip *ips, size_t *ret_n) MUST_CHECK;
 
-bool claim_has_usable(const struct slice *slice);
+bool claim_has_usable(const struct endpointslice *slice);
 /* Sets the bit in @map of every node that has a usable endpoint in @eps. */
-void claim_local(const struct cluster *c, const struct slice *slice, uint64_t *map);
+void claim_local(const struct cluster *c, const struct endpointslice *slice, uint64_t *map);
 
 /* Fills @ret for the Service @s. @l2advs receives the L2Advertisements of @pool that select the Service and
  * must have room for pool->n_l2advs entries. Only the pointer @local is stored: under externalTrafficPolicy

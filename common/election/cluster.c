@@ -169,7 +169,7 @@ static bool spec_is_same(const struct object *a, const struct object *b)
 
 static bool is_bad_ad(const struct cluster *c, struct item *const *all, const struct object *o)
 {
-        return all == &c->ads && (l2adv_of(o)->error || l2adv_of(o)->is_cut);
+        return all == &c->ads && (l2adv_of(o)->error || l2adv_of(o)->has_invalid_selector);
 }
 
 /* Replaces the object of @entry with @cur. If an edit makes an L2Advertisement invalid, its last valid
@@ -181,7 +181,7 @@ static void replace(struct cluster *c, struct item *const *all, struct item *it,
         if (!is_bad_ad(c, all, now) || !same) {
                 it->good = object_free(it->good);
         } else if (!it->good && it->o != now && !is_bad_ad(c, all, it->o)) {
-                it->good = object_keep(it->o);
+                it->good = object_ref(it->o);
         }
         it->o = now;
         it->used = it->good ? it->good : now;
@@ -230,7 +230,7 @@ static void remember(struct cluster *c, const struct object *old, uint64_t now_m
 
         if (!f)
                 return;
-        *f = (struct former){ .kept = object_keep(old), .o = old, .until_ms = now_ms + FORMER_MS };
+        *f = (struct former){ .kept = object_ref(old), .o = old, .until_ms = now_ms + FORMER_MS };
         TAILQ_INSERT_HEAD(&c->former, f, next);
         c->n_former++;
         c->n_former_ranges += pool_of(old)->n_ranges;
@@ -271,7 +271,7 @@ int cluster_ad(struct cluster *c, const struct object *old, const struct object 
         if (now || !it || c->hold_ms == 0)
                 return feed_item(c, &c->ads, old, now);
         if (!it->good)
-                it->good = object_keep(it->o);
+                it->good = object_ref(it->o);
         it->o = it->used = it->good;
         it->gone_ms = now_ms + c->hold_ms;
         return 0;
@@ -547,7 +547,7 @@ static int build_pool(
         if (!arena_ok(t->arena))
                 return -ENOMEM;
         for (size_t i = 0; i < n_ads; i++)
-                if (l2adv_covers(l2adv_of(*ads[i].object), *p->object))
+                if (l2adv_selects_pool(l2adv_of(*ads[i].object), *p->object))
                         p->ads[p->n_ads++] = &ads[i];
         t->n_ranges += pool_of(*p->object)->n_ranges;
         return 0;

@@ -405,7 +405,7 @@ static void say_nothing(struct build *b)
  * its other fields. */
 static struct service_ingress entry_for(struct build *b, const struct ip *ip)
 {
-        const struct service_ingress *there = service_ingress_of(b->s->ingress, b->s->n_ingress, ip);
+        const struct service_ingress *there = service_find_ingress(b->s->ingress, b->s->n_ingress, ip);
         char out[IP_TEXT_MAX];
 
         if (there)

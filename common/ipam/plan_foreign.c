@@ -27,6 +27,6 @@ const char *plan_theirs(struct arena *a, const struct ipam *m, const char *key, 
         if (by && strcmp(by, "kube-vip") == 0)
                 return arena_printf(a, "%s was written by kube-vip", list);
         return arena_printf(a, "%s was written by %.128s%s", list,
-                s->ingress_by ? s->ingress_by : "somebody else",
+                s->ingress_manager ? s->ingress_manager : "somebody else",
                 nodes ? ", as ServiceLB of k3s writes addresses of nodes" : "");
 }

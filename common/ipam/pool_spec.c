@@ -29,7 +29,7 @@ char *def_content(const struct pool *in)
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         buf_addf(&b, "%lld,%d,%d,%d,%lld;", (long long)in->meta.created_s, in->auto_assign,
-                in->avoid_buggy_ips, in->pinned, (long long)in->priority);
+                in->avoid_buggy_ips, in->has_service_allocation, (long long)in->priority);
         add_ranges(&b, in->ranges, in->n_ranges);
         add_ranges(&b, in->reserved, in->n_reserved);
         for (size_t i = 0; i < in->namespaces.n; i++)
@@ -127,7 +127,7 @@ int def_new(struct ipam_def **ret, const struct pool *in, const char *content)
         d->error = arena_dup(a, in->error);
         d->auto_assign = in->auto_assign;
         d->avoid_buggy = in->avoid_buggy_ips;
-        d->pinned = in->pinned;
+        d->pinned = in->has_service_allocation;
         d->priority = in->priority > 0 ? in->priority : INT64_MAX;
         d->namespaces.v = arena_calloc(a, in->namespaces.n, sizeof(*d->namespaces.v));
         for (size_t i = 0; d->namespaces.v && i < in->namespaces.n; i++)

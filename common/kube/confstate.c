@@ -307,7 +307,7 @@ static void read_echo(struct confstate *c, const struct kube_response *res)
 
 static bool is_echo(const struct confstate *c, const struct object *o)
 {
-        return o && strcmp(o->rv, c->echo) == 0;
+        return o && strcmp(o->resource_version, c->echo) == 0;
 }
 
 static void on_done(void *ctx, const struct kube_response *res)

@@ -192,7 +192,7 @@ static int upsert(struct informer *inf, const cJSON *json)
         const struct object *now;
         int r;
 
-        if (known && rv[0] != '\0' && strcmp(known->rv, rv) == 0) {
+        if (known && rv[0] != '\0' && strcmp(known->resource_version, rv) == 0) {
                 (void)store_mark(inf->store, ns, name);
                 return 0;
         }

@@ -23,7 +23,7 @@ int leaving_set(struct record *r, const struct ip *ips, size_t n)
 
 static bool will_show(const struct record *r, const struct plan *p, const struct ip *ip)
 {
-        return p ? service_ingress_of(p->ingress, p->n_ingress, ip) != NULL
+        return p ? service_find_ingress(p->ingress, p->n_ingress, ip) != NULL
                  : ipam_holds(r->s->conf.ipam, r->key, ip);
 }
 
@@ -42,7 +42,7 @@ int leaving_note(struct record *r, const struct service *now_service, const stru
                 if (ip_parse(&ips[n], v[i].ip) == 0 && !will_show(r, p, &ips[n]))
                         n++;
         for (size_t i = 0; !p && is_ahead && i < r->n_shows && n < SHOWN_MAX; i++)
-                if (!will_show(r, p, &r->shows[i]) && !service_ingress_of(v, n_ingress, &r->shows[i]))
+                if (!will_show(r, p, &r->shows[i]) && !service_find_ingress(v, n_ingress, &r->shows[i]))
                         ips[n++] = r->shows[i];
         return leaving_set(r, ips, n);
 }
@@ -123,7 +123,7 @@ bool leaving_awaits(struct record *r, const struct service *now_service, const s
                 return true;
         for (size_t i = 0; p->ingress_differs && i < p->n_ingress; i++) {
                 const char *who = ip_parse(&ip, p->ingress[i].ip) == 0 &&
-                                !service_ingress_of(now_service->ingress, now_service->n_ingress, &ip)
+                                !service_find_ingress(now_service->ingress, now_service->n_ingress, &ip)
                         ? ipam_shown_by(s->conf.ipam, &ip, r->key)
                         : NULL;
                 struct record *other = who ? record_find(s, who) : NULL;

@@ -27,7 +27,7 @@ bool record_is_newer(const struct record *r)
 {
         const struct service *now_service = record_cached(r);
 
-        return !now_service || !is_version(r, now_service->meta.rv);
+        return !now_service || !is_version(r, now_service->meta.resource_version);
 }
 
 static void await_newer(struct record *r, uint64_t for_ms)
@@ -187,7 +187,7 @@ static int write_plan(struct record *r, const struct service *now_service, const
                 .resource = "services",
                 .ns = r->ns,
                 .name = r->name,
-                .rv = now_service->meta.rv,
+                .rv = now_service->meta.resource_version,
                 .strategic = true,
                 .on_done = on_written,
                 .ctx = r };

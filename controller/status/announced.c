@@ -558,7 +558,7 @@ static int look_begin(struct announcer *a)
 {
         const struct record *first = TAILQ_FIRST(&a->silent), *r = TAILQ_NEXT(first, silent_link);
         CLEANUP(buf_fini) struct buf query = BUF_INIT;
-        struct look_at at = { "discovery.k8s.io", "v1", first->ns, "endpointslices", slice_decode, NULL };
+        struct look_at at = { "discovery.k8s.io", "v1", first->ns, "endpointslices", endpointslice_decode, NULL };
 
         if (!r) {
                 buf_adds(&query, "labelSelector=kubernetes.io%2Fservice-name%3D");

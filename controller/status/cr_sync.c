@@ -258,7 +258,7 @@ static void on_written(void *ctx, const struct writer_answer *a)
 
 static int send_status(struct record *r, const struct object *o, struct buf *body)
 {
-        CLEANUP(freep) char *rv = strdup(o->rv);
+        CLEANUP(freep) char *rv = strdup(o->resource_version);
         struct keeper *k = r->k;
         struct writer_call call = { .group = "metallb.io",
                 .version = "v1beta1",
@@ -303,7 +303,7 @@ static void settle(struct record *r, const struct object *o)
         uint64_t now_ms = now(k);
 
         r->due_ms = UINT64_MAX;
-        if (r->rv && strcmp(r->rv, o->rv) == 0)
+        if (r->rv && strcmp(r->rv, o->resource_version) == 0)
                 return; /* Wait for the watch event of the last write, which enqueues the object again. */
         r->extended = now_ms >= k->reduced_ms;
         if (!k->conf.differs(k->conf.ctx, o, r->extended, &body))

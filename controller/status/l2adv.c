@@ -186,7 +186,7 @@ static void say(struct adstatus *s, const struct l2adv *l, const struct advert_v
                 return;
         log_warn("not all of an L2Advertisement has an effect", F_STR("advertisement", l->meta.name),
                 F_STR("reason", v->reason), F_STR("error", v->message));
-        if (l2adv_mistake(l) && (!there || strncmp(there->message, v->message, strlen(v->message)) != 0))
+        if (l2adv_config_error(l) && (!there || strncmp(there->message, v->message, strlen(v->message)) != 0))
                 events_say(s->conf.events, &on, EVENT_WARNING, v->reason, "%s", v->message);
 }
 
@@ -194,7 +194,7 @@ static void say(struct adstatus *s, const struct l2adv *l, const struct advert_v
 static bool is_by_link(const struct advert_world *w, const struct pool *pool)
 {
         for (size_t i = 0; i < w->n_ads; i++)
-                if (l2adv_of(w->ads[i])->interfaces.n > 0 && l2adv_covers(l2adv_of(w->ads[i]), &pool->meta))
+                if (l2adv_of(w->ads[i])->interfaces.n > 0 && l2adv_selects_pool(l2adv_of(w->ads[i]), &pool->meta))
                         return true;
         return false;
 }
@@ -227,7 +227,7 @@ static bool differs(void *ctx, const struct object *o, bool extended, struct buf
         struct adstatus *s = ctx;
         const struct l2adv *l = l2adv_of(o);
         const struct advert_world *w = world_of(s);
-        const char *mistake = l2adv_mistake(l);
+        const char *mistake = l2adv_config_error(l);
         struct patch_condition want[2];
         struct advert_verdict v;
         uv_timeval64_t wall = { 0 };

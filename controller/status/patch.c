@@ -100,7 +100,7 @@ void patch_service(struct buf *out, const struct service *s, const struct plan *
         bool conditions_differ = p->condition_differs || announced_differs;
 
         buf_adds(out, "{\"metadata\":{\"resourceVersion\":");
-        buf_add_json(out, s->meta.rv);
+        buf_add_json(out, s->meta.resource_version);
         if (p->pool_differs) {
                 buf_adds(out, ",\"annotations\":{\"" PLAN_POOL_ANNOTATION "\":");
                 if (p->pool)
@@ -161,7 +161,7 @@ bool pool_status_differs(const struct pool *p, const struct pool_status *want)
                 return true;
         if (!want->extended)
                 return false;
-        return p->withheld4 != c->withheld[0] || p->withheld6 != c->withheld[1] ||
+        return p->reserved4 != c->withheld[0] || p->reserved6 != c->withheld[1] ||
                 patch_conditions_differ(
                         &p->conditions, p->meta.generation, want->conditions, want->n_conditions);
 }
@@ -206,7 +206,7 @@ static void add_conditions(struct buf *out, const struct condition_list *there, 
 static void begin_patch(struct buf *out, const struct object *o)
 {
         buf_adds(out, "{\"metadata\":{\"resourceVersion\":");
-        buf_add_json(out, o->rv);
+        buf_add_json(out, o->resource_version);
         buf_adds(out, "},\"status\":{");
 }
 

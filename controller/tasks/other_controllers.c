@@ -131,7 +131,7 @@ static int tell_config_map(void *ctx, const struct object *o)
 {
         struct beside *b = ctx;
 
-        if (!config_map_of(o)->old)
+        if (!config_map_of(o)->is_legacy_config)
                 return 0;
         b->n_maps++;
         if (!b->told_maps)

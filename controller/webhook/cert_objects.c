@@ -200,7 +200,7 @@ const char *certobj_bundles_service(const struct object *o, const char *ns)
 static void add_version(struct buf *out, const struct object *o)
 {
         buf_adds(out, "{\"metadata\":{\"resourceVersion\":");
-        buf_add_json(out, o->rv);
+        buf_add_json(out, o->resource_version);
         buf_adds(out, "},");
 }
 

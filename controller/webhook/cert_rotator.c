@@ -232,7 +232,7 @@ static void write_secret(struct certstore *s, const struct cert_set *set)
         const struct object *o = object_at(s, SECRET);
         int r;
 
-        certobj_secret_body(&body, s->ns, s->secret, o ? o->rv : NULL, set);
+        certobj_secret_body(&body, s->ns, s->secret, o ? o->resource_version : NULL, set);
         r = send_body(s, SECRET, o ? "PATCH" : "POST", o ? KUBE_MERGE_PATCH : NULL, &body);
         if (r < 0)
                 failed(s, "write secret", err_name(r));
@@ -272,7 +272,7 @@ static void job_free(struct job *j)
 
 static const char *rv_of(const struct object *o)
 {
-        return o ? o->rv : "";
+        return o ? o->resource_version : "";
 }
 
 static void on_made(uv_work_t *w, int status)

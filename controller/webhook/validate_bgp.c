@@ -52,7 +52,7 @@ static int check_names(struct admit *a, const cJSON *spec, const char *field)
         if (!arena)
                 return -ENOMEM;
         names = str_list_field(arena, spec, field, &error);
-        twice = str_list_repeated(&names, arena);
+        twice = str_list_find_duplicate(&names, arena);
         if (!arena_ok(arena))
                 return -ENOMEM;
         if (error)

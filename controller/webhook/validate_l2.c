@@ -148,7 +148,7 @@ static int warn_in_vain(struct admit *a, const struct l2adv *l, const struct adm
 int admit_ad(struct admit *a, const struct admit_world *w)
 {
         const struct l2adv *l = a->object ? l2adv_of(a->object) : NULL;
-        const char *mistake = l ? l2adv_mistake(l) : NULL;
+        const char *mistake = l ? l2adv_config_error(l) : NULL;
 
         if (a->op == ADMIT_DELETE)
                 return 0;

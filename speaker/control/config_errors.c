@@ -21,7 +21,7 @@ struct found {
 
 static const char *error_of(enum mistakes_kind kind, const struct object *o)
 {
-        return kind == MISTAKES_POOLS ? pool_of(o)->error : l2adv_mistake(l2adv_of(o));
+        return kind == MISTAKES_POOLS ? pool_of(o)->error : l2adv_config_error(l2adv_of(o));
 }
 
 static int by_name(const void *a, const void *b)
@@ -64,7 +64,7 @@ void mistakes_say(enum mistakes_kind kind, const struct object *old, const struc
                 if (kind == MISTAKES_POOLS)
                         log_warn("an IPAddressPool has an error; only what could be read of it is in use",
                                 F_STR("pool", now->name), F_STR("error", is));
-                else if (l2adv_of(now)->error || l2adv_of(now)->is_cut)
+                else if (l2adv_of(now)->error || l2adv_of(now)->has_invalid_selector)
                         log_warn(
                                 "an L2Advertisement has an error; what it said before stays in use, else what can be read of it",
                                 F_STR("advertisement", now->name), F_STR("error", is));
@@ -162,7 +162,7 @@ void mistakes_judge(struct mistakes_said **state, const struct informer *pools, 
 
                 advert_judge(&verdict, &world, ad);
                 /* Invalid objects are logged by config_errors_log_change(). */
-                if (verdict.ok || l2adv_mistake(ad))
+                if (verdict.ok || l2adv_config_error(ad))
                         continue;
                 if (!was_said(*state, ad->meta.name, verdict.message))
                         log_warn("an L2Advertisement is without effect, in whole or in part",

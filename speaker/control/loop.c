@@ -270,7 +270,7 @@ static void feed_all_again(struct control *c)
                 no_memory(c);
 }
 
-static void learn_servers(struct control *c, const struct slice_servers *s)
+static void learn_servers(struct control *c, const struct endpointslice_api_servers *s)
 {
         if (s)
                 kube_behind(c->kube, s->ips, s->n, s->port);
@@ -289,7 +289,7 @@ static void on_object(void *ctx, const struct object *old, const struct object *
                 c->config_dirty = true;
         }
         if (f->source == SLICES && now)
-                learn_servers(c, slice_of(now)->servers);
+                learn_servers(c, endpointslice_of(now)->api_servers);
         if (feed(c, f->source, old, now) < 0) {
                 c->refeed = true;
                 no_memory(c);
@@ -646,7 +646,7 @@ static int open_feeds(struct control *c)
                 object_decode_fn decode;
         } kinds[N_SOURCES] = {
                 [SERVICES] = { "", "v1", false, service_decode_announced },
-                [SLICES] = { "discovery.k8s.io", "v1", false, slice_decode },
+                [SLICES] = { "discovery.k8s.io", "v1", false, endpointslice_decode },
                 [NODES] = { "", "v1", false, node_decode },
                 [POOLS] = { "metallb.io", "v1beta1", true, pool_decode },
                 [ADS] = { "metallb.io", "v1beta1", true, l2adv_decode },

@@ -87,7 +87,7 @@ static int fill(struct object *o, const cJSON *json)
 int l2object_decode(struct object **ret, const cJSON *json)
 {
         static const struct object_kind kind = {
-                .size = sizeof(struct l2object), .lean = true, .fill = fill
+                .size = sizeof(struct l2object), .minimal_metadata = true, .fill = fill
         };
 
         return object_build(ret, &kind, json);

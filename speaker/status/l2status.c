@@ -374,7 +374,7 @@ static uint64_t read_answer(const struct kube_response *res, struct buf *name)
 /* Makes the entry wait for the watch to deliver @expected, unless the cache already shows that state. */
 static void await_version(struct entry *e, uint64_t echo)
 {
-        bool here = echo == GONE ? !e->have : e->have && echo_of(e->have->rv) == echo;
+        bool here = echo == GONE ? !e->have : e->have && echo_of(e->have->resource_version) == echo;
 
         await(e, here ? 0 : echo);
         /* If the write succeeded but the cached object never changed, a policy is reverting the write. Treat
@@ -683,7 +683,7 @@ static void learn(struct l2status_writer *w, const struct object *old, const str
         }
         e->have = now;
         e->refused = false;
-        if (e->echo == echo_of(now->rv))
+        if (e->echo == echo_of(now->resource_version))
                 await(e, 0);
         settle(e);
 }

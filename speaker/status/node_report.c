@@ -60,8 +60,8 @@ static size_t put_wrong(const struct selfreport *s, struct nodereport_address *v
                 memcpy(v, s->tested, n * sizeof(*v));
         for (size_t i = 0; i < s->kernel.n; i++)
                 v[n++] = (struct nodereport_address){ .ip = s->kernel.v[i].ip,
-                        .why = NODEREPORT_KERNEL,
-                        .link = s->kernel.v[i].link,
+                        .reason = NODEREPORT_KERNEL,
+                        .iface = s->kernel.v[i].link,
                         .node = "" };
         return n;
 }
@@ -75,8 +75,8 @@ static void on_timer(uv_timer_t *t)
 
         if (s->closing)
                 return;
-        r.wrong = wrong;
-        r.n_wrong = put_wrong(s, wrong);
+        r.anomalies = wrong;
+        r.n_anomalies = put_wrong(s, wrong);
         nodereport_encode(&b, &r);
         if (!buf_ok(&b)) {
                 /* Fails only for a closing handle. */
@@ -127,11 +127,11 @@ static void take_links(struct selfreport *s, const struct wire_link *links, size
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct nodereport_link *v =
-                a ? arena_calloc(a, MIN(n, (size_t)NODEREPORT_LINKS) + 1, sizeof(*v)) : NULL;
+                a ? arena_calloc(a, MIN(n, (size_t)NODEREPORT_LINKS_MAX) + 1, sizeof(*v)) : NULL;
         size_t n_put = 0;
 
         for (int used = 1; v && used >= 0; used--)
-                for (size_t i = 0; i < n && n_put < NODEREPORT_LINKS; i++)
+                for (size_t i = 0; i < n && n_put < NODEREPORT_LINKS_MAX; i++)
                         if (is_used(&links[i]) == used)
                                 put_link(&v[n_put++], a, &links[i]);
         if (!a || !arena_ok(a))
@@ -141,7 +141,7 @@ static void take_links(struct selfreport *s, const struct wire_link *links, size
         changed(s, LINKS, TAKE(a));
 }
 
-static enum nodereport_life life_of(const struct wire_member *m)
+static enum nodereport_member_state life_of(const struct wire_member *m)
 {
         if (m->alive)
                 return m->suspect ? NODEREPORT_SUSPECT : NODEREPORT_ALIVE;
@@ -155,9 +155,9 @@ static void take_members(struct selfreport *s, const struct wire_member *members
 
         for (size_t i = 0; v && i < n; i++) {
                 v[i].name = arena_dup(a, members[i].name);
-                v[i].life = life_of(&members[i]);
+                v[i].state = life_of(&members[i]);
                 v[i].ip = members[i].ip;
-                v[i].ours = members[i].ours;
+                v[i].is_native = members[i].ours;
         }
         if (!a || !arena_ok(a))
                 return;
@@ -170,10 +170,10 @@ static struct nodereport_address wrong_of(
         const struct selfreport *s, struct arena *a, const struct selftest_wrong *w)
 {
         struct nodereport_address to = { .ip = w->ip,
-                .why = w->what == SELFTEST_SILENT   ? NODEREPORT_SILENT
-                        : w->what == SELFTEST_OTHER ? NODEREPORT_OTHER
-                                                    : NODEREPORT_MORE,
-                .link = arena_dup(a, w->link),
+                .reason = w->what == SELFTEST_SILENT   ? NODEREPORT_NO_REPLY
+                        : w->what == SELFTEST_OTHER ? NODEREPORT_WRONG_REPLY
+                                                    : NODEREPORT_EXTRA_REPLY,
+                .iface = arena_dup(a, w->link),
                 .node = arena_dup(a, w->node),
                 .since_s = wall(s, w->since_ms) };
 
@@ -190,8 +190,8 @@ static void take_self(struct selfreport *s, const struct wire_self *self)
                 const struct duty_held *h = &self->held[i];
 
                 v[i] = (struct nodereport_address){ .ip = h->ip,
-                        .why = h->stranger ? NODEREPORT_CONFLICT : NODEREPORT_HOLD,
-                        .link = "",
+                        .reason = h->stranger ? NODEREPORT_CONFLICT : NODEREPORT_BLOCKED_BY_PEER,
+                        .iface = "",
                         .node = arena_dup(a, h->node),
                         .since_s = wall(s, h->since_ms) };
                 memcpy(v[i].mac, h->mac, sizeof(v[i].mac));
@@ -201,13 +201,13 @@ static void take_self(struct selfreport *s, const struct wire_self *self)
                 wrong[i] = wrong_of(s, a, &self->wrong[i]);
         if (!a || !arena_ok(a))
                 return;
-        s->report.held = v;
-        s->report.n_held = self->n_held;
+        s->report.blocked = v;
+        s->report.n_blocked = self->n_held;
         s->tested = wrong;
         s->n_tested = self->n_wrong;
         s->report.joined = s->conf.ring && self->joined;
         s->report.leaving = self->leaving;
-        s->report.withhold_until_s = wall(s, self->withheld_until_ms);
+        s->report.failback_until_s = wall(s, self->withheld_until_ms);
         changed(s, SELF, TAKE(a));
 }
 
@@ -269,7 +269,7 @@ static bool is_heard(const struct selfreport *s, const bool *off, const struct i
 static int look(const struct selfreport *s, struct strictarp *found)
 {
         unsigned indexes[STRICTARP_MAX], all = arp_ignore("all");
-        bool off[NODEREPORT_LINKS] = { false }, any = false;
+        bool off[NODEREPORT_LINKS_MAX] = { false }, any = false;
         struct ip ips[STRICTARP_MAX];
         char link[IF_NAMESIZE];
         size_t n;
@@ -326,8 +326,8 @@ int selfreport_new(struct selfreport **ret, const struct selfreport_conf *conf)
         s->conf = *conf;
         s->conf.pause_ms = conf->pause_ms ? conf->pause_ms : PAUSE_MS;
         s->report.version = VERSION;
-        s->report.has_ring = conf->ring;
-        s->report.all_nodes = conf->all_nodes;
+        s->report.has_memberlist = conf->ring;
+        s->report.ignore_exclude_lb = conf->all_nodes;
         s->rng.state = uv_hrtime() ^ (uint64_t)getpid();
         s->epoch_s = (int64_t)time(NULL) - (int64_t)(uv_hrtime() / 1000000000);
         (void)uv_timer_init(conf->loop, &s->timer); /* Never fails. */

@@ -11,7 +11,7 @@
 
 struct slot { /* One EndpointSlice of a Service. */
         struct slot *next;
-        const struct slice *o;
+        const struct endpointslice *o;
 };
 
 struct claim { /* A claim: one IP address in the status of one Service. */

@@ -260,15 +260,15 @@ static struct slot **slot_of(struct vservice *s, const struct object *o)
 
 static bool slice_counts(const struct object *o)
 {
-        return o && slice_of(o)->service[0] != '\0' && key_fits(o->ns, slice_of(o)->service);
+        return o && endpointslice_of(o)->service[0] != '\0' && key_fits(o->ns, endpointslice_of(o)->service);
 }
 
 int view_slice(struct view *v, const struct object *old, const struct object *now)
 {
         bool wanted = slice_counts(now);
         struct vservice *from =
-                slice_counts(old) ? service_at(v, old->ns, slice_of(old)->service, false) : NULL;
-        struct vservice *to = wanted ? service_at(v, now->ns, slice_of(now)->service, true) : NULL;
+                slice_counts(old) ? service_at(v, old->ns, endpointslice_of(old)->service, false) : NULL;
+        struct vservice *to = wanted ? service_at(v, now->ns, endpointslice_of(now)->service, true) : NULL;
         struct slot **at = from ? slot_of(from, old) : NULL;
         struct slot *slot = at ? *at : NULL;
 
@@ -285,7 +285,7 @@ int view_slice(struct view *v, const struct object *old, const struct object *no
         view_mark_service(v, to);
         if (!slot)
                 return -ENOMEM;
-        *slot = (struct slot){ .next = to->slices, .o = slice_of(now) };
+        *slot = (struct slot){ .next = to->slices, .o = endpointslice_of(now) };
         to->slices = slot;
         return 0;
 }

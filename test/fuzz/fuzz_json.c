@@ -70,13 +70,13 @@ static void walk_service(const struct object *o)
 
 static void walk_slice(const struct object *o)
 {
-        const struct slice *s = slice_of(o);
+        const struct endpointslice *s = endpointslice_of(o);
 
         for (size_t i = 0; i < s->n_nodes; i++)
                 require(s->nodes[i].usable + s->nodes[i].not_usable > 0 &&
                         (i == 0 || strcmp(s->nodes[i - 1].node, s->nodes[i].node) < 0));
-        for (size_t i = 0; s->servers && i < s->servers->n; i++)
-                require(s->servers->port > 0 && ip_bits(&s->servers->ips[i]) > 0);
+        for (size_t i = 0; s->api_servers && i < s->api_servers->n; i++)
+                require(s->api_servers->port > 0 && ip_bits(&s->api_servers->ips[i]) > 0);
 }
 
 static void walk_node(const struct object *o)
@@ -136,7 +136,7 @@ static const struct {
         { 's', service_decode, walk_service },
         { 'b', service_decode_brief, walk_service },
         { 'B', service_decode_announced, walk_service },
-        { 'e', slice_decode, walk_slice },
+        { 'e', endpointslice_decode, walk_slice },
         { 'n', node_decode, walk_node },
         { 'p', pool_decode, walk_pool },
         { 'a', l2adv_decode, walk_l2adv },
@@ -154,7 +154,7 @@ static void decode(size_t kind, const cJSON *json)
                 require(r == ERR_MALFORMED && json_str_at(json, "metadata.name", "")[0] == '\0');
                 return;
         }
-        require(o->name[0] != '\0' && strlen(o->ns) + strlen(o->uid) + strlen(o->rv) < SIZE_MAX);
+        require(o->name[0] != '\0' && strlen(o->ns) + strlen(o->uid) + strlen(o->resource_version) < SIZE_MAX);
         walk_pairs(&o->labels);
         walk_pairs(&o->annotations);
         kinds[kind].walk(o);

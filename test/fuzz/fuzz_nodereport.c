@@ -18,10 +18,10 @@ static void again(struct nodereport *r)
         nodereport_encode(&first, r);
         assert(a && buf_ok(&first) && first.len <= NODEREPORT_MAX);
         assert(nodereport_decode(&copy, a, buf_str(&first)) == 0);
-        assert(copy.has_ring == r->has_ring && copy.withhold_until_s == r->withhold_until_s);
-        assert(r->cut || (copy.n_held == r->n_held && copy.n_wrong == r->n_wrong));
-        assert(r->cut || copy.n_links == r->n_links);
-        if (r->cut || r->n_members > NODEREPORT_MEMBERS)
+        assert(copy.has_memberlist == r->has_memberlist && copy.failback_until_s == r->failback_until_s);
+        assert(r->truncated || (copy.n_blocked == r->n_blocked && copy.n_anomalies == r->n_anomalies));
+        assert(r->truncated || copy.n_links == r->n_links);
+        if (r->truncated || r->n_members > NODEREPORT_MEMBERS_MAX)
                 return;
         nodereport_encode(&second, &copy);
         assert(first.len == second.len);

@@ -351,23 +351,23 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
         ck_assert_int_lt(name, NAMES);
         m->n_changes++;
         if (old)
-                ck_assert_str_eq(old->rv, m->told[name]);
+                ck_assert_str_eq(old->resource_version, m->told[name]);
         else
                 ck_assert_str_eq("", m->told[name]);
         if (now) {
-                ck_assert_str_ne(now->rv, m->told[name]);
-                ck_assert(!old || strtoul(now->rv, NULL, 10) > strtoul(old->rv, NULL, 10));
+                ck_assert_str_ne(now->resource_version, m->told[name]);
+                ck_assert(!old || strtoul(now->resource_version, NULL, 10) > strtoul(old->resource_version, NULL, 10));
                 ck_assert_ptr_eq(informer_get(m->inf, "ns", o->name), now);
         } else {
                 bool deleted_since = false;
 
                 for (unsigned i = 0; i < m->n_log; i++)
                         deleted_since |= m->log[i].name == name && m->log[i].deleted &&
-                                m->log[i].rv > strtoul(old->rv, NULL, 10);
+                                m->log[i].rv > strtoul(old->resource_version, NULL, 10);
                 ck_assert_msg(deleted_since, "a delete of n%d was invented", name);
                 ck_assert_ptr_null(informer_get(m->inf, "ns", o->name));
         }
-        (void)snprintf(m->told[name], sizeof(m->told[name]), "%s", now ? now->rv : "");
+        (void)snprintf(m->told[name], sizeof(m->told[name]), "%s", now ? now->resource_version : "");
         if (m->close_when == CLOSE_IN_CHANGE)
                 close_informer(m);
         fault_resume(paused);

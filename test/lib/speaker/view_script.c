@@ -10,7 +10,7 @@
 
 #include "common/base/buf.h"
 
-static const object_decode_fn decoders[] = { service_decode, slice_decode, node_decode, pool_decode,
+static const object_decode_fn decoders[] = { service_decode, endpointslice_decode, node_decode, pool_decode,
         l2adv_decode };
 
 bool story_alive(void *ctx, const char *node)

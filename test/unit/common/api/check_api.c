@@ -90,7 +90,7 @@ static const struct {
         { "Service", service_decode, service_json },
         { "Service, brief", service_decode_brief, service_json },
         { "Service, announced", service_decode_announced, service_json },
-        { "EndpointSlice", slice_decode, slice_json },
+        { "EndpointSlice", endpointslice_decode, slice_json },
         { "Node", node_decode, node_json },
         { "Pod", pod_decode, pod_json },
         { "ServiceL2Status", l2status_decode, l2status_json },
@@ -129,7 +129,7 @@ START_TEST(metadata)
         ck_assert_str_eq(o->ns, "shop");
         ck_assert_str_eq(o->name, "web");
         ck_assert_str_eq(o->uid, "f3b1c8f2-6b1d-4c3a-9a77-0242ac120002");
-        ck_assert_str_eq(o->rv, "4711");
+        ck_assert_str_eq(o->resource_version, "4711");
         ck_assert_int_eq(o->generation, 3);
         ck_assert_int_eq(o->created_s, 1795309323);
         ck_assert(!o->deleting);
@@ -152,7 +152,7 @@ START_TEST(metadata_defaults)
 
         ck_assert_str_eq(o->ns, "");
         ck_assert_str_eq(o->uid, "");
-        ck_assert_str_eq(o->rv, "");
+        ck_assert_str_eq(o->resource_version, "");
         ck_assert_int_eq(o->generation, 0);
         ck_assert_int_eq(o->created_s, 0);
         ck_assert_uint_eq(o->labels.n, 0);
@@ -409,14 +409,14 @@ END_TEST
 
 START_TEST(slice)
 {
-        CLEANUP(object_freep) struct object *o = decoded(slice_decode, slice_json);
-        static const struct slice_node want[] = { { "", 1, 1 }, { "n1", 1, 0 }, { "n2", 2, 1 },
+        CLEANUP(object_freep) struct object *o = decoded(endpointslice_decode, slice_json);
+        static const struct endpointslice_node want[] = { { "", 1, 1 }, { "n1", 1, 0 }, { "n2", 2, 1 },
                 { "n3", 0, 1 } };
-        const struct slice *s = slice_of(o);
+        const struct endpointslice *s = endpointslice_of(o);
 
         ck_assert_str_eq(s->service, "web");
         ck_assert_str_eq(o->ns, "shop");
-        ck_assert_str_eq(o->rv, "9");
+        ck_assert_str_eq(o->resource_version, "9");
         ck_assert_str_eq(o->uid, "");
         ck_assert_uint_eq(o->labels.n, 0);
         ck_assert_uint_eq(s->n_nodes, ARRAY_LEN(want));
@@ -448,10 +448,10 @@ START_TEST(endpoint_usability)
 
         (void)snprintf(text, sizeof(text), "{" META("") ",\"endpoints\":[5,{\"conditions\":%s}]}",
                 usability[_i].conditions);
-        o = decoded(slice_decode, text);
-        ck_assert_uint_eq(slice_of(o)->n_nodes, 1);
-        ck_assert_uint_eq(slice_of(o)->nodes[0].usable, usability[_i].usable);
-        ck_assert_uint_eq(slice_of(o)->nodes[0].not_usable, !usability[_i].usable);
+        o = decoded(endpointslice_decode, text);
+        ck_assert_uint_eq(endpointslice_of(o)->n_nodes, 1);
+        ck_assert_uint_eq(endpointslice_of(o)->nodes[0].usable, usability[_i].usable);
+        ck_assert_uint_eq(endpointslice_of(o)->nodes[0].not_usable, !usability[_i].usable);
 }
 END_TEST
 
@@ -514,7 +514,7 @@ START_TEST(config_map)
         (void)snprintf(text, sizeof(text), "{" META("") "%s}", config_maps[_i].data);
         CLEANUP(object_freep) struct object *o = decoded(config_map_decode, text);
 
-        ck_assert_int_eq(config_map_of(o)->old, config_maps[_i].old);
+        ck_assert_int_eq(config_map_of(o)->is_legacy_config, config_maps[_i].old);
 }
 END_TEST
 
@@ -558,7 +558,7 @@ START_TEST(pool)
         ck_assert_uint_eq(ip_range_count(&p->reserved[0]), 1);
         ck_assert_uint_eq(ip_range_count(&p->reserved[1]), 2);
         ck_assert_uint_eq(ip_range_count(&p->reserved[2]), 4);
-        ck_assert(!p->auto_assign && p->avoid_buggy_ips && p->pinned && p->has_status);
+        ck_assert(!p->auto_assign && p->avoid_buggy_ips && p->has_service_allocation && p->has_status);
         ck_assert_int_eq(p->priority, 50);
         ck_assert(str_list_has(&p->namespaces, "bank") && !str_list_has(&p->namespaces, "ban"));
         ck_assert_uint_eq(p->ns_selectors.n, 1);
@@ -568,8 +568,8 @@ START_TEST(pool)
         ck_assert_int_eq(p->assigned6, 2);
         ck_assert_int_eq(p->available4, 3);
         ck_assert_int_eq(p->available6, INT64_MAX);
-        ck_assert_int_eq(p->withheld4, 4);
-        ck_assert_int_eq(p->withheld6, 5);
+        ck_assert_int_eq(p->reserved4, 4);
+        ck_assert_int_eq(p->reserved6, 5);
         ck_assert_ptr_nonnull(condition_get(&p->conditions, "Valid"));
 }
 END_TEST
@@ -676,7 +676,7 @@ START_TEST(pool_priority)
 
         (void)snprintf(text, sizeof(text), ALLOCATION("{\"priority\":%s}"), priorities[_i].priority);
         o = decoded(pool_decode, text);
-        ck_assert(pool_of(o)->pinned);
+        ck_assert(pool_of(o)->has_service_allocation);
         ck_assert_int_eq(pool_of(o)->priority, priorities[_i].want);
         ck_assert_ptr_null(pool_of(o)->error);
 }
@@ -779,7 +779,7 @@ static const struct {
         object_decode_fn decode;
         const char *head, *before, *after, *tail; /* Each element consists of before, a number and after. */
 } huge[] = {
-        { slice_decode, "{" META("") ",\"endpoints\":[", "{\"nodeName\":\"n", "\"}", "]}" },
+        { endpointslice_decode, "{" META("") ",\"endpoints\":[", "{\"nodeName\":\"n", "\"}", "]}" },
         { pool_decode, "{" META("") ",\"spec\":{\"addresses\":[", "\"fd00::", "/128\"", "]}}" },
         { pool_decode, "{" META("") ",\"spec\":{\"serviceAllocation\":{\"namespaces\":[", "\"n", "\"",
                 "]}}}" },

@@ -66,8 +66,8 @@ START_TEST(mistakes)
 
         ck_assert_msg(same(l->error, advertisements[_i].error), "%s", l->error);
         ck_assert_msg(same(l->warning, advertisements[_i].warning), "%s", l->warning);
-        ck_assert_ptr_eq(l2adv_mistake(l), l->error ? l->error : l->warning);
-        ck_assert_int_eq(l->is_cut, advertisements[_i].is_cut);
+        ck_assert_ptr_eq(l2adv_config_error(l), l->error ? l->error : l->warning);
+        ck_assert_int_eq(l->has_invalid_selector, advertisements[_i].is_cut);
         for (size_t i = 0; i < l->n_preferences; i++)
                 ck_assert_int_le(l->preferences[i].weight, INT32_MAX);
 }

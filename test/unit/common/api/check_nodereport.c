@@ -48,22 +48,22 @@ START_TEST(what_is_there_is_written)
         struct nodereport_member members[] = { { "n3", NODEREPORT_DEAD, { .family = IP_NONE }, false },
                 { "n2", NODEREPORT_ALIVE, ip("fd00::2"), false },
                 { "n1", NODEREPORT_ALIVE, ip("10.0.0.1"), true } };
-        struct nodereport_address held[] = { { ip("2001:db8::9"), NODEREPORT_HOLD, { 2, 0, 0, 0, 0, 8 }, "",
+        struct nodereport_address held[] = { { ip("2001:db8::9"), NODEREPORT_BLOCKED_BY_PEER, { 2, 0, 0, 0, 0, 8 }, "",
                                                      "n3", 0 },
                 { ip("192.0.2.9"), NODEREPORT_CONFLICT, { 2, 0, 0, 0, 0, 9 }, "eth0", "", 1700000001 } };
         struct nodereport_address wrong[] = { { ip("192.0.2.11"), NODEREPORT_KERNEL, { 0 }, "kube-ipvs0", "",
                                                       0 },
-                { ip("192.0.2.10"), NODEREPORT_SILENT, { 0 }, "", "n2", 1700000002 } };
+                { ip("192.0.2.10"), NODEREPORT_NO_REPLY, { 0 }, "", "n2", 1700000002 } };
         struct nodereport r = { .version = "1.2.3",
-                .has_ring = true,
+                .has_memberlist = true,
                 .joined = true,
-                .withhold_until_s = 1700000000,
+                .failback_until_s = 1700000000,
                 .members = members,
                 .n_members = 3,
-                .held = held,
-                .n_held = 2,
-                .wrong = wrong,
-                .n_wrong = 2,
+                .blocked = held,
+                .n_blocked = 2,
+                .anomalies = wrong,
+                .n_anomalies = 2,
                 .links = links,
                 .n_links = 2 };
 
@@ -80,16 +80,16 @@ START_TEST(what_is_written_is_read)
 
         ck_assert_int_eq(nodereport_decode(&r, a, whole), 0);
         ck_assert_str_eq(r.version, "1.2.3");
-        ck_assert(r.has_ring && r.joined && !r.leaving && !r.cut);
-        ck_assert_uint_eq(r.lives[NODEREPORT_ALIVE], 2);
-        ck_assert_uint_eq(r.lives[NODEREPORT_DEAD], 1);
+        ck_assert(r.has_memberlist && r.joined && !r.leaving && !r.truncated);
+        ck_assert_uint_eq(r.state_counts[NODEREPORT_ALIVE], 2);
+        ck_assert_uint_eq(r.state_counts[NODEREPORT_DEAD], 1);
         ck_assert_uint_eq(r.n_members, 3);
         ck_assert_str_eq(r.members[1].name, "n2");
-        ck_assert(r.members[0].ours && !r.members[1].ours);
-        ck_assert_int_eq(r.members[2].life, NODEREPORT_DEAD);
-        ck_assert_str_eq(r.held[0].link, "eth0");
-        ck_assert_int_eq(r.held[1].why, NODEREPORT_HOLD);
-        ck_assert_str_eq(r.wrong[0].node, "n2");
+        ck_assert(r.members[0].is_native && !r.members[1].is_native);
+        ck_assert_int_eq(r.members[2].state, NODEREPORT_DEAD);
+        ck_assert_str_eq(r.blocked[0].iface, "eth0");
+        ck_assert_int_eq(r.blocked[1].reason, NODEREPORT_BLOCKED_BY_PEER);
+        ck_assert_str_eq(r.anomalies[0].node, "n2");
         ck_assert(r.links[0].up && r.links[0].n_subnets == 2 && !r.links[1].up);
         nodereport_encode(&b, &r);
         ck_assert_str_eq(buf_str(&b), whole);
@@ -124,7 +124,7 @@ START_TEST(odd_texts)
         ck_assert_int_eq(nodereport_decode(&r, a, odd_cases[_i].text), odd_cases[_i].want);
         if (odd_cases[_i].want < 0)
                 return;
-        ck_assert(r.n_held == 0 && r.n_wrong == 0 && r.n_members == 0 && !r.cut && r.version);
+        ck_assert(r.n_blocked == 0 && r.n_anomalies == 0 && r.n_members == 0 && !r.truncated && r.version);
         ck_assert_uint_eq(r.n_links, strstr(odd_cases[_i].text, "more") ? 1 : 0);
 }
 END_TEST
@@ -165,7 +165,7 @@ START_TEST(a_large_ring_is_summed_up)
         CLEANUP(arena_freep) struct arena *a = arena_new(16);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct nodereport_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, NULL, 0 };
-        struct nodereport r = { .version = "1", .has_ring = true, .links = &link, .n_links = 1 }, got;
+        struct nodereport r = { .version = "1", .has_memberlist = true, .links = &link, .n_links = 1 }, got;
 
         r.n_members = size_cases[_i].n;
         r.members = many(size_cases[_i].n, size_cases[_i].n_dead);
@@ -173,9 +173,9 @@ START_TEST(a_large_ring_is_summed_up)
         ck_assert(buf_ok(&b));
         ck_assert_uint_le(b.len, NODEREPORT_MAX);
         ck_assert_int_eq(nodereport_decode(&got, a, buf_str(&b)), 0);
-        ck_assert(got.cut == size_cases[_i].cut);
-        ck_assert_uint_eq(got.lives[NODEREPORT_DEAD], size_cases[_i].n_dead);
-        ck_assert_uint_eq(got.lives[NODEREPORT_ALIVE], size_cases[_i].n - size_cases[_i].n_dead);
+        ck_assert(got.truncated == size_cases[_i].cut);
+        ck_assert_uint_eq(got.state_counts[NODEREPORT_DEAD], size_cases[_i].n_dead);
+        ck_assert_uint_eq(got.state_counts[NODEREPORT_ALIVE], size_cases[_i].n - size_cases[_i].n_dead);
         if (size_cases[_i].cut)
                 ck_assert_uint_gt(got.n_members, 100);
         else

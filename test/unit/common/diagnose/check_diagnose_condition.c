@@ -75,7 +75,7 @@ static void add(struct stage *s, const char *line)
                         object_from(l2adv_decode, "{'metadata':{'namespace':'lb','name':'a'},'spec':{%s}}",
                                 rest));
         } else if (strncmp(line, "slice ", 6) == 0) {
-                put(&s->l.slices, object_from(slice_decode, "{'metadata':{'namespace':'ns',%s}", rest));
+                put(&s->l.slices, object_from(endpointslice_decode, "{'metadata':{'namespace':'ns',%s}", rest));
         } else if (strncmp(line, "svc ", 4) == 0) {
                 put(&s->l.services,
                         object_from(service_decode,

@@ -168,7 +168,7 @@ START_TEST(slice_of_the_api_servers)
         CLEANUP(buf_fini) struct buf json = BUF_INIT, got = BUF_INIT;
         CLEANUP(object_freep) struct object *o = NULL;
         CLEANUP(json_deletep) cJSON *tree = NULL;
-        const struct slice_servers *s;
+        const struct endpointslice_api_servers *s;
         char text[IP_TEXT_MAX];
 
         buf_addf(&json,
@@ -178,8 +178,8 @@ START_TEST(slice_of_the_api_servers)
                 "{\"addresses\":[\"2001:db8::1\"]}]}",
                 servers[_i].ns, servers[_i].name, servers[_i].ports);
         ck_assert_int_eq(json_parse(&tree, json.p, json.len), 0);
-        ck_assert_int_eq(slice_decode(&o, tree), 0);
-        s = slice_of(o)->servers;
+        ck_assert_int_eq(endpointslice_decode(&o, tree), 0);
+        s = endpointslice_of(o)->api_servers;
         if (s)
                 buf_addf(&got, "%u", s->port);
         for (size_t i = 0; s && i < s->n; i++)

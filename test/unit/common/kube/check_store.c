@@ -21,7 +21,7 @@ static struct object *make(const char *ns, const char *name, const char *rv)
         o->arena = a;
         o->ns = arena_dup(a, ns);
         o->name = arena_dup(a, name);
-        o->rv = arena_dup(a, rv);
+        o->resource_version = arena_dup(a, rv);
         o->uid = "";
         if (!arena_ok(a)) {
                 (void)arena_free(a);
@@ -60,10 +60,10 @@ START_TEST(finds_by_namespace_and_name)
         ck_assert_int_eq(put(s, "a", "b", "4", &replaced), 0);
         ck_assert(replaced);
         ck_assert_uint_eq(store_count(s), 3);
-        ck_assert_str_eq(store_get(s, "a", "b")->rv, "4");
-        ck_assert_str_eq(store_get(s, "", "a/b")->rv, "2");
+        ck_assert_str_eq(store_get(s, "a", "b")->resource_version, "4");
+        ck_assert_str_eq(store_get(s, "", "a/b")->resource_version, "2");
         taken = store_take(s, "a", "b");
-        ck_assert_str_eq(taken->rv, "4");
+        ck_assert_str_eq(taken->resource_version, "4");
         (void)object_free(taken);
         ck_assert_ptr_null(store_get(s, "a", "b"));
         ck_assert_uint_eq(store_count(s), 2);

@@ -47,7 +47,7 @@ static bool differs(void *ctx, const struct object *o, bool extended, struct buf
 
         if (!extended || pool_of(o)->assigned4 == w->want)
                 return false;
-        buf_addf(body, "{\"metadata\":{\"resourceVersion\":\"%s\"},\"status\":{\"assignedIPv4\":%d}}", o->rv,
+        buf_addf(body, "{\"metadata\":{\"resourceVersion\":\"%s\"},\"status\":{\"assignedIPv4\":%d}}", o->resource_version,
                 (int)w->want);
         return true;
 }

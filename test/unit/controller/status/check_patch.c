@@ -75,7 +75,7 @@ START_TEST(builds_service_patches)
         struct condition old = { PLAN_CONDITION, service_cases[_i].old_status, "R", "m", 0, 1000000000 };
         struct kv note = { PLAN_OLD_POOL_ANNOTATION, "q" };
         bool noted = strcmp(service_cases[_i].name, OLD_ANNOTATION) == 0;
-        struct service s = { .meta = { .rv = "77", .annotations = { &note, noted ? 1 : 0 } },
+        struct service s = { .meta = { .resource_version = "77", .annotations = { &note, noted ? 1 : 0 } },
                 .conditions = { &old, service_cases[_i].old_status ? 1 : 0 } };
 
         patch_service(&out, &s, &service_cases[_i].plan, NULL, NOW_S);
@@ -111,7 +111,7 @@ START_TEST(builds_announced)
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
         struct condition old = { ANNOUNCED_CONDITION, announced_cases[_i].old_status, "R", "m", 0,
                 1000000000 };
-        struct service s = { .meta = { .rv = "77" },
+        struct service s = { .meta = { .resource_version = "77" },
                 .conditions = { &old, announced_cases[_i].old_status ? 1 : 0 } };
         const struct plan p = { .condition_differs = announced_cases[_i].with_plan };
 
@@ -153,7 +153,7 @@ static const struct {
         { "equal counters, but no condition", { .has_status = true, .assigned4 = 1, .available4 = 2 },
                 { COUNTS(1, 0, 2, 0, 0, 0), true, valid, 1 }, true },
         { "equal",
-                { .has_status = true, .assigned4 = 1, .withheld6 = 4, .conditions = { pool_conditions, 2 } },
+                { .has_status = true, .assigned4 = 1, .reserved6 = 4, .conditions = { pool_conditions, 2 } },
                 { COUNTS(1, 0, 0, 0, 0, 4), true, valid, 1 }, false },
         { "said of this generation",
                 { .meta = { .generation = 7 }, .has_status = true, .conditions = { pool_conditions, 2 } },
@@ -200,7 +200,7 @@ END_TEST
 START_TEST(builds_pool_patches)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct pool p = { .meta = { .rv = "9", .generation = 5 }, .conditions = { pool_conditions, 2 } };
+        struct pool p = { .meta = { .resource_version = "9", .generation = 5 }, .conditions = { pool_conditions, 2 } };
         struct pool_status want = good;
 
         patch_pool(&out, &p, &want, NOW_S);
@@ -231,7 +231,7 @@ START_TEST(builds_advertisement_patches)
         static const struct patch_condition want[] = { { CONDITION_VALID, true, "Valid", "" },
                 { CONDITION_EFFECTIVE, true, "Effective", "new \"words\"" } };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct l2adv l = { .meta = { .rv = "9", .generation = 7 }, .conditions = { there, 3 } };
+        struct l2adv l = { .meta = { .resource_version = "9", .generation = 7 }, .conditions = { there, 3 } };
 
         ck_assert(patch_conditions_differ(&l.conditions, l.meta.generation, want, 2));
         patch_l2adv(&out, &l, want, 2, NOW_S);
@@ -344,7 +344,7 @@ START_TEST(survives_failing_allocations)
         }
         for (unsigned n = 0;; n++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
-                struct service s = { .meta = { .rv = "77" } };
+                struct service s = { .meta = { .resource_version = "77" } };
 
                 fault_arm(n);
                 patch_service(&out, &s, &service_cases[0].plan, NULL, NOW_S);

@@ -169,7 +169,7 @@ END_TEST
  * created last. It must still be in the report. */
 START_TEST(more_links_than_fit)
 {
-        struct wire_link links[3 * NODEREPORT_LINKS];
+        struct wire_link links[3 * NODEREPORT_LINKS_MAX];
         struct rig r;
 
         for (size_t i = 0; i < ARRAY_LEN(links); i++) {
