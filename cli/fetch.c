@@ -141,7 +141,7 @@ static void on_list(void *ctx, const struct kube_response *res)
                 return;
         if (r == 0)
                 l->have = SNAP_KNOWN;
-        else if (r == ERR_STRANGER)
+        else if (r == ERR_UNAUTHENTICATED)
                 return finish(f,
                         err_set(f->e, ERR_DENIED, "the API server at %s does not know who is asking: %s",
                                 kube_server(f->kube), res->error));

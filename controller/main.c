@@ -531,7 +531,7 @@ static int usage(const char *words)
 int main(int argc, char **argv)
 {
         static struct controller c;
-        struct flags_found found;
+        struct flags_result found;
         struct err e = { "" };
         int status;
 
@@ -546,8 +546,8 @@ int main(int argc, char **argv)
         (void)mallopt(M_ARENA_MAX, 1);
         if (configure(&c) < 0)
                 return 1;
-        if (found.inert[0] != '\0' || getenv("METALLB_BGP_TYPE"))
-                log_warn("settings that do nothing in this program", F_STR("flags", found.inert),
+        if (found.ignored[0] != '\0' || getenv("METALLB_BGP_TYPE"))
+                log_warn("settings that do nothing in this program", F_STR("flags", found.ignored),
                         F_STR("METALLB_BGP_TYPE", getenv("METALLB_BGP_TYPE")));
         status = run(&c);
         (void)metrics_free(c.metrics);

@@ -43,12 +43,12 @@ static const struct flag_def defs[] = {
 
 const struct flag_set options_flags = { .defs = defs, .n_defs = ARRAY_LEN(defs) };
 
-int options_parse(struct options *ret, struct flags_found *ret_found, int argc, char *const *argv,
+int options_parse(struct options *ret, struct flags_result *ret_found, int argc, char *const *argv,
         char *(*env)(const char *name), struct err *e)
 {
         const struct flag_set set = { .defs = defs, .n_defs = ARRAY_LEN(defs), .env = env };
         struct options o = { .port = 0 };
-        struct flags_found found;
+        struct flags_result found;
         int r = progflags_parse(&found, &o, &set, argc, argv, e);
 
         if (r < 0)

@@ -38,7 +38,7 @@ extern const struct flag_set options_flags;
 
 /* Parses the flags and the environment. Returns 0, or -EINVAL with a message in @e; the caller then prints
  * the usage text and exits with status 2. */
-int options_parse(struct options *ret, struct flags_found *ret_found, int argc, char *const *argv,
+int options_parse(struct options *ret, struct flags_result *ret_found, int argc, char *const *argv,
         char *(*env)(const char *name), struct err *e) MUST_CHECK;
 /* Validates values that Go's flag package would accept but the controller rejects. Returns 0, or -EINVAL with
  * a message in @e; the caller then logs it and exits with status 1. */

@@ -479,13 +479,13 @@ static int configure(struct speaker *s)
         return r;
 }
 
-static void say_settings(const struct speaker *s, const struct flags_found *found)
+static void say_settings(const struct speaker *s, const struct flags_result *found)
 {
         if (s->tls.skipped)
                 log_warn("TLS settings unknown to this OpenSSL are left out",
                         F_STR("skipped", s->tls.skipped));
-        if (found->inert[0] != '\0' || s->opt.bgp_type[0] != '\0')
-                log_warn("settings that do nothing in this program", F_STR("flags", found->inert),
+        if (found->ignored[0] != '\0' || s->opt.bgp_type[0] != '\0')
+                log_warn("settings that do nothing in this program", F_STR("flags", found->ignored),
                         F_STR("METALLB_BGP_TYPE", s->opt.bgp_type));
 }
 
@@ -515,7 +515,7 @@ static int usage(const char *words)
 int main(int argc, char **argv)
 {
         static struct speaker s;
-        struct flags_found found;
+        struct flags_result found;
         struct err e = { "" };
         int status;
 

@@ -54,22 +54,22 @@ static const struct flag_def defs[] = {
                 "memberlist: seconds for which a new secret is only accepted, while all nodes get it, before it sends"),
         FLAG_BOOL("ml-wan-config", struct speaker_options, ml_wan, NULL, NULL,
                 "memberlist: timing for wide-area networks"),
-        FLAG_INERT("bgp-debounce-timeout", false),
-        FLAG_INERT("frrk8s-namespace", false),
-        FLAG_INERT("frrk8s-secret-passthrough", true),
-        FLAG_INERT("host", false),
-        FLAG_INERT("enable-l2-service-status", true),
+        FLAG_IGNORED("bgp-debounce-timeout", false),
+        FLAG_IGNORED("frrk8s-namespace", false),
+        FLAG_IGNORED("frrk8s-secret-passthrough", true),
+        FLAG_IGNORED("host", false),
+        FLAG_IGNORED("enable-l2-service-status", true),
 };
 
 const struct flag_set speaker_flags = { .defs = defs, .n_defs = ARRAY_LEN(defs) };
 
-int speaker_options_parse(struct speaker_options *ret, struct flags_found *ret_found, int argc,
+int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_found, int argc,
         char *const *argv, char *(*env)(const char *name), struct err *e)
 {
         const struct flag_set set = { .defs = defs, .n_defs = ARRAY_LEN(defs), .env = env };
         struct speaker_options o = { .port = 0 };
         const char *bgp = env ? env("METALLB_BGP_TYPE") : NULL, *host = env ? env("METALLB_HOST") : NULL;
-        struct flags_found found;
+        struct flags_result found;
         int r = progflags_parse(&found, &o, &set, argc, argv, e);
 
         if (r < 0)

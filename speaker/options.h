@@ -43,7 +43,7 @@ extern const struct flag_set speaker_flags;
 
 /* Parses flags and environment variables. Returns 0, or -EINVAL with a message in @e; the caller then prints
  * the message and the usage text, and exits with status 2. */
-int speaker_options_parse(struct speaker_options *ret, struct flags_found *ret_found, int argc,
+int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_found, int argc,
         char *const *argv, char *(*env)(const char *name), struct err *e) MUST_CHECK;
 /* True if memberlist is enabled. As in MetalLB, that requires both a bind address and Pod labels. */
 static inline bool speaker_options_ring(const struct speaker_options *o)

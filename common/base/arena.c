@@ -11,41 +11,41 @@
 #define BLOCK_MIN 512
 #define BLOCK_MAX 65536 /* Size limit for growth. A larger request gets a block of its own size. */
 #define TOTAL_MAX ((size_t)1 << 30) /* Size limit of one arena, in bytes. */
-#define FAILED    UINT32_MAX
+#define USED_FAILED    UINT32_MAX
 
 /* A block after the first. All allocations of an arena are numbered as one contiguous byte range, regardless
  * of their block. An "offset" in this file is a position in that range. */
-struct block {
-        struct block *next;
-        uint32_t from; /* Offset of data[0]. */
+struct arena_block {
+        struct arena_block *next;
+        uint32_t start_offset; /* Offset of data[0]. */
         uint32_t total; /* Size of the whole arena in bytes, including this block. */
         _Alignas(max_align_t) char data[];
 };
 
 /* Ten thousand arenas can exist at once, so this header is kept small: 16 bytes on 64-bit machines. */
 struct arena {
-        struct block *more; /* All blocks except the first, newest first. Allocations go to the newest. */
+        struct arena_block *blocks; /* All blocks except the first, newest first. Allocations go to the newest. */
         uint32_t used; /* Offset of the next free byte, or USED_FAILED after a failed allocation. */
         uint32_t end; /* Offset at which the current block ends. */
         _Alignas(max_align_t) char data[]; /* The first block. */
 };
 
-struct arena *arena_new(size_t first)
+struct arena *arena_new(size_t first_size)
 {
-        struct arena *a = first <= TOTAL_MAX ? malloc(sizeof(*a) + first) : NULL;
+        struct arena *a = first_size <= TOTAL_MAX ? malloc(sizeof(*a) + first_size) : NULL;
 
         if (a)
-                *a = (struct arena){ .end = (uint32_t)first };
+                *a = (struct arena){ .end = (uint32_t)first_size };
         return a;
 }
 
 struct arena *arena_free(struct arena *a)
 {
-        struct block *next;
+        struct arena_block *next;
 
         if (!a)
                 return NULL;
-        for (struct block *b = a->more; b; b = next) {
+        for (struct arena_block *b = a->blocks; b; b = next) {
                 next = b->next;
                 free(b);
         }
@@ -55,12 +55,12 @@ struct arena *arena_free(struct arena *a)
 
 bool arena_ok(const struct arena *a)
 {
-        return a->used != FAILED;
+        return a->used != USED_FAILED;
 }
 
 size_t arena_size(const struct arena *a)
 {
-        return a->more ? a->more->total : sizeof(*a) + a->end;
+        return a->blocks ? a->blocks->total : sizeof(*a) + a->end;
 }
 
 size_t arena_used(const struct arena *a)
@@ -68,41 +68,41 @@ size_t arena_used(const struct arena *a)
         return a->used;
 }
 
-static void *fail(struct arena *a)
+static void *mark_failed(struct arena *a)
 {
-        a->used = FAILED;
+        a->used = USED_FAILED;
         return NULL;
 }
 
 /* Adds a block that has room for @size bytes at @offset. */
-static bool grow(struct arena *a, size_t at, size_t size)
+static bool add_block(struct arena *a, size_t offset, size_t size)
 {
-        size_t total = arena_size(a), from = at - at % ALIGN;
-        size_t cap = MAX(at - from + size, MIN(MAX(total, (size_t)BLOCK_MIN), (size_t)BLOCK_MAX));
-        struct block *b = size <= TOTAL_MAX && total <= TOTAL_MAX ? malloc(sizeof(*b) + cap) : NULL;
+        size_t total = arena_size(a), start_offset = offset - offset % ALIGN;
+        size_t cap = MAX(offset - start_offset + size, MIN(MAX(total, (size_t)BLOCK_MIN), (size_t)BLOCK_MAX));
+        struct arena_block *b = size <= TOTAL_MAX && total <= TOTAL_MAX ? malloc(sizeof(*b) + cap) : NULL;
 
         if (!b)
                 return false;
-        b->next = a->more;
-        b->from = (uint32_t)from;
+        b->next = a->blocks;
+        b->start_offset = (uint32_t)start_offset;
         b->total = (uint32_t)(total + sizeof(*b) + cap);
-        a->more = b;
-        a->end = (uint32_t)(from + cap);
+        a->blocks = b;
+        a->end = (uint32_t)(start_offset + cap);
         return true;
 }
 
 /* Allocates @size bytes. @align must be a power of two. Aligning the offset is enough, because every block
  * starts at maximum alignment. */
-static void *take(struct arena *a, size_t size, size_t align)
+static void *alloc_aligned(struct arena *a, size_t size, size_t align)
 {
-        size_t at = (a->used + align - 1) & -align;
+        size_t offset = (a->used + align - 1) & -align;
 
         if (!arena_ok(a))
                 return NULL;
-        if ((at > a->end || size > a->end - at) && !grow(a, at, size))
-                return fail(a);
-        a->used = (uint32_t)(at + size);
-        return a->more ? a->more->data + (at - a->more->from) : a->data + at;
+        if ((offset > a->end || size > a->end - offset) && !add_block(a, offset, size))
+                return mark_failed(a);
+        a->used = (uint32_t)(offset + size);
+        return a->blocks ? a->blocks->data + (offset - a->blocks->start_offset) : a->data + offset;
 }
 
 void *arena_calloc(struct arena *a, size_t n, size_t size)
@@ -113,8 +113,8 @@ void *arena_calloc(struct arena *a, size_t n, size_t size)
         if (n == 0)
                 return NULL;
         if (size == 0 || size > SIZE_MAX / n)
-                return fail(a);
-        p = take(a, n * size, MIN(align, ALIGN));
+                return mark_failed(a);
+        p = alloc_aligned(a, n * size, MIN(align, ALIGN));
         if (p)
                 memset(p, 0, n * size);
         return p;
@@ -122,7 +122,7 @@ void *arena_calloc(struct arena *a, size_t n, size_t size)
 
 const char *arena_dup_n(struct arena *a, const char *text, size_t len)
 {
-        char *p = len < SIZE_MAX ? take(a, len + 1, 1) : fail(a);
+        char *p = len < SIZE_MAX ? alloc_aligned(a, len + 1, 1) : mark_failed(a);
 
         if (!p)
                 return "";
@@ -139,39 +139,39 @@ const char *arena_dup(struct arena *a, const char *text)
 
 const char *arena_printf(struct arena *a, const char *fmt, ...)
 {
-        va_list ap, again;
+        va_list ap, ap_copy;
         char *p = NULL;
         int n;
 
         va_start(ap, fmt);
-        va_copy(again, ap);
+        va_copy(ap_copy, ap);
         n = vsnprintf(NULL, 0, fmt, ap);
         if (n >= 0)
-                p = take(a, (size_t)n + 1, 1);
+                p = alloc_aligned(a, (size_t)n + 1, 1);
         if (p)
                 /* Cannot truncate: the length was measured above. */
-                (void)vsnprintf(p, (size_t)n + 1, fmt, again);
+                (void)vsnprintf(p, (size_t)n + 1, fmt, ap_copy);
         else
-                (void)fail(a);
-        va_end(again);
+                (void)mark_failed(a);
+        va_end(ap_copy);
         va_end(ap);
         return p ? p : "";
 }
 
-static int by_text(const void *a, const void *b)
+static int compare_strings(const void *a, const void *b)
 {
         const char *const *x = a, *const *y = b;
 
         return strcmp(*x, *y);
 }
 
-const char **arena_sort(struct arena *a, const char *const *texts, size_t n)
+const char **arena_sort(struct arena *a, const char *const *strings, size_t n)
 {
         const char **sorted = arena_calloc(a, n, sizeof(*sorted));
 
         if (sorted) {
-                memcpy(sorted, texts, n * sizeof(*sorted));
-                qsort(sorted, n, sizeof(*sorted), by_text);
+                memcpy(sorted, strings, n * sizeof(*sorted));
+                qsort(sorted, n, sizeof(*sorted), compare_strings);
         }
         return sorted;
 }

@@ -13,7 +13,7 @@ struct arena;
 /* Creates an arena whose first block holds @first_size bytes. The first block shares one allocation with the
  * arena, so an arena that never outgrows that block costs one malloc(). Later blocks get larger as the arena
  * grows, up to 1 GiB in total. Returns NULL if out of memory. */
-struct arena *arena_new(size_t first) MUST_CHECK;
+struct arena *arena_new(size_t first_size) MUST_CHECK;
 struct arena *arena_free(struct arena *a); /* Accepts NULL. Always returns NULL. */
 DEFINE_CLEANUP(struct arena, arena_free);
 
@@ -31,4 +31,4 @@ const char *arena_dup_n(struct arena *a, const char *text, size_t len);
 const char *arena_printf(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Returns a new array in the arena with the @n strings in strcmp() order. Only the pointers are copied. If @n
  * is 0, returns NULL without marking the arena as failed. */
-const char **arena_sort(struct arena *a, const char *const *texts, size_t n);
+const char **arena_sort(struct arena *a, const char *const *strings, size_t n);

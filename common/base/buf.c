@@ -16,14 +16,14 @@ void buf_fini(struct buf *b)
 void buf_reset(struct buf *b)
 {
         b->len = 0;
-        b->bad = false;
+        b->failed = false;
         if (b->p)
                 b->p[0] = '\0';
 }
 
 bool buf_ok(const struct buf *b)
 {
-        return !b->bad;
+        return !b->failed;
 }
 
 const char *buf_str(const struct buf *b)
@@ -36,7 +36,7 @@ char *buf_take(struct buf *b)
         char *p;
 
         buf_add(b, "", 0);
-        if (b->bad)
+        if (b->failed)
                 return NULL;
         p = b->p;
         *b = (struct buf){ .max = b->max };
@@ -44,18 +44,18 @@ char *buf_take(struct buf *b)
 }
 
 /* Reserves space for @extra more bytes plus the terminating NUL. */
-static bool buf_room(struct buf *b, size_t more)
+static bool buf_reserve(struct buf *b, size_t extra)
 {
         size_t need, cap;
         char *p;
 
-        if (b->bad)
+        if (b->failed)
                 return false;
-        if (more > SIZE_MAX / 2 - b->len - 1 || (b->max && b->len + more > b->max)) {
-                b->bad = true;
+        if (extra > SIZE_MAX / 2 - b->len - 1 || (b->max && b->len + extra > b->max)) {
+                b->failed = true;
                 return false;
         }
-        need = b->len + more + 1;
+        need = b->len + extra + 1;
         if (need <= b->cap)
                 return true;
         cap = b->cap ? b->cap : 64;
@@ -63,7 +63,7 @@ static bool buf_room(struct buf *b, size_t more)
                 cap *= 2;
         p = realloc(b->p, cap);
         if (!p) {
-                b->bad = true;
+                b->failed = true;
                 return false;
         }
         b->p = p;
@@ -73,7 +73,7 @@ static bool buf_room(struct buf *b, size_t more)
 
 void buf_add(struct buf *b, const void *bytes, size_t len)
 {
-        if (!buf_room(b, len))
+        if (!buf_reserve(b, len))
                 return;
         if (len > 0)
                 memcpy(b->p + b->len, bytes, len);
@@ -93,24 +93,24 @@ void buf_addc(struct buf *b, char c)
 
 void buf_addf(struct buf *b, const char *fmt, ...)
 {
-        va_list ap, again;
+        va_list ap, ap_copy;
         int n;
 
         va_start(ap, fmt);
-        va_copy(again, ap);
+        va_copy(ap_copy, ap);
         n = vsnprintf(NULL, 0, fmt, ap);
-        if (n >= 0 && buf_room(b, (size_t)n)) {
+        if (n >= 0 && buf_reserve(b, (size_t)n)) {
                 /* Cannot truncate: the length was measured above. */
-                (void)vsnprintf(b->p + b->len, (size_t)n + 1, fmt, again);
+                (void)vsnprintf(b->p + b->len, (size_t)n + 1, fmt, ap_copy);
                 b->len += (size_t)n;
         } else {
-                b->bad = true;
+                b->failed = true;
         }
-        va_end(again);
+        va_end(ap_copy);
         va_end(ap);
 }
 
-size_t buf_utf8_len(const unsigned char *p, size_t left)
+size_t buf_utf8_len(const unsigned char *p, size_t remaining)
 {
         size_t n = p[0] < 0x80 ? 1
                 : p[0] < 0xc2  ? 0
@@ -119,7 +119,7 @@ size_t buf_utf8_len(const unsigned char *p, size_t left)
                 : p[0] < 0xf5  ? 4
                                : 0;
 
-        if (n == 0 || n > left)
+        if (n == 0 || n > remaining)
                 return 0;
         for (size_t i = 1; i < n; i++)
                 if ((p[i] & 0xc0) != 0x80)
@@ -163,15 +163,15 @@ void buf_add_json(struct buf *b, const char *text)
         buf_add_json_n(b, text, strlen(text));
 }
 
-void buf_add_json_list(struct buf *b, const char *words)
+void buf_add_json_list(struct buf *b, const char *csv)
 {
         buf_addc(b, '[');
-        for (const char *sep = ""; *words != '\0'; sep = ",") {
-                size_t len = strcspn(words, ",");
+        for (const char *sep = ""; *csv != '\0'; sep = ",") {
+                size_t len = strcspn(csv, ",");
 
                 buf_adds(b, sep);
-                buf_add_json_n(b, words, len);
-                words += len + (words[len] == ',');
+                buf_add_json_n(b, csv, len);
+                csv += len + (csv[len] == ',');
         }
         buf_addc(b, ']');
 }

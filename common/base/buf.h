@@ -13,7 +13,7 @@ struct buf {
         size_t len; /* Length in bytes, without the terminating NUL. */
         size_t cap;
         size_t max; /* Maximum length in bytes; 0 means unlimited. */
-        bool bad;
+        bool failed;
 };
 
 #define BUF_INIT \
@@ -39,9 +39,9 @@ void buf_addf(struct buf *b, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void buf_add_json(struct buf *b, const char *text);
 void buf_add_json_n(struct buf *b, const char *text, size_t len);
 /* Appends a comma-separated list as a JSON array of strings: "a,b" becomes ["a","b"]. */
-void buf_add_json_list(struct buf *b, const char *words);
+void buf_add_json_list(struct buf *b, const char *csv);
 /* Appends @text, percent-encoding everything except unreserved characters (RFC 3986 section 2.3). */
 void buf_add_url(struct buf *b, const char *text);
 /* Returns the length of the well-formed UTF-8 sequence at @p (RFC 3629 section 4), or 0 if the sequence is
  * invalid. @remaining is the number of readable bytes and must be at least 1. */
-size_t buf_utf8_len(const unsigned char *p, size_t left);
+size_t buf_utf8_len(const unsigned char *p, size_t remaining);

@@ -10,7 +10,7 @@
 static const struct {
         int code;
         const char *name;
-} own[] = {
+} code_names[] = {
         { ERR_MALFORMED, "malformed" },
         { ERR_TOO_BIG, "too big" },
         { ERR_FULL, "full" },
@@ -20,7 +20,7 @@ static const struct {
         { ERR_MISSING, "not found" },
         { ERR_REJECTED, "rejected" },
         { ERR_BUSY, "server busy" },
-        { ERR_STRANGER, "credentials not accepted" },
+        { ERR_UNAUTHENTICATED, "credentials not accepted" },
         /* libuv codes (include/uv/errno.h) that have no errno equivalent. */
         { -3001, "temporary failure in name resolution" },
         { -3003, "permanent failure in name resolution" },
@@ -39,7 +39,7 @@ void freep(void *p)
 
 /* Removes an incomplete UTF-8 sequence that truncation left at the end of @text, so that JSON encoders pass
  * the message through unchanged. */
-static void drop_cut_character(char *text)
+static void drop_truncated_utf8(char *text)
 {
         size_t len = strlen(text), at = len;
 
@@ -56,24 +56,24 @@ static void drop_cut_character(char *text)
 
 int err_set(struct err *e, int code, const char *fmt, ...)
 {
-        struct err whole; /* Format into a copy, because an argument may point into *e. */
+        struct err result; /* Format into a copy, because an argument may point into *e. */
         va_list ap;
         int n;
 
         if (!e)
                 return code;
         va_start(ap, fmt);
-        n = vsnprintf(whole.text, sizeof(whole.text), fmt, ap);
+        n = vsnprintf(result.text, sizeof(result.text), fmt, ap);
         va_end(ap);
-        if (n >= (int)sizeof(whole.text))
-                drop_cut_character(whole.text);
-        *e = whole;
+        if (n >= (int)sizeof(result.text))
+                drop_truncated_utf8(result.text);
+        *e = result;
         return code;
 }
 
 int err_wrap(struct err *e, int code, const char *fmt, ...)
 {
-        struct err whole;
+        struct err result;
         va_list ap;
         size_t len;
         int n;
@@ -81,14 +81,14 @@ int err_wrap(struct err *e, int code, const char *fmt, ...)
         if (!e)
                 return code;
         va_start(ap, fmt);
-        n = vsnprintf(whole.text, sizeof(whole.text), fmt, ap);
+        n = vsnprintf(result.text, sizeof(result.text), fmt, ap);
         va_end(ap);
-        len = strlen(whole.text);
+        len = strlen(result.text);
         if (e->text[0] != '\0' && n >= 0)
-                n = (int)len + snprintf(whole.text + len, sizeof(whole.text) - len, ": %s", e->text);
-        if (n >= (int)sizeof(whole.text))
-                drop_cut_character(whole.text);
-        *e = whole;
+                n = (int)len + snprintf(result.text + len, sizeof(result.text) - len, ": %s", e->text);
+        if (n >= (int)sizeof(result.text))
+                drop_truncated_utf8(result.text);
+        *e = result;
         return code;
 }
 
@@ -96,9 +96,9 @@ const char *err_name(int code)
 {
         static _Thread_local char text[96];
 
-        for (size_t i = 0; i < ARRAY_LEN(own); i++)
-                if (own[i].code == code)
-                        return own[i].name;
+        for (size_t i = 0; i < ARRAY_LEN(code_names); i++)
+                if (code_names[i].code == code)
+                        return code_names[i].name;
         if (code < 0 && code > -2000)
                 /* The GNU strerror_r() never returns NULL, but may return a static string instead of the
                  * buffer. */

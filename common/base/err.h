@@ -20,7 +20,7 @@ enum {
         ERR_MISSING = -2006, /* HTTP 404, or an unknown name. */
         ERR_REJECTED = -2007, /* HTTP 400, 422 and other permanent rejections. */
         ERR_BUSY = -2008, /* HTTP 429 or 5xx: the same request may succeed later. */
-        ERR_STRANGER = -2009, /* HTTP 401: the server could not authenticate the client. */
+        ERR_UNAUTHENTICATED = -2009, /* HTTP 401: the server could not authenticate the client. */
 };
 
 struct err {

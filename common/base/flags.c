@@ -38,7 +38,7 @@ static bool parse_bool(bool *ret, const char *text)
         return false;
 }
 
-static unsigned digit(char c)
+static unsigned digit_value(char c)
 {
         if (c >= '0' && c <= '9')
                 return (unsigned)(c - '0');
@@ -64,7 +64,7 @@ static bool parse_int(int *ret, const char *text)
         if (*text == '\0')
                 return false;
         for (; *text; text++) {
-                unsigned d = digit(*text);
+                unsigned d = digit_value(*text);
 
                 if (d >= base)
                         return false;
@@ -78,27 +78,27 @@ static bool parse_int(int *ret, const char *text)
 
 /* Parses @text and stores the value in the flag's field. @origin names the source of the value in error
  * messages: "flag --port" or "$METALLB_PORT". */
-static int store(void *options, const struct flag_def *d, const char *text, const char *where, struct err *e)
+static int store_value(void *options, const struct flag_def *d, const char *text, const char *origin, struct err *e)
 {
-        char *at = (char *)options + d->at;
+        char *field = (char *)options + d->offset;
         bool b;
         int i;
 
         switch (d->type) {
-        case FLAG_TYPE_STRING: memcpy(at, &text, sizeof(text)); return 0;
+        case FLAG_TYPE_STRING: memcpy(field, &text, sizeof(text)); return 0;
         case FLAG_TYPE_BOOL:
                 if (!parse_bool(&b, text))
-                        return err_set(e, -EINVAL, "invalid boolean value \"%s\" for %s", text, where);
-                memcpy(at, &b, sizeof(b));
+                        return err_set(e, -EINVAL, "invalid boolean value \"%s\" for %s", text, origin);
+                memcpy(field, &b, sizeof(b));
                 return 0;
         case FLAG_TYPE_INT:
                 if (!parse_int(&i, text))
                         return err_set(
-                                e, -EINVAL, "invalid value \"%s\" for %s: not an integer", text, where);
+                                e, -EINVAL, "invalid value \"%s\" for %s: not an integer", text, origin);
                 if (i < d->min || i > d->max)
                         return err_set(e, -EINVAL, "invalid value \"%s\" for %s: must be %d to %d", text,
-                                where, d->min, d->max);
-                memcpy(at, &i, sizeof(i));
+                                origin, d->min, d->max);
+                memcpy(field, &i, sizeof(i));
                 return 0;
         }
         return -EINVAL;
@@ -108,15 +108,15 @@ static int store_default(void *options, const struct flag_set *set, const struct
 {
         static const char *const zero[] = { "", "false", "0" };
         const char *text = set->env && d->env ? set->env(d->env) : NULL;
-        char where[80];
+        char origin[80];
 
-        (void)snprintf(where, sizeof(where), "$%s", d->env ? d->env : d->name);
+        (void)snprintf(origin, sizeof(origin), "$%s", d->env ? d->env : d->name);
         if (text && *text)
-                return store(options, d, text, where, e);
-        return store(options, d, d->initial ? d->initial : zero[d->type], where, e);
+                return store_value(options, d, text, origin, e);
+        return store_value(options, d, d->default_value ? d->default_value : zero[d->type], origin, e);
 }
 
-static const struct flag_def *find(const struct flag_set *set, const char *name, size_t len)
+static const struct flag_def *find_flag(const struct flag_set *set, const char *name, size_t len)
 {
         for (size_t i = 0; i < set->n_defs; i++)
                 if (strlen(set->defs[i].name) == len && memcmp(set->defs[i].name, name, len) == 0)
@@ -124,34 +124,34 @@ static const struct flag_def *find(const struct flag_set *set, const char *name,
         return NULL;
 }
 
-static void note_inert(struct flags_found *found, const char *before, const char *arg, const char *after)
+static void note_ignored(struct flags_result *result, const char *before, const char *arg, const char *after)
 {
-        size_t len = strlen(found->inert);
+        size_t len = strlen(result->ignored);
 
-        (void)snprintf(found->inert + len, sizeof(found->inert) - len, "%s%s%s%s", len ? ", " : "", before,
+        (void)snprintf(result->ignored + len, sizeof(result->ignored) - len, "%s%s%s%s", len ? ", " : "", before,
                 arg, after);
 }
 
-struct line {
+struct flags_parser {
         int argc, next;
         char *const *argv;
         uint64_t seen; /* Bit i is set if flag i of the table was on the command line. */
 };
 
 /* Parses the flag at argv[next] and advances past the flag and its value. */
-static int parse_one(
-        struct line *l, struct flags_found *found, void *options, const struct flag_set *set, struct err *e)
+static int parse_flag(
+        struct flags_parser *parser, struct flags_result *result, void *options, const struct flag_set *set, struct err *e)
 {
-        const char *arg = l->argv[l->next++], *name = arg + 1 + (arg[1] == '-'), *value;
+        const char *arg = parser->argv[parser->next++], *name = arg + 1 + (arg[1] == '-'), *value;
         size_t len = strcspn(name, "=");
-        const struct flag_def *d = find(set, name, len);
-        char where[80];
-        bool again;
+        const struct flag_def *d = find_flag(set, name, len);
+        char origin[80];
+        bool repeated;
 
         if (len == 0 || *name == '-')
                 return err_set(e, -EINVAL, "bad flag syntax: %s", arg);
         if (!d && ((len == 4 && memcmp(name, "help", 4) == 0) || (len == 1 && *name == 'h'))) {
-                found->help = true;
+                result->help = true;
                 return 0;
         }
         if (!d)
@@ -160,48 +160,48 @@ static int parse_one(
         value = name[len] == '=' ? name + len + 1 : NULL;
         if (!value && d->type == FLAG_TYPE_BOOL)
                 value = "true";
-        if (!value && l->next == l->argc)
+        if (!value && parser->next == parser->argc)
                 return err_set(e, -EINVAL, "flag needs an argument: -%s", d->name);
         if (!value)
-                value = l->argv[l->next++];
-        again = l->seen >> (d - set->defs) & 1;
-        l->seen |= UINT64_C(1) << (d - set->defs);
-        if (d->inert) {
-                if (!again)
-                        note_inert(found, "--", d->name, "");
+                value = parser->argv[parser->next++];
+        repeated = parser->seen >> (d - set->defs) & 1;
+        parser->seen |= UINT64_C(1) << (d - set->defs);
+        if (d->ignored) {
+                if (!repeated)
+                        note_ignored(result, "--", d->name, "");
                 return 0;
         }
-        (void)snprintf(where, sizeof(where), "flag -%s", d->name);
-        return store(options, d, value, where, e);
+        (void)snprintf(origin, sizeof(origin), "flag -%s", d->name);
+        return store_value(options, d, value, origin, e);
 }
 
-int flags_parse(struct flags_found *ret, void *options, const struct flag_set *set, int argc,
+int flags_parse(struct flags_result *ret, void *options, const struct flag_set *set, int argc,
         char *const *argv, struct err *e)
 {
-        struct line l = { argc, 1, argv, 0 };
-        struct flags_found found = { 0 };
+        struct flags_parser parser = { argc, 1, argv, 0 };
+        struct flags_result result = { 0 };
         int r;
 
         assert(set->n_defs <= FLAGS_MAX);
-        while (l.next < argc && argv[l.next][0] == '-' && argv[l.next][1] != '\0' && !found.help) {
-                if (strcmp(argv[l.next], "--") == 0) {
-                        l.next++;
+        while (parser.next < argc && argv[parser.next][0] == '-' && argv[parser.next][1] != '\0' && !result.help) {
+                if (strcmp(argv[parser.next], "--") == 0) {
+                        parser.next++;
                         break;
                 }
-                r = parse_one(&l, &found, options, set, e);
+                r = parse_flag(&parser, &result, options, set, e);
                 if (r < 0)
                         return r;
         }
-        for (size_t i = 0; i < set->n_defs && !found.help; i++) {
-                if (set->defs[i].inert || l.seen >> i & 1)
+        for (size_t i = 0; i < set->n_defs && !result.help; i++) {
+                if (set->defs[i].ignored || parser.seen >> i & 1)
                         continue;
                 r = store_default(options, set, &set->defs[i], e);
                 if (r < 0)
                         return r;
         }
-        if (l.next < argc && !found.help)
-                note_inert(&found, "all from '", argv[l.next], "' on");
-        *ret = found;
+        if (parser.next < argc && !result.help)
+                note_ignored(&result, "all from '", argv[parser.next], "' on");
+        *ret = result;
         return 0;
 }
 
@@ -214,17 +214,17 @@ void flags_usage(struct buf *out, const struct flag_set *set, const char *progra
         for (size_t i = 0; i < set->n_defs; i++) {
                 const struct flag_def *d = &set->defs[i];
 
-                if (d->inert)
+                if (d->ignored)
                         continue;
                 buf_addf(out, "  --%s%s\n        %s", d->name, types[d->type], d->help);
                 if (d->env)
                         buf_addf(out, " [$%s]", d->env);
-                if (d->initial && *d->initial)
-                        buf_addf(out, " (default %s)", d->initial);
+                if (d->default_value && *d->default_value)
+                        buf_addf(out, " (default %s)", d->default_value);
                 buf_addc(out, '\n');
         }
         for (size_t i = 0; i < set->n_defs; i++) {
-                if (!set->defs[i].inert)
+                if (!set->defs[i].ignored)
                         continue;
                 buf_addf(out, "%s--%s", sep, set->defs[i].name);
                 sep = ", ";

@@ -29,32 +29,32 @@ struct flag_def {
         enum flag_type type;
         /* The flag is accepted and reported but has no effect. Used for flags of other MetalLB versions and
          * modes. */
-        bool inert;
-        size_t at; /* Offset of the field (const char *, bool or int) in the options struct. */
-        const char *initial; /* Default as text; NULL means "", false or 0. */
+        bool ignored;
+        size_t offset; /* Offset of the field (const char *, bool or int) in the options struct. */
+        const char *default_value; /* Default as text; NULL means "", false or 0. */
         const char *env; /* Name of the environment variable, or NULL. */
         int min, max; /* Inclusive range of an int flag. */
         const char *help;
 };
 
 /* Yields the offset of member @m in @T. Fails to compile unless the member has type @type. */
-#define FLAG_AT_(T, m, type) \
+#define FLAG_OFFSET_(T, m, type) \
         (offsetof(T, m) + 0 * sizeof(char[_Generic(((T *)0)->m, type : 1, default : -1)]))
 
 #define FLAG_STRING(name, T, m, initial, env, help) \
         { \
-                (name), FLAG_TYPE_STRING, false, FLAG_AT_(T, m, const char *), (initial), (env), 0, 0, \
+                (name), FLAG_TYPE_STRING, false, FLAG_OFFSET_(T, m, const char *), (initial), (env), 0, 0, \
                         (help) \
         }
 #define FLAG_BOOL(name, T, m, initial, env, help) \
         { \
-                (name), FLAG_TYPE_BOOL, false, FLAG_AT_(T, m, bool), (initial), (env), 0, 0, (help) \
+                (name), FLAG_TYPE_BOOL, false, FLAG_OFFSET_(T, m, bool), (initial), (env), 0, 0, (help) \
         }
 #define FLAG_INT(name, T, m, initial, env, min, max, help) \
         { \
-                (name), FLAG_TYPE_INT, false, FLAG_AT_(T, m, int), (initial), (env), (min), (max), (help) \
+                (name), FLAG_TYPE_INT, false, FLAG_OFFSET_(T, m, int), (initial), (env), (min), (max), (help) \
         }
-#define FLAG_INERT(name, is_bool) \
+#define FLAG_IGNORED(name, is_bool) \
         { \
                 (name), (is_bool) ? FLAG_TYPE_BOOL : FLAG_TYPE_STRING, true, 0, NULL, NULL, 0, 0, NULL \
         }
@@ -67,14 +67,14 @@ struct flag_set {
         char *(*env)(const char *name); /* getenv, or a test double; NULL ignores the environment. */
 };
 
-struct flags_found {
+struct flags_result {
         /* Help was requested: the caller prints the usage text and exits with 0. The options are
          * incomplete. */
         bool help;
         /* Describes the parts of the command line that have no effect, for example "--host, all from 'true'
          * on"; "" if there are none. These parts are the ignored flags and all arguments after the point
          * where parsing stopped (as in "--wan true"), which Go programs ignore silently. */
-        char inert[200];
+        char ignored[200];
 };
 
 /* Fills in every field of @options that the table lists. If a flag is on the command line, its environment
@@ -82,7 +82,7 @@ struct flags_found {
  *
  * Returns 0, or -EINVAL with a message for the user. On error @options is incomplete, and the caller should
  * print the usage text (Go programs then exit with 2). */
-int flags_parse(struct flags_found *ret, void *options, const struct flag_set *set, int argc,
+int flags_parse(struct flags_result *ret, void *options, const struct flag_set *set, int argc,
         char *const *argv, struct err *e) MUST_CHECK;
 
 /* Appends the usage text: one paragraph per flag, in table order. Ignored flags are listed by name only, at

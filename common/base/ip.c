@@ -10,13 +10,13 @@
 #define V4_BITS 32u
 #define V6_BITS 128u
 
-struct text { /* A borrowed string that is not NUL-terminated. */
+struct ip_substring { /* A borrowed string that is not NUL-terminated. */
         const char *p;
         size_t len;
 };
 
 /* Prefix of IPv4-mapped addresses (RFC 4291 section 2.5.5.2). */
-static const uint8_t mapped[12] = { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff };
+static const uint8_t v4_mapped_prefix[12] = { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff };
 
 static int hex_value(char c)
 {
@@ -31,50 +31,50 @@ static int hex_value(char c)
 
 /* Parses exactly four decimal octets with no trailing characters. Leading zeros are rejected because some
  * parsers read them as octal (RFC 6943 section 3.1.1). */
-static bool parse_v4(uint8_t out[static 4], struct text t)
+static bool parse_v4(uint8_t out[static 4], struct ip_substring t)
 {
-        size_t at = 0;
+        size_t pos = 0;
 
         for (unsigned octet = 0; octet < 4; octet++) {
                 unsigned value = 0, digits = 0;
 
-                if (octet > 0 && (at >= t.len || t.p[at++] != '.'))
+                if (octet > 0 && (pos >= t.len || t.p[pos++] != '.'))
                         return false;
-                for (; at < t.len && t.p[at] >= '0' && t.p[at] <= '9'; at++, digits++) {
+                for (; pos < t.len && t.p[pos] >= '0' && t.p[pos] <= '9'; pos++, digits++) {
                         if (digits == 3 || (digits > 0 && value == 0))
                                 return false;
-                        value = value * 10 + (unsigned)(t.p[at] - '0');
+                        value = value * 10 + (unsigned)(t.p[pos] - '0');
                 }
                 if (digits == 0 || value > 255)
                         return false;
                 out[octet] = (uint8_t)value;
         }
-        return at == t.len;
+        return pos == t.len;
 }
 
 /* Parses text forms 1 to 3 of RFC 4291 section 2.2. "::" must replace at least one group. */
-static bool parse_v6(uint8_t out[static 16], struct text t)
+static bool parse_v6(uint8_t out[static 16], struct ip_substring t)
 {
         uint8_t b[16] = { 0 };
-        size_t at = 0, n = 0, gap = SIZE_MAX;
+        size_t pos = 0, n = 0, gap = SIZE_MAX;
 
         if (t.len >= 2 && t.p[0] == ':' && t.p[1] == ':') {
                 gap = 0;
-                at = 2;
+                pos = 2;
         }
-        while (at < t.len) {
-                size_t start = at;
+        while (pos < t.len) {
+                size_t start = pos;
                 unsigned value = 0;
 
-                for (; at < t.len && hex_value(t.p[at]) >= 0; at++) {
-                        if (at - start == 4)
+                for (; pos < t.len && hex_value(t.p[pos]) >= 0; pos++) {
+                        if (pos - start == 4)
                                 return false;
-                        value = value * 16 + (unsigned)hex_value(t.p[at]);
+                        value = value * 16 + (unsigned)hex_value(t.p[pos]);
                 }
-                if (at == start)
+                if (pos == start)
                         return false;
-                if (at < t.len && t.p[at] == '.') { /* The last two groups may be written as a dotted quad. */
-                        if (n > 12 || !parse_v4(b + n, (struct text){ t.p + start, t.len - start }))
+                if (pos < t.len && t.p[pos] == '.') { /* The last two groups may be written as a dotted quad. */
+                        if (n > 12 || !parse_v4(b + n, (struct ip_substring){ t.p + start, t.len - start }))
                                 return false;
                         n += 4;
                         break;
@@ -83,15 +83,15 @@ static bool parse_v6(uint8_t out[static 16], struct text t)
                         return false;
                 b[n++] = (uint8_t)(value >> 8);
                 b[n++] = (uint8_t)(value & 0xff);
-                if (at == t.len)
+                if (pos == t.len)
                         break;
-                if (t.p[at++] != ':' || at == t.len)
+                if (t.p[pos++] != ':' || pos == t.len)
                         return false;
-                if (t.p[at] == ':') {
+                if (t.p[pos] == ':') {
                         if (gap != SIZE_MAX)
                                 return false;
                         gap = n;
-                        at++;
+                        pos++;
                 }
         }
         if (gap == SIZE_MAX ? n != 16 : n == 16)
@@ -104,7 +104,7 @@ static bool parse_v6(uint8_t out[static 16], struct text t)
         return true;
 }
 
-static bool parse_literal(struct ip *ret, struct text t, bool *ret_mapped)
+static bool parse_literal(struct ip *ret, struct ip_substring t, bool *ret_mapped)
 {
         struct ip ip = { 0 };
         bool was_mapped = false;
@@ -113,7 +113,7 @@ static bool parse_literal(struct ip *ret, struct text t, bool *ret_mapped)
                 ip.family = IP_V6;
                 if (!parse_v6(ip.b, t))
                         return false;
-                if (memcmp(ip.b, mapped, sizeof(mapped)) == 0) {
+                if (memcmp(ip.b, v4_mapped_prefix, sizeof(v4_mapped_prefix)) == 0) {
                         ip.family = IP_V4;
                         memcpy(ip.b, ip.b + 12, 4);
                         memset(ip.b + 4, 0, 12);
@@ -133,7 +133,7 @@ int ip_parse_n(struct ip *ret, const char *text, size_t len)
 {
         bool was_mapped;
 
-        return parse_literal(ret, (struct text){ text, len }, &was_mapped) ? 0 : ERR_MALFORMED;
+        return parse_literal(ret, (struct ip_substring){ text, len }, &was_mapped) ? 0 : ERR_MALFORMED;
 }
 
 int ip_parse(struct ip *ret, const char *text)
@@ -143,7 +143,7 @@ int ip_parse(struct ip *ret, const char *text)
 
 /* Finds the longest run of two or more zero groups; the first run wins a tie (RFC 5952 section 4.2). Returns
  * the index of the run's first group, or 8 if there is no such run. */
-static unsigned zero_run(const struct ip *ip, unsigned *ret_len)
+static unsigned longest_zero_run(const struct ip *ip, unsigned *ret_len)
 {
         unsigned best = 8, best_len = 1;
 
@@ -179,25 +179,25 @@ static void format_dotted(const uint8_t b[static 4], char out[static 16])
 const char *ip_format(const struct ip *ip, char out[static IP_TEXT_MAX])
 {
         unsigned run, run_len;
-        size_t at = 0;
+        size_t pos = 0;
 
         if (ip->family != IP_V6) {
                 format_dotted(ip->b, out);
                 return out;
         }
-        if (memcmp(ip->b, mapped, sizeof(mapped)) == 0) {
+        if (memcmp(ip->b, v4_mapped_prefix, sizeof(v4_mapped_prefix)) == 0) {
                 /* IPv4-mapped addresses use mixed notation (RFC 5952 section 5). */
                 format_dotted(ip->b + 12, stpcpy(out, "::ffff:"));
                 return out;
         }
-        run = zero_run(ip, &run_len);
+        run = longest_zero_run(ip, &run_len);
         for (unsigned i = 0; i < 8;) {
                 if (i == run) {
-                        at += (size_t)snprintf(out + at, IP_TEXT_MAX - at, "::");
+                        pos += (size_t)snprintf(out + pos, IP_TEXT_MAX - pos, "::");
                         i += run_len;
                         continue;
                 }
-                at += (size_t)snprintf(out + at, IP_TEXT_MAX - at, "%s%x",
+                pos += (size_t)snprintf(out + pos, IP_TEXT_MAX - pos, "%s%x",
                         i > 0 && i != run + run_len ? ":" : "",
                         (unsigned)ip->b[2 * i] << 8 | ip->b[2 * i + 1]);
                 i++;
@@ -290,7 +290,7 @@ bool ip_is_multicast(const struct ip *ip)
 }
 
 /* Parses the prefix length after the slash as Go does: digits only, with leading zeros allowed. */
-static bool parse_len(struct text t, unsigned max, unsigned *ret)
+static bool parse_prefix_len(struct ip_substring t, unsigned max, unsigned *ret)
 {
         unsigned value = 0;
 
@@ -320,20 +320,20 @@ int ip_prefix_parse(struct ip_prefix *ret, const char *text, struct err *e)
 {
         const char *slash = strchr(text, '/');
         struct ip_prefix p = { 0 };
-        struct ip whole;
+        struct ip addr;
         bool was_mapped;
         unsigned len;
 
         if (!slash) {
-                if (ip_parse(&whole, text) == 0)
+                if (ip_parse(&addr, text) == 0)
                         return err_set(e, ERR_MALFORMED, "invalid CIDR \"%s\": one address is written %s/%u",
-                                text, text, whole.family == IP_V4 && !strchr(text, ':') ? V4_BITS : V6_BITS);
+                                text, text, addr.family == IP_V4 && !strchr(text, ':') ? V4_BITS : V6_BITS);
                 return err_set(
                         e, ERR_MALFORMED, "invalid CIDR \"%.100s\": want address/length or first-last", text);
         }
-        if (!parse_literal(&p.ip, (struct text){ text, (size_t)(slash - text) }, &was_mapped))
+        if (!parse_literal(&p.ip, (struct ip_substring){ text, (size_t)(slash - text) }, &was_mapped))
                 return err_set(e, ERR_MALFORMED, "invalid CIDR \"%.100s\": the address is not one", text);
-        if (!parse_len((struct text){ slash + 1, strlen(slash + 1) }, was_mapped ? V6_BITS : ip_bits(&p.ip),
+        if (!parse_prefix_len((struct ip_substring){ slash + 1, strlen(slash + 1) }, was_mapped ? V6_BITS : ip_bits(&p.ip),
                     &len))
                 return err_set(e, ERR_MALFORMED, "invalid CIDR \"%.100s\": the length must be 0 to %u", text,
                         was_mapped ? V6_BITS : ip_bits(&p.ip));
@@ -372,7 +372,7 @@ struct ip_range ip_prefix_range(const struct ip_prefix *p)
         return r;
 }
 
-static struct text trimmed(const char *p, size_t len)
+static struct ip_substring trim_whitespace(const char *p, size_t len)
 {
         while (len > 0 && (p[0] == ' ' || (p[0] >= '\t' && p[0] <= '\r'))) {
                 p++;
@@ -380,12 +380,12 @@ static struct text trimmed(const char *p, size_t len)
         }
         while (len > 0 && (p[len - 1] == ' ' || (p[len - 1] >= '\t' && p[len - 1] <= '\r')))
                 len--;
-        return (struct text){ p, len };
+        return (struct ip_substring){ p, len };
 }
 
 /* Detects typos that are easy to overlook: a non-ASCII dash or space, a comma, or whitespace in a CIDR.
  * Returns a description, or NULL if there is no such typo. */
-static const char *slip_in(const char *text, bool has_dash)
+static const char *find_typo(const char *text, bool has_dash)
 {
         for (const char *c = text; *c; c++)
                 if ((unsigned char)*c >= 0x80)
@@ -397,24 +397,24 @@ static const char *slip_in(const char *text, bool has_dash)
 
 int ip_range_parse(struct ip_range *ret, const char *text, struct err *e)
 {
-        const char *dash = strchr(text, '-'), *slip = slip_in(text, dash != NULL);
-        struct text first, last;
+        const char *dash = strchr(text, '-'), *typo = find_typo(text, dash != NULL);
+        struct ip_substring first, last;
         struct ip_prefix prefix;
         struct ip_range range;
         bool was_mapped;
         int r;
 
-        if (slip)
+        if (typo)
                 return err_set(e, ERR_MALFORMED, "invalid %s \"%.100s\": %s", dash ? "IP range" : "CIDR",
-                        text, slip);
+                        text, typo);
         if (!dash) {
                 r = ip_prefix_parse(&prefix, text, e);
                 if (r == 0)
                         *ret = ip_prefix_range(&prefix);
                 return r;
         }
-        first = trimmed(text, (size_t)(dash - text));
-        last = trimmed(dash + 1, strlen(dash + 1));
+        first = trim_whitespace(text, (size_t)(dash - text));
+        last = trim_whitespace(dash + 1, strlen(dash + 1));
         if (!parse_literal(&range.first, first, &was_mapped))
                 return err_set(e, ERR_MALFORMED, "invalid IP range \"%.100s\": invalid start IP \"%.*s\"",
                         text, (int)MIN(first.len, (size_t)60), first.p);
@@ -459,7 +459,7 @@ uint64_t ip_range_count(const struct ip_range *r)
 }
 
 /* Counts the IPv4 addresses in 0 .. @n - 1 whose last octet is 0 or 255. */
-static uint64_t buggy_below(uint64_t n)
+static uint64_t count_buggy_below(uint64_t n)
 {
         return 2 * (n >> 8) + ((n & 0xff) > 0);
 }
@@ -468,5 +468,5 @@ uint64_t ip_range_count_buggy(const struct ip_range *r)
 {
         if (r->first.family != IP_V4)
                 return 0;
-        return buggy_below(ip_to_u128(&r->last).lo + 1) - buggy_below(ip_to_u128(&r->first).lo);
+        return count_buggy_below(ip_to_u128(&r->last).lo + 1) - count_buggy_below(ip_to_u128(&r->first).lo);
 }

@@ -20,27 +20,27 @@
 /* 2^53 - 1. Adjacent integers above this limit map to the same double. */
 #define INT_MAX_EXACT 9007199254740991.0
 
-struct scan {
+struct json_scanner {
         unsigned depth;
         bool in_string;
         bool nul_escape; /* The input contains a \u0000 escape. */
 };
 
 /* Scans the character or escape at @p, which is inside a string. Returns the number of bytes consumed. */
-static size_t scan_string(struct scan *s, const char *p, size_t left)
+static size_t scan_string(struct json_scanner *s, const char *p, size_t remaining)
 {
         if (p[0] == '"')
                 s->in_string = false;
-        if (p[0] != '\\' || left < 2)
+        if (p[0] != '\\' || remaining < 2)
                 return 1;
-        if (left >= 6 && memcmp(p, "\\u0000", 6) == 0)
+        if (remaining >= 6 && memcmp(p, "\\u0000", 6) == 0)
                 s->nul_escape = true;
         return 2;
 }
 
-static int scan(struct scan *s, const char *p, size_t len)
+static int prescan(struct json_scanner *s, const char *p, size_t len)
 {
-        for (size_t i = 0; (i = json_next_mark(p, i, len)) < len;) {
+        for (size_t i = 0; (i = json_next_delimiter(p, i, len)) < len;) {
                 if (p[i] == '\0')
                         return ERR_MALFORMED;
                 if (s->in_string) {
@@ -76,7 +76,7 @@ static char *without_nul_escapes(const char *bytes, size_t len)
         return copy;
 }
 
-static const char *skip_blanks(const char *p, const char *end)
+static const char *skip_whitespace(const char *p, const char *end)
 {
         while (p < end && (*p == ' ' || *p == '\t' || *p == '\r' || *p == '\n'))
                 p++;
@@ -84,7 +84,7 @@ static const char *skip_blanks(const char *p, const char *end)
 }
 
 /* Parses the document at *@p and advances *@p past the document and any trailing whitespace. */
-static int parse_one(cJSON **ret, const char **p, const char *end)
+static int parse_document(cJSON **ret, const char **p, const char *end)
 {
         const char *next = NULL;
         cJSON *tree;
@@ -95,19 +95,19 @@ static int parse_one(cJSON **ret, const char **p, const char *end)
         tree = cJSON_ParseWithLengthOpts(*p, (size_t)(end - *p), &next, false);
         if (!tree)
                 return errno == ENOMEM ? -ENOMEM : ERR_MALFORMED;
-        *p = skip_blanks(next, end);
+        *p = skip_whitespace(next, end);
         *ret = tree;
         return 0;
 }
 
 /* Parses at most @max concatenated documents into an array. */
-static int parse(cJSON **ret, const char *bytes, size_t len, size_t max)
+static int parse_documents(cJSON **ret, const char *bytes, size_t len, size_t max)
 {
         CLEANUP(json_deletep) cJSON *all = NULL;
         CLEANUP(freep) char *copy = NULL;
-        struct scan s = { 0 };
+        struct json_scanner s = { 0 };
         const char *end;
-        int r = scan(&s, bytes, len);
+        int r = prescan(&s, bytes, len);
 
         if (r < 0)
                 return r;
@@ -122,14 +122,14 @@ static int parse(cJSON **ret, const char *bytes, size_t len, size_t max)
                 return -ENOMEM;
         end = bytes + len;
         for (size_t n = 0; n == 0 || bytes < end; n++) {
-                cJSON *one;
+                cJSON *document;
 
                 if (n == max)
                         return ERR_MALFORMED;
-                r = parse_one(&one, &bytes, end);
+                r = parse_document(&document, &bytes, end);
                 if (r < 0)
                         return r;
-                (void)cJSON_AddItemToArray(all, one); /* Fails only if an argument is NULL. */
+                (void)cJSON_AddItemToArray(all, document); /* Fails only if an argument is NULL. */
         }
         *ret = TAKE(all);
         return 0;
@@ -137,13 +137,13 @@ static int parse(cJSON **ret, const char *bytes, size_t len, size_t max)
 
 int json_parse_all(cJSON **ret, const char *bytes, size_t len)
 {
-        return parse(ret, bytes, len, SIZE_MAX);
+        return parse_documents(ret, bytes, len, SIZE_MAX);
 }
 
 int json_parse(cJSON **ret, const char *bytes, size_t len)
 {
         CLEANUP(json_deletep) cJSON *all = NULL;
-        int r = parse(&all, bytes, len, 1);
+        int r = parse_documents(&all, bytes, len, 1);
 
         if (r == 0)
                 *ret = cJSON_DetachItemFromArray(all, 0);
@@ -151,7 +151,7 @@ int json_parse(cJSON **ret, const char *bytes, size_t len)
 }
 
 /* Returns member @key of @obj, or NULL if the member is absent or null. */
-static const cJSON *member(const cJSON *obj, const char *key)
+static const cJSON *get_member(const cJSON *obj, const char *key)
 {
         const cJSON *item = cJSON_GetObjectItemCaseSensitive(obj, key);
 
@@ -160,7 +160,7 @@ static const cJSON *member(const cJSON *obj, const char *key)
 
 int json_str(const cJSON *obj, const char *key, const char **ret)
 {
-        const cJSON *item = member(obj, key);
+        const cJSON *item = get_member(obj, key);
 
         if (!item)
                 return -ENOENT;
@@ -172,7 +172,7 @@ int json_str(const cJSON *obj, const char *key, const char **ret)
 
 int json_bool(const cJSON *obj, const char *key, bool *ret)
 {
-        const cJSON *item = member(obj, key);
+        const cJSON *item = get_member(obj, key);
 
         if (!item)
                 return -ENOENT;
@@ -184,7 +184,7 @@ int json_bool(const cJSON *obj, const char *key, bool *ret)
 
 int json_int(const cJSON *obj, const char *key, int64_t *ret)
 {
-        const cJSON *item = member(obj, key);
+        const cJSON *item = get_member(obj, key);
 
         if (!item)
                 return -ENOENT;
@@ -199,7 +199,7 @@ int json_int(const cJSON *obj, const char *key, int64_t *ret)
 
 int64_t json_int_clamped(const cJSON *obj, const char *key, int64_t fallback)
 {
-        const cJSON *item = member(obj, key);
+        const cJSON *item = get_member(obj, key);
         int64_t value = fallback;
 
         if (json_int(obj, key, &value) == -ERANGE) {
@@ -213,7 +213,7 @@ int64_t json_int_clamped(const cJSON *obj, const char *key, int64_t fallback)
 
 int json_obj(const cJSON *obj, const char *key, const cJSON **ret)
 {
-        const cJSON *item = member(obj, key);
+        const cJSON *item = get_member(obj, key);
 
         if (!item)
                 return -ENOENT;
@@ -225,7 +225,7 @@ int json_obj(const cJSON *obj, const char *key, const cJSON **ret)
 
 int json_arr(const cJSON *obj, const char *key, const cJSON **ret)
 {
-        const cJSON *item = member(obj, key);
+        const cJSON *item = get_member(obj, key);
 
         if (!item)
                 return -ENOENT;
@@ -235,7 +235,7 @@ int json_arr(const cJSON *obj, const char *key, const cJSON **ret)
         return 0;
 }
 
-static const cJSON *member_n(const cJSON *obj, const char *key, size_t len)
+static const cJSON *get_member_n(const cJSON *obj, const char *key, size_t len)
 {
         const cJSON *item;
 
@@ -253,7 +253,7 @@ const cJSON *json_at(const cJSON *obj, const char *path)
         while (obj) {
                 size_t len = strcspn(path, ".");
 
-                obj = member_n(obj, path, len);
+                obj = get_member_n(obj, path, len);
                 if (path[len] == '\0')
                         break;
                 path += len + 1;
@@ -269,7 +269,7 @@ const char *json_str_at(const cJSON *obj, const char *path, const char *fallback
 }
 
 /* Reads exactly @n decimal digits and advances *@p past them. Returns the value, or -1 on a non-digit. */
-static int digits(const char **p, unsigned n)
+static int read_digits(const char **p, unsigned n)
 {
         int value = 0;
 
@@ -281,7 +281,7 @@ static int digits(const char **p, unsigned n)
         return value;
 }
 
-static bool literal(const char **p, char c)
+static bool skip_char(const char **p, char c)
 {
         if (**p != c)
                 return false;
@@ -317,14 +317,14 @@ static bool parse_zone(const char *p, int64_t *ret)
         int sign = *p == '-' ? -1 : 1, h, m;
 
         *ret = 0;
-        if (literal(&p, 'Z') || literal(&p, 'z'))
+        if (skip_char(&p, 'Z') || skip_char(&p, 'z'))
                 return *p == '\0';
-        if (!literal(&p, '+') && !literal(&p, '-'))
+        if (!skip_char(&p, '+') && !skip_char(&p, '-'))
                 return false;
-        h = digits(&p, 2);
-        if (h < 0 || h > 23 || !literal(&p, ':'))
+        h = read_digits(&p, 2);
+        if (h < 0 || h > 23 || !skip_char(&p, ':'))
                 return false;
-        m = digits(&p, 2);
+        m = read_digits(&p, 2);
         if (m < 0 || m > 59 || *p != '\0')
                 return false;
         *ret = sign * (h * 3600 + m * 60);
@@ -337,26 +337,26 @@ int json_time(const char *text, int64_t *ret)
         const char *p = text;
         int year, month, day, h, m, s;
 
-        year = digits(&p, 4);
-        if (year < 0 || !literal(&p, '-'))
+        year = read_digits(&p, 4);
+        if (year < 0 || !skip_char(&p, '-'))
                 return ERR_MALFORMED;
-        month = digits(&p, 2);
-        if (month < 1 || month > 12 || !literal(&p, '-'))
+        month = read_digits(&p, 2);
+        if (month < 1 || month > 12 || !skip_char(&p, '-'))
                 return ERR_MALFORMED;
-        day = digits(&p, 2);
-        if (day < 1 || day > month_days(year, month) || (!literal(&p, 'T') && !literal(&p, 't')))
+        day = read_digits(&p, 2);
+        if (day < 1 || day > month_days(year, month) || (!skip_char(&p, 'T') && !skip_char(&p, 't')))
                 return ERR_MALFORMED;
-        h = digits(&p, 2);
-        if (h < 0 || h > 23 || !literal(&p, ':'))
+        h = read_digits(&p, 2);
+        if (h < 0 || h > 23 || !skip_char(&p, ':'))
                 return ERR_MALFORMED;
-        m = digits(&p, 2);
-        if (m < 0 || m > 59 || !literal(&p, ':'))
+        m = read_digits(&p, 2);
+        if (m < 0 || m > 59 || !skip_char(&p, ':'))
                 return ERR_MALFORMED;
-        s = digits(&p, 2);
+        s = read_digits(&p, 2);
         if (s < 0 || s > 60) /* 60 is a leap second (RFC 3339 section 5.7). */
                 return ERR_MALFORMED;
-        if (literal(&p, '.')) {
-                if (digits(&p, 1) < 0)
+        if (skip_char(&p, '.')) {
+                if (read_digits(&p, 1) < 0)
                         return ERR_MALFORMED;
                 p += strspn(p, "0123456789");
         }
@@ -371,14 +371,14 @@ int json_time(const char *text, int64_t *ret)
 
 const char *json_time_format(int64_t seconds, char out[static 32])
 {
-        unsigned rest;
+        unsigned day_seconds;
         int64_t days;
         int year, month = 1;
 
         seconds = MAX(seconds, year_start(0) * 86400);
         seconds = MIN(seconds, year_start(10000) * 86400 - 1);
         days = seconds / 86400 - (seconds % 86400 < 0);
-        rest = (unsigned)(seconds - days * 86400) % 86400;
+        day_seconds = (unsigned)(seconds - days * 86400) % 86400;
         /* This estimate of the year is never too high and at most a few years too low. */
         year = (int)(1970 + (days < 0 ? days / 365 - 1 : days / 366));
         while (days >= year_start(year + 1))
@@ -389,6 +389,6 @@ const char *json_time_format(int64_t seconds, char out[static 32])
         /* The modulo operations do not change any value. They prove to the compiler that the output fits in
          * 20 characters. */
         (void)snprintf(out, 32, "%04u-%02u-%02uT%02u:%02u:%02uZ", (unsigned)year % 10000,
-                (unsigned)month % 100, ((unsigned)days + 1) % 100, rest / 3600, rest / 60 % 60, rest % 60);
+                (unsigned)month % 100, ((unsigned)days + 1) % 100, day_seconds / 3600, day_seconds / 60 % 60, day_seconds % 60);
         return out;
 }

@@ -29,9 +29,9 @@ static inline UNUSED void json_deletep(cJSON **p)
 
 /* Returns the index of the first NUL, quote, backslash, brace or bracket at or after @i, or @len if there is
  * none. Lets a scanner skip the ordinary bytes that make up most of the input. */
-static inline UNUSED size_t json_next_mark(const char *p, size_t i, size_t len)
+static inline UNUSED size_t json_next_delimiter(const char *p, size_t i, size_t len)
 {
-        static const bool marks[256] = { ['\0'] = true,
+        static const bool is_delimiter[256] = { ['\0'] = true,
                 ['"'] = true,
                 ['\\'] = true,
                 ['{'] = true,
@@ -39,7 +39,7 @@ static inline UNUSED size_t json_next_mark(const char *p, size_t i, size_t len)
                 ['['] = true,
                 [']'] = true };
 
-        while (i < len && !marks[(unsigned char)p[i]])
+        while (i < len && !is_delimiter[(unsigned char)p[i]])
                 i++;
         return i;
 }

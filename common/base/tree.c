@@ -8,34 +8,34 @@
 
 static struct tree_node *parent_of(const struct tree_node *n)
 {
-        return (struct tree_node *)(n->up & ~BALANCE_BITS);
+        return (struct tree_node *)(n->parent_balance & ~BALANCE_BITS);
 }
 
 static int balance_of(const struct tree_node *n)
 {
-        return (int)(n->up & BALANCE_BITS) - 1;
+        return (int)(n->parent_balance & BALANCE_BITS) - 1;
 }
 
 static void set_parent(struct tree_node *n, const struct tree_node *parent)
 {
-        n->up = (uintptr_t)parent | (n->up & BALANCE_BITS);
+        n->parent_balance = (uintptr_t)parent | (n->parent_balance & BALANCE_BITS);
 }
 
 static void set_balance(struct tree_node *n, int balance)
 {
-        n->up = (n->up & ~BALANCE_BITS) | (uintptr_t)(balance + 1);
+        n->parent_balance = (n->parent_balance & ~BALANCE_BITS) | (uintptr_t)(balance + 1);
 }
 
 /* Puts @replacement (which may be NULL) in the position of @old under @parent. */
 static void replace_child(
-        struct tree *t, struct tree_node *parent, const struct tree_node *old, struct tree_node *now)
+        struct tree *t, struct tree_node *parent, const struct tree_node *old, struct tree_node *replacement)
 {
         if (!parent)
-                t->root = now;
+                t->root = replacement;
         else
-                parent->child[parent->child[1] == old] = now;
-        if (now)
-                set_parent(now, parent);
+                parent->child[parent->child[1] == old] = replacement;
+        if (replacement)
+                set_parent(replacement, parent);
 }
 
 /* Rotates @p down in direction @dir. The child on the other side moves up and is returned. The caller must
@@ -55,7 +55,7 @@ static struct tree_node *rotate(struct tree *t, struct tree_node *p, int dir)
 
 /* Rebalances @p, whose subtree on side @heavy is two levels taller than the other. Returns the new subtree
  * root. Sets *@shrunk if the height of the subtree decreased. */
-static struct tree_node *fix(struct tree *t, struct tree_node *p, int heavy, bool *shrunk)
+static struct tree_node *rebalance(struct tree *t, struct tree_node *p, int heavy, bool *shrunk)
 {
         int d = heavy ? 1 : -1, b;
         struct tree_node *c = p->child[heavy], *top;
@@ -79,25 +79,25 @@ static struct tree_node *fix(struct tree *t, struct tree_node *p, int heavy, boo
         return top;
 }
 
-void tree_link(struct tree *t, struct tree_node *node, struct tree_node *parent, int side)
+void tree_link(struct tree *t, struct tree_node *node, struct tree_node *parent, int dir)
 {
         struct tree_node *p = parent;
         bool shrunk;
 
         node->child[0] = node->child[1] = NULL;
-        node->up = (uintptr_t)p;
+        node->parent_balance = (uintptr_t)p;
         set_balance(node, 0);
         if (!p)
                 t->root = node;
         else
-                p->child[side] = node;
+                p->child[dir] = node;
         t->n++;
 
         for (struct tree_node *n = node; p; n = p, p = parent_of(p)) {
                 int d = p->child[1] == n ? 1 : -1, b = balance_of(p);
 
                 if (b == d) {
-                        fix(t, p, d > 0, &shrunk);
+                        rebalance(t, p, d > 0, &shrunk);
                         break;
                 }
                 set_balance(p, b + d);
@@ -109,38 +109,38 @@ void tree_link(struct tree *t, struct tree_node *node, struct tree_node *parent,
 struct tree_node *tree_insert(struct tree *t, struct tree_node *node, tree_cmp cmp)
 {
         struct tree_node *p = NULL;
-        int side = 0;
+        int dir = 0;
 
-        for (struct tree_node *n = t->root; n; n = n->child[side]) {
+        for (struct tree_node *n = t->root; n; n = n->child[dir]) {
                 int c = cmp(node, n);
 
                 if (c == 0)
                         return n;
                 p = n;
-                side = c > 0;
+                dir = c > 0;
         }
-        tree_link(t, node, p, side);
+        tree_link(t, node, p, dir);
         return NULL;
 }
 
 /* Restores the balance from @p up to the root after the subtree on side @dir of @p has lost one level. */
-static void shrunk_at(struct tree *t, struct tree_node *p, int dir)
+static void rebalance_after_removal(struct tree *t, struct tree_node *p, int dir)
 {
         while (p) {
                 int d = dir ? -1 : 1, b = balance_of(p);
-                struct tree_node *top = p, *up;
+                struct tree_node *top = p, *parent;
                 bool shrunk = b != 0;
 
                 if (b == d)
-                        top = fix(t, p, !dir, &shrunk);
+                        top = rebalance(t, p, !dir, &shrunk);
                 else
                         set_balance(p, b + d);
                 if (!shrunk)
                         return;
-                up = parent_of(top);
-                if (up)
-                        dir = up->child[1] == top;
-                p = up;
+                parent = parent_of(top);
+                if (parent)
+                        dir = parent->child[1] == top;
+                p = parent;
         }
 }
 
@@ -152,7 +152,7 @@ void tree_remove(struct tree *t, struct tree_node *node)
         t->n--;
         if (!node->child[0] || !node->child[1]) {
                 replace_child(t, p, node, node->child[0] ? node->child[0] : node->child[1]);
-                shrunk_at(t, p, dir);
+                rebalance_after_removal(t, p, dir);
                 return;
         }
         /* The node has two children, so its in-order successor replaces it. Rebalancing starts at the
@@ -175,7 +175,7 @@ void tree_remove(struct tree *t, struct tree_node *node)
         set_parent(next->child[0], next);
         set_balance(next, balance_of(node));
         replace_child(t, p, node, next);
-        shrunk_at(t, hole, dir);
+        rebalance_after_removal(t, hole, dir);
 }
 
 struct tree_node *tree_find(const struct tree *t, const void *key, tree_key_cmp cmp)
@@ -226,7 +226,7 @@ static struct tree_node *outermost(struct tree_node *n, int dir)
         return n;
 }
 
-static struct tree_node *step(const struct tree_node *n, int dir)
+static struct tree_node *adjacent_node(const struct tree_node *n, int dir)
 {
         struct tree_node *p;
 
@@ -249,12 +249,12 @@ struct tree_node *tree_last(const struct tree *t)
 
 struct tree_node *tree_next(const struct tree_node *node)
 {
-        return step(node, 1);
+        return adjacent_node(node, 1);
 }
 
 struct tree_node *tree_prev(const struct tree_node *node)
 {
-        return step(node, 0);
+        return adjacent_node(node, 0);
 }
 
 struct tree_node *tree_pop_any(struct tree *t)

@@ -9,7 +9,7 @@
 
 struct tree_node {
         struct tree_node *child[2];
-        uintptr_t up; /* Parent pointer, with the balance factor + 1 in the two lowest bits. */
+        uintptr_t parent_balance; /* Parent pointer, with the balance factor + 1 in the two lowest bits. */
 };
 
 struct tree {
@@ -31,7 +31,7 @@ typedef int (*tree_cmp)(struct tree_node *a, struct tree_node *b);
 struct tree_node *tree_insert(struct tree *t, struct tree_node *node, tree_cmp cmp);
 /* The second half of tree_insert(), for callers that have already found the insertion point. Links @node as
  * child @dir (0 left, 1 right) of @parent; that slot must be empty. @parent is NULL if the tree is empty. */
-void tree_link(struct tree *t, struct tree_node *node, struct tree_node *parent, int side);
+void tree_link(struct tree *t, struct tree_node *node, struct tree_node *parent, int dir);
 void tree_remove(struct tree *t, struct tree_node *node); /* @node must be in @t. */
 
 struct tree_node *tree_find(const struct tree *t, const void *key, tree_key_cmp cmp);

@@ -15,15 +15,15 @@
 #define NODE_COST   (sizeof(cJSON) + 16) /* Bytes per node, including malloc overhead. */
 #define CORE_TAG    "tag:yaml.org,2002:"
 
-struct anchor {
+struct yaml_anchor {
         char *name;
         const cJSON *node; /* Borrowed from the tree under construction. */
 };
 
-struct reader {
+struct yaml_reader {
         yaml_parser_t parser;
         struct err *e;
-        struct anchor anchors[ANCHORS_MAX];
+        struct yaml_anchor anchors[ANCHORS_MAX];
         size_t n_anchors;
         size_t cost, cost_max; /* Total size of the trees so far and its limit, in bytes. */
 };
@@ -33,12 +33,12 @@ static void event_fini(yaml_event_t *ev)
         yaml_event_delete(ev);
 }
 
-static int fail(struct reader *r, const yaml_event_t *at, const char *what)
+static int syntax_error(struct yaml_reader *r, const yaml_event_t *at, const char *message)
 {
-        return err_set(r->e, ERR_MALFORMED, "line %zu: %s", at->start_mark.line + 1, what);
+        return err_set(r->e, ERR_MALFORMED, "line %zu: %s", at->start_mark.line + 1, message);
 }
 
-static int next_event(struct reader *r, yaml_event_t *ret)
+static int next_event(struct yaml_reader *r, yaml_event_t *ret)
 {
         const yaml_parser_t *p = &r->parser;
 
@@ -50,7 +50,7 @@ static int next_event(struct reader *r, yaml_event_t *ret)
                 p->context ? p->context : "", p->context ? ", " : "", p->problem ? p->problem : "not YAML");
 }
 
-static int pay(struct reader *r, size_t cost)
+static int add_cost(struct yaml_reader *r, size_t cost)
 {
         if (cost > r->cost_max - r->cost)
                 return err_set(
@@ -61,10 +61,10 @@ static int pay(struct reader *r, size_t cost)
 
 /* ---- Scalars ---- */
 
-static bool is_one_of(const char *text, const char *const *words, size_t n)
+static bool is_one_of(const char *text, const char *const *strings, size_t n)
 {
         for (size_t i = 0; i < n; i++)
-                if (strcmp(words[i], text) == 0)
+                if (strcmp(strings[i], text) == 0)
                         return true;
         return false;
 }
@@ -111,17 +111,17 @@ static bool parse_int(const char *p, double *ret)
 static bool parse_float(const char *text, double *ret)
 {
         const char *p = text;
-        size_t whole, part = 0;
+        size_t int_digits, fraction_digits = 0;
 
         if (*p == '-' || *p == '+')
                 p++;
-        whole = span_digits(p, 10);
-        p += whole;
+        int_digits = span_digits(p, 10);
+        p += int_digits;
         if (*p == '.') {
-                part = span_digits(p + 1, 10);
-                p += 1 + part;
+                fraction_digits = span_digits(p + 1, 10);
+                p += 1 + fraction_digits;
         }
-        if (whole + part == 0)
+        if (int_digits + fraction_digits == 0)
                 return false;
         if (*p == 'e' || *p == 'E') {
                 p++;
@@ -137,7 +137,7 @@ static bool parse_float(const char *text, double *ret)
         return true;
 }
 
-enum type { TYPE_STR, TYPE_NULL, TYPE_TRUE, TYPE_FALSE, TYPE_INT, TYPE_FLOAT, TYPE_NOT_FINITE };
+enum yaml_scalar_kind { TYPE_STR, TYPE_NULL, TYPE_TRUE, TYPE_FALSE, TYPE_INT, TYPE_FLOAT, TYPE_NOT_FINITE };
 
 /* Resolves a plain scalar that may be a number. Underscores in the number are dropped, as in YAML 1.1. A
  * number that is too large for a double stays a string. Returns a TYPE_* value or -ENOMEM. */
@@ -161,14 +161,14 @@ static int resolve_number(const char *text, double *ret)
 }
 
 /* Determines the type of a plain scalar. Returns a TYPE_* value or -ENOMEM. */
-static int resolve(const char *text, double *ret_number)
+static int resolve_scalar(const char *text, double *ret_number)
 {
         static const char *const nulls[] = { "", "~", "null", "Null", "NULL" };
         static const char *const trues[] = { "y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on",
                 "On", "ON" };
         static const char *const falses[] = { "n", "N", "no", "No", "NO", "false", "False", "FALSE", "off",
                 "Off", "OFF" };
-        static const char *const odd[] = { ".inf", ".Inf", ".INF", "+.inf", "+.Inf", "+.INF", "-.inf",
+        static const char *const non_finite[] = { ".inf", ".Inf", ".INF", "+.inf", "+.Inf", "+.INF", "-.inf",
                 "-.Inf", "-.INF", ".nan", ".NaN", ".NAN" };
 
         if (is_one_of(text, nulls, ARRAY_LEN(nulls)))
@@ -177,7 +177,7 @@ static int resolve(const char *text, double *ret_number)
                 return TYPE_TRUE;
         if (is_one_of(text, falses, ARRAY_LEN(falses)))
                 return TYPE_FALSE;
-        if (is_one_of(text, odd, ARRAY_LEN(odd)))
+        if (is_one_of(text, non_finite, ARRAY_LEN(non_finite)))
                 return TYPE_NOT_FINITE;
         return resolve_number(text, ret_number);
 }
@@ -205,36 +205,36 @@ static cJSON *make_scalar(int type, const char *text, double number)
                                                        : cJSON_CreateNumber(number);
 }
 
-static int read_scalar(struct reader *r, const yaml_event_t *ev, cJSON **ret)
+static int read_scalar(struct yaml_reader *r, const yaml_event_t *ev, cJSON **ret)
 {
         const char *text = (const char *)ev->data.scalar.value, *tag = (const char *)ev->data.scalar.tag;
         bool as_text = tag ? strcmp(tag, "!") == 0 || strcmp(tag, CORE_TAG "str") == 0
                            : ev->data.scalar.style != YAML_PLAIN_SCALAR_STYLE;
-        int type = TYPE_STR, paid;
+        int type = TYPE_STR, err;
         double number = 0;
 
         if (strlen(text) != ev->data.scalar.length)
-                return fail(r, ev, "a NUL character in a text");
-        paid = pay(r, NODE_COST + ev->data.scalar.length);
-        if (paid < 0)
-                return paid;
+                return syntax_error(r, ev, "a NUL character in a text");
+        err = add_cost(r, NODE_COST + ev->data.scalar.length);
+        if (err < 0)
+                return err;
         if (!as_text)
-                type = resolve(text, &number);
+                type = resolve_scalar(text, &number);
         if (type < 0)
                 return type;
         if (type == TYPE_NOT_FINITE)
-                return fail(r, ev, "a number that is not finite");
+                return syntax_error(r, ev, "a number that is not finite");
         if (tag && !as_text && !tag_fits(tag, type))
-                return fail(r, ev, "a tag that is not known here, or that the value does not fit");
+                return syntax_error(r, ev, "a tag that is not known here, or that the value does not fit");
         *ret = make_scalar(type, text, number);
         return *ret ? 0 : -ENOMEM;
 }
 
 /* ---- Anchors and aliases ---- */
 
-static int remember(struct reader *r, const yaml_event_t *ev, const yaml_char_t *name, const cJSON *node)
+static int add_anchor(struct yaml_reader *r, const yaml_event_t *ev, const yaml_char_t *name, const cJSON *node)
 {
-        struct anchor *a = &r->anchors[r->n_anchors];
+        struct yaml_anchor *a = &r->anchors[r->n_anchors];
 
         if (!name)
                 return 0;
@@ -249,7 +249,7 @@ static int remember(struct reader *r, const yaml_event_t *ev, const yaml_char_t 
         return 0;
 }
 
-static void forget_anchors(struct reader *r)
+static void clear_anchors(struct yaml_reader *r)
 {
         while (r->n_anchors > 0)
                 free(r->anchors[--r->n_anchors].name);
@@ -257,7 +257,7 @@ static void forget_anchors(struct reader *r)
 
 /* Returns the nesting depth of a complete node and adds the node's size to *@cost. The recursion is bounded
  * because a complete node is at most JSON_DEPTH_MAX deep. */
-static unsigned measure(const cJSON *node, size_t *cost)
+static unsigned measure_node(const cJSON *node, size_t *cost)
 {
         const cJSON *item;
         unsigned deepest = 0;
@@ -265,14 +265,14 @@ static unsigned measure(const cJSON *node, size_t *cost)
         *cost += NODE_COST + (node->valuestring ? strlen(node->valuestring) : 0) +
                 (node->string ? strlen(node->string) : 0);
         cJSON_ArrayForEach (item, node) {
-                unsigned depth = measure(item, cost);
+                unsigned depth = measure_node(item, cost);
 
                 deepest = MAX(deepest, depth);
         }
         return deepest + (cJSON_IsObject(node) || cJSON_IsArray(node));
 }
 
-static int too_deep(struct reader *r, const yaml_event_t *ev)
+static int nesting_error(struct yaml_reader *r, const yaml_event_t *ev)
 {
         return err_set(r->e, ERR_TOO_BIG, "line %zu: nested deeper than %d", ev->start_mark.line + 1,
                 JSON_DEPTH_MAX);
@@ -280,20 +280,20 @@ static int too_deep(struct reader *r, const yaml_event_t *ev)
 
 /* Expands an alias by copying the anchored node. An anchor is registered only when its node is complete, so
  * an alias cannot refer to a node that contains the alias. */
-static int read_alias(struct reader *r, const yaml_event_t *ev, unsigned depth, cJSON **ret)
+static int read_alias(struct yaml_reader *r, const yaml_event_t *ev, unsigned depth, cJSON **ret)
 {
         const char *name = (const char *)ev->data.alias.anchor;
         size_t cost = 0;
-        int paid;
+        int err;
 
         for (size_t i = r->n_anchors; i-- > 0;) { /* The most recent anchor with this name wins. */
                 if (strcmp(r->anchors[i].name, name) != 0)
                         continue;
-                if (measure(r->anchors[i].node, &cost) + depth > JSON_DEPTH_MAX)
-                        return too_deep(r, ev);
-                paid = pay(r, cost);
-                if (paid < 0)
-                        return paid;
+                if (measure_node(r->anchors[i].node, &cost) + depth > JSON_DEPTH_MAX)
+                        return nesting_error(r, ev);
+                err = add_cost(r, cost);
+                if (err < 0)
+                        return err;
                 *ret = cJSON_Duplicate(r->anchors[i].node, true);
                 return *ret ? 0 : -ENOMEM;
         }
@@ -303,16 +303,16 @@ static int read_alias(struct reader *r, const yaml_event_t *ev, unsigned depth, 
 
 /* ---- Sequences and mappings ---- */
 
-static int read_node(struct reader *r, const yaml_event_t *ev, unsigned depth, cJSON **ret);
+static int read_node(struct yaml_reader *r, const yaml_event_t *ev, unsigned depth, cJSON **ret);
 
-static int check_tag(struct reader *r, const yaml_event_t *ev, const yaml_char_t *tag, const char *want)
+static int check_tag(struct yaml_reader *r, const yaml_event_t *ev, const yaml_char_t *tag, const char *want)
 {
         if (!tag || strcmp((const char *)tag, "!") == 0 || strcmp((const char *)tag, want) == 0)
                 return 0;
-        return fail(r, ev, "a tag that is not known here, or that the value does not fit");
+        return syntax_error(r, ev, "a tag that is not known here, or that the value does not fit");
 }
 
-static int read_sequence(struct reader *r, const yaml_event_t *start, unsigned depth, cJSON **ret)
+static int read_sequence(struct yaml_reader *r, const yaml_event_t *start, unsigned depth, cJSON **ret)
 {
         CLEANUP(json_deletep) cJSON *list = cJSON_CreateArray();
         int err = check_tag(r, start, start->data.sequence_start.tag, CORE_TAG "seq");
@@ -338,14 +338,14 @@ static int read_sequence(struct reader *r, const yaml_event_t *start, unsigned d
         return 0;
 }
 
-static int by_text(const void *a, const void *b)
+static int compare_strings(const void *a, const void *b)
 {
         const char *const *x = a, *const *y = b;
 
         return strcmp(*x, *y);
 }
 
-static int check_keys(struct reader *r, const yaml_event_t *at, const cJSON *map)
+static int check_duplicate_keys(struct yaml_reader *r, const yaml_event_t *at, const cJSON *map)
 {
         CLEANUP(freep) const char **keys = NULL;
         const cJSON *item;
@@ -358,7 +358,7 @@ static int check_keys(struct reader *r, const yaml_event_t *at, const cJSON *map
                 return -ENOMEM;
         cJSON_ArrayForEach (item, map)
                 keys[n++] = item->string;
-        qsort(keys, n, sizeof(*keys), by_text);
+        qsort(keys, n, sizeof(*keys), compare_strings);
         for (size_t i = 1; i < n; i++)
                 if (strcmp(keys[i - 1], keys[i]) == 0)
                         return err_set(r->e, ERR_MALFORMED, "line %zu: key \"%.100s\" twice in the mapping",
@@ -366,20 +366,20 @@ static int check_keys(struct reader *r, const yaml_event_t *at, const cJSON *map
         return 0;
 }
 
-static int check_key(struct reader *r, const yaml_event_t *ev)
+static int check_key(struct yaml_reader *r, const yaml_event_t *ev)
 {
         const char *text = (const char *)ev->data.scalar.value;
 
         if (ev->type != YAML_SCALAR_EVENT)
-                return fail(r, ev, "a key that is no text");
+                return syntax_error(r, ev, "a key that is no text");
         if (strlen(text) != ev->data.scalar.length)
-                return fail(r, ev, "a NUL character in a text");
+                return syntax_error(r, ev, "a NUL character in a text");
         if (strcmp(text, "<<") == 0 && ev->data.scalar.style == YAML_PLAIN_SCALAR_STYLE)
-                return fail(r, ev, "merge keys (<<) are not supported: write the members out");
-        return pay(r, ev->data.scalar.length);
+                return syntax_error(r, ev, "merge keys (<<) are not supported: write the members out");
+        return add_cost(r, ev->data.scalar.length);
 }
 
-static int read_member(struct reader *r, const yaml_event_t *key, unsigned depth, cJSON *map)
+static int read_member(struct yaml_reader *r, const yaml_event_t *key, unsigned depth, cJSON *map)
 {
         CLEANUP(event_fini) yaml_event_t ev = { 0 };
         cJSON *item = NULL;
@@ -400,7 +400,7 @@ static int read_member(struct reader *r, const yaml_event_t *key, unsigned depth
         return 0;
 }
 
-static int read_mapping(struct reader *r, const yaml_event_t *start, unsigned depth, cJSON **ret)
+static int read_mapping(struct yaml_reader *r, const yaml_event_t *start, unsigned depth, cJSON **ret)
 {
         CLEANUP(json_deletep) cJSON *map = cJSON_CreateObject();
         int err = check_tag(r, start, start->data.mapping_start.tag, CORE_TAG "map");
@@ -419,14 +419,14 @@ static int read_mapping(struct reader *r, const yaml_event_t *start, unsigned de
                 if (err < 0)
                         return err;
         }
-        err = check_keys(r, start, map);
+        err = check_duplicate_keys(r, start, map);
         if (err == 0)
                 *ret = TAKE(map);
         return err;
 }
 
 /* Reads the node that starts with @ev. @depth is the number of collections that enclose the node. */
-static int read_node(struct reader *r, const yaml_event_t *ev, unsigned depth, cJSON **ret)
+static int read_node(struct yaml_reader *r, const yaml_event_t *ev, unsigned depth, cJSON **ret)
 {
         CLEANUP(json_deletep) cJSON *node = NULL;
         const yaml_char_t *anchor = NULL;
@@ -440,13 +440,13 @@ static int read_node(struct reader *r, const yaml_event_t *ev, unsigned depth, c
                 err = read_scalar(r, ev, &node);
         } else {
                 anchor = is_list ? ev->data.sequence_start.anchor : ev->data.mapping_start.anchor;
-                err = depth == JSON_DEPTH_MAX ? too_deep(r, ev) : pay(r, NODE_COST);
+                err = depth == JSON_DEPTH_MAX ? nesting_error(r, ev) : add_cost(r, NODE_COST);
                 if (err == 0)
                         err = is_list ? read_sequence(r, ev, depth + 1, &node)
                                       : read_mapping(r, ev, depth + 1, &node);
         }
         if (err == 0)
-                err = remember(r, ev, anchor, node);
+                err = add_anchor(r, ev, anchor, node);
         if (err == 0)
                 *ret = TAKE(node);
         return err;
@@ -454,7 +454,7 @@ static int read_node(struct reader *r, const yaml_event_t *ev, unsigned depth, c
 
 /* ---- Documents ---- */
 
-static int read_documents(struct reader *r, cJSON *docs)
+static int read_documents(struct yaml_reader *r, cJSON *docs)
 {
         for (;;) {
                 CLEANUP(event_fini) yaml_event_t ev = { 0 };
@@ -466,7 +466,7 @@ static int read_documents(struct reader *r, cJSON *docs)
                 if (ev.type == YAML_STREAM_START_EVENT || ev.type == YAML_DOCUMENT_END_EVENT)
                         continue;
                 if (ev.type == YAML_DOCUMENT_START_EVENT) {
-                        forget_anchors(r);
+                        clear_anchors(r);
                         continue;
                 }
                 err = read_node(r, &ev, 0, &node);
@@ -483,7 +483,7 @@ static int read_documents(struct reader *r, cJSON *docs)
 int yaml_parse_large(cJSON **ret, const char *bytes, size_t len, size_t max, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *docs = NULL;
-        CLEANUP(freep) struct reader *r = NULL;
+        CLEANUP(freep) struct yaml_reader *r = NULL;
         int err;
 
         if (len > max)
@@ -496,7 +496,7 @@ int yaml_parse_large(cJSON **ret, const char *bytes, size_t len, size_t max, str
         r->cost_max = max * (YAML_TREE_MAX / YAML_BYTES_MAX);
         yaml_parser_set_input_string(&r->parser, (const unsigned char *)(len > 0 ? bytes : ""), len);
         err = read_documents(r, docs);
-        forget_anchors(r);
+        clear_anchors(r);
         yaml_parser_delete(&r->parser);
         if (err == 0)
                 *ret = TAKE(docs);
@@ -511,16 +511,16 @@ int yaml_parse_all(cJSON **ret, const char *bytes, size_t len, struct err *e)
 int yaml_parse(cJSON **ret, const char *bytes, size_t len, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *docs = NULL;
-        cJSON *one;
+        cJSON *document;
         int err = yaml_parse_all(&docs, bytes, len, e);
 
         if (err < 0)
                 return err;
         if (cJSON_GetArraySize(docs) > 1)
                 return err_set(e, ERR_MALFORMED, "more than one document");
-        one = docs->child ? cJSON_DetachItemFromArray(docs, 0) : cJSON_CreateNull();
-        if (!one)
+        document = docs->child ? cJSON_DetachItemFromArray(docs, 0) : cJSON_CreateNull();
+        if (!document)
                 return -ENOMEM;
-        *ret = one;
+        *ret = document;
         return 0;
 }

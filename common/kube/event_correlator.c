@@ -489,7 +489,7 @@ void event_entry_body(const struct event_entry *e, const char *component, const 
                 return;
         }
         event_entry_name(e, &name);
-        out->bad |= !buf_ok(&name);
+        out->failed |= !buf_ok(&name);
         add_text(out, "{\"apiVersion\":\"v1\",\"kind\":\"Event\",\"metadata\":{\"name\":", buf_str(&name));
         add_text(out, ",\"namespace\":", event_entry_ns(e));
         add_text(out, "},\"involvedObject\":{\"kind\":", text_of(e, KIND));

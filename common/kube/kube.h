@@ -102,7 +102,7 @@ struct kube_response {
         const char *error;
 };
 
-/* Maps a response to one error code: 0 for 2xx, -errno if there was no response, ERR_STRANGER for 401,
+/* Maps a response to one error code: 0 for 2xx, -errno if there was no response, ERR_UNAUTHENTICATED for 401,
  * ERR_DENIED for 403, ERR_MISSING for 404, ERR_CONFLICT for 409, ERR_GONE for 410, ERR_BUSY for 429 and 5xx,
  * and ERR_REJECTED for any other status. */
 int kube_response_code(const struct kube_response *res);

@@ -225,7 +225,7 @@ static int copy_as(struct kube_conf *c, const struct found *at, const char *name
                 buf_add_url(&header, extra->string ? extra->string : "");
                 cJSON_ArrayForEach (v, extra)
                         ok &= add_header(&b, buf_str(&header), v);
-                b.bad |= header.bad;
+                b.failed |= header.failed;
         }
         if (!ok)
                 return err_set(e, -EINVAL, "%s: user \"%s\": there is a line end in whom it asks as",

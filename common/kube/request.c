@@ -535,7 +535,7 @@ const char *kube_mend(int code)
         case ERR_DENIED:
                 return "this service account lacks a right: apply the roles of this release, by helm upgrade with "
                        "rbac.create=true or kubectl apply of its manifests";
-        case ERR_STRANGER:
+        case ERR_UNAUTHENTICATED:
                 return "the API server does not accept the token of this service account: if that lasts, delete this Pod, and the new "
                        "one gets another";
         case ERR_MISSING:
@@ -556,7 +556,7 @@ int kube_response_code(const struct kube_response *res)
         if (is_good(res->status))
                 return 0;
         switch (res->status) {
-        case 401: return ERR_STRANGER;
+        case 401: return ERR_UNAUTHENTICATED;
         case 403: return ERR_DENIED;
         case 404: return ERR_MISSING;
         case 409: return ERR_CONFLICT;

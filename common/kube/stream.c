@@ -128,7 +128,7 @@ static size_t value_scan(struct value *v, const char *bytes, size_t len, bool *r
                 char c;
 
                 if (v->depth > 0 && !v->escaped)
-                        i = json_next_mark(bytes, i, len);
+                        i = json_next_delimiter(bytes, i, len);
                 if (i == len)
                         break;
                 c = bytes[i];

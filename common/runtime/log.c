@@ -98,7 +98,7 @@ static void add_field(struct buf *b, const struct log_field *f, size_t max)
                 add_value(b, f, max);
                 if (buf_ok(b))
                         return;
-                b->bad = false;
+                b->failed = false;
                 b->len = before;
                 if (f->type != LOG_STR)
                         return;

@@ -485,7 +485,7 @@ static bool print_batch(struct buf *out, struct family *f, struct buf *last, boo
                 buf_reset(last);
                 buf_add(last, key_of(f->table[end - 1]), f->table[end - 1]->key_len);
                 more = buf_ok(last) && buf_ok(out);
-                out->bad |= last->bad;
+                out->failed |= last->failed;
         }
         pthread_mutex_unlock(&f->lock);
         return more;

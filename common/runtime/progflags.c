@@ -13,12 +13,12 @@ static const void *field(const void *options, const struct flag_set *set, const 
 {
         for (size_t i = 0; i < set->n_defs; i++)
                 if (strcmp(set->defs[i].name, name) == 0)
-                        return (const char *)options + set->defs[i].at;
+                        return (const char *)options + set->defs[i].offset;
         assert(!"a flag of PROGFLAGS");
         return NULL;
 }
 
-int progflags_parse(struct flags_found *ret, void *options, const struct flag_set *set, int argc,
+int progflags_parse(struct flags_result *ret, void *options, const struct flag_set *set, int argc,
         char *const *argv, struct err *e)
 {
         struct flag_def defs[FLAGS_MAX];
@@ -36,9 +36,9 @@ int progflags_parse(struct flags_found *ret, void *options, const struct flag_se
         for (size_t i = 0; i < set->n_defs; i++) {
                 /* Change only the defaults, so that explicit flags still win. */
                 if (was_plain && strcmp(defs[i].name, "port") == 0)
-                        defs[i].initial = PORT_PLAIN_TEXT;
+                        defs[i].default_value = PORT_PLAIN_TEXT;
                 if (!was_plain && strcmp(defs[i].name, "metrics-plain-http") == 0)
-                        defs[i].initial = "true";
+                        defs[i].default_value = "true";
         }
         return flags_parse(ret, options, &again, argc, argv, e);
 }

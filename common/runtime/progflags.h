@@ -28,11 +28,11 @@
                         "how to reach the API server; default: $KUBECONFIG, the service account, ~/.kube/config"), \
                 FLAG_STRING( \
                         "log-level", T, log_level, "info", NULL, "all, debug, info, warn, error or none"), \
-                FLAG_INERT("enable-pprof", true), FLAG_INERT("pprof-bind-address", false)
+                FLAG_IGNORED("enable-pprof", true), FLAG_IGNORED("pprof-bind-address", false)
 
 /* Calls flags_parse() and then applies two defaults, each only if the flag was not given explicitly:
  * - With --metrics-plain-http, --port defaults to 7472, the metrics port of MetalLB up to 0.15.
  * - With --port=7472, --metrics-plain-http defaults to true. The manifests of those versions set only the
  *   port, and their probes use plain HTTP. */
-int progflags_parse(struct flags_found *ret, void *options, const struct flag_set *set, int argc,
+int progflags_parse(struct flags_result *ret, void *options, const struct flag_set *set, int argc,
         char *const *argv, struct err *e) MUST_CHECK;

@@ -154,7 +154,7 @@ static void on_done(void *ctx, const struct kube_response *res)
         l->well = res->status > 0 && code != ERR_BUSY;
         if (l->doing.on == LOCKS_ON_LEASE)
                 l->refused =
-                        code == ERR_DENIED || code == ERR_STRANGER || code == ERR_REJECTED ? res->status : 0;
+                        code == ERR_DENIED || code == ERR_UNAUTHENTICATED || code == ERR_REJECTED ? res->status : 0;
         if (l->doing.on == LOCKS_ON_LEASE && result == LEASE_REFUSED)
                 (void)err_set(&l->refusal, 0, "%s", res->error);
         if (result == LEASE_DONE)

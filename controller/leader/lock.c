@@ -359,7 +359,7 @@ void locks_body(struct locks *l, struct locks_ask to, struct buf *out, const cha
         buf_adds(out, ",\"annotations\":{\"" LOCKS_ANNOTATION "\":");
         buf_add_json(out, buf_str(&record));
         buf_adds(out, "}}}");
-        out->bad |= record.bad;
+        out->failed |= record.failed;
 }
 
 void locks_took(

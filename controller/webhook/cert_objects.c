@@ -42,7 +42,7 @@ static void add_base64(struct buf *b, const char *text)
         CLEANUP(freep) unsigned char *out = malloc(len / 3 * 4 + 8);
 
         if (!out || len > PEM_MAX) {
-                b->bad = true;
+                b->failed = true;
                 return;
         }
         buf_addc(b, '"');

@@ -82,7 +82,7 @@ static void add_query(struct buf *b, const struct l2sweep_conf *conf, const char
         if (conf->n_services > 0)
                 buf_adds(&selector, ")");
         if (!buf_ok(&selector))
-                b->bad = true;
+                b->failed = true;
         /* resourceVersion=0 lets the API server respond from its cache. That is recent enough, because stale
          * objects are old. */
         buf_adds(b, "?resourceVersion=0&labelSelector=");

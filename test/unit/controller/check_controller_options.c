@@ -28,7 +28,7 @@ static char *pod_env(const char *name)
 }
 
 /* Splits @line at spaces and parses it. The strings in @o point into @store. */
-static int parse(struct options *o, struct flags_found *found, char *store, const char *line,
+static int parse(struct options *o, struct flags_result *found, char *store, const char *line,
         char *(*env)(const char *), struct err *e)
 {
         char *argv[ARGS_MAX] = { NULL };
@@ -50,7 +50,7 @@ static int parse(struct options *o, struct flags_found *found, char *store, cons
 START_TEST(defaults_are_those_of_metallb)
 {
         struct options o;
-        struct flags_found found;
+        struct flags_result found;
         struct err e = { "" };
         char store[1024];
 
@@ -66,7 +66,7 @@ START_TEST(defaults_are_those_of_metallb)
         ck_assert_str_eq(o.webhook_secret, "metallb-webhook-cert");
         ck_assert_str_eq(o.kubeconfig, "");
         ck_assert(!o.metrics_plain);
-        ck_assert_str_eq(found.inert, "");
+        ck_assert_str_eq(found.ignored, "");
         ck_assert_int_eq(options_check(&o, &e), 0);
         ck_assert_int_eq(o.webhook_mode, WEBHOOK_ENABLED);
         ck_assert_uint_eq(o.reuse_delay_ms, 0);
@@ -85,7 +85,7 @@ START_TEST(bounds_the_life_of_certificates)
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 struct options o;
-                struct flags_found found;
+                struct flags_result found;
                 struct err e = { "" };
                 char store[1024];
 
@@ -99,7 +99,7 @@ END_TEST
 START_TEST(reads_the_environment)
 {
         struct options o;
-        struct flags_found found;
+        struct flags_result found;
         struct err e = { "" };
         char store[1024];
 
@@ -150,7 +150,7 @@ static const struct {
 START_TEST(takes_command_lines)
 {
         struct options o;
-        struct flags_found found = { .help = false };
+        struct flags_result found = { .help = false };
         struct err e = { "" };
         char store[1024];
         int r = parse(&o, &found, store, line_cases[_i].line, no_env, &e);
@@ -160,7 +160,7 @@ START_TEST(takes_command_lines)
                 ck_assert_str_ne(e.text, "");
                 return;
         }
-        ck_assert_str_eq(found.inert, line_cases[_i].inert);
+        ck_assert_str_eq(found.ignored, line_cases[_i].inert);
         r = options_check(&o, &e);
         ck_assert_msg(r == line_cases[_i].want_check, "%s: %d %s", line_cases[_i].line, r, e.text);
         ck_assert((r < 0) == (e.text[0] != '\0'));
@@ -187,7 +187,7 @@ static const struct {
 START_TEST(plain_metrics_and_their_port)
 {
         struct options o;
-        struct flags_found found;
+        struct flags_result found;
         char store[1024];
 
         ck_assert_int_eq(parse(&o, &found, store, port_cases[_i].line, no_env, NULL), 0);

@@ -31,7 +31,7 @@ static char *pod_env(const char *name)
 }
 
 /* Splits @line at spaces and parses the result. The parsed strings point into @store. */
-static int parse(struct speaker_options *o, struct flags_found *found, char *store, const char *line,
+static int parse(struct speaker_options *o, struct flags_result *found, char *store, const char *line,
         char *(*env)(const char *), struct err *e)
 {
         char *argv[ARGS_MAX] = { NULL };
@@ -53,7 +53,7 @@ static int parse(struct speaker_options *o, struct flags_found *found, char *sto
 START_TEST(defaults_are_those_of_metallb)
 {
         struct speaker_options o;
-        struct flags_found found;
+        struct flags_result found;
         struct err e = { "" };
         char store[2000];
 
@@ -67,14 +67,14 @@ START_TEST(defaults_are_those_of_metallb)
         ck_assert_int_eq(o.hold_ms, 1000);
         ck_assert(!o.ignore_exclude_lb && !o.metrics_plain && !o.ml_wan);
         ck_assert_str_eq(o.bgp_type, "");
-        ck_assert_str_eq(found.inert, "");
+        ck_assert_str_eq(found.ignored, "");
 }
 END_TEST
 
 START_TEST(environment_stands_in_for_flags)
 {
         struct speaker_options o;
-        struct flags_found found;
+        struct flags_result found;
         struct err e = { "" };
         char store[2000];
 
@@ -150,7 +150,7 @@ static const struct {
 START_TEST(both_names_of_the_refresh)
 {
         struct speaker_options o;
-        struct flags_found found;
+        struct flags_result found;
         struct err e = { "" };
         char store[2000];
 
@@ -163,7 +163,7 @@ END_TEST
 START_TEST(lines_of_every_era)
 {
         struct speaker_options o;
-        struct flags_found found;
+        struct flags_result found;
         struct err e = { "" };
         char store[2000];
 
@@ -173,7 +173,7 @@ START_TEST(lines_of_every_era)
         if (lines[_i].parsed < 0)
                 return;
         ck_assert_int_eq(o.port, lines[_i].port);
-        ck_assert_str_eq(found.inert, lines[_i].inert);
+        ck_assert_str_eq(found.ignored, lines[_i].inert);
         ck_assert_msg(speaker_options_check(&o, &e) == lines[_i].checked, "%s: %s", lines[_i].line, e.text);
         ck_assert_msg((e.text[0] != '\0') == (lines[_i].checked < 0), "%s", lines[_i].line);
 }
@@ -214,7 +214,7 @@ START_TEST(usage_names_every_flag)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct speaker_options o;
-        struct flags_found found;
+        struct flags_result found;
         struct err e = { "" };
         char store[2000];
 

@@ -22,9 +22,9 @@ static const struct flag_def defs[] = {
         FLAG_INT("port", struct options, port, "9120", "X_PORT", 0, 65535, "port for metrics"),
         FLAG_INT("level", struct options, level, NULL, NULL, -3, 3, "how much"),
         FLAG_BOOL("on", struct options, on, "true", "X_ON", "a bool that is on"),
-        FLAG_INERT("host", false),
-        FLAG_INERT("ho", false),
-        FLAG_INERT("enable-pprof", true),
+        FLAG_IGNORED("host", false),
+        FLAG_IGNORED("ho", false),
+        FLAG_IGNORED("enable-pprof", true),
 };
 
 static const char *env_text; /* The fake environment: one "NAME=value" entry, or NULL. */
@@ -86,7 +86,7 @@ static const struct {
                 { "metallb-system", true, 9120, 0, true }, "--host, all from 'true' on" },
 };
 
-static int parse(struct flags_found *found, struct options *o, const char *const args[8], struct err *e)
+static int parse(struct flags_result *found, struct options *o, const char *const args[8], struct err *e)
 {
         char *argv[10] = { (char *)(uintptr_t) "prog" };
         int argc = 1;
@@ -99,7 +99,7 @@ static int parse(struct flags_found *found, struct options *o, const char *const
 START_TEST(takes)
 {
         const struct options *want = &good_cases[_i].want;
-        struct flags_found found;
+        struct flags_result found;
         struct options o = { 0 };
         struct err e = { "" };
         int r;
@@ -112,7 +112,7 @@ START_TEST(takes)
         ck_assert_int_eq(o.port, want->port);
         ck_assert_int_eq(o.level, want->level);
         ck_assert_int_eq(o.on, want->on);
-        ck_assert_str_eq(found.inert, good_cases[_i].inert);
+        ck_assert_str_eq(found.ignored, good_cases[_i].inert);
         ck_assert(!found.help);
 }
 END_TEST
@@ -151,14 +151,14 @@ static const struct {
 
 START_TEST(refuses)
 {
-        struct flags_found found = { .inert = "untouched" };
+        struct flags_result found = { .ignored = "untouched" };
         struct options o = { 0 };
         struct err e = { "" };
 
         env_text = bad_cases[_i].env;
         ck_assert_int_eq(parse(&found, &o, bad_cases[_i].args, &e), -EINVAL);
         ck_assert_str_eq(e.text, bad_cases[_i].want);
-        ck_assert_str_eq(found.inert, "untouched");
+        ck_assert_str_eq(found.ignored, "untouched");
 }
 END_TEST
 
@@ -166,7 +166,7 @@ START_TEST(helps)
 {
         static const char *const asks[][8] = { { "-h" }, { "--h" }, { "-help" }, { "--help" },
                 { "--help=1", "--nope" }, { "--port=1", "-h", "--port" } };
-        struct flags_found found = { 0 };
+        struct flags_result found = { 0 };
         struct options o = { 0 };
         struct err e = { "" };
 
@@ -183,17 +183,17 @@ START_TEST(many_inert_flags_are_cut)
         static struct flag_def many[ARRAY_LEN(names)];
         static const struct flag_set big = { many, ARRAY_LEN(names), NULL };
         char args[ARRAY_LEN(names)][32], *argv[ARRAY_LEN(names) + 1] = { args[0] };
-        struct flags_found found;
+        struct flags_result found;
         struct err e;
 
         for (unsigned i = 0; i < ARRAY_LEN(names); i++) {
                 (void)snprintf(names[i], sizeof(names[i]), "obsolete-%u", i);
                 (void)snprintf(args[i], sizeof(args[i]), "--obsolete-%u", i);
-                many[i] = (struct flag_def)FLAG_INERT(names[i], true);
+                many[i] = (struct flag_def)FLAG_IGNORED(names[i], true);
                 argv[i + 1] = args[i];
         }
         ck_assert_int_eq(flags_parse(&found, NULL, &big, ARRAY_LEN(names) + 1, argv, &e), 0);
-        ck_assert_uint_eq(strlen(found.inert), sizeof(found.inert) - 1);
+        ck_assert_uint_eq(strlen(found.ignored), sizeof(found.ignored) - 1);
 }
 END_TEST
 

@@ -44,11 +44,11 @@ static int height(const struct tree_node *n, const struct tree_node *parent)
 
         if (!n)
                 return 0;
-        MUST((const struct tree_node *)(n->up & ~(uintptr_t)3) == parent);
+        MUST((const struct tree_node *)(n->parent_balance & ~(uintptr_t)3) == parent);
         l = height(n->child[0], n);
         r = height(n->child[1], n);
         MUST(abs(l - r) <= 1);
-        MUST((int)(n->up & 3) - 1 == r - l);
+        MUST((int)(n->parent_balance & 3) - 1 == r - l);
         return 1 + MAX(l, r);
 }
 

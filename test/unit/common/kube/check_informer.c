@@ -320,7 +320,7 @@ START_TEST(no_right_at_all_is_told)
         fake_run_for(&m.loop, 101000);
         ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), ERR_DENIED);
         /* A 401 is no evidence about permissions and restarts the timer. */
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_STRANGER), ERR_STRANGER);
+        ck_assert_int_eq(judge_code(m.k, &right, ERR_UNAUTHENTICATED), ERR_UNAUTHENTICATED);
         ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), -EAGAIN);
         finish(&m);
 }

@@ -31,7 +31,7 @@ static const struct {
         { 409, "", "", ERR_CONFLICT, 0, "HTTP status 409" },
         { 410, "", "{}", ERR_GONE, 0, "HTTP status 410" },
         { 403, "", "not JSON", ERR_DENIED, 0, "HTTP status 403" },
-        { 401, "", "{\"message\":5}", ERR_STRANGER, 0, "HTTP status 401" },
+        { 401, "", "{\"message\":5}", ERR_UNAUTHENTICATED, 0, "HTTP status 401" },
         { 429, "Retry-After: 7\r\n", "{\"message\":\"slow\"}", ERR_BUSY, 7, "slow" },
         { 503, "Retry-After: 99999999\r\n", "", ERR_BUSY, UINT16_MAX, "HTTP status 503" },
         { 500, "", "<html>", ERR_BUSY, 0, "HTTP status 500" },
