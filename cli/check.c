@@ -29,7 +29,7 @@ void check_add_row(struct check_report *c, enum check_level level, const char *t
 
 static const char *append_name(struct check_report *c, const char *list, const char *name)
 {
-        return arena_printf(c->model->a, "%s%s%s", list, list[0] ? ", " : "", name);
+        return arena_printf(c->model->arena, "%s%s%s", list, list[0] ? ", " : "", name);
 }
 
 /* ---- The installation ---- */
@@ -42,7 +42,7 @@ static const char *missing_verbs(struct check_report *c, const struct cli_check_
 
         for (unsigned i = 0; (verb = check_rbac_verb(&check_rbac_rules[rule], i, &len)); i++)
                 if ((probes->permissions[rule].known & ~probes->permissions[rule].allowed) >> i & 1)
-                        text = arena_printf(c->model->a, "%s%s%.*s", text, text[0] ? ", " : "", (int)len, verb);
+                        text = arena_printf(c->model->arena, "%s%s%.*s", text, text[0] ? ", " : "", (int)len, verb);
         return text;
 }
 
@@ -77,23 +77,23 @@ static void check_pods(struct check_report *c)
 {
         size_t controllers = 0, speakers = 0, n_ready = 0;
 
-        if (!snapshot_knows(c->model->s, SNAP_POD)) {
-                check_add_row(c, CHECK_UNKNOWN, "pods", "pods in %s could not be read", c->model->s->ns);
+        if (!snapshot_knows(c->model->snap, SNAP_POD)) {
+                check_add_row(c, CHECK_UNKNOWN, "pods", "pods in %s could not be read", c->model->snap->ns);
                 return;
         }
-        SNAPSHOT_FOREACH(o, c->model->s, SNAP_POD)
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POD)
         {
-                controllers += pod_is_controller(pod_of(o)) && pod_of(o)->ready;
-                speakers += pod_is_speaker(pod_of(o));
-                n_ready += pod_is_speaker(pod_of(o)) && pod_of(o)->ready;
+                controllers += pods_is_controller(pod_of(o)) && pod_of(o)->ready;
+                speakers += pods_is_speaker(pod_of(o));
+                n_ready += pods_is_speaker(pod_of(o)) && pod_of(o)->ready;
         }
         check_add_row(c, controllers > 0 ? CHECK_OK : CHECK_FAIL, "controller", "%zu ready in namespace %s",
-                controllers, c->model->s->ns);
+                controllers, c->model->snap->ns);
         check_add_row(c,
                 n_ready == 0                 ? CHECK_FAIL
                         : n_ready < speakers ? CHECK_WARN
                                              : CHECK_OK,
-                "speakers", "%zu of %zu ready, on %zu nodes", n_ready, speakers, c->model->t->n_nodes);
+                "speakers", "%zu of %zu ready, on %zu nodes", n_ready, speakers, c->model->tables->n_nodes);
 }
 
 /* Evaluates the response to the dry run that creates an invalid pool. The API server's message is searched
@@ -120,7 +120,7 @@ static void check_admission(struct check_report *c, const struct cli_check_probe
  * read. */
 static bool check_webhooks(struct check_report *c)
 {
-        const struct snapshot *s = c->model->s;
+        const struct snapshot *s = c->model->snap;
         size_t n = 0;
 
         if (!snapshot_knows(s, SNAP_WEBHOOK)) {
@@ -129,7 +129,7 @@ static bool check_webhooks(struct check_report *c)
         }
         SNAPSHOT_FOREACH(o, s, SNAP_WEBHOOK)
         {
-                const char *to = fact_of(o)->text, *slash = strchr(to, '/');
+                const char *to = snapshot_summary_of(o)->text, *slash = strchr(to, '/');
                 bool usable = false;
 
                 if (!slash || (size_t)(slash - to) != strlen(s->ns) || strncmp(to, s->ns, strlen(s->ns)) != 0)
@@ -138,7 +138,7 @@ static bool check_webhooks(struct check_report *c)
                 SNAPSHOT_FOREACH(e, s, SNAP_SLICE)
                 usable |= strcmp(e->ns, s->ns) == 0 && strcmp(endpointslice_of(e)->service, slash + 1) == 0 &&
                         claim_has_usable(endpointslice_of(e));
-                if (!fact_of(o)->is_fine)
+                if (!snapshot_summary_of(o)->is_ok)
                         check_add_row(c, CHECK_FAIL, "webhook", "%s has no caBundle: pools cannot be changed",
                                 o->name);
                 else if (!usable && snapshot_knows(s, SNAP_SLICE))
@@ -157,16 +157,16 @@ static bool check_webhooks(struct check_report *c)
 
 /* Describes a node whose speaker reports that the kernel replies for an IP that another node announces.
  * Returns NULL if there is no such report. */
-static const char *describe_kernel_reply(struct outlook *m)
+static const char *describe_kernel_reply(struct model *m)
 {
-        for (size_t i = 0; i < m->t->n_nodes; i++) {
-                const struct outlook_speaker *s = &m->speakers[i];
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *s = &m->speakers[i];
                 char ip[IP_TEXT_MAX];
 
-                for (size_t k = 0; s->lives && s->report && k < s->report->n_anomalies; k++)
+                for (size_t k = 0; s->alive && s->report && k < s->report->n_anomalies; k++)
                         if (s->report->anomalies[k].reason == NODEREPORT_KERNEL)
-                                return arena_printf(m->a, "%s: %s", ip_format(&s->report->anomalies[k].ip, ip),
-                                        judge_heard(m, s, &s->report->anomalies[k]));
+                                return arena_printf(m->arena, "%s: %s", ip_format(&s->report->anomalies[k].ip, ip),
+                                        diagnose_describe_selftest(m, s, &s->report->anomalies[k]));
         }
         return NULL;
 }
@@ -175,8 +175,8 @@ static const char *describe_kernel_reply(struct outlook *m)
  * correct, because the ConfigMap may not exist or kube-proxy may not have loaded it yet. */
 static void check_kube_proxy(struct check_report *c)
 {
-        const struct object *o = snapshot_find(c->model->s, SNAP_CONFIGMAP, "kube-system", "kube-proxy");
-        const char *text = o ? fact_of(o)->text : "", *kernel_reply = describe_kernel_reply(c->model), *mode;
+        const struct object *o = snapshot_find(c->model->snap, SNAP_CONFIGMAP, "kube-system", "kube-proxy");
+        const char *text = o ? snapshot_summary_of(o)->text : "", *kernel_reply = describe_kernel_reply(c->model), *mode;
         CLEANUP(json_deletep) cJSON *conf = NULL;
         bool known = text[0] != '\0' && yaml_parse(&conf, text, strlen(text), NULL) == 0, strict = false;
 
@@ -200,7 +200,7 @@ static void check_kube_proxy(struct check_report *c)
  * unrelated to MetalLB. */
 static bool is_in_install_namespace(const struct check_report *c, const struct object *o)
 {
-        return !c->not_installed && strcmp(o->ns, c->model->s->ns) == 0;
+        return !c->not_installed && strcmp(o->ns, c->model->snap->ns) == 0;
 }
 
 static void check_other_load_balancers(struct check_report *c)
@@ -214,15 +214,15 @@ static void check_other_load_balancers(struct check_report *c)
         const char *last = "";
         size_t n = 0;
 
-        if (!snapshot_knows(c->model->s, SNAP_WORKLOAD)) {
+        if (!snapshot_knows(c->model->snap, SNAP_WORKLOAD)) {
                 check_add_row(
                         c, CHECK_UNKNOWN, "other controllers", "Deployments and DaemonSets could not be read");
                 return;
         }
-        SNAPSHOT_FOREACH(o, c->model->s, SNAP_WORKLOAD)
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_WORKLOAD)
         {
                 for (size_t i = 0; i < ARRAY_LEN(balancers); i++) {
-                        if (!strstr(fact_of(o)->text, balancers[i].image) ||
+                        if (!strstr(snapshot_summary_of(o)->text, balancers[i].image) ||
                                 (is_in_install_namespace(c, o) && strcmp(balancers[i].name, "MetalLB") == 0))
                                 continue;
                         if (strcmp(last, balancers[i].name) != 0)
@@ -245,7 +245,7 @@ static void check_exclude_label(struct check_report *c)
         const char *names = "";
         size_t n = 0;
 
-        SNAPSHOT_FOREACH(o, c->model->s, SNAP_NODE)
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_NODE)
         {
                 if (!node_of(o)->excluded)
                         continue;
@@ -253,12 +253,12 @@ static void check_exclude_label(struct check_report *c)
                 if (n <= 5)
                         names = append_name(c, names, o->name);
         }
-        if (n == 0 || c->model->all_nodes)
+        if (n == 0 || c->model->ignore_exclude)
                 check_add_row(c, CHECK_OK, "exclude label", "%s",
                         n == 0 ? "no node carries it" : "ignored by the speakers (--ignore-exclude-lb)");
         else
-                check_add_row(c, n == c->model->t->n_nodes ? CHECK_FAIL : CHECK_WARN, "exclude label",
-                        "%zu of %zu nodes never announce (%s): " NODE_EXCLUDE_LABEL, n, c->model->t->n_nodes,
+                check_add_row(c, n == c->model->tables->n_nodes ? CHECK_FAIL : CHECK_WARN, "exclude label",
+                        "%zu of %zu nodes never announce (%s): " NODE_EXCLUDE_LABEL, n, c->model->tables->n_nodes,
                         names);
 }
 
@@ -268,11 +268,11 @@ static void check_memberlist_port(struct check_report *c)
 {
         size_t n = 0;
 
-        SNAPSHOT_FOREACH(o, c->model->s, SNAP_WORKLOAD)
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_WORKLOAD)
         {
-                if (fact_of(o)->is_fine ||
+                if (snapshot_summary_of(o)->is_ok ||
                         (is_in_install_namespace(c, o) &&
-                                (strstr(o->name, "speaker") || strstr(fact_of(o)->text, "speaker"))))
+                                (strstr(o->name, "speaker") || strstr(snapshot_summary_of(o)->text, "speaker"))))
                         continue;
                 n++;
                 check_add_row(c, CHECK_FAIL, "port 7946", "%s/%s takes it on its nodes, and speakers need it",
@@ -288,19 +288,19 @@ static void check_memberlist_connectivity(struct check_report *c)
 {
         size_t reports = 0, n_unreachable = 0;
 
-        for (size_t i = 0; i < c->model->t->n_nodes; i++) {
-                const struct outlook_speaker *reporter = &c->model->speakers[i];
+        for (size_t i = 0; i < c->model->tables->n_nodes; i++) {
+                const struct model_speaker *reporter = &c->model->speakers[i];
                 const struct nodereport *r = reporter->report;
                 const char *isolation;
 
-                if (!r || !r->has_memberlist || !reporter->lives)
+                if (!r || !r->has_memberlist || !reporter->alive)
                         continue;
                 reports++;
-                isolation = judge_isolation(c->model, reporter, reporter->node);
+                isolation = diagnose_isolation(c->model, reporter, reporter->node);
                 if (isolation && n_unreachable++ < CLI_UNREACHABLE_PAIRS_MAX)
                         check_add_row(c, CHECK_FAIL, "port 7946", "%s", isolation);
                 for (size_t k = 0; k < r->n_members && !isolation; k++) {
-                        const struct outlook_speaker *s = outlook_speaker(c->model, r->members[k].name);
+                        const struct model_speaker *s = model_find_speaker(c->model, r->members[k].name);
 
                         if (!s || !s->pod || !s->pod->ready || r->members[k].state == NODEREPORT_ALIVE)
                                 continue;
@@ -319,10 +319,10 @@ static void check_memberlist_connectivity(struct check_report *c)
                 check_add_row(c, CHECK_OK, "port 7946", "the %zu speakers that tell reach each other", reports);
 }
 
-int cli_cmd_check(struct cli_output *out, struct outlook *m, const struct cli_check_probes *probes, struct err *e)
+int cli_cmd_check(struct cli_output *out, struct model *m, const struct cli_check_probes *probes, struct err *e)
 {
         struct check_report c = {
-                .model = m, .table = CLI_TABLE_INIT(out), .not_installed = m->s->lists[SNAP_POOL].have == SNAP_UNSERVED
+                .model = m, .table = CLI_TABLE_INIT(out), .not_installed = m->snap->lists[SNAP_POOL].state == SNAP_NOT_SERVED
         };
 
         (void)e;
@@ -340,7 +340,7 @@ int cli_cmd_check(struct cli_output *out, struct outlook *m, const struct cli_ch
         check_exclude_label(&c);
         check_other_load_balancers(&c);
         check_ranges(&c);
-        if (!arena_ok(m->a))
+        if (!arena_ok(m->arena))
                 return -ENOMEM;
         cli_table_print(&c.table, 0);
         return c.worst == CHECK_FAIL ? CLI_EXIT_FINDINGS : CLI_EXIT_OK;

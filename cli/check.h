@@ -10,7 +10,7 @@
 enum check_level { CHECK_OK, CHECK_UNKNOWN, CHECK_WARN, CHECK_FAIL };
 
 struct check_report {
-        struct outlook *model;
+        struct model *model;
         struct cli_table table;
         enum check_level worst;
         bool not_installed; /* MetalLB is not installed yet: the API server does not serve its CRDs. */

@@ -34,7 +34,7 @@ static void add_prefix(struct used_range_list *used, enum used_range_kind kind, 
 
         if (used->n < used->cap)
                 used->v[used->n++] = (struct used_range){ kind, ip_prefix_range(net), owner,
-                        arena_printf(used->c->model->a, "%s/%u", ip_format(&net->ip, ip), net->len) };
+                        arena_printf(used->c->model->arena, "%s/%u", ip_format(&net->ip, ip), net->len) };
 }
 
 static void add_ip(struct used_range_list *used, enum used_range_kind kind, const struct ip *ip, const struct object *owner)
@@ -48,7 +48,7 @@ static void add_prefix_list(struct used_range_list *used, enum used_range_kind k
 {
         while (text[0] != '\0') {
                 size_t n = strcspn(text, ",");
-                const char *one = arena_dup_n(used->c->model->a, text, n);
+                const char *one = arena_dup_n(used->c->model->arena, text, n);
                 struct ip_prefix net;
 
                 text += n + (text[n] == ',');
@@ -61,16 +61,16 @@ static void add_prefix_list(struct used_range_list *used, enum used_range_kind k
  * servers provide. */
 static void add_cluster_networks(struct used_range_list *used)
 {
-        const struct snapshot *s = used->c->model->s;
+        const struct snapshot *s = used->c->model->snap;
         const struct object *o = snapshot_find(s, SNAP_CONFIGMAP, "kube-system", "kubeadm-config");
         CLEANUP(json_deletep) cJSON *conf = NULL;
 
-        if (o && yaml_parse(&conf, fact_of(o)->text, strlen(fact_of(o)->text), NULL) == 0) {
+        if (o && yaml_parse(&conf, snapshot_summary_of(o)->text, strlen(snapshot_summary_of(o)->text), NULL) == 0) {
                 add_prefix_list(used, POD_NET, json_str_at(conf, "networking.podSubnet", ""));
                 add_prefix_list(used, SERVICE_NET, json_str_at(conf, "networking.serviceSubnet", ""));
         }
         SNAPSHOT_FOREACH(cidr, s, SNAP_CIDR)
-        add_prefix_list(used, SERVICE_NET, fact_of(cidr)->text);
+        add_prefix_list(used, SERVICE_NET, snapshot_summary_of(cidr)->text);
 }
 
 static void add_node_ranges(struct used_range_list *used, const struct object *o)
@@ -95,14 +95,14 @@ static void add_cluster_ips(struct used_range_list *used, const struct object *o
 
 static void collect_used_ranges(struct used_range_list *used)
 {
-        const struct snapshot *s = used->c->model->s;
+        const struct snapshot *s = used->c->model->snap;
 
         used->cap = 64;
         SNAPSHOT_FOREACH(o, s, SNAP_NODE)
         used->cap += node_of(o)->n_addresses + node_of(o)->n_pod_cidrs;
         SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
         used->cap += service_of(o)->cluster_ips.n;
-        used->v = arena_calloc(used->c->model->a, used->cap, sizeof(*used->v));
+        used->v = arena_calloc(used->c->model->arena, used->cap, sizeof(*used->v));
         if (!used->v)
                 return;
         add_cluster_networks(used);
@@ -115,29 +115,29 @@ static void collect_used_ranges(struct used_range_list *used)
 /* ---- Messages ---- */
 
 /* Formats range @i of the pool. The text from the spec is used if all entries of the spec could be parsed. */
-static const char *range_text(struct outlook *m, const struct pool *p, size_t i)
+static const char *range_text(struct model *m, const struct pool *p, size_t i)
 {
         char a[IP_TEXT_MAX], b[IP_TEXT_MAX];
 
         if (p->addresses.n == p->n_ranges)
                 return p->addresses.v[i];
         return arena_printf(
-                m->a, "%s-%s", ip_format(&p->ranges[i].first, a), ip_format(&p->ranges[i].last, b));
+                m->arena, "%s-%s", ip_format(&p->ranges[i].first, a), ip_format(&p->ranges[i].last, b));
 }
 
-static const char *describe_overlap(struct outlook *m, const struct used_range *used)
+static const char *describe_overlap(struct model *m, const struct used_range *used)
 {
         char ip[IP_TEXT_MAX];
 
         (void)ip_format(&used->range.first, ip);
         switch (used->kind) {
-        case POD_NET: return arena_printf(m->a, "overlaps the pods of the cluster (%s)", used->cidr);
-        case POD_CIDR: return arena_printf(m->a, "overlaps the pods of node %s (%s)", used->owner->name, used->cidr);
-        case SERVICE_NET: return arena_printf(m->a, "overlaps the cluster IPs of Services (%s)", used->cidr);
+        case POD_NET: return arena_printf(m->arena, "overlaps the pods of the cluster (%s)", used->cidr);
+        case POD_CIDR: return arena_printf(m->arena, "overlaps the pods of node %s (%s)", used->owner->name, used->cidr);
+        case SERVICE_NET: return arena_printf(m->arena, "overlaps the cluster IPs of Services (%s)", used->cidr);
         case CLUSTER_IP:
                 return arena_printf(
-                        m->a, "holds the cluster IP %s of Service %s/%s", ip, used->owner->ns, used->owner->name);
-        default: return arena_printf(m->a, "holds %s of node %s, which is never given out", ip, used->owner->name);
+                        m->arena, "holds the cluster IP %s of Service %s/%s", ip, used->owner->ns, used->owner->name);
+        default: return arena_printf(m->arena, "holds %s of node %s, which is never given out", ip, used->owner->name);
         }
 }
 
@@ -183,7 +183,7 @@ static void check_range(struct check_pool_rows *rows, const struct used_range_li
                 const char *text = first[k] && !is_redundant ? describe_overlap(rows->c->model, first[k]) : NULL;
 
                 if (text && n[k] > 1)
-                        text = arena_printf(rows->c->model->a, "%s (and %zu more)", text, n[k] - 1);
+                        text = arena_printf(rows->c->model->arena, "%s (and %zu more)", text, n[k] - 1);
                 if (text)
                         add_row(rows, k == NODE_IP ? CHECK_WARN : CHECK_FAIL, range, text);
         }
@@ -193,17 +193,17 @@ static void check_subnets(struct check_report *c)
 {
         size_t n_off_subnet = 0;
 
-        if (!links_any_subnet(c->model)) {
+        if (!link_rank_subnets_known(c->model)) {
                 check_add_row(c, CHECK_UNKNOWN, "subnets", "no speaker tells about its links");
                 return;
         }
-        SNAPSHOT_FOREACH(o, c->model->s, SNAP_POOL)
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POOL)
         {
                 struct check_pool_rows rows = { c, pool_of(o), "subnets", 0 };
 
                 for (size_t i = 0; i < rows.pool->n_ranges; i++) {
-                        bool first = links_is_near(c->model, &rows.pool->ranges[i].first);
-                        bool last = links_is_near(c->model, &rows.pool->ranges[i].last);
+                        bool first = link_rank_on_node_subnet(c->model, &rows.pool->ranges[i].first);
+                        bool last = link_rank_on_node_subnet(c->model, &rows.pool->ranges[i].last);
 
                         if (!first || !last)
                                 add_row(&rows, CHECK_WARN, i,
@@ -225,9 +225,9 @@ static void report_no_pools(struct check_report *c, const struct used_range_list
 
         for (size_t i = 0; i < used->n; i++)
                 if (used->v[i].kind == POD_NET || used->v[i].kind == SERVICE_NET)
-                        text = arena_printf(c->model->a, "%s%s%s", text, text[0] ? ", " : "", used->v[i].cidr);
+                        text = arena_printf(c->model->arena, "%s%s%s", text, text[0] ? ", " : "", used->v[i].cidr);
         check_add_row(c, c->not_installed ? CHECK_OK : CHECK_WARN, "ranges", "there is no IPAddressPool in %s%s%s",
-                c->model->s->ns, text[0] ? "; keep it clear of pods and Services: " : "", text);
+                c->model->snap->ns, text[0] ? "; keep it clear of pods and Services: " : "", text);
 }
 
 void check_ranges(struct check_report *c)
@@ -236,11 +236,11 @@ void check_ranges(struct check_report *c)
         size_t n = 0;
 
         collect_used_ranges(&used);
-        if (c->model->s->lists[SNAP_POOL].n == 0) {
+        if (c->model->snap->lists[SNAP_POOL].n == 0) {
                 report_no_pools(c, &used);
                 return;
         }
-        SNAPSHOT_FOREACH(o, c->model->s, SNAP_POOL)
+        SNAPSHOT_FOREACH(o, c->model->snap, SNAP_POOL)
         {
                 struct check_pool_rows rows = { c, pool_of(o), "ranges", 0 };
 

@@ -110,16 +110,16 @@ static int load_from_files(struct cli_state *cli, struct err *e)
         if (r == 0)
                 r = snapshot_seal(&cli->current);
         if (r == 0)
-                r = whole_cluster(&cli->current, command_kinds[cli->opts.command], only_file(cli), e);
+                r = completeness_check_cluster(&cli->current, command_kinds[cli->opts.command], only_file(cli), e);
         if (r == -ENODATA)
-                return err_set(e, r, "%s: save it again with `" WHOLE_SAVE "`",
+                return err_set(e, r, "%s: save it again with `" COMPLETENESS_SAVE_COMMAND "`",
                         strlen(e->text) <= ERROR_PREFIX_MAX ? e->text : "a file ends in the middle");
         if (r < 0)
                 return r;
         cli->current.from_files = true;
-        home_set(&cli->current, cli->opts.install_ns ? cli->opts.install_ns : home_find(&cli->current));
-        r = home_clear(&cli->current);
-        programs_read_class(&cli->current, cli->opts.lb_class);
+        namespace_set(&cli->current, cli->opts.install_ns ? cli->opts.install_ns : namespace_detect(&cli->current));
+        r = namespace_filter(&cli->current);
+        pods_detect_lb_class(&cli->current, cli->opts.lb_class);
         return r;
 }
 
@@ -172,20 +172,20 @@ static bool is_offline(const struct cli_options *o)
 
 static int dispatch_command(struct cli_state *cli, struct cli_output *out, const struct cli_check_probes *probes, struct err *e)
 {
-        struct outlook m = { 0 };
+        struct model m = { 0 };
         int r;
 
         if (cli->opts.command == CLI_CMD_PLAN)
                 return cli_cmd_plan(out, &cli->current, &cli->to_apply, cli->opts.prune, cli->opts.format, e);
-        r = outlook_init(&m, &cli->current);
+        r = model_init(&m, &cli->current);
         if (r < 0)
                 return r;
-        out->arena = m.a;
+        out->arena = m.arena;
         switch (cli->opts.command) {
         case CLI_CMD_STATUS: r = cli_cmd_status(out, &m, cli->opts.format, e); break;
         case CLI_CMD_WHY:
                 r = cli_cmd_why(
-                        out, &m, outlook_service(&m, cli->preferred_ns, cli->name) ? cli->preferred_ns : cli->ns, cli->name, e);
+                        out, &m, model_find_service(&m, cli->preferred_ns, cli->name) ? cli->preferred_ns : cli->ns, cli->name, e);
                 break;
         case CLI_CMD_WHO: r = cli_cmd_who(out, &m, cli->opts.arg, e); break;
         case CLI_CMD_POOLS: r = cli_cmd_pools(out, &m, e); break;
@@ -194,7 +194,7 @@ static int dispatch_command(struct cli_state *cli, struct cli_output *out, const
         }
         if (r >= 0 && cli->opts.format <= CLI_FORMAT_WIDE)
                 cli_print_missing_data(out, &cli->current, command_kinds[cli->opts.command]);
-        outlook_fini(&m);
+        model_fini(&m);
         return r;
 }
 

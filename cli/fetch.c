@@ -93,7 +93,7 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
                 r = snapshot_types[list->kind].decode(&o, json);
         if (r == 0)
                 return snapshot_add(list->fetch->snap, list->kind, o);
-        list->fetch->snap->n_odd += r != -ENOMEM;
+        list->fetch->snap->n_undecodable += r != -ENOMEM;
         return r == -ENOMEM ? r : 0;
 }
 
@@ -104,13 +104,13 @@ static int on_data(void *ctx, const char *bytes, size_t len)
         return len > 0 ? stream_feed(list->stream, bytes, len) : 0;
 }
 
-static void set_list_error(struct snapshot_list *l, enum snapshot_have state, const char *message)
+static void set_list_error(struct snapshot_list *l, enum snapshot_list_state state, const char *message)
 {
-        size_t n = MIN(strlen(message), sizeof(l->words) - 1);
+        size_t n = MIN(strlen(message), sizeof(l->error) - 1);
 
-        l->have = state;
-        memcpy(l->words, message, n);
-        l->words[n] = '\0';
+        l->state = state;
+        memcpy(l->error, message, n);
+        l->error[n] = '\0';
 }
 
 static int request_list(struct fetch_state *f, enum snapshot_kind kind, const char *ns, bool narrowed);
@@ -121,9 +121,9 @@ static bool retry_in_default_namespace(struct fetch_list *list)
 {
         struct fetch_state *f = list->fetch;
 
-        if (!snapshot_types[list->kind].is_ours || f->snap->ns[0] != '\0' || list->narrowed)
+        if (!snapshot_types[list->kind].is_metallb || f->snap->ns[0] != '\0' || list->narrowed)
                 return false;
-        return request_list(f, list->kind, HOME_NAMESPACE, true) == 0;
+        return request_list(f, list->kind, NAMESPACE_DEFAULT_INSTALL, true) == 0;
 }
 
 static void on_list(void *ctx, const struct kube_response *res)
@@ -140,7 +140,7 @@ static void on_list(void *ctx, const struct kube_response *res)
         if (f->closing)
                 return;
         if (r == 0)
-                l->have = SNAP_KNOWN;
+                l->state = SNAP_KNOWN;
         else if (r == ERR_UNAUTHENTICATED)
                 return finish(f,
                         err_set(f->e, ERR_DENIED, "the API server at %s does not know who is asking: %s",
@@ -152,7 +152,7 @@ static void on_list(void *ctx, const struct kube_response *res)
                 if (!retry_in_default_namespace(list))
                         set_list_error(l, SNAP_DENIED, res->error);
         } else if (r == ERR_MISSING)
-                set_list_error(l, SNAP_UNSERVED, res->error);
+                set_list_error(l, SNAP_NOT_SERVED, res->error);
         else if (r == ERR_MALFORMED) /* The response is probably a proxy's error page or a login page. */
                 return finish(f,
                         err_set(f->e, r, "what answers at %s is no API server of Kubernetes",
@@ -264,7 +264,7 @@ static void on_review(void *ctx, const struct kube_response *res)
 
 static bool is_component(const struct pod *p, const char *component)
 {
-        return p->service_account[0] != '\0' && (component[0] == 's' ? pod_is_speaker(p) : pod_is_controller(p));
+        return p->service_account[0] != '\0' && (component[0] == 's' ? pods_is_speaker(p) : pods_is_controller(p));
 }
 
 /* Returns the ServiceAccount of @component from its Pods or, if there are none, from its Deployment or
@@ -278,7 +278,7 @@ static const char *find_service_account(const struct snapshot *s, const char *co
         SNAPSHOT_FOREACH(o, s, SNAP_WORKLOAD)
         {
                 const struct pod p = {
-                        .meta = *o, .service_account = fact_of(o)->account, .image = fact_of(o)->text
+                        .meta = *o, .service_account = snapshot_summary_of(o)->service_account, .image = snapshot_summary_of(o)->text
                 };
 
                 if (strcmp(o->ns, s->ns) == 0 && is_component(&p, component))
@@ -429,9 +429,9 @@ static void on_service(void *ctx, const struct kube_response *res)
         if (r == 0)
                 r = json_parse(&json, res->body, res->len);
         if (r == 0)
-                r = writer_decode(&o, json);
+                r = foreign_lb_decode_manager(&o, json);
         if (r == 0)
-                r = snapshot_add(f->snap, SNAP_WRITER, o);
+                r = snapshot_add(f->snap, SNAP_STATUS_MANAGER, o);
         if (r == -ENOMEM) /* After any other error the field manager just stays unknown. */
                 return finish(f, r);
         advance(f);
@@ -502,7 +502,7 @@ static int round_lists(struct fetch_state *f)
                 f->service_ns = f->conf->service_preferred_ns;
         for (size_t k = 0; k < SNAP_KINDS && r == 0; k++) {
                 bool is_per_service = k == SNAP_EVENT || k == SNAP_SLICE || k == SNAP_SERVICE;
-                const char *ns = snapshot_types[k].is_ours && f->snap->ns[0] ? f->snap->ns
+                const char *ns = snapshot_types[k].is_metallb && f->snap->ns[0] ? f->snap->ns
                         : is_per_service                                          ? f->service_ns
                         : k == SNAP_CONFIGMAP                             ? "kube-system"
                                                                           : NULL;
@@ -520,7 +520,7 @@ static int round_other_services(struct fetch_state *f)
 {
         const struct service *target = target_service(f);
 
-        f->snap->lists[SNAP_SERVICE].lone = target && is_fully_allocated(target);
+        f->snap->lists[SNAP_SERVICE].single_service = target && is_fully_allocated(target);
         return target && !is_fully_allocated(target) ? request_list(f, SNAP_SERVICE, NULL, false) : 0;
 }
 
@@ -529,7 +529,7 @@ static int round_pods_and_endpoints(struct fetch_state *f)
         int r = target_shares_ip(f) ? request_list(f, SNAP_SLICE, NULL, false) : 0;
 
         if (f->snap->ns[0] == '\0')
-                home_set(f->snap, home_find(f->snap));
+                namespace_set(f->snap, namespace_detect(f->snap));
         if (r == 0 && (f->conf->kinds & (1u << SNAP_POD)))
                 r = request_list(f, SNAP_POD, f->snap->ns, false);
         return r;
@@ -542,7 +542,7 @@ static int round_probes(struct fetch_state *f)
         size_t len;
         int r;
 
-        if (!f->conf->probes || f->snap->lists[SNAP_POOL].have != SNAP_KNOWN)
+        if (!f->conf->probes || f->snap->lists[SNAP_POOL].state != SNAP_KNOWN)
                 return 0;
         r = dry_run_invalid_pool(f);
         for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++) {
@@ -585,7 +585,7 @@ static bool use_conditions_only(const struct snapshot *s, const struct fetch_con
         bool any = false;
 
         for (size_t i = 0; i < ARRAY_LEN(needed); i++)
-                any |= s->lists[needed[i]].have == SNAP_DENIED;
+                any |= s->lists[needed[i]].state == SNAP_DENIED;
         return any && conf->service_name && snapshot_knows(s, SNAP_SERVICE);
 }
 
@@ -598,15 +598,15 @@ static int check_required_lists(const struct snapshot *s, unsigned kinds, bool a
         for (size_t i = 0; i < ARRAY_LEN(required); i++) {
                 const struct snapshot_list *l = &s->lists[required[i]];
 
-                if (!(kinds & (1u << required[i])) || l->have == SNAP_KNOWN ||
-                        (allow_not_installed && l->have == SNAP_UNSERVED) || (s->is_hearsay && l->have == SNAP_DENIED))
+                if (!(kinds & (1u << required[i])) || l->state == SNAP_KNOWN ||
+                        (allow_not_installed && l->state == SNAP_NOT_SERVED) || (s->conditions_only && l->state == SNAP_DENIED))
                         continue;
-                if (l->have == SNAP_DENIED)
-                        return err_set(e, ERR_DENIED, "not allowed: %s", l->words);
-                if (l->have == SNAP_UNSERVED)
+                if (l->state == SNAP_DENIED)
+                        return err_set(e, ERR_DENIED, "not allowed: %s", l->error);
+                if (l->state == SNAP_NOT_SERVED)
                         return err_set(e, ERR_MISSING, "MetalLB is not installed: the API server knows no %s",
                                 snapshot_types[required[i]].plural);
-                return err_set(e, ERR_BUSY, "cannot list %s: %s", snapshot_types[required[i]].plural, l->words);
+                return err_set(e, ERR_BUSY, "cannot list %s: %s", snapshot_types[required[i]].plural, l->error);
         }
         return 0;
 }
@@ -641,18 +641,18 @@ int fetch_from_cluster(struct snapshot *ret, const struct fetch_conf *conf, stru
         if (conf->probes)
                 *conf->probes = (struct cli_check_probes){ .dry_run_status = -1 };
         if (conf->install_ns)
-                home_set(ret, conf->install_ns);
+                namespace_set(ret, conf->install_ns);
         r = uv_loop_init(&f.loop);
         if (r == 0)
                 r = run(&f);
         for (size_t i = 0; i < ARRAY_LEN(f.lists); i++)
                 stream_free(f.lists[i].stream);
-        ret->is_hearsay = use_conditions_only(ret, conf);
+        ret->conditions_only = use_conditions_only(ret, conf);
         if (r == 0)
                 r = check_required_lists(ret, conf->kinds, conf->probes != NULL, e);
         if (r < 0)
                 return r;
-        r = home_clear(ret);
-        programs_read_class(ret, conf->lb_class);
+        r = namespace_filter(ret);
+        pods_detect_lb_class(ret, conf->lb_class);
         return r < 0 ? r : snapshot_seal(ret);
 }

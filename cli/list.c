@@ -16,40 +16,40 @@ static void add_header(struct cli_table *table, const char *const *names, size_t
 }
 
 /* Formats a counter for the IP families of a pool: "3" for one family, or "3+1" for IPv4 and IPv6. */
-static const char *format_family_counts(struct outlook *m, const struct ipam_counts *c, const int64_t v[static 2])
+static const char *format_family_counts(struct model *m, const struct ipam_counts *c, const int64_t v[static 2])
 {
         if (c->capacity[0] > 0 && c->capacity[1] > 0)
-                return arena_printf(m->a, "%" PRId64 "+%" PRId64, v[0], v[1]);
-        return arena_printf(m->a, "%" PRId64, v[c->capacity[0] == 0 && c->capacity[1] > 0]);
+                return arena_printf(m->arena, "%" PRId64 "+%" PRId64, v[0], v[1]);
+        return arena_printf(m->arena, "%" PRId64, v[c->capacity[0] == 0 && c->capacity[1] > 0]);
 }
 
-static const char *format_l2advs(struct outlook *m, const struct object *pool)
+static const char *format_l2advs(struct model *m, const struct object *pool)
 {
         const char *t = "";
 
-        SNAPSHOT_FOREACH(o, m->s, SNAP_AD)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_AD)
         if (l2adv_selects_pool(l2adv_of(o), pool))
                 t = arena_printf(
-                        m->a, "%s%s%s%s", t, t[0] ? "," : "", o->name, l2adv_of(o)->error ? "(invalid)" : "");
+                        m->arena, "%s%s%s%s", t, t[0] ? "," : "", o->name, l2adv_of(o)->error ? "(invalid)" : "");
         return t[0] ? t : "-";
 }
 
-int cli_cmd_pools(struct cli_output *out, struct outlook *m, struct err *e)
+int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
 {
         static const char *const names[] = { "NAME", "ADDRESSES", "IN USE", "FREE", "WITHHELD", "AUTO",
                 "SERVICES", "ADVERTISED BY" };
         struct cli_table table = CLI_TABLE_INIT(out);
-        int r = outlook_allocate(m);
+        int r = model_simulate_allocation(m);
 
         (void)e;
         if (r < 0)
                 return r;
         if (ipam_n_pools(m->ipam) == 0) {
-                if (whole_has_none(m->s, SNAP_POOL))
+                if (completeness_files_lack(m->snap, SNAP_POOL))
                         cli_print_line(out, CLI_COLOR_NONE, "the files hold no IPAddressPool");
                 else
-                        cli_print_line(out, CLI_COLOR_WARN, "no IPAddressPool in namespace %s%s", m->s->ns,
-                                judge_stray(m, SNAP_POOL));
+                        cli_print_line(out, CLI_COLOR_WARN, "no IPAddressPool in namespace %s%s", m->snap->ns,
+                                diagnose_describe_misplaced(m, SNAP_POOL));
                 return 0;
         }
         add_header(&table, names, ARRAY_LEN(names));
@@ -59,10 +59,10 @@ int cli_cmd_pools(struct cli_output *out, struct outlook *m, struct err *e)
 
                 if (!ipam_pool_at(m->ipam, i, &info))
                         continue;
-                o = snapshot_find(m->s, SNAP_POOL, m->s->ns, info.name);
+                o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, info.error ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", info.name);
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? pool_ranges(m, pool_of(o)) : "");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? diagnose_format_ranges(m, pool_of(o)) : "");
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_family_counts(m, &info.counts, info.counts.assigned));
                 cli_table_add_cell(&table,
                         info.counts.available[0] + info.counts.available[1] == 0 ? CLI_COLOR_WARN : CLI_COLOR_NONE,
@@ -84,17 +84,17 @@ int cli_cmd_pools(struct cli_output *out, struct outlook *m, struct err *e)
 
 /* ---- Speakers ---- */
 
-static const char *format_ifaces(struct outlook *m, const struct nodereport *r)
+static const char *format_ifaces(struct model *m, const struct nodereport *r)
 {
         const char *t = "";
 
         for (size_t i = 0; r && i < r->n_links; i++)
                 t = arena_printf(
-                        m->a, "%s%s%s%s", t, i ? "," : "", r->links[i].name, r->links[i].up ? "" : "(down)");
+                        m->arena, "%s%s%s%s", t, i ? "," : "", r->links[i].name, r->links[i].up ? "" : "(down)");
         return t[0] ? t : "-";
 }
 
-static const char *format_membership(struct outlook *m, const struct nodereport *r)
+static const char *format_membership(struct model *m, const struct nodereport *r)
 {
         static const char *const state_names[] = { "alive", "suspect", "dead", "left" };
         const char *t = "";
@@ -105,30 +105,30 @@ static const char *format_membership(struct outlook *m, const struct nodereport 
                 return "no ring";
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
                 if (r->state_counts[i] > 0)
-                        t = arena_printf(m->a, "%s%s%zu %s", t, t[0] ? ", " : "", r->state_counts[i], state_names[i]);
-        return arena_printf(m->a, "%s%s%s%s", t[0] ? t : "nobody", judge_is_seeking(r) ? ", not joined" : "",
+                        t = arena_printf(m->arena, "%s%s%zu %s", t, t[0] ? ", " : "", r->state_counts[i], state_names[i]);
+        return arena_printf(m->arena, "%s%s%s%s", t[0] ? t : "nobody", diagnose_is_joining(r) ? ", not joined" : "",
                 r->leaving ? ", leaving" : "",
-                r->failback_until_s > m->s->now_s ? ", waits after a start" : "");
+                r->failback_until_s > m->snap->now_s ? ", waits after a start" : "");
 }
 
-static const char *format_speaker_state(const struct outlook *m, const struct outlook_speaker *s)
+static const char *format_speaker_state(const struct model *m, const struct model_speaker *s)
 {
         if (!m->speakers_known)
                 return "unknown";
-        if (s->lives)
+        if (s->alive)
                 return "alive";
         if (!s->pod && !s->state)
                 return "none";
-        return s->gone > s->alive ? "not reached" : "not ready";
+        return s->down_votes > s->alive_votes ? "not reached" : "not ready";
 }
 
 /* Prints the members that each speaker sees as not alive, the IPs that it is blocked from announcing, and its
  * failed self-tests. */
-static void print_speaker_problems(struct cli_output *out, struct outlook *m)
+static void print_speaker_problems(struct cli_output *out, struct model *m)
 {
         size_t n_unreachable = 0;
 
-        for (size_t i = 0; i < m->t->n_nodes; i++) {
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct nodereport *r = m->speakers[i].report;
 
                 for (size_t k = 0; r && k < r->n_members; k++)
@@ -138,7 +138,7 @@ static void print_speaker_problems(struct cli_output *out, struct outlook *m)
         }
         if (n_unreachable > CLI_UNREACHABLE_PAIRS_MAX)
                 cli_print_line(out, CLI_COLOR_WARN, "... and %zu more like that", n_unreachable - CLI_UNREACHABLE_PAIRS_MAX);
-        for (size_t i = 0; i < m->t->n_nodes; i++) {
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct nodereport *r = m->speakers[i].report;
                 char ip[IP_TEXT_MAX];
 
@@ -151,24 +151,24 @@ static void print_speaker_problems(struct cli_output *out, struct outlook *m)
                                 k < r->n_blocked ? "held back, since it is answered by " : "answered wrongly: ",
                                 x->reason == NODEREPORT_NO_REPLY           ? "nobody answers"
                                         : x->reason == NODEREPORT_KERNEL ? "its own kernel, which has it"
-                                                                      : mac_text(m->a, x->mac),
+                                                                      : diagnose_format_mac(m->arena, x->mac),
                                 x->iface[0] ? " on " : "", x->iface,
                                 x->reason == NODEREPORT_EXTRA_REPLY ? " beside its owner" : "");
                 }
         }
 }
 
-static void print_alive_members(struct cli_output *out, struct outlook *m)
+static void print_alive_members(struct cli_output *out, struct model *m)
 {
         struct cli_table table = CLI_TABLE_INIT(out);
 
-        for (size_t i = 0; i < m->t->n_nodes; i++) {
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
                 const struct nodereport *r = m->speakers[i].report;
                 const char *t = "";
 
                 for (size_t k = 0; r && k < r->n_members; k++)
                         if (r->members[k].state == NODEREPORT_ALIVE)
-                                t = arena_printf(m->a, "%s%s%s%s", t, t[0] ? " " : "", r->members[k].name,
+                                t = arena_printf(m->arena, "%s%s%s%s", t, t[0] ? " " : "", r->members[k].name,
                                         r->members[k].is_native ? "" : "(MetalLB)");
                 if (!r || !r->has_memberlist)
                         continue;
@@ -182,26 +182,26 @@ static void print_alive_members(struct cli_output *out, struct outlook *m)
         }
 }
 
-int cli_cmd_speakers(struct cli_output *out, struct outlook *m, struct err *e)
+int cli_cmd_speakers(struct cli_output *out, struct model *m, struct err *e)
 {
         static const char *const names[] = { "NODE", "SPEAKER", "VERSION", "RING", "LINKS", "POD" };
         struct cli_table table = CLI_TABLE_INIT(out);
 
         (void)e;
-        if (m->t->n_nodes == 0) {
+        if (m->tables->n_nodes == 0) {
                 cli_print_line(out, CLI_COLOR_NONE, "no node is known");
                 return 0;
         }
         add_header(&table, names, ARRAY_LEN(names));
-        for (size_t i = 0; i < m->t->n_nodes; i++) {
-                const struct outlook_speaker *s = &m->speakers[i];
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *s = &m->speakers[i];
                 const struct nodereport *r = s->report;
-                const char *version = r && r->version[0] ? r->version : s->pod ? pod_version(s->pod) : "";
+                const char *version = r && r->version[0] ? r->version : s->pod ? pods_image_tag(s->pod) : "";
 
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", s->node);
-                cli_table_add_cell(&table, !m->speakers_known || s->lives ? CLI_COLOR_NONE : CLI_COLOR_BAD, "%s%s", format_speaker_state(m, s),
-                        m->t->nodes[i].excluded ? ", excluded by label" : "");
+                cli_table_add_cell(&table, !m->speakers_known || s->alive ? CLI_COLOR_NONE : CLI_COLOR_BAD, "%s%s", format_speaker_state(m, s),
+                        m->tables->nodes[i].excluded ? ", excluded by label" : "");
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", version[0] ? version : "-");
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_membership(m, r));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_ifaces(m, r));
@@ -210,7 +210,7 @@ int cli_cmd_speakers(struct cli_output *out, struct outlook *m, struct err *e)
         cli_table_print(&table, 0);
         print_alive_members(out, m);
         print_speaker_problems(out, m);
-        return arena_ok(m->a) ? 0 : -ENOMEM;
+        return arena_ok(m->arena) ? 0 : -ENOMEM;
 }
 
 static bool any_service_has_ip(const struct snapshot *s)
@@ -225,16 +225,16 @@ const char *cli_missing_data_note(struct arena *a, const struct snapshot *s, uns
 {
         const char *plural = i < SNAP_KINDS ? snapshot_types[i].plural : "";
 
-        if (i < SNAP_KINDS && s->lists[i].have == SNAP_DENIED)
+        if (i < SNAP_KINDS && s->lists[i].state == SNAP_DENIED)
                 return arena_printf(a, "not allowed to read %s: what they would tell is missing here", plural);
-        if (i < SNAP_KINDS && s->lists[i].have == SNAP_FAILED)
-                return arena_printf(a, "%s could not be read: %s", plural, s->lists[i].words);
-        if (i == SNAP_SLICE && (kinds & (1u << i)) && whole_has_none(s, SNAP_SLICE))
+        if (i < SNAP_KINDS && s->lists[i].state == SNAP_FAILED)
+                return arena_printf(a, "%s could not be read: %s", plural, s->lists[i].error);
+        if (i == SNAP_SLICE && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_SLICE))
                 return "the files hold no EndpointSlice: every Service is taken to have endpoints on every node";
-        if (i == SNAP_L2STATUS && (kinds & (1u << i)) && whole_has_none(s, SNAP_L2STATUS) && any_service_has_ip(s))
+        if (i == SNAP_L2STATUS && (kinds & (1u << i)) && completeness_files_lack(s, SNAP_L2STATUS) && any_service_has_ip(s))
                 return "the files hold no ServiceL2Status: nobody announces, or it was not saved";
-        if (i == SNAP_KINDS && s->n_odd > 0)
-                return arena_printf(a, "%zu objects could not be read and are left out", s->n_odd);
+        if (i == SNAP_KINDS && s->n_undecodable > 0)
+                return arena_printf(a, "%zu objects could not be read and are left out", s->n_undecodable);
         if (i == SNAP_KINDS + 1 && s->class_unknown)
                 return "which loadBalancerClass this installation serves is not known here: say it with --lb-class";
         return NULL;

@@ -86,7 +86,7 @@ int fetch_from_file(struct snapshot *s, const char *path, bool to_apply, struct 
                 (void)err_set(e, r, "too large for YAML: save it as JSON, by -o json");
         if (r == ERR_MALFORMED)
                 r = yaml_errors_explain(e, buf_str(&text), text.len);
-        if (r == 0 && !whole_list(tree))
+        if (r == 0 && !completeness_list_is_intact(tree))
                 r = err_set(e, -ENODATA, "it ends in the middle");
         if (r < 0)
                 return err_wrap(e, r, "%s", path);

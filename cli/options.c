@@ -30,7 +30,7 @@ static const struct {
                 "their versions and links, and the ring as each of them sees it", "%p speakers\n" },
         { CLI_CMD_PLAN, "plan", NULL, "what applying pools and advertisements would change",
                 "%p plan -f pools.yaml\n%p plan -f pools.yaml -f ads.yaml -o json\n"
-                "%p plan -f all.yaml --prune              # what is not in the files goes\n" WHOLE_SAVE
+                "%p plan -f all.yaml --prune              # what is not in the files goes\n" COMPLETENESS_SAVE_COMMAND
                 " > now.yaml\n"
                 "%p plan -f pools.yaml --from now.yaml    # without a cluster\n" },
         { CLI_CMD_CHECK, "check", NULL, "preflight: what in this cluster would keep layer 2 from working",

@@ -44,7 +44,7 @@ struct cli_plan {
         struct arena *arena;
         const struct snapshot *current;
         struct snapshot proposed; /* The cluster after the change. Its objects are borrowed. */
-        struct outlook old_model, new_model;
+        struct model old_model, new_model;
         /* Allocations, parallel to the list of current Services. baseline is the result of reconciling
          * without the change. */
         struct cli_plan_allocation *before, *baseline, *after;
@@ -55,7 +55,7 @@ struct cli_plan {
 
 /* ---- Predicting IPs ---- */
 
-static void read_allocation(struct cli_plan *c, struct cli_plan_allocation *ret, const struct outlook_service *s)
+static void read_allocation(struct cli_plan *c, struct cli_plan_allocation *ret, const struct model_service *s)
 {
         struct ipam_held h;
 
@@ -85,11 +85,11 @@ static int set_new_pools(struct cli_plan *c)
 
 static int by_age(const void *a, const void *b)
 {
-        const struct outlook_service *x = *(struct outlook_service *const *)a,
-                                     *y = *(struct outlook_service *const *)b;
+        const struct model_service *x = *(struct model_service *const *)a,
+                                     *y = *(struct model_service *const *)b;
 
-        if (x->o->meta.created_s != y->o->meta.created_s)
-                return x->o->meta.created_s < y->o->meta.created_s ? -1 : 1;
+        if (x->object->meta.created_s != y->object->meta.created_s)
+                return x->object->meta.created_s < y->object->meta.created_s ? -1 : 1;
         return strcmp(x->key, y->key);
 }
 
@@ -98,24 +98,24 @@ static int by_age(const void *a, const void *b)
 static int replan_all(struct cli_plan *c)
 {
         size_t n = c->current->lists[SNAP_SERVICE].n, budget = 4 * n + 16;
-        struct outlook_service **v = arena_calloc(c->arena, n + 1, sizeof(struct outlook_service *));
+        struct model_service **v = arena_calloc(c->arena, n + 1, sizeof(struct model_service *));
         const char *key;
         int r = v ? 0 : -ENOMEM;
 
         for (size_t i = 0; r == 0 && i < n; i++) {
                 const struct object *o = c->current->lists[SNAP_SERVICE].v[i];
 
-                v[i] = outlook_service(&c->old_model, o->ns, o->name);
+                v[i] = model_find_service(&c->old_model, o->ns, o->name);
         }
         if (r == 0)
-                qsort(v, n, sizeof(struct outlook_service *), by_age);
+                qsort(v, n, sizeof(struct model_service *), by_age);
         for (size_t i = 0; r == 0 && i < n; i++)
-                r = outlook_replan(&c->old_model, v[i]);
+                r = model_replan(&c->old_model, v[i]);
         while (r == 0 && budget-- > 0 && (key = ipam_woken(c->old_model.ipam))) {
-                struct outlook_service *s;
+                struct model_service *s;
 
                 HASH_FIND_STR(c->old_model.services, key, s);
-                r = s && s->o ? outlook_replan(&c->old_model, s) : 0;
+                r = s && s->object ? model_replan(&c->old_model, s) : 0;
         }
         return r;
 }
@@ -128,7 +128,7 @@ static int build_proposed_services(struct cli_plan *c)
         struct service *copies = arena_calloc(c->arena, current->n + 1, sizeof(*copies));
         char text[IP_TEXT_MAX];
 
-        *l = (struct snapshot_list){ .have = SNAP_KNOWN };
+        *l = (struct snapshot_list){ .state = SNAP_KNOWN };
         l->v = arena_calloc(c->arena, current->n + 1, sizeof(const struct object *));
         if (!arena_ok(c->arena))
                 return -ENOMEM;
@@ -157,7 +157,7 @@ static int read_allocations(struct cli_plan *c, struct cli_plan_allocation **ret
 
         *ret = arena_calloc(c->arena, l->n + 1, sizeof(**ret));
         for (size_t i = 0; *ret && i < l->n; i++)
-                read_allocation(c, &(*ret)[i], outlook_service(&c->old_model, l->v[i]->ns, l->v[i]->name));
+                read_allocation(c, &(*ret)[i], model_find_service(&c->old_model, l->v[i]->ns, l->v[i]->name));
         return *ret ? 0 : -ENOMEM;
 }
 
@@ -165,7 +165,7 @@ static int read_allocations(struct cli_plan *c, struct cli_plan_allocation **ret
  * would get an IP even without the change, so a baseline is simulated first and the ipam is then reset. */
 static int simulate_allocation(struct cli_plan *c)
 {
-        int r = outlook_claim(&c->old_model);
+        int r = model_load_ipam(&c->old_model);
 
         if (r == 0)
                 r = read_allocations(c, &c->before);
@@ -174,7 +174,7 @@ static int simulate_allocation(struct cli_plan *c)
         if (r == 0)
                 r = read_allocations(c, &c->baseline);
         if (r == 0)
-                r = outlook_claim(&c->old_model);
+                r = model_load_ipam(&c->old_model);
         if (r == 0)
                 r = set_new_pools(c);
         if (r == 0)
@@ -186,14 +186,14 @@ static int simulate_allocation(struct cli_plan *c)
 
 /* ---- Comparing ---- */
 
-static void add_change(struct cli_plan *c, const struct outlook_service *s, enum cli_change_kind kind, const char *before,
+static void add_change(struct cli_plan *c, const struct model_service *s, enum cli_change_kind kind, const char *before,
         const char *after, const char *text)
 {
         if (c->n == c->cap)
                 return;
         c->changes[c->n++] = (struct cli_plan_change){ .key = s->key,
-                .ns = s->o->meta.ns,
-                .name = s->o->meta.name,
+                .ns = s->object->meta.ns,
+                .name = s->object->meta.name,
                 .kind = kind,
                 .before = before,
                 .after = after,
@@ -243,16 +243,16 @@ static struct cli_plan_allocation subtract(const struct cli_plan_allocation *a, 
         return s;
 }
 
-static const char *describe_release(struct cli_plan *c, const struct outlook_service *s)
+static const char *describe_release(struct cli_plan *c, const struct model_service *s)
 {
         char text[IPAM_WHY_TEXT_MAX];
 
-        if (s->why[0] || !s->refusals)
-                return s->why;
-        return arena_dup(c->arena, ipam_why_text(s->refusals, text));
+        if (s->message[0] || !s->rejections)
+                return s->message;
+        return arena_dup(c->arena, ipam_why_text(s->rejections, text));
 }
 
-static void compare_addresses(struct cli_plan *c, const struct outlook_service *s, size_t i)
+static void compare_addresses(struct cli_plan *c, const struct model_service *s, size_t i)
 {
         const struct cli_plan_allocation *b = &c->before[i], *a = &c->after[i];
         struct cli_plan_allocation lost = subtract(b, a), gained = subtract(a, b);
@@ -272,27 +272,27 @@ static void compare_addresses(struct cli_plan *c, const struct outlook_service *
 }
 
 /* Finds the highest-ranked candidate whose link is up. *ret is NULL if there is none. */
-static int first_usable_candidate(struct outlook *m, const struct outlook_claim *c, const char **ret)
+static int first_usable_candidate(struct model *m, const struct model_claim *c, const char **ret)
 {
-        struct outlook_election e;
+        struct model_election e;
         uint32_t best = UINT32_MAX;
-        int r = outlook_elect(m, c->address, &e);
+        int r = model_elect(m, c->address, &e);
 
         *ret = NULL;
-        if (r < 0 || outlook_outcome(&e, c) != ELECT_ANNOUNCED)
+        if (r < 0 || model_claim_reason(&e, c) != ELECT_ANNOUNCED)
                 return r;
-        for (size_t i = 0; i < m->t->n_nodes; i++) {
-                uint32_t rank = e.places[i].rank;
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                uint32_t rank = e.node_results[i].rank;
 
-                if (rank == 0 || rank >= best || links_of(m, &e, &c->ip, i) >= LINKS_DOWN)
+                if (rank == 0 || rank >= best || link_rank_classify(m, &e, &c->ip, i) >= LINK_RANK_DOWN)
                         continue;
                 best = rank;
-                *ret = m->t->nodes[i].name;
+                *ret = m->tables->nodes[i].name;
         }
         return 0;
 }
 
-static const struct outlook_claim *find_claim(const struct outlook_service *s, const struct ip *ip)
+static const struct model_claim *find_claim(const struct model_service *s, const struct ip *ip)
 {
         for (size_t i = 0; s && i < s->n_claims; i++)
                 if (ip_equal(&s->claims[i].ip, ip))
@@ -300,26 +300,26 @@ static const struct outlook_claim *find_claim(const struct outlook_service *s, c
         return NULL;
 }
 
-static int add_withdrawal(struct cli_plan *c, const struct outlook_service *old_svc, struct outlook_service *new_svc,
-        const struct outlook_claim *new_claim, const char *before)
+static int add_withdrawal(struct cli_plan *c, const struct model_service *old_svc, struct model_service *new_svc,
+        const struct model_claim *new_claim, const char *before)
 {
-        enum level level;
-        struct verdict result;
-        int r = judge_service(&result, &c->new_model, new_svc);
+        enum diagnose_level level;
+        struct diagnose_result result;
+        int r = diagnose_service(&result, &c->new_model, new_svc);
 
         if (r == 0)
                 add_change(c, old_svc, WITHDRAWN, before, NULL,
-                        arena_dup(c->arena, judge_headline_of(&c->new_model, &result, new_claim, &level)));
+                        arena_dup(c->arena, diagnose_claim_summary(&c->new_model, &result, new_claim, &level)));
         return r;
 }
 
 /* Compares the announcing node of an IP that the Service keeps. If the election gives the same node before
  * and after, the change does not move the IP. Otherwise the node that really announces the IP is reported as
  * the previous node. */
-static int compare_announcer(struct cli_plan *c, const struct outlook_service *old_svc, struct outlook_service *new_svc,
-        const struct outlook_claim *old_claim)
+static int compare_announcer(struct cli_plan *c, const struct model_service *old_svc, struct model_service *new_svc,
+        const struct model_claim *old_claim)
 {
-        const struct outlook_claim *new_claim = find_claim(new_svc, &old_claim->ip);
+        const struct model_claim *new_claim = find_claim(new_svc, &old_claim->ip);
         const char *old_node, *new_node, *actual_node;
         char ip[IP_TEXT_MAX];
         int r;
@@ -331,7 +331,7 @@ static int compare_announcer(struct cli_plan *c, const struct outlook_service *o
                 r = first_usable_candidate(&c->new_model, new_claim, &new_node);
         if (r < 0 || (!old_node && !new_node) || (old_node && new_node && strcmp(old_node, new_node) == 0))
                 return r;
-        actual_node = outlook_announcer(&c->old_model, old_svc, new_node ? new_node : "");
+        actual_node = model_announcer(&c->old_model, old_svc, new_node ? new_node : "");
         if (old_node && actual_node[0] != '\0')
                 old_node = actual_node;
         if (old_node && new_node && strcmp(old_node, new_node) == 0)
@@ -347,8 +347,8 @@ static int compare_announcer(struct cli_plan *c, const struct outlook_service *o
 }
 
 /* Reports a withdrawal if a Service that was announced gets a new IP that no node would announce. */
-static int compare_new_ip(struct cli_plan *c, const struct outlook_service *old_svc, struct outlook_service *new_svc,
-        const struct outlook_claim *new_claim)
+static int compare_new_ip(struct cli_plan *c, const struct model_service *old_svc, struct model_service *new_svc,
+        const struct model_claim *new_claim)
 {
         const char *old_node, *new_node;
         int r;
@@ -370,8 +370,8 @@ static void warn_off_subnet_ranges(struct cli_plan *c)
         for (size_t i = 0; i < pool_of(o)->n_ranges; i++) {
                 const struct ip *first = &pool_of(o)->ranges[i].first;
 
-                if (plan_apply_files_contain(&c->files, SNAP_POOL, o->name) && links_any_subnet(&c->old_model) &&
-                        !links_is_near(&c->old_model, first) && !cluster_pool_of(c->old_model.cluster, first))
+                if (plan_apply_files_contain(&c->files, SNAP_POOL, o->name) && link_rank_subnets_known(&c->old_model) &&
+                        !link_rank_on_node_subnet(&c->old_model, first) && !cluster_pool_of(c->old_model.cluster, first))
                         plan_apply_add_note(&c->files,
                                 "IPAddressPool %s: %s is in no subnet of any node: who is on the LAN needs a route",
                                 o->name, ip_format(first, ip));
@@ -388,8 +388,8 @@ static int compare_all(struct cli_plan *c)
         if (!c->changes)
                 return -ENOMEM;
         for (size_t i = 0; i < l->n && r == 0; i++) {
-                struct outlook_service *old_svc = outlook_service(&c->old_model, l->v[i]->ns, l->v[i]->name);
-                struct outlook_service *new_svc = outlook_service(&c->new_model, l->v[i]->ns, l->v[i]->name);
+                struct model_service *old_svc = model_find_service(&c->old_model, l->v[i]->ns, l->v[i]->name);
+                struct model_service *new_svc = model_find_service(&c->new_model, l->v[i]->ns, l->v[i]->name);
 
                 compare_addresses(c, old_svc, i);
                 for (size_t k = 0; k < old_svc->n_claims && r == 0; k++)
@@ -452,8 +452,8 @@ static int check_known(const struct cli_plan *c, struct err *e)
                 return err_set(e, ERR_MISSING,
                         "which loadBalancerClass this installation serves is not known here: say it with --lb-class "
                         "(--lb-class \"\": those without one)");
-        r = whole_labels(c->current, e);
-        return r < 0 ? r : whole_labels(&c->proposed, e);
+        r = completeness_check_namespace_labels(c->current, e);
+        return r < 0 ? r : completeness_check_namespace_labels(&c->proposed, e);
 }
 
 static int print_document(const struct cli_plan *c, enum cli_format f)
@@ -493,7 +493,7 @@ static int print_document(const struct cli_plan *c, enum cli_format f)
 static int add_webhook_warnings(struct cli_plan *c)
 {
         struct announced_speakers speakers;
-        int r = announced_ask_outlook(&speakers, &c->old_model);
+        int r = announced_collect_speakers_from_model(&speakers, &c->old_model);
 
         if (r < 0)
                 return r;
@@ -509,18 +509,18 @@ static int run_plan(struct cli_plan *c, enum cli_format f, struct err *e)
         if (r == 0)
                 r = check_known(c, e);
         if (r == 0)
-                r = outlook_init(&c->old_model, c->current);
+                r = model_init(&c->old_model, c->current);
         if (r == 0)
                 r = add_webhook_warnings(c);
         if (r == 0)
                 r = simulate_allocation(c);
         /* No speaker has reported an announcement for the proposed state. */
-        c->proposed.lists[SNAP_L2STATUS] = (struct snapshot_list){ .have = SNAP_KNOWN };
+        c->proposed.lists[SNAP_L2STATUS] = (struct snapshot_list){ .state = SNAP_KNOWN };
         /* An object that is missing from the proposed state is really absent, not merely missing from a
          * file. */
         c->proposed.from_files = false;
         if (r == 0)
-                r = outlook_init(&c->new_model, &c->proposed);
+                r = model_init(&c->new_model, &c->proposed);
         if (r == 0)
                 r = compare_all(c);
         if (r < 0)
@@ -547,11 +547,11 @@ int cli_cmd_plan(struct cli_output *out, const struct snapshot *current, const s
                 return -ENOMEM;
         out->arena = a;
         c.files = (struct plan_apply){ .arena = a, .current = current, .files = change, .prune = prune };
-        r = whole_pools(current, e);
+        r = completeness_check_pools(current, e);
         if (r == 0)
                 r = run_plan(&c, f, e);
-        outlook_fini(&c.old_model);
-        outlook_fini(&c.new_model);
+        model_fini(&c.old_model);
+        model_fini(&c.new_model);
         out->arena = NULL;
         return r;
 }

@@ -135,7 +135,7 @@ static int apply_one(
         size_t at = find_by_name(l, o->name);
         int r = 0;
 
-        if (is_in_other_namespace(apply, o) && home_has_stray(apply->current, kind, o)) {
+        if (is_in_other_namespace(apply, o) && namespace_is_misplaced(apply->current, kind, o)) {
                 plan_apply_add_note(apply, "%s %s is in namespace %s, where it counts for nothing", name, o->name, o->ns);
                 return 0;
         }
@@ -181,7 +181,7 @@ static int apply_kind(struct plan_apply *apply, struct snapshot_list *l, enum sn
         const struct snapshot_list *current = &apply->current->lists[kind], *files = &apply->files->lists[kind];
         int r = 0;
 
-        *l = (struct snapshot_list){ .have = SNAP_KNOWN };
+        *l = (struct snapshot_list){ .state = SNAP_KNOWN };
         l->v = arena_calloc(apply->arena, current->n + files->n + 1, sizeof(const struct object *));
         if (!l->v)
                 return -ENOMEM;
@@ -201,15 +201,15 @@ static int apply_kind(struct plan_apply *apply, struct snapshot_list *l, enum sn
 void plan_apply_warn(struct plan_apply *apply, const struct snapshot *proposed, const struct announced_speakers *speakers)
 {
         const struct snapshot_list *l = proposed->lists;
-        const struct advert_world input = { l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v, l[SNAP_AD].n,
+        const struct diagnose_l2adv_input input = { l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v, l[SNAP_AD].n,
                 l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(proposed, SNAP_NODE), speakers };
-        struct advert_verdict v;
+        struct diagnose_l2adv_result v;
 
         SNAPSHOT_FOREACH(o, proposed, SNAP_POOL)
         {
                 if (!plan_apply_files_contain(apply, SNAP_POOL, o->name))
                         continue;
-                advert_judge_pool(&v, &input, pool_of(o));
+                diagnose_l2adv_pool(&v, &input, pool_of(o));
                 if (!v.ok)
                         plan_apply_add_note(apply, "IPAddressPool %s: %s", o->name, v.message);
         }
@@ -217,7 +217,7 @@ void plan_apply_warn(struct plan_apply *apply, const struct snapshot *proposed, 
         {
                 if (!plan_apply_files_contain(apply, SNAP_AD, o->name))
                         continue;
-                advert_judge(&v, &input, l2adv_of(o));
+                diagnose_l2adv(&v, &input, l2adv_of(o));
                 if (!v.ok)
                         plan_apply_add_note(apply, "L2Advertisement %s: %s", o->name, v.message);
         }
@@ -226,14 +226,14 @@ void plan_apply_warn(struct plan_apply *apply, const struct snapshot *proposed, 
 int plan_apply_files(struct plan_apply *apply, struct snapshot *proposed, struct err *e)
 {
         const struct snapshot_list *l = apply->files->lists;
-        size_t n_other = apply->files->n_other;
+        size_t n_other = apply->files->n_other_kinds;
         int r;
 
         apply->next_note = &apply->notes;
         for (size_t k = 0; k < SNAP_KINDS; k++)
                 n_other += k == SNAP_POOL || k == SNAP_AD ? 0 : l[k].n;
-        if (apply->files->n_odd > 0)
-                return err_set(e, -EINVAL, "%zu objects in the files have no name", apply->files->n_odd);
+        if (apply->files->n_undecodable > 0)
+                return err_set(e, -EINVAL, "%zu objects in the files have no name", apply->files->n_undecodable);
         if (l[SNAP_POOL].n + l[SNAP_AD].n == 0)
                 return err_set(e, -EINVAL, "no IPAddressPool and no L2Advertisement in the files");
         r = apply_kind(apply, &proposed->lists[SNAP_POOL], SNAP_POOL, e);

@@ -14,15 +14,15 @@
 #define PROBLEMS_MAX 25
 
 struct cli_status_problem {
-        enum level level;
+        enum diagnose_level level;
         const char *kind, *name, *text;
 };
 
 struct cli_status {
-        struct outlook *model;
+        struct model *model;
         struct announced_speakers speakers;
-        struct advert_world l2adv_input;
-        struct verdict *results; /* One diagnosis per LoadBalancer Service of this installation's class. */
+        struct diagnose_l2adv_input l2adv_input;
+        struct diagnose_result *results; /* One diagnosis per LoadBalancer Service of this installation's class. */
         size_t n, n_announced;
         /* Services of another loadBalancerClass, and how many of them have no IP. */
         size_t n_other_class, n_other_class_pending;
@@ -33,7 +33,7 @@ struct cli_status {
 };
 
 static void add_problem(
-        struct cli_status *s, enum level level, const char *kind, const char *name, const char *text)
+        struct cli_status *s, enum diagnose_level level, const char *kind, const char *name, const char *text)
 {
         if (s->n_problems < s->problems_cap)
                 s->problems[s->n_problems++] = (struct cli_status_problem){ level, kind, name, text };
@@ -43,106 +43,106 @@ static void add_problem(
 
 /* Returns true if the Service counts as announced. If no report is available, the elected node is assumed to
  * announce it. */
-static bool is_announced(const struct verdict *result)
+static bool is_announced(const struct diagnose_result *result)
 {
-        bool any = result->n_addresses > 0 && result->level < LEVEL_WARN;
+        bool any = result->n_addresses > 0 && result->level < DIAGNOSE_WARNING;
 
         for (size_t i = 0; i < result->n_addresses; i++)
                 any |= result->addresses[i].announcer[0] != '\0';
-        return any && result->level < LEVEL_BAD;
+        return any && result->level < DIAGNOSE_ERROR;
 }
 
 static int diagnose_services(struct cli_status *s)
 {
-        struct outlook_service *x;
+        struct model_service *x;
         int r = 0;
 
         for (x = s->model->services; x && r == 0; x = x->hh.next) {
-                struct verdict *result = &s->results[s->n];
+                struct diagnose_result *result = &s->results[s->n];
 
-                if (!x->o || x->reason == ELECT_NOT_LOAD_BALANCER)
+                if (!x->object || x->reason == ELECT_NOT_LOAD_BALANCER)
                         continue;
                 if (x->reason == ELECT_OTHER_CLASS) {
                         s->n_other_class++;
-                        s->n_other_class_pending += x->o->n_ingress == 0;
+                        s->n_other_class_pending += x->object->n_ingress == 0;
                         continue;
                 }
-                r = judge_service(result, s->model, x);
+                r = diagnose_service(result, s->model, x);
                 s->n++;
                 if (r < 0 || result->n_findings == 0)
                         continue;
                 s->n_announced += is_announced(result);
-                if (result->level >= LEVEL_WARN)
-                        add_problem(s, result->level, "Service", x->key, judge_headline(s->model, result));
+                if (result->level >= DIAGNOSE_WARNING)
+                        add_problem(s, result->level, "Service", x->key, diagnose_summary(s->model, result));
         }
         return r;
 }
 
 static void diagnose_pools(struct cli_status *s)
 {
-        struct outlook *m = s->model;
+        struct model *m = s->model;
 
         for (size_t i = 0; m->ipam && i < ipam_n_pools(m->ipam); i++) {
-                struct advert_verdict *result = arena_calloc(m->a, 1, sizeof(*result));
+                struct diagnose_l2adv_result *result = arena_calloc(m->arena, 1, sizeof(*result));
                 struct ipam_pool_info info;
                 const struct object *o;
 
                 if (!result || !ipam_pool_at(m->ipam, i, &info))
                         continue;
-                o = snapshot_find(m->s, SNAP_POOL, m->s->ns, info.name);
+                o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
                 if (info.error) {
-                        add_problem(s, LEVEL_BAD, "IPAddressPool", info.name, arena_dup(m->a, info.error));
+                        add_problem(s, DIAGNOSE_ERROR, "IPAddressPool", info.name, arena_dup(m->arena, info.error));
                         continue;
                 }
                 if (o)
-                        advert_judge_pool(result, &s->l2adv_input, pool_of(o));
+                        diagnose_l2adv_pool(result, &s->l2adv_input, pool_of(o));
                 if (o && !result->ok)
-                        add_problem(s, LEVEL_WARN, "IPAddressPool", info.name, result->message);
+                        add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info.name, result->message);
                 if (info.counts.available[0] + info.counts.available[1] == 0)
-                        add_problem(s, LEVEL_WARN, "IPAddressPool", info.name,
-                                arena_printf(m->a, "no address is free (%" PRId64 " of %" PRId64 " in use)",
+                        add_problem(s, DIAGNOSE_WARNING, "IPAddressPool", info.name,
+                                arena_printf(m->arena, "no address is free (%" PRId64 " of %" PRId64 " in use)",
                                         info.counts.assigned[0] + info.counts.assigned[1],
                                         info.counts.capacity[0] + info.counts.capacity[1]));
         }
-        SNAPSHOT_FOREACH(o, m->s, SNAP_AD)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_AD)
         {
-                struct advert_verdict *result = arena_calloc(m->a, 1, sizeof(*result));
+                struct diagnose_l2adv_result *result = arena_calloc(m->arena, 1, sizeof(*result));
 
                 if (!result)
                         return;
-                advert_judge(result, &s->l2adv_input, l2adv_of(o));
+                diagnose_l2adv(result, &s->l2adv_input, l2adv_of(o));
                 if (!result->ok)
-                        add_problem(s, LEVEL_WARN, "L2Advertisement", o->name, result->message);
+                        add_problem(s, DIAGNOSE_WARNING, "L2Advertisement", o->name, result->message);
         }
 }
 
 static void diagnose_components(struct cli_status *s)
 {
-        struct outlook *m = s->model;
+        struct model *m = s->model;
 
-        SNAPSHOT_FOREACH(o, m->s, SNAP_POD)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_POD)
         {
-                s->controllers += pod_is_controller(pod_of(o));
-                s->controllers_ready += pod_is_controller(pod_of(o)) && pod_of(o)->ready;
+                s->controllers += pods_is_controller(pod_of(o));
+                s->controllers_ready += pods_is_controller(pod_of(o)) && pod_of(o)->ready;
         }
-        if (snapshot_knows(m->s, SNAP_POD) && s->controllers_ready == 0)
-                add_problem(s, LEVEL_BAD, "Pod", "controller",
+        if (snapshot_knows(m->snap, SNAP_POD) && s->controllers_ready == 0)
+                add_problem(s, DIAGNOSE_ERROR, "Pod", "controller",
                         s->controllers > 0 ? "no controller pod is ready: nothing is given or taken back"
                                            : "there is no controller pod: nothing is given or taken back");
-        for (size_t i = 0; m->speakers_known && i < m->t->n_nodes; i++) {
-                const struct outlook_speaker *x = &m->speakers[i];
-                const char *isolation = x->lives ? judge_isolation(m, x, "it") : NULL;
+        for (size_t i = 0; m->speakers_known && i < m->tables->n_nodes; i++) {
+                const struct model_speaker *x = &m->speakers[i];
+                const char *isolation = x->alive ? diagnose_isolation(m, x, "it") : NULL;
 
                 if (isolation)
-                        add_problem(s, LEVEL_BAD, "Speaker", x->node, isolation);
-                else if (!x->lives && (x->pod || x->state))
-                        add_problem(s, LEVEL_WARN, "Speaker", x->node,
-                                x->gone > x->alive ? "the other speakers do not reach it"
+                        add_problem(s, DIAGNOSE_ERROR, "Speaker", x->node, isolation);
+                else if (!x->alive && (x->pod || x->state))
+                        add_problem(s, DIAGNOSE_WARNING, "Speaker", x->node,
+                                x->down_votes > x->alive_votes ? "the other speakers do not reach it"
                                                    : "its pod is not ready");
         }
-        SNAPSHOT_FOREACH(o, m->s, SNAP_CONFSTATE)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_CONFSTATE)
         if (strcmp(confstate_of(o)->result, "Invalid") == 0)
-                add_problem(s, LEVEL_BAD, "ConfigurationState", o->name, confstate_of(o)->summary);
+                add_problem(s, DIAGNOSE_ERROR, "ConfigurationState", o->name, confstate_of(o)->summary);
 }
 
 static int by_level(const void *a, const void *b)
@@ -156,20 +156,20 @@ static int by_level(const void *a, const void *b)
 
 static int diagnose_all(struct cli_status *s)
 {
-        const struct snapshot_list *l = s->model->s->lists;
+        const struct snapshot_list *l = s->model->snap->lists;
         size_t n = HASH_COUNT(s->model->services);
         int r;
 
-        s->problems_cap = n + 2 * l[SNAP_POOL].n + l[SNAP_AD].n + l[SNAP_CONFSTATE].n + s->model->t->n_nodes + 2;
-        s->results = arena_calloc(s->model->a, n + 1, sizeof(*s->results));
-        s->problems = arena_calloc(s->model->a, s->problems_cap, sizeof(*s->problems));
-        if (!arena_ok(s->model->a))
+        s->problems_cap = n + 2 * l[SNAP_POOL].n + l[SNAP_AD].n + l[SNAP_CONFSTATE].n + s->model->tables->n_nodes + 2;
+        s->results = arena_calloc(s->model->arena, n + 1, sizeof(*s->results));
+        s->problems = arena_calloc(s->model->arena, s->problems_cap, sizeof(*s->problems));
+        if (!arena_ok(s->model->arena))
                 return -ENOMEM;
-        s->l2adv_input = (struct advert_world){ l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v, l[SNAP_AD].n,
-                l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(s->model->s, SNAP_NODE), &s->speakers };
-        r = announced_ask_outlook(&s->speakers, s->model);
+        s->l2adv_input = (struct diagnose_l2adv_input){ l[SNAP_POOL].v, l[SNAP_POOL].n, l[SNAP_AD].v, l[SNAP_AD].n,
+                l[SNAP_NODE].v, l[SNAP_NODE].n, snapshot_knows(s->model->snap, SNAP_NODE), &s->speakers };
+        r = announced_collect_speakers_from_model(&s->speakers, s->model);
         if (r == 0)
-                r = outlook_allocate(s->model);
+                r = model_simulate_allocation(s->model);
         if (r == 0)
                 r = diagnose_services(s);
         if (r < 0)
@@ -177,7 +177,7 @@ static int diagnose_all(struct cli_status *s)
         diagnose_pools(s);
         diagnose_components(s);
         qsort(s->problems, s->n_problems, sizeof(*s->problems), by_level);
-        return arena_ok(s->model->a) ? 0 : -ENOMEM;
+        return arena_ok(s->model->arena) ? 0 : -ENOMEM;
 }
 
 /* ---- Text output ---- */
@@ -197,23 +197,23 @@ static void print_problems(struct cli_output *out, const struct cli_status *s)
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", x->kind);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", x->name);
-                cli_table_add_cell(&table, x->level == LEVEL_BAD ? CLI_COLOR_BAD : CLI_COLOR_WARN, "%s", x->text);
+                cli_table_add_cell(&table, x->level == DIAGNOSE_ERROR ? CLI_COLOR_BAD : CLI_COLOR_WARN, "%s", x->text);
         }
         cli_table_print(&table, 2);
         if (table.n < s->n_problems)
                 cli_print_line(out, CLI_COLOR_DIM, "  and %zu more: -o wide lists all", s->n_problems - table.n);
 }
 
-static const char *format_addresses(struct outlook *m, const struct verdict *result)
+static const char *format_addresses(struct model *m, const struct diagnose_result *result)
 {
         const char *t = "";
 
         for (size_t i = 0; i < result->n_addresses; i++)
-                t = arena_printf(m->a, "%s%s%s", t, i ? "," : "", result->addresses[i].text);
+                t = arena_printf(m->arena, "%s%s%s", t, i ? "," : "", result->addresses[i].text);
         return t[0] ? t : "<pending>";
 }
 
-static const char *announcer_of(const struct verdict *result)
+static const char *announcer_of(const struct diagnose_result *result)
 {
         const char *node = "-";
 
@@ -223,19 +223,19 @@ static const char *announcer_of(const struct verdict *result)
         return node;
 }
 
-static const char *format_candidates(struct outlook *m, const struct verdict *result)
+static const char *format_candidates(struct model *m, const struct diagnose_result *result)
 {
-        const struct outlook_election *e = result->n_addresses > 0 ? &result->addresses[0].election : NULL;
+        const struct model_election *e = result->n_addresses > 0 ? &result->addresses[0].election : NULL;
         const char *t = "";
 
-        for (uint32_t rank = 1; e && e->places && rank <= 3; rank++)
-                for (size_t i = 0; i < m->t->n_nodes; i++)
-                        if (e->places[i].rank == rank)
-                                t = arena_printf(m->a, "%s%s%s", t, t[0] ? "," : "", m->t->nodes[i].name);
+        for (uint32_t rank = 1; e && e->node_results && rank <= 3; rank++)
+                for (size_t i = 0; i < m->tables->n_nodes; i++)
+                        if (e->node_results[i].rank == rank)
+                                t = arena_printf(m->arena, "%s%s%s", t, t[0] ? "," : "", m->tables->nodes[i].name);
         return t[0] ? t : "-";
 }
 
-static const char *pool_name_of(const struct verdict *result)
+static const char *pool_name_of(const struct diagnose_result *result)
 {
         return result->n_addresses > 0 && result->addresses[0].election.pool
                 ? (*result->addresses[0].election.pool->object)->name
@@ -244,7 +244,7 @@ static const char *pool_name_of(const struct verdict *result)
 
 static void print_controller(struct cli_output *out, const struct cli_status *s)
 {
-        const struct snapshot *snap = s->model->s;
+        const struct snapshot *snap = s->model->snap;
 
         buf_addc(out->buf, '\n');
         cli_print(out, CLI_COLOR_BOLD, "CONTROLLER");
@@ -272,7 +272,7 @@ static void print_services(struct cli_output *out, const struct cli_status *s)
                         s->n_other_class, s->n_other_class_pending);
         buf_addc(out->buf, '\n');
         for (size_t i = 0; i < s->n && (i < SERVICES_MAX || out->wide); i++) {
-                const struct verdict *result = &s->results[i];
+                const struct diagnose_result *result = &s->results[i];
 
                 if (table.n == 0) {
                         cli_table_add_row(&table);
@@ -284,7 +284,7 @@ static void print_services(struct cli_output *out, const struct cli_status *s)
                                 cli_table_add_cell(&table, CLI_COLOR_DIM, "LINE");
                 }
                 cli_table_add_row(&table);
-                cli_table_add_cell(&table, result->level == LEVEL_BAD ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", result->s->key);
+                cli_table_add_cell(&table, result->level == DIAGNOSE_ERROR ? CLI_COLOR_BAD : CLI_COLOR_NONE, "%s", result->service->key);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_addresses(s->model, result));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", pool_name_of(result));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", announcer_of(result));
@@ -298,7 +298,7 @@ static void print_services(struct cli_output *out, const struct cli_status *s)
 
 static bool is_empty(const struct cli_status *s)
 {
-        return s->model->s->lists[SNAP_POOL].n == 0 && s->model->s->lists[SNAP_AD].n == 0 && s->n == 0;
+        return s->model->snap->lists[SNAP_POOL].n == 0 && s->model->snap->lists[SNAP_AD].n == 0 && s->n == 0;
 }
 
 static int print_all(struct cli_output *out, struct cli_status *s, struct err *e)
@@ -308,7 +308,7 @@ static int print_all(struct cli_output *out, struct cli_status *s, struct err *e
         if (is_empty(s)) {
                 cli_print_line(out, CLI_COLOR_NONE,
                         "nothing to do: no IPAddressPool in %s, and no Service of type LoadBalancer",
-                        s->model->s->ns);
+                        s->model->snap->ns);
                 if (s->n_problems == 0)
                         return 0;
         }
@@ -329,7 +329,7 @@ static int print_all(struct cli_output *out, struct cli_status *s, struct err *e
 
 static void encode_controller(struct encode_doc *d, const struct cli_status *s)
 {
-        const struct snapshot *snap = s->model->s;
+        const struct snapshot *snap = s->model->snap;
 
         encode_open(d, "controller", '{');
         if (snapshot_knows(snap, SNAP_POD)) {
@@ -351,16 +351,16 @@ static void encode_services(struct encode_doc *d, const struct cli_status *s)
 
         encode_open(d, "services", '[');
         for (size_t i = 0; i < s->n; i++) {
-                const struct verdict *result = &s->results[i];
+                const struct diagnose_result *result = &s->results[i];
 
                 encode_open(d, NULL, '{');
-                encode_string(d, "namespace", result->s->o->meta.ns);
-                encode_string(d, "name", result->s->o->meta.name);
+                encode_string(d, "namespace", result->service->object->meta.ns);
+                encode_string(d, "name", result->service->object->meta.name);
                 encode_string(d, "level", levels[result->level]);
-                encode_string(d, "cause", judge_headline(s->model, result));
+                encode_string(d, "cause", diagnose_summary(s->model, result));
                 encode_open(d, "addresses", '[');
                 for (size_t k = 0; k < result->n_addresses; k++) {
-                        const struct judged_address *a = &result->addresses[k];
+                        const struct diagnose_address_result *a = &result->addresses[k];
 
                         encode_open(d, NULL, '{');
                         encode_string(d, "ip", a->text);
@@ -408,25 +408,25 @@ static void encode_pools(struct encode_doc *d, const struct cli_status *s)
 
 static void encode_speakers(struct encode_doc *d, const struct cli_status *s)
 {
-        const struct outlook *m = s->model;
+        const struct model *m = s->model;
 
         encode_open(d, "speakers", '[');
-        for (size_t i = 0; i < m->t->n_nodes; i++) {
-                const struct outlook_speaker *x = &m->speakers[i];
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *x = &m->speakers[i];
 
                 encode_open(d, NULL, '{');
                 encode_string(d, "node", x->node);
                 if (m->speakers_known)
-                        encode_bool(d, "alive", x->lives);
+                        encode_bool(d, "alive", x->alive);
                 encode_string(d, "pod", x->pod ? x->pod->meta.name : NULL);
-                encode_string(d, "version", x->report ? x->report->version : x->pod ? pod_version(x->pod) : NULL);
+                encode_string(d, "version", x->report ? x->report->version : x->pod ? pods_image_tag(x->pod) : NULL);
                 encode_open(d, "links", '[');
                 for (size_t k = 0; x->report && k < x->report->n_links; k++) {
                         const struct nodereport_link *l = &x->report->links[k];
 
                         encode_open(d, NULL, '{');
                         encode_string(d, "name", l->name);
-                        encode_string(d, "mac", mac_text(m->a, l->mac));
+                        encode_string(d, "mac", diagnose_format_mac(m->arena, l->mac));
                         encode_bool(d, "up", l->up);
                         encode_close(d, '}');
                 }
@@ -441,13 +441,13 @@ static int print_document(struct cli_output *out, const struct cli_status *s, en
         struct encode_doc d = { .first = true };
 
         encode_open(&d, NULL, '{');
-        encode_string(&d, "namespace", s->model->s->ns);
+        encode_string(&d, "namespace", s->model->snap->ns);
         encode_open(&d, "problems", '[');
         for (size_t i = 0; i < s->n_problems; i++) {
                 const struct cli_status_problem *x = &s->problems[i];
 
                 encode_open(&d, NULL, '{');
-                encode_string(&d, "level", x->level == LEVEL_BAD ? "bad" : "warning");
+                encode_string(&d, "level", x->level == DIAGNOSE_ERROR ? "bad" : "warning");
                 encode_string(&d, "kind", x->kind);
                 encode_string(&d, "name", x->name);
                 encode_string(&d, "text", x->text);
@@ -462,7 +462,7 @@ static int print_document(struct cli_output *out, const struct cli_status *s, en
         return encode_finish(&d, out->buf, f);
 }
 
-int cli_cmd_status(struct cli_output *out, struct outlook *m, enum cli_format f, struct err *e)
+int cli_cmd_status(struct cli_output *out, struct model *m, enum cli_format f, struct err *e)
 {
         struct cli_status s = { .model = m };
         int r = diagnose_all(&s);

@@ -13,21 +13,21 @@
 
 #define EVENTS_MAX 8
 
-static enum cli_color level_color(enum level l)
+static enum cli_color level_color(enum diagnose_level l)
 {
-        return l == LEVEL_BAD     ? CLI_COLOR_BAD
-                : l == LEVEL_WARN ? CLI_COLOR_WARN
-                : l == LEVEL_GOOD ? CLI_COLOR_GOOD
+        return l == DIAGNOSE_ERROR     ? CLI_COLOR_BAD
+                : l == DIAGNOSE_WARNING ? CLI_COLOR_WARN
+                : l == DIAGNOSE_OK ? CLI_COLOR_GOOD
                                   : CLI_COLOR_NONE;
 }
 
 /* Prints the one-line summary. If the summary is a warning or an error, the other findings follow on their
  * own lines. */
-static void print_summary(struct cli_output *out, struct outlook *m, const struct verdict *result)
+static void print_summary(struct cli_output *out, struct model *m, const struct diagnose_result *result)
 {
-        cli_print(out, CLI_COLOR_BOLD, "%s: ", result->s->key);
-        cli_print_line(out, level_color(result->level), "%s", judge_headline(m, result));
-        for (size_t i = 1; i < result->n_findings && result->level >= LEVEL_WARN; i++)
+        cli_print(out, CLI_COLOR_BOLD, "%s: ", result->service->key);
+        cli_print_line(out, level_color(result->level), "%s", diagnose_summary(m, result));
+        for (size_t i = 1; i < result->n_findings && result->level >= DIAGNOSE_WARNING; i++)
                 cli_print_line(out, CLI_COLOR_NONE, "  %s", result->findings[i].text);
 }
 
@@ -45,7 +45,7 @@ static void print_request(struct cli_output *out, const struct request *q)
                 cli_print(out, CLI_COLOR_NONE, ", shares under the key %s", q->share_key);
 }
 
-static void print_address(struct cli_output *out, const struct verdict *result, const struct request *q)
+static void print_address(struct cli_output *out, const struct diagnose_result *result, const struct request *q)
 {
         cli_print(out, CLI_COLOR_DIM, "address     ");
         for (size_t i = 0; i < result->n_addresses; i++) {
@@ -62,10 +62,10 @@ static void print_address(struct cli_output *out, const struct verdict *result, 
         for (size_t i = 0; i < result->n_addresses; i++) {
                 const char *sep = "shared with ";
 
-                for (const struct outlook_claim *c = result->addresses[i].claim->address->claims; c; c = c->next) {
-                        if (c->s == result->s)
+                for (const struct model_claim *c = result->addresses[i].claim->address->claims; c; c = c->next) {
+                        if (c->service == result->service)
                                 continue;
-                        cli_print(out, CLI_COLOR_NONE, "%*s%s%s", sep[0] == ',' ? 0 : 12, "", sep, c->s->key);
+                        cli_print(out, CLI_COLOR_NONE, "%*s%s%s", sep[0] == ',' ? 0 : 12, "", sep, c->service->key);
                         sep = ", ";
                 }
                 if (sep[0] == ',')
@@ -73,14 +73,14 @@ static void print_address(struct cli_output *out, const struct verdict *result, 
         }
 }
 
-static void print_endpoints(struct cli_output *out, const struct verdict *result)
+static void print_endpoints(struct cli_output *out, const struct diagnose_result *result)
 {
         const char *sep = "";
 
         cli_print(out, CLI_COLOR_DIM, "endpoints   ");
-        for (const struct outlook_endpoints *e = result->s->slices; e; e = e->next)
-                for (size_t i = 0; i < e->o->n_nodes; i++) {
-                        const struct endpointslice_node *n = &e->o->nodes[i];
+        for (const struct model_endpoints *e = result->service->endpointslices; e; e = e->next)
+                for (size_t i = 0; i < e->eps->n_nodes; i++) {
+                        const struct endpointslice_node *n = &e->eps->nodes[i];
 
                         cli_print(out, CLI_COLOR_NONE, "%s%s: %u ready", sep, n->node[0] ? n->node : "(no node)",
                                 n->usable);
@@ -89,21 +89,21 @@ static void print_endpoints(struct cli_output *out, const struct verdict *result
                         sep = ", ";
                 }
         cli_print_line(out, CLI_COLOR_NONE, "%s%s", sep[0] == '\0' ? "none" : "",
-                result->s->o->local_policy ? "; externalTrafficPolicy is Local" : "");
+                result->service->object->local_policy ? "; externalTrafficPolicy is Local" : "");
 }
 
 /* Returns true if the pool's status shows no free IP for the request. The status is used only when the other
  * Services were not fetched. */
-static bool is_full_by_status(const struct outlook *m, const struct request *q, const struct pool *pool)
+static bool is_full_by_status(const struct model *m, const struct request *q, const struct pool *pool)
 {
-        return m->s->lists[SNAP_SERVICE].lone && pool && pool->has_status && (!q->want4 || pool->available4 == 0) &&
+        return m->snap->lists[SNAP_SERVICE].single_service && pool && pool->has_status && (!q->want4 || pool->available4 == 0) &&
                 (!q->want6 || pool->available6 == 0);
 }
 
 /* Describes whether the pool could give this Service an IP, by running a trial allocation with a copy of its
  * request. The prefix 'pool "NAME" ' is cut from the text of ipam_why_text() by its length, so rewording that
  * text changes this output. */
-static int describe_trial_allocation(struct outlook *m, const struct request *original, const struct ipam_pool_info *info,
+static int describe_trial_allocation(struct model *m, const struct request *original, const struct ipam_pool_info *info,
         const struct pool *spec, const char **ret)
 {
         struct request q = *original;
@@ -116,7 +116,7 @@ static int describe_trial_allocation(struct outlook *m, const struct request *or
                 *ret = "autoAssign is false: only on request";
                 return 0;
         }
-        q.key = arena_printf(m->a, "%s (as a trial)", original->key);
+        q.key = arena_printf(m->arena, "%s (as a trial)", original->key);
         q.pool = info->name;
         q.n_ips = 0;
         r = ipam_claim(m->ipam, &q, NULL, 0, 0, NULL);
@@ -125,24 +125,24 @@ static int describe_trial_allocation(struct outlook *m, const struct request *or
         r = ipam_allocate(m->ipam, &q, 0, &rejections);
         if (r == 0 && is_full_by_status(m, original, spec))
                 *ret = "has no free address";
-        else if (r == 0 && m->s->lists[SNAP_SERVICE].lone)
+        else if (r == 0 && m->snap->lists[SNAP_SERVICE].single_service)
                 *ret = "could give one too";
         else if (r == 0 && ipam_get(m->ipam, q.key, &allocation) && allocation.n > 0)
-                *ret = arena_printf(m->a, "could give %s", ip_format(&allocation.ips[0], text));
+                *ret = arena_printf(m->arena, "could give %s", ip_format(&allocation.ips[0], text));
         else {
                 size_t skip = strlen(info->name) + strlen("pool \"\" ");
 
                 ipam_why_text(&rejections, text);
                 if (rejections.n > 0 && rejections.v[0].ip.family == IP_NONE && strlen(text) > skip)
-                        *ret = arena_dup(m->a, text + skip);
+                        *ret = arena_dup(m->arena, text + skip);
                 else
-                        *ret = arena_dup(m->a, text);
+                        *ret = arena_dup(m->arena, text);
         }
         (void)ipam_release(m->ipam, q.key, 0);
         return r == -ENOMEM ? r : 0;
 }
 
-static bool has_ip_from_pool(const struct verdict *result, const char *pool)
+static bool has_ip_from_pool(const struct diagnose_result *result, const char *pool)
 {
         for (size_t i = 0; i < result->n_addresses; i++) {
                 const struct cluster_pool *from = result->addresses[i].election.pool;
@@ -155,19 +155,19 @@ static bool has_ip_from_pool(const struct verdict *result, const char *pool)
 
 /* Formats the usage of a pool. The count comes from the fetched Services, or from the pool's status if the
  * other Services were not fetched. */
-static const char *format_usage(struct outlook *m, const struct ipam_pool_info *i, const struct pool *pool)
+static const char *format_usage(struct model *m, const struct ipam_pool_info *i, const struct pool *pool)
 {
-        bool single_service = m->s->lists[SNAP_SERVICE].lone;
+        bool single_service = m->snap->lists[SNAP_SERVICE].single_service;
         int64_t used = i->counts.assigned[0] + i->counts.assigned[1];
 
         if (single_service && (!pool || !pool->has_status))
                 return "?";
-        return arena_printf(m->a, "%" PRId64 " of %" PRId64,
+        return arena_printf(m->arena, "%" PRId64 " of %" PRId64,
                 single_service ? MAX(used, pool->assigned4 + pool->assigned6) : used,
                 i->counts.capacity[0] + i->counts.capacity[1]);
 }
 
-static int print_pools(struct cli_output *out, struct outlook *m, const struct verdict *result, const struct request *q)
+static int print_pools(struct cli_output *out, struct model *m, const struct diagnose_result *result, const struct request *q)
 {
         struct cli_table table = CLI_TABLE_INIT(out);
 
@@ -184,19 +184,19 @@ static int print_pools(struct cli_output *out, struct outlook *m, const struct v
 
                 if (!ipam_pool_at(m->ipam, i, &info))
                         continue;
-                o = snapshot_find(m->s, SNAP_POOL, m->s->ns, info.name);
+                o = snapshot_find(m->snap, SNAP_POOL, m->snap->ns, info.name);
                 pool = o ? pool_of(o) : NULL;
                 if (has_ip_from_pool(result, info.name))
                         text = "gave the address";
                 else if (info.error)
-                        text = arena_printf(m->a, "invalid: %s", info.error);
+                        text = arena_printf(m->arena, "invalid: %s", info.error);
                 else
                         r = describe_trial_allocation(m, q, &info, pool, &text);
                 if (r < 0)
                         return r;
                 cli_table_add_row(&table);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", info.name);
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", pool ? pool_ranges(m, pool) : "");
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", pool ? diagnose_format_ranges(m, pool) : "");
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_usage(m, &info, pool));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", text);
         }
@@ -209,10 +209,10 @@ static int print_pools(struct cli_output *out, struct outlook *m, const struct v
 
 /* ---- Announcement ---- */
 
-static int print_candidates(struct cli_output *out, struct outlook *m, const struct judged_address *a)
+static int print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
 {
-        const struct elect_place *node_results = a->election.places;
-        size_t n = m->t->n_nodes;
+        const struct elect_place *node_results = a->election.node_results;
+        size_t n = m->tables->n_nodes;
         struct cli_table table = CLI_TABLE_INIT(out);
 
         if (!node_results || n == 0)
@@ -228,10 +228,10 @@ static int print_candidates(struct cli_output *out, struct outlook *m, const str
                                 continue;
                         cli_table_add_row(&table);
                         cli_table_add_cell(&table, CLI_COLOR_NONE, node_results[i].rank ? "%u" : "-", node_results[i].rank);
-                        cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", m->t->nodes[i].name);
-                        cli_table_add_cell(&table, strcmp(a->announcer, m->t->nodes[i].name) == 0 ? CLI_COLOR_GOOD : CLI_COLOR_NONE,
-                                "%s%s", strcmp(a->announcer, m->t->nodes[i].name) == 0 ? "announces; " : "",
-                                judge_place(m, a, i));
+                        cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", m->tables->nodes[i].name);
+                        cli_table_add_cell(&table, strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? CLI_COLOR_GOOD : CLI_COLOR_NONE,
+                                "%s%s", strcmp(a->announcer, m->tables->nodes[i].name) == 0 ? "announces; " : "",
+                                diagnose_describe_candidate(m, a, i));
                 }
         buf_addc(out->buf, '\n');
         cli_table_print(&table, 0);
@@ -245,17 +245,17 @@ static int by_time(const void *a, const void *b)
         return (x->last_s < y->last_s) - (x->last_s > y->last_s);
 }
 
-static int print_events(struct cli_output *out, struct outlook *m, const struct service *s)
+static int print_events(struct cli_output *out, struct model *m, const struct service *s)
 {
         const struct event **events =
-                arena_calloc(m->a, m->s->lists[SNAP_EVENT].n + 1, sizeof(const struct event *));
+                arena_calloc(m->arena, m->snap->lists[SNAP_EVENT].n + 1, sizeof(const struct event *));
         struct cli_table table = CLI_TABLE_INIT(out);
         char age[CLI_AGE_MAX];
         size_t n = 0;
 
         if (!events)
                 return -ENOMEM;
-        SNAPSHOT_FOREACH(o, m->s, SNAP_EVENT)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_EVENT)
         {
                 const struct event *e = event_of(o);
 
@@ -266,10 +266,10 @@ static int print_events(struct cli_output *out, struct outlook *m, const struct 
         qsort(events, n, sizeof(const struct event *), by_time);
         for (size_t i = 0; i < n && i < EVENTS_MAX; i++) {
                 cli_table_add_row(&table);
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", cli_format_age(m->s->now_s - events[i]->last_s, age));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", cli_format_age(m->snap->now_s - events[i]->last_s, age));
                 cli_table_add_cell(&table, events[i]->is_warning ? CLI_COLOR_WARN : CLI_COLOR_NONE, "%s", events[i]->reason);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s%s", events[i]->message,
-                        events[i]->count > 1 ? arena_printf(m->a, " (%" PRId64 " times)", events[i]->count) : "");
+                        events[i]->count > 1 ? arena_printf(m->arena, " (%" PRId64 " times)", events[i]->count) : "");
         }
         if (table.n > 0) {
                 buf_addc(out->buf, '\n');
@@ -279,38 +279,38 @@ static int print_events(struct cli_output *out, struct outlook *m, const struct 
         return 0;
 }
 
-static int print_diagnosis(struct cli_output *out, struct outlook *m, const struct verdict *result)
+static int print_diagnosis(struct cli_output *out, struct model *m, const struct diagnose_result *result)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
-        const struct object *ns = snapshot_find(m->s, SNAP_NAMESPACE, "", result->s->o->meta.ns);
+        const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", result->service->object->meta.ns);
         struct request q;
-        int r = a ? request_init(&q, a, result->s->o, ns ? &ns->labels : NULL) : -ENOMEM;
+        int r = a ? request_init(&q, a, result->service->object, ns ? &ns->labels : NULL) : -ENOMEM;
 
         if (r < 0)
                 return r;
         print_summary(out, m, result);
-        if (result->s->reason == ELECT_NOT_LOAD_BALANCER || result->s->reason == ELECT_OTHER_CLASS)
+        if (result->service->reason == ELECT_NOT_LOAD_BALANCER || result->service->reason == ELECT_OTHER_CLASS)
                 return 0;
         buf_addc(out->buf, '\n');
         print_address(out, result, &q);
-        if (snapshot_knows(m->s, SNAP_SLICE))
+        if (snapshot_knows(m->snap, SNAP_SLICE))
                 print_endpoints(out, result);
         if (q.fault == REQUEST_OK)
                 r = print_pools(out, m, result, &q);
         for (size_t i = 0; i < result->n_addresses && r == 0; i++)
                 r = print_candidates(out, m, &result->addresses[i]);
         if (r == 0)
-                r = print_events(out, m, result->s->o);
+                r = print_events(out, m, result->service->object);
         return r;
 }
 
 /* Prints the conditions that the controller wrote on the Service, for a user who may not read the objects
  * that a full diagnosis needs. */
-static int print_conditions_only(struct cli_output *out, struct outlook *m, const struct outlook_service *s)
+static int print_conditions_only(struct cli_output *out, struct model *m, const struct model_service *s)
 {
-        const struct condition *allocated = condition_get(&s->o->conditions, PLAN_CONDITION);
-        const struct condition *announced = condition_get(&s->o->conditions, ANNOUNCED_CONDITION);
-        const struct service_ingress *in = s->o->n_ingress > 0 ? s->o->ingress : NULL;
+        const struct condition *allocated = condition_get(&s->object->conditions, PLAN_CONDITION);
+        const struct condition *announced = condition_get(&s->object->conditions, ANNOUNCED_CONDITION);
+        const struct service_ingress *in = s->object->n_ingress > 0 ? s->object->ingress : NULL;
         const char *ip = in ? in->ip : "";
 
         cli_print(out, CLI_COLOR_BOLD, "%s: ", s->key);
@@ -329,32 +329,32 @@ static int print_conditions_only(struct cli_output *out, struct outlook *m, cons
                 cli_print_line(out, CLI_COLOR_WARN, "no address, and nothing on the Service says why");
         if (allocated && strcmp(allocated->status, "True") == 0)
                 cli_print_line(out, CLI_COLOR_NONE, "  %s", allocated->message);
-        return print_events(out, m, s->o);
+        return print_events(out, m, s->object);
 }
 
 /* Returns the key ("shop/web") of a Service called @name in any namespace, or NULL if there is none. */
-static const char *find_in_other_namespace(const struct outlook *m, const char *name)
+static const char *find_in_other_namespace(const struct model *m, const char *name)
 {
-        for (const struct outlook_service *s = m->services; s; s = s->hh.next)
-                if (s->o && strcmp(s->o->meta.name, name) == 0)
+        for (const struct model_service *s = m->services; s; s = s->hh.next)
+                if (s->object && strcmp(s->object->meta.name, name) == 0)
                         return s->key;
         return NULL;
 }
 
-int cli_cmd_why(struct cli_output *out, struct outlook *m, const char *ns, const char *name, struct err *e)
+int cli_cmd_why(struct cli_output *out, struct model *m, const char *ns, const char *name, struct err *e)
 {
-        struct outlook_service *s = outlook_service(m, ns, name);
+        struct model_service *s = model_find_service(m, ns, name);
         const char *other = s ? NULL : find_in_other_namespace(m, name);
-        struct verdict result;
+        struct diagnose_result result;
         int r;
 
         if (!s)
                 return err_set(e, ERR_MISSING, "there is no Service %s in namespace %s%s%s", name, ns,
                         other ? ", but there is " : "", other ? other : "");
-        if (m->s->is_hearsay)
+        if (m->snap->conditions_only)
                 return print_conditions_only(out, m, s);
-        m->only = s;
-        r = judge_service(&result, m, s);
+        m->only_service = s;
+        r = diagnose_service(&result, m, s);
         if (r == 0)
                 r = print_diagnosis(out, m, &result);
         return r;
@@ -364,29 +364,29 @@ int cli_cmd_why(struct cli_output *out, struct outlook *m, const char *ns, const
 
 /* Prints the summary for the IP of @c, followed by the relevant other findings of its Service. */
 static void print_claim_summary(
-        struct cli_output *out, struct outlook *m, const struct verdict *result, const struct outlook_claim *c)
+        struct cli_output *out, struct model *m, const struct diagnose_result *result, const struct model_claim *c)
 {
-        enum level level;
-        const char *text = judge_headline_of(m, result, c, &level);
+        enum diagnose_level level;
+        const char *text = diagnose_claim_summary(m, result, c, &level);
 
-        cli_print(out, CLI_COLOR_BOLD, "%s: ", result->s->key);
+        cli_print(out, CLI_COLOR_BOLD, "%s: ", result->service->key);
         cli_print_line(out, level_color(level), "%s", text);
         for (size_t i = 0; i < result->n_findings; i++)
                 if (result->findings[i].text != text &&
-                        (level >= LEVEL_WARN || result->findings[i].level >= LEVEL_WARN))
+                        (level >= DIAGNOSE_WARNING || result->findings[i].level >= DIAGNOSE_WARNING))
                         cli_print_line(out, CLI_COLOR_NONE, "  %s", result->findings[i].text);
 }
 
-static void print_unclaimed_ip(struct cli_output *out, struct outlook *m, const struct ip *ip, const char *text, bool has_other_owner)
+static void print_unclaimed_ip(struct cli_output *out, struct model *m, const struct ip *ip, const char *text, bool has_other_owner)
 {
         const struct cluster_pool *pool = cluster_pool_of(m->cluster, ip);
 
-        SNAPSHOT_FOREACH(o, m->s, SNAP_NODE)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
         for (size_t i = 0; i < node_of(o)->n_addresses; i++)
                 if (ip_equal(&node_of(o)->addresses[i], ip))
                         cli_print_line(out, CLI_COLOR_WARN, "%s is the address of node %s", text, o->name);
-        for (const struct outlook_service *s = m->services; s; s = s->hh.next)
-                for (const struct ip *x = s->o ? s->o->external_ips : NULL; x && x->family != IP_NONE; x++)
+        for (const struct model_service *s = m->services; s; s = s->hh.next)
+                for (const struct ip *x = s->object ? s->object->external_ips : NULL; x && x->family != IP_NONE; x++)
                         if (ip_equal(x, ip))
                                 cli_print_line(out, CLI_COLOR_WARN, "%s is in spec.externalIPs of %s", text, s->key);
         if (!pool) {
@@ -398,36 +398,36 @@ static void print_unclaimed_ip(struct cli_output *out, struct outlook *m, const 
                         cli_print_line(out, CLI_COLOR_WARN, "%s is reserved on pool %s: nobody is given it", text,
                                 (*pool->object)->name);
         cli_print_line(out, CLI_COLOR_NONE, "%s is in pool %s (%s) and no Service %sholds it", text,
-                (*pool->object)->name, pool_ranges(m, pool_of(*pool->object)), has_other_owner ? "of ours " : "");
+                (*pool->object)->name, diagnose_format_ranges(m, pool_of(*pool->object)), has_other_owner ? "of ours " : "");
 }
 
 /* Prints the Services that have @ip in their status but are not handled by this installation. */
-static int print_other_owners(struct cli_output *out, struct outlook *m, const struct ip *ip, const char *text, bool *any)
+static int print_other_owners(struct cli_output *out, struct model *m, const struct ip *ip, const char *text, bool *any)
 {
-        for (struct outlook_service *s = m->services; s; s = s->hh.next) {
-                struct verdict result;
+        for (struct model_service *s = m->services; s; s = s->hh.next) {
+                struct diagnose_result result;
                 int r;
 
-                if (!s->o || !service_find_ingress(s->o->ingress, s->o->n_ingress, ip))
+                if (!s->object || !service_find_ingress(s->object->ingress, s->object->n_ingress, ip))
                         continue;
-                r = judge_service(&result, m, s);
+                r = diagnose_service(&result, m, s);
                 if (r < 0)
                         return r;
                 *any = true;
                 cli_print(out, CLI_COLOR_BOLD, "%s holds %s: ", s->key, text);
-                cli_print_line(out, level_color(result.level), "%s", judge_headline(m, &result));
+                cli_print_line(out, level_color(result.level), "%s", diagnose_summary(m, &result));
         }
         return 0;
 }
 
-int cli_cmd_who(struct cli_output *out, struct outlook *m, const char *address, struct err *e)
+int cli_cmd_who(struct cli_output *out, struct model *m, const char *address, struct err *e)
 {
-        const struct outlook_address *at;
+        const struct model_address *at;
         struct ip ip;
 
         if (ip_parse(&ip, address) < 0)
                 return err_set(e, -EINVAL, "\"%s\" is no IP address", address);
-        at = outlook_address(m, &ip);
+        at = model_find_address(m, &ip);
         if (!at) {
                 bool has_other_owner = false;
                 int r = print_other_owners(out, m, &ip, address, &has_other_owner);
@@ -436,9 +436,9 @@ int cli_cmd_who(struct cli_output *out, struct outlook *m, const char *address, 
                         print_unclaimed_ip(out, m, &ip, address, has_other_owner);
                 return r;
         }
-        for (const struct outlook_claim *c = at->claims; c; c = c->next) {
-                struct verdict result;
-                int r = judge_service(&result, m, c->s);
+        for (const struct model_claim *c = at->claims; c; c = c->next) {
+                struct diagnose_result result;
+                int r = diagnose_service(&result, m, c->service);
 
                 if (r < 0)
                         return r;

@@ -8,9 +8,9 @@
 #include "common/api/service.h"
 #include "common/diagnose/namespace.h"
 
-#define FILE_MAX 48 /* Longest file name that fits into an error message. */
+#define FILE_NAME_SHOWN_MAX 48 /* Longest file name that fits into an error message. */
 
-bool whole_list(const cJSON *tree)
+bool completeness_list_is_intact(const cJSON *tree)
 {
         const cJSON *doc, *items = NULL;
 
@@ -22,11 +22,11 @@ bool whole_list(const cJSON *tree)
         return true;
 }
 
-bool whole_has_none(const struct snapshot *s, enum snapshot_kind kind)
+bool completeness_files_lack(const struct snapshot *s, enum snapshot_kind kind)
 {
-        bool strays = (kind == SNAP_POOL || kind == SNAP_AD) && home_only_stray(s, kind);
+        bool only_misplaced = (kind == SNAP_POOL || kind == SNAP_AD) && namespace_only_misplaced(s, kind);
 
-        return s->from_files && s->lists[kind].n == 0 && !strays;
+        return s->from_files && s->lists[kind].n == 0 && !only_misplaced;
 }
 
 static bool lacks(const struct snapshot *s, unsigned kinds, enum snapshot_kind kind)
@@ -34,26 +34,26 @@ static bool lacks(const struct snapshot *s, unsigned kinds, enum snapshot_kind k
         return (kinds & (1u << kind)) && s->lists[kind].n == 0;
 }
 
-int whole_cluster(const struct snapshot *s, unsigned kinds, const char *file, struct err *e)
+int completeness_check_cluster(const struct snapshot *s, unsigned kinds, const char *file, struct err *e)
 {
         bool services = lacks(s, kinds, SNAP_SERVICE), nodes = lacks(s, kinds, SNAP_NODE);
-        const char *what = services && nodes ? "Service and no Node" : nodes ? "Node" : "Service";
+        const char *missing = services && nodes ? "Service and no Node" : nodes ? "Node" : "Service";
 
         if (!services && !nodes)
                 return 0;
-        if (!file || strlen(file) > FILE_MAX)
+        if (!file || strlen(file) > FILE_NAME_SHOWN_MAX)
                 return err_set(
-                        e, ERR_MISSING, "the files hold no %s: save the cluster with `" WHOLE_SAVE "`", what);
-        return err_set(e, ERR_MISSING, "%s holds no %s: save the cluster with `" WHOLE_SAVE "`", file, what);
+                        e, ERR_MISSING, "the files hold no %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`", missing);
+        return err_set(e, ERR_MISSING, "%s holds no %s: save the cluster with `" COMPLETENESS_SAVE_COMMAND "`", file, missing);
 }
 
-int whole_pools(const struct snapshot *s, struct err *e)
+int completeness_check_pools(const struct snapshot *s, struct err *e)
 {
         SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
         {
                 const char *pool = service_annotation(o, "ip-allocated-from-pool");
 
-                if (pool && whole_has_none(s, SNAP_POOL))
+                if (pool && completeness_files_lack(s, SNAP_POOL))
                         return err_set(e, ERR_MISSING,
                                 "the files hold no IPAddressPool, but %.24s has its address from \"%.24s\": save the "
                                 "cluster with all of `kubectl get -A -o yaml svc,endpointslices,nodes,ns,"
@@ -63,7 +63,7 @@ int whole_pools(const struct snapshot *s, struct err *e)
         return 0;
 }
 
-int whole_labels(const struct snapshot *s, struct err *e)
+int completeness_check_namespace_labels(const struct snapshot *s, struct err *e)
 {
         if (snapshot_knows(s, SNAP_NAMESPACE))
                 return 0;
@@ -71,6 +71,6 @@ int whole_labels(const struct snapshot *s, struct err *e)
         if (pool_of(o)->ns_selectors.n > 0)
                 return err_set(e, ERR_MISSING,
                         "IPAddressPool %s is for namespaces by their labels, and those are not known: %s",
-                        o->name, s->from_files ? "save namespaces, too" : s->lists[SNAP_NAMESPACE].words);
+                        o->name, s->from_files ? "save namespaces, too" : s->lists[SNAP_NAMESPACE].error);
         return 0;
 }

@@ -23,8 +23,8 @@ struct announced_list {
 struct announced_lists { /* The input objects. They are borrowed until announced_free(). */
         struct announced_list services; /* The Services that will be diagnosed. */
         /* The EndpointSlices of those Services. Additional EndpointSlices are ignored. */
-        struct announced_list slices;
-        struct announced_list nodes, pools, ads;
+        struct announced_list endpointslices;
+        struct announced_list nodes, pools, l2advs;
         struct announced_list states; /* ConfigurationStates, as decoded by metadata_decode(). */
         struct announced_list pods; /* Speaker Pods. */
         const char *ns; /* The install namespace. */
@@ -32,47 +32,47 @@ struct announced_lists { /* The input objects. They are borrowed until announced
         int64_t now_s; /* Wall-clock time in seconds. */
 };
 
-struct announced_why {
+struct announced_result {
         const char *reason; /* Condition reason, one CamelCase word. */
-        bool is_passing; /* A node is elected and may simply not have started to announce yet. */
+        bool is_transient; /* A node is elected and may simply not have started to announce yet. */
         /* A node is elected and may be announcing, but its speaker never reports what it announces. */
         bool is_unknown;
         char message[ANNOUNCED_TEXT_MAX]; /* One line of printable ASCII. */
 };
 
-struct announced;
+struct announced_context;
 
 /* Builds the cluster model that announced_diagnose() uses. Returns 0 or -ENOMEM. */
-int announced_new(struct announced **ret, const struct announced_lists *l) MUST_CHECK;
-struct announced *announced_free(struct announced *a); /* Accepts NULL. Returns NULL. */
-DEFINE_CLEANUP(struct announced, announced_free);
+int announced_new(struct announced_context **ret, const struct announced_lists *l) MUST_CHECK;
+struct announced_context *announced_free(struct announced_context *a); /* Accepts NULL. Returns NULL. */
+DEFINE_CLEANUP(struct announced_context, announced_free);
 
 /* Explains why no node announces @s, which must have an IP. Returns 0, -ENOENT if @s is not in the list of
  * Services, or -ENOMEM. */
-int announced_why(struct announced *a, const struct service *s, struct announced_why *ret) MUST_CHECK;
+int announced_diagnose(struct announced_context *a, const struct service *s, struct announced_result *ret) MUST_CHECK;
 /* Sets @ret to the reason "Announced" and a message that names @nodes, which must be sorted and not empty. */
-void announced_by(struct announced_why *ret, const char *const *nodes, size_t n);
+void announced_format_nodes(struct announced_result *ret, const char *const *nodes, size_t n);
 /* Checks whether one of the Service's IPs has no L2Advertisement, or none that selects a node. If so, changes
  * the reason, appends the cause to the message from announced_format_nodes() and returns true. Reads only the
  * nodes, pools and L2Advertisements in @l. */
-bool announced_in_part(struct announced_why *ret, const struct service *s, const struct announced_lists *l);
+bool announced_check_partial(struct announced_result *ret, const struct service *s, const struct announced_lists *l);
 
 /* A speaker's report that the announcing node is not the only host that replies for an IP, or does not
  * reply. */
-struct announced_heard {
+struct announced_selftest_failure {
         struct ip ip;
-        enum nodereport_reason why;
+        enum nodereport_reason kind;
         /* The announcing node, or "" if unknown. For NODEREPORT_KERNEL: the node whose kernel replies
          * although it does not announce the IP. */
         const char *node;
-        const char *words;
+        const char *message;
 };
 
 struct announced_node {
         const char *name;
-        bool lives; /* The node's speaker is alive. */
-        bool is_untold; /* The node has a speaker that has not reported all its interfaces. */
-        struct str_list links; /* Interfaces on which the node can announce. */
+        bool alive; /* The node's speaker is alive. */
+        bool ifaces_incomplete; /* The node has a speaker that has not reported all its interfaces. */
+        struct str_list ifaces; /* Interfaces on which the node can announce. */
         struct ip_prefix *subnets; /* Subnets of those interfaces. */
         size_t n_subnets;
 };
@@ -81,32 +81,32 @@ struct announced_node {
 struct announced_speakers {
         struct arena *arena; /* Owns all memory of this struct. */
         /* At least one speaker has published a ConfigurationState, or ConfigurationStates may not be read. */
-        bool is_any;
-        bool is_none; /* Pods could be listed and there is no speaker Pod. */
+        bool any_reported;
+        bool no_pods; /* Pods could be listed and there is no speaker Pod. */
         /* Sorted by name. NULL if liveness is unknown, in which case all speakers are assumed to be alive. */
         struct announced_node *nodes;
         size_t n_nodes;
-        uint64_t **hears; /* One bitmap per node, with the same meaning as model.reachable. */
-        uint64_t links; /* Hash of the interface names of all nodes. */
+        uint64_t **reachable; /* One bitmap per node, with the same meaning as model.reachable. */
+        uint64_t ifaces_hash; /* Hash of the interface names of all nodes. */
         /* Sorted by IP. For each IP, causes come first and missing replies last. */
-        struct announced_heard *heard;
-        size_t n_heard;
+        struct announced_selftest_failure *failures;
+        size_t n_failures;
 };
 /* Fills @ret from the nodes, ConfigurationStates and Pods in @l. Returns 0 or -ENOMEM. */
-int announced_ask(struct announced_speakers *ret, const struct announced_lists *l) MUST_CHECK;
-struct outlook; /* Defined in common/diagnose/model.h, for callers that may include that header. */
-int announced_ask_outlook(struct announced_speakers *ret, struct outlook *w) MUST_CHECK;
+int announced_collect_speakers(struct announced_speakers *ret, const struct announced_lists *l) MUST_CHECK;
+struct model; /* Defined in common/diagnose/model.h, for callers that may include that header. */
+int announced_collect_speakers_from_model(struct announced_speakers *ret, struct model *m) MUST_CHECK;
 void announced_speakers_fini(struct announced_speakers *s); /* Idempotent. */
 /* Returns the node called @name, or NULL. */
-const struct announced_node *announced_node(const struct announced_speakers *s, const char *name);
-bool announced_lives(const struct announced_speakers *s, const char *node);
+const struct announced_node *announced_find_node(const struct announced_speakers *s, const char *name);
+bool announced_speaker_is_alive(const struct announced_speakers *s, const char *node);
 /* Checks the speakers' reports about a Service that @nodes announce. Returns true, and replaces the result of
  * announced_format_nodes(), if a self-test failed for one of its IPs or if two of the nodes announce it
  * because they cannot reach each other (split brain). */
-bool announced_misheard(struct announced_why *ret, const struct service *s,
-        const struct announced_speakers *said, const char *const *nodes, size_t n);
+bool announced_check_network(struct announced_result *ret, const struct service *s,
+        const struct announced_speakers *speakers, const char *const *nodes, size_t n);
 
 /* Returns the name of the node that the ConfigurationState @o describes, or NULL if @o does not belong to a
  * speaker. */
-const char *announced_node_of(const struct object *o);
+const char *announced_state_node_name(const struct object *o);
 bool announced_is_speaker(const struct object *pod);

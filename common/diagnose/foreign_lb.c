@@ -12,20 +12,20 @@ static int fill(struct object *o, const cJSON *json)
 {
         const char *name = service_ingress_manager(json);
 
-        ((struct fact *)o)->text = name ? arena_dup(o->arena, name) : "";
+        ((struct snapshot_summary *)o)->text = name ? arena_dup(o->arena, name) : "";
         return 0;
 }
 
-int writer_decode(struct object **ret, const cJSON *json)
+int foreign_lb_decode_manager(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct fact), .minimal_metadata = true, .fill = fill };
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .minimal_metadata = true, .fill = fill };
 
         return object_build(ret, &kind, json);
 }
 
 static const struct {
         /* A substring of the field manager, and the display name (NULL to show the field manager itself). */
-        const char *part, *name;
+        const char *substring, *name;
 } balancers[] = {
         { "k3s", "ServiceLB of k3s" },
         { "kube-vip", NULL },
@@ -40,22 +40,22 @@ static const struct {
  * recorded. */
 static const char *manager_of(const struct snapshot *s, const struct object *o)
 {
-        const struct object *f = snapshot_find(s, SNAP_WRITER, o->ns, o->name);
+        const struct object *f = snapshot_find(s, SNAP_STATUS_MANAGER, o->ns, o->name);
 
-        return f ? fact_of(f)->text : "";
+        return f ? snapshot_summary_of(f)->text : "";
 }
 
 /* Returns the display name if @manager is a known load balancer, otherwise NULL. Other programs write the
  * status too, for example when they restore a backup. */
-static const char *balancer_of(const char *manager)
+static const char *balancer_name(const char *manager)
 {
         for (size_t i = 0; i < ARRAY_LEN(balancers); i++)
-                if (strstr(manager, balancers[i].part))
+                if (strstr(manager, balancers[i].substring))
                         return balancers[i].name ? balancers[i].name : manager;
         return NULL;
 }
 
-bool writer_is_known(const struct service *s)
+bool foreign_lb_controller_has_allocated(const struct service *s)
 {
         const struct condition *c = condition_get(&s->conditions, PLAN_CONDITION);
 
@@ -65,7 +65,7 @@ bool writer_is_known(const struct service *s)
 
 /* ---- Evidence from the status ---- */
 
-static bool is_of_node(const struct snapshot *s, const char *text)
+static bool is_node_ip(const struct snapshot *s, const char *text)
 {
         struct ip ip;
 
@@ -78,28 +78,28 @@ static bool is_of_node(const struct snapshot *s, const char *text)
         return false;
 }
 
-const char *writer_other(struct outlook *w, const struct outlook_service *s)
+const char *foreign_lb_describe(struct model *m, const struct model_service *s)
 {
-        const char *manager = manager_of(w->s, &s->o->meta), *by = balancer_of(manager), *held = "";
-        bool nodes = s->o->n_ingress > 0, host = false;
+        const char *manager = manager_of(m->snap, &s->object->meta), *author = balancer_name(manager), *ingress_text = "";
+        bool all_node_ips = s->object->n_ingress > 0, has_hostname = false;
 
-        for (size_t i = 0; i < s->o->n_ingress; i++) {
-                const struct service_ingress *in = &s->o->ingress[i];
+        for (size_t i = 0; i < s->object->n_ingress; i++) {
+                const struct service_ingress *in = &s->object->ingress[i];
 
-                held = arena_printf(w->a, "%s%s%s", held, i ? ", " : "", in->ip[0] ? in->ip : in->hostname);
-                host |= in->hostname[0] != '\0' && in->ip[0] == '\0';
-                nodes &= is_of_node(w->s, in->ip);
+                ingress_text = arena_printf(m->arena, "%s%s%s", ingress_text, i ? ", " : "", in->ip[0] ? in->ip : in->hostname);
+                has_hostname |= in->hostname[0] != '\0' && in->ip[0] == '\0';
+                all_node_ips &= is_node_ip(m->snap, in->ip);
         }
-        if (!by && writer_is_known(s->o))
+        if (!author && foreign_lb_controller_has_allocated(s->object))
                 return NULL;
-        if (!by && manager[0] != '\0')
-                by = manager;
-        if (by && s->o->n_ingress > 0)
-                return arena_printf(w->a, "its status holds %s%s, which %s wrote",
-                        nodes ? "node addresses " : "", held, by);
-        if (nodes)
+        if (!author && manager[0] != '\0')
+                author = manager;
+        if (author && s->object->n_ingress > 0)
+                return arena_printf(m->arena, "its status holds %s%s, which %s wrote",
+                        all_node_ips ? "node addresses " : "", ingress_text, author);
+        if (all_node_ips)
                 return arena_printf(
-                        w->a, "its status holds node addresses %s, as ServiceLB of k3s writes them", held);
-        return host ? arena_printf(w->a, "its status holds %s, as controllers of clouds write it", held)
+                        m->arena, "its status holds node addresses %s, as ServiceLB of k3s writes them", ingress_text);
+        return has_hostname ? arena_printf(m->arena, "its status holds %s, as controllers of clouds write it", ingress_text)
                     : NULL;
 }

@@ -7,14 +7,14 @@
 
 /* Decodes a Service into a struct snapshot_summary whose text is service_ingress_manager(), or "" if that is
  * NULL. */
-int writer_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+int foreign_lb_decode_manager(struct object **ret, const cJSON *json) MUST_CHECK;
 
 /* Returns a clause such as "its status holds 10.0.0.1, which kube-vip wrote", or NULL if this installation
  * may have written the status. The string is allocated in m->arena.
  *
  * check_foreign_lb() in common/diagnose/service.c searches the clause for "ServiceLB", so rewording it
  * changes behaviour. */
-const char *writer_other(struct outlook *w, const struct outlook_service *s);
+const char *foreign_lb_describe(struct model *m, const struct model_service *s);
 /* Returns true if the Service's annotation or condition shows that this installation's controller has
  * processed its IPs. */
-bool writer_is_known(const struct service *s);
+bool foreign_lb_controller_has_allocated(const struct service *s);

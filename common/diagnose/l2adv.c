@@ -9,77 +9,77 @@
 /* Maximum number of names in one list. The list must be limited because a Kubernetes name can have 253
  * bytes. */
 #define NAMES_MAX 8
-#define SHOWN_MAX 63
+#define NAME_LEN_MAX 63
 
 /* ---- Building messages ---- */
 
-static void PRINTF_LIKE(2, 3) add(struct advert_verdict *v, const char *fmt, ...)
+static void PRINTF_LIKE(2, 3) append_message(struct diagnose_l2adv_result *result, const char *fmt, ...)
 {
-        size_t len = strlen(v->message);
+        size_t len = strlen(result->message);
         va_list ap;
 
         va_start(ap, fmt);
         /* A message that is too long is truncated. */
-        (void)vsnprintf(v->message + len, sizeof(v->message) - len, fmt, ap);
+        (void)vsnprintf(result->message + len, sizeof(result->message) - len, fmt, ap);
         va_end(ap);
 }
 
 /* Replaces unprintable characters. A condition that differs when it is read back would be rewritten
  * forever. */
-static void clean(struct advert_verdict *v)
+static void sanitize_message(struct diagnose_l2adv_result *result)
 {
-        for (char *c = v->message; *c; c++)
+        for (char *c = result->message; *c; c++)
                 if (*c < ' ' || *c > '~')
                         *c = '?';
 }
 
 /* A list that is being appended to a message. The first NAMES_MAX names are shown and the others are only
  * counted. */
-struct names {
-        struct advert_verdict *v;
+struct l2adv_name_list {
+        struct diagnose_l2adv_result *result;
         size_t n;
 };
 
-static void add_name(struct names *l, const char *before, const char *name)
+static void add_name(struct l2adv_name_list *l, const char *prefix, const char *name)
 {
         if (l->n < NAMES_MAX)
-                add(l->v, "%s\"%.*s\"", l->n == 0 ? before : ", ", SHOWN_MAX, name);
+                append_message(l->result, "%s\"%.*s\"", l->n == 0 ? prefix : ", ", NAME_LEN_MAX, name);
         l->n++;
 }
 
-static void end_names(struct names *l)
+static void end_names(struct l2adv_name_list *l)
 {
         if (l->n > NAMES_MAX)
-                add(l->v, " and %zu more", l->n - NAMES_MAX);
+                append_message(l->result, " and %zu more", l->n - NAMES_MAX);
 }
 
 /* Starts the description of a problem. The first problem determines the reason. */
-static void fail(struct advert_verdict *v, const char *reason)
+static void begin_problem(struct diagnose_l2adv_result *result, const char *reason)
 {
-        if (!v->ok)
-                add(v, "; ");
+        if (!result->ok)
+                append_message(result, "; ");
         else
-                v->reason = reason;
-        v->ok = false;
+                result->reason = reason;
+        result->ok = false;
 }
 
 /* ---- Evaluating an L2Advertisement ---- */
 
-static bool selects_some_node(const struct advert_world *w, const struct l2adv *a)
+static bool selects_some_node(const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
 {
-        for (size_t i = 0; i < w->n_nodes; i++)
-                if (selector_list_matches(&a->node_selectors, &w->nodes[i]->labels))
+        for (size_t i = 0; i < in->n_nodes; i++)
+                if (selector_list_matches(&l2adv->node_selectors, &in->nodes[i]->labels))
                         return true;
-        return !w->nodes_known;
+        return !in->nodes_known;
 }
 
-static bool is_pool(const struct advert_world *w, const char *name)
+static bool pool_exists(const struct diagnose_l2adv_input *in, const char *name)
 {
-        size_t lo = 0, hi = w->n_pools;
+        size_t lo = 0, hi = in->n_pools;
 
         while (lo < hi) {
                 size_t mid = lo + (hi - lo) / 2;
-                int c = strcmp(name, w->pools[mid]->name);
+                int c = strcmp(name, in->pools[mid]->name);
 
                 if (c == 0)
                         return true;
@@ -91,157 +91,157 @@ static bool is_pool(const struct advert_world *w, const char *name)
         return false;
 }
 
-static void add_unknown(struct advert_verdict *v, const struct advert_world *w, const struct l2adv *a)
+static void report_unknown_pools(struct diagnose_l2adv_result *result, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
 {
-        struct names l = { .v = v };
+        struct l2adv_name_list l = { .result = result };
 
-        for (size_t i = 0; i < a->pools.n; i++) {
-                if (is_pool(w, a->pools.v[i]))
+        for (size_t i = 0; i < l2adv->pools.n; i++) {
+                if (pool_exists(in, l2adv->pools.v[i]))
                         continue;
                 if (l.n == 0)
-                        fail(v, "UnknownPools");
-                add_name(&l, "there is no pool ", a->pools.v[i]);
+                        begin_problem(result, "UnknownPools");
+                add_name(&l, "there is no pool ", l2adv->pools.v[i]);
         }
         end_names(&l);
 }
 
 /* Returns true if the speakers of all selected nodes have reported their interfaces and none of them has
  * @interface. */
-static bool is_nowhere(const struct advert_world *w, const struct l2adv *a, const char *interface)
+static bool iface_is_missing(const struct diagnose_l2adv_input *in, const struct l2adv *l2adv, const char *interface)
 {
         bool any = false;
 
-        for (size_t i = 0; i < w->n_nodes && w->said; i++) {
-                const struct announced_node *n = announced_node(w->said, w->nodes[i]->name);
+        for (size_t i = 0; i < in->n_nodes && in->speakers; i++) {
+                const struct announced_node *n = announced_find_node(in->speakers, in->nodes[i]->name);
 
-                if (!selector_list_matches(&a->node_selectors, &w->nodes[i]->labels))
+                if (!selector_list_matches(&l2adv->node_selectors, &in->nodes[i]->labels))
                         continue;
-                if (!n || n->is_untold || str_list_has(&n->links, interface))
+                if (!n || n->ifaces_incomplete || str_list_has(&n->ifaces, interface))
                         return false;
-                any |= n->links.n > 0;
+                any |= n->ifaces.n > 0;
         }
         return any;
 }
 
-static bool has_some_interface(const struct advert_world *w, const struct l2adv *a)
+static bool has_some_interface(const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
 {
-        for (size_t i = 0; i < a->interfaces.n; i++)
-                if (!is_nowhere(w, a, a->interfaces.v[i]))
+        for (size_t i = 0; i < l2adv->interfaces.n; i++)
+                if (!iface_is_missing(in, l2adv, l2adv->interfaces.v[i]))
                         return true;
-        return a->interfaces.n == 0;
+        return l2adv->interfaces.n == 0;
 }
 
-static void add_nowhere(struct advert_verdict *v, const struct advert_world *w, const struct l2adv *a)
+static void report_missing_ifaces(struct diagnose_l2adv_result *result, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
 {
-        struct names l = { .v = v };
+        struct l2adv_name_list l = { .result = result };
 
-        for (size_t i = 0; i < a->interfaces.n; i++) {
-                if (!is_nowhere(w, a, a->interfaces.v[i]))
+        for (size_t i = 0; i < l2adv->interfaces.n; i++) {
+                if (!iface_is_missing(in, l2adv, l2adv->interfaces.v[i]))
                         continue;
                 if (l.n == 0)
-                        fail(v, "UnknownInterfaces");
-                add_name(&l, "none of its nodes can announce on interface ", a->interfaces.v[i]);
+                        begin_problem(result, "UnknownInterfaces");
+                add_name(&l, "none of its nodes can announce on interface ", l2adv->interfaces.v[i]);
         }
         end_names(&l);
 }
 
-void advert_judge(struct advert_verdict *ret, const struct advert_world *w, const struct l2adv *a)
+void diagnose_l2adv(struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
 {
-        struct names l = { .v = ret };
+        struct l2adv_name_list l = { .result = ret };
         bool any = false;
 
-        *ret = (struct advert_verdict){ .ok = true, .reason = "Effective" };
-        if (a->error) {
-                fail(ret, "InvalidSpec");
-                add(ret, "it is not used: %s", a->error);
-                clean(ret);
+        *ret = (struct diagnose_l2adv_result){ .ok = true, .reason = "Effective" };
+        if (l2adv->error) {
+                begin_problem(ret, "InvalidSpec");
+                append_message(ret, "it is not used: %s", l2adv->error);
+                sanitize_message(ret);
                 return;
         }
-        if (a->warning) {
-                fail(ret, "InvalidSpec");
-                add(ret, "not all of it is used: %s", a->warning);
+        if (l2adv->warning) {
+                begin_problem(ret, "InvalidSpec");
+                append_message(ret, "not all of it is used: %s", l2adv->warning);
         }
-        for (size_t i = 0; i < w->n_pools && !any; i++)
-                any = l2adv_selects_pool(a, w->pools[i]);
+        for (size_t i = 0; i < in->n_pools && !any; i++)
+                any = l2adv_selects_pool(l2adv, in->pools[i]);
         if (!any) {
-                fail(ret, "NoPools");
-                add(ret, "it selects no pool");
+                begin_problem(ret, "NoPools");
+                append_message(ret, "it selects no pool");
         }
-        if (!selects_some_node(w, a)) {
-                fail(ret, "NoNodes");
-                add(ret, "it selects no node");
+        if (!selects_some_node(in, l2adv)) {
+                begin_problem(ret, "NoNodes");
+                append_message(ret, "it selects no node");
         }
-        add_unknown(ret, w, a);
-        add_nowhere(ret, w, a);
-        if (ret->ok && a->pools.n == 0 && a->pool_selectors.n == 0) {
+        report_unknown_pools(ret, in, l2adv);
+        report_missing_ifaces(ret, in, l2adv);
+        if (ret->ok && l2adv->pools.n == 0 && l2adv->pool_selectors.n == 0) {
                 /* Do not list the pools, so that the message stays the same when a pool is added. */
-                add(ret, "announces the addresses of all pools");
+                append_message(ret, "announces the addresses of all pools");
                 return;
         }
-        for (size_t i = 0; i < w->n_pools && ret->ok; i++)
-                if (l2adv_selects_pool(a, w->pools[i]))
-                        add_name(&l, "announces the addresses of pools ", w->pools[i]->name);
+        for (size_t i = 0; i < in->n_pools && ret->ok; i++)
+                if (l2adv_selects_pool(l2adv, in->pools[i]))
+                        add_name(&l, "announces the addresses of pools ", in->pools[i]->name);
         end_names(&l);
-        clean(ret);
+        sanitize_message(ret);
 }
 
 /* ---- Selectors that match nothing yet ---- */
 
-void advert_add_idle(struct advert_verdict *v, const struct advert_idle *idle)
+void diagnose_l2adv_add_unmatched(struct diagnose_l2adv_result *result, const struct diagnose_l2adv_unmatched *unmatched)
 {
-        struct names l = { .v = v };
-        const char *sep = v->message[0] != '\0' ? "; " : "";
+        struct l2adv_name_list l = { .result = result };
+        const char *sep = result->message[0] != '\0' ? "; " : "";
 
-        if (idle->namespaces.n == 0 && !idle->ns_selectors && !idle->service_selectors)
+        if (unmatched->namespaces.n == 0 && !unmatched->ns_selectors && !unmatched->service_selectors)
                 return;
-        if (v->ok)
-                v->reason = "Waiting";
-        add(v, "%s", sep);
-        for (size_t i = 0; i < idle->namespaces.n; i++)
-                add_name(&l, "there is no namespace yet called ", idle->namespaces.v[i]);
+        if (result->ok)
+                result->reason = "Waiting";
+        append_message(result, "%s", sep);
+        for (size_t i = 0; i < unmatched->namespaces.n; i++)
+                add_name(&l, "there is no namespace yet called ", unmatched->namespaces.v[i]);
         end_names(&l);
-        if (idle->ns_selectors)
-                add(v, "%sno namespace matches its namespaceSelectors yet", l.n > 0 ? "; " : "");
-        if (idle->service_selectors)
-                add(v, "%sno Service of type LoadBalancer matches its serviceSelectors yet",
-                        l.n > 0 || idle->ns_selectors ? "; " : "");
-        clean(v);
+        if (unmatched->ns_selectors)
+                append_message(result, "%sno namespace matches its namespaceSelectors yet", l.n > 0 ? "; " : "");
+        if (unmatched->service_selectors)
+                append_message(result, "%sno Service of type LoadBalancer matches its serviceSelectors yet",
+                        l.n > 0 || unmatched->ns_selectors ? "; " : "");
+        sanitize_message(result);
 }
 
 /* ---- Evaluating a pool ---- */
 
-enum how { WORKS, INVALID, NO_NODE, NO_INTERFACE, N_HOW };
+enum l2adv_usability { USABLE, INVALID, NO_NODE, NO_INTERFACE, N_USABILITIES };
 
-static enum how how_it_is(const struct advert_world *w, const struct l2adv *a)
+static enum l2adv_usability classify_l2adv(const struct diagnose_l2adv_input *in, const struct l2adv *l2adv)
 {
-        if (a->error || selector_list_all_invalid(&a->service_selectors))
+        if (l2adv->error || selector_list_all_invalid(&l2adv->service_selectors))
                 return INVALID;
-        if (!selects_some_node(w, a))
+        if (!selects_some_node(in, l2adv))
                 return NO_NODE;
-        return has_some_interface(w, a) ? WORKS : NO_INTERFACE;
+        return has_some_interface(in, l2adv) ? USABLE : NO_INTERFACE;
 }
 
-void advert_judge_pool(struct advert_verdict *ret, const struct advert_world *w, const struct pool *pool)
+void diagnose_l2adv_pool(struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool)
 {
-        static const char *const before[N_HOW] = { "by L2Advertisements ",
+        static const char *const prefix[N_USABILITIES] = { "by L2Advertisements ",
                 "; invalid: ", "; without a node: ", "; without an interface: " };
 
-        *ret = (struct advert_verdict){ .ok = true, .reason = "Advertised" };
-        for (enum how how = WORKS; how < N_HOW; how++) {
-                struct names l = { .v = ret };
+        *ret = (struct diagnose_l2adv_result){ .ok = true, .reason = "Advertised" };
+        for (enum l2adv_usability usability = USABLE; usability < N_USABILITIES; usability++) {
+                struct l2adv_name_list l = { .result = ret };
 
-                for (size_t i = 0; i < w->n_ads; i++) {
-                        const struct l2adv *a = l2adv_of(w->ads[i]);
+                for (size_t i = 0; i < in->n_l2advs; i++) {
+                        const struct l2adv *l2adv = l2adv_of(in->l2advs[i]);
 
-                        if (l2adv_selects_pool(a, &pool->meta) && how_it_is(w, a) == how)
-                                add_name(&l, before[how], a->meta.name);
+                        if (l2adv_selects_pool(l2adv, &pool->meta) && classify_l2adv(in, l2adv) == usability)
+                                add_name(&l, prefix[usability], l2adv->meta.name);
                 }
                 end_names(&l);
-                if (how != WORKS)
+                if (usability != USABLE)
                         continue;
                 if (l.n > 0)
                         return;
-                fail(ret, "NotAdvertised");
-                add(ret, "nobody answers for its addresses: no L2Advertisement that works selects it");
+                begin_problem(ret, "NotAdvertised");
+                append_message(ret, "nobody answers for its addresses: no L2Advertisement that works selects it");
         }
 }

@@ -11,25 +11,25 @@
 #include "common/diagnose/condition.h"
 
 /* The objects to evaluate against. All lists are borrowed; pools and l2advs are sorted by name. */
-struct advert_world {
+struct diagnose_l2adv_input {
         const struct object **pools;
         size_t n_pools;
-        const struct object **ads;
-        size_t n_ads;
+        const struct object **l2advs;
+        size_t n_l2advs;
         const struct object **nodes; /* In any order. */
         size_t n_nodes;
         bool nodes_known; /* If false, every L2Advertisement is assumed to select at least one node. */
         /* Provides the interfaces of each node; NULL if they are unknown. */
-        const struct announced_speakers *said;
+        const struct announced_speakers *speakers;
 };
 
-#define ADVERT_TEXT_MAX 1024
+#define DIAGNOSE_L2ADV_TEXT_MAX 1024
 
-struct advert_verdict {
+struct diagnose_l2adv_result {
         bool ok;
         const char *reason; /* Condition reason, one CamelCase word. */
         /* Printable ASCII. Long lists of names are shortened ("and 7 more"). */
-        char message[ADVERT_TEXT_MAX];
+        char message[DIAGNOSE_L2ADV_TEXT_MAX];
 };
 
 /* Checks that every part of @l2adv has an effect. The reason is "Effective", or the first of the following
@@ -39,16 +39,16 @@ struct advert_verdict {
  * - "NoNodes": no node is selected.
  * - "UnknownPools": some of the named pools do not exist.
  * - "UnknownInterfaces": a named interface exists on none of the selected nodes. */
-void advert_judge(struct advert_verdict *ret, const struct advert_world *w, const struct l2adv *a);
+void diagnose_l2adv(struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct l2adv *l2adv);
 
-struct advert_idle { /* Parts of a spec that match nothing yet. These are not errors. */
+struct diagnose_l2adv_unmatched { /* Parts of a spec that match nothing yet. These are not errors. */
         struct str_list namespaces; /* Namespaces that are named but do not exist. */
         bool ns_selectors, service_selectors;
 };
 /* Appends the unmatched parts to the message. A successful result stays successful, but its reason becomes
  * "Waiting". */
-void advert_add_idle(struct advert_verdict *v, const struct advert_idle *idle);
+void diagnose_l2adv_add_unmatched(struct diagnose_l2adv_result *result, const struct diagnose_l2adv_unmatched *unmatched);
 
 /* Checks whether any node would announce the IPs of @pool. The reason is "Advertised" or "NotAdvertised".
  * in->pools is not read. */
-void advert_judge_pool(struct advert_verdict *ret, const struct advert_world *w, const struct pool *pool);
+void diagnose_l2adv_pool(struct diagnose_l2adv_result *ret, const struct diagnose_l2adv_input *in, const struct pool *pool);

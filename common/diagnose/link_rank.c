@@ -8,13 +8,13 @@
 
 /* ---- Allowed interfaces ---- */
 
-static const struct l2adv *ad_of(const struct elect_ad *ad)
+static const struct l2adv *l2adv_object(const struct elect_ad *l2adv)
 {
         /* The cast is valid because the election data is the first member of struct cluster_l2adv. */
-        return l2adv_of(*((const struct cluster_ad *)(const void *)ad)->object);
+        return l2adv_of(*((const struct cluster_ad *)(const void *)l2adv)->object);
 }
 
-static bool may_use(const struct outlook_election *e, size_t node, const char *name)
+static bool iface_is_allowed(const struct model_election *e, size_t node, const char *name)
 {
         bool any = false;
 
@@ -22,10 +22,10 @@ static bool may_use(const struct outlook_election *e, size_t node, const char *n
                 if (elect_claim_reason(&e->claims[c]) != ELECT_ANNOUNCED)
                         continue;
                 for (size_t i = 0; i < e->claims[c].n_ads; i++) {
-                        const struct elect_ad *ad = e->claims[c].ads[i];
-                        const struct str_list *l = &ad_of(ad)->interfaces;
+                        const struct elect_ad *l2adv = e->claims[c].ads[i];
+                        const struct str_list *l = &l2adv_object(l2adv)->interfaces;
 
-                        if (!elect_bit(ad->covers, node))
+                        if (!elect_bit(l2adv->covers, node))
                                 continue;
                         if (l->n == 0 || str_list_has(l, name))
                                 return true;
@@ -35,13 +35,13 @@ static bool may_use(const struct outlook_election *e, size_t node, const char *n
         return !any;
 }
 
-const char *links_allowed(struct outlook *w, const struct outlook_election *e)
+const char *link_rank_allowed_ifaces(struct model *m, const struct model_election *e)
 {
         const char *text = "";
 
         for (size_t c = 0; c < e->n_claims; c++)
                 for (size_t i = 0; i < e->claims[c].n_ads; i++) {
-                        const struct str_list *l = &ad_of(e->claims[c].ads[i])->interfaces;
+                        const struct str_list *l = &l2adv_object(e->claims[c].ads[i])->interfaces;
 
                         if (l->n == 0)
                                 return "";
@@ -50,14 +50,14 @@ const char *links_allowed(struct outlook *w, const struct outlook_election *e)
                                  * acceptable in a message. */
                                 if (!strstr(text, l->v[k]))
                                         text = arena_printf(
-                                                w->a, "%s%s%s", text, text[0] ? ", " : "", l->v[k]);
+                                                m->arena, "%s%s%s", text, text[0] ? ", " : "", l->v[k]);
                 }
         return text;
 }
 
 /* ---- Link state of a node ---- */
 
-static bool is_on(const struct nodereport_link *l, const struct ip *ip)
+static bool is_on_subnet(const struct nodereport_link *l, const struct ip *ip)
 {
         for (size_t i = 0; i < l->n_subnets; i++)
                 if (ip_prefix_has(&l->subnets[i], ip))
@@ -67,20 +67,20 @@ static bool is_on(const struct nodereport_link *l, const struct ip *ip)
 
 /* Number of allowed interfaces (n) and of those that are up (up). Index 1 counts the interfaces on the IP's
  * subnet, index 0 the others. */
-struct seen {
+struct link_rank_counts {
         size_t n[2], up[2];
 };
 
-static struct seen look(
-        const struct nodereport *r, const struct outlook_election *e, size_t node, const struct ip *ip)
+static struct link_rank_counts count_ifaces(
+        const struct nodereport *r, const struct model_election *e, size_t node, const struct ip *ip)
 {
-        struct seen s = { { 0 }, { 0 } };
+        struct link_rank_counts s = { { 0 }, { 0 } };
 
         for (size_t i = 0; i < r->n_links; i++) {
                 const struct nodereport_link *l = &r->links[i];
-                bool on = is_on(l, ip);
+                bool on = is_on_subnet(l, ip);
 
-                if (!may_use(e, node, l->name))
+                if (!iface_is_allowed(e, node, l->name))
                         continue;
                 s.n[on]++;
                 s.up[on] += l->up;
@@ -88,66 +88,66 @@ static struct seen look(
         return s;
 }
 
-enum links links_of(
-        const struct outlook *w, const struct outlook_election *e, const struct ip *ip, size_t node)
+enum link_rank_state link_rank_classify(
+        const struct model *m, const struct model_election *e, const struct ip *ip, size_t node)
 {
-        const struct nodereport *r = w->speakers[node].report;
-        struct seen s;
+        const struct nodereport *r = m->speakers[node].report;
+        struct link_rank_counts s;
 
         if (!r || !nodereport_has_all_links(r))
-                return LINKS_FINE;
-        s = look(r, e, node, ip);
+                return LINK_RANK_OK;
+        s = count_ifaces(r, e, node, ip);
         if (s.n[0] + s.n[1] == 0)
-                return LINKS_NONE;
+                return LINK_RANK_NO_IFACE;
         if (s.n[1] > 0)
-                return s.up[1] > 0 ? LINKS_FINE : LINKS_DOWN;
-        return s.up[0] > 0 ? LINKS_OFF_SUBNET : LINKS_DOWN;
+                return s.up[1] > 0 ? LINK_RANK_OK : LINK_RANK_DOWN;
+        return s.up[0] > 0 ? LINK_RANK_OFF_SUBNET : LINK_RANK_DOWN;
 }
 
-const char *links_down(struct outlook *w, const struct outlook_election *e, const struct ip *ip, size_t node)
+const char *link_rank_down_ifaces(struct model *m, const struct model_election *e, const struct ip *ip, size_t node)
 {
-        const struct nodereport *r = w->speakers[node].report;
+        const struct nodereport *r = m->speakers[node].report;
         const char *text = "";
-        struct seen s;
+        struct link_rank_counts s;
 
-        if (links_of(w, e, ip, node) != LINKS_DOWN)
+        if (link_rank_classify(m, e, ip, node) != LINK_RANK_DOWN)
                 return "";
-        s = look(r, e, node, ip);
+        s = count_ifaces(r, e, node, ip);
         for (size_t i = 0; i < r->n_links; i++)
-                if (may_use(e, node, r->links[i].name) && (s.n[1] == 0 || is_on(&r->links[i], ip)))
-                        text = arena_printf(w->a, "%s%s%s", text, text[0] ? ", " : "", r->links[i].name);
+                if (iface_is_allowed(e, node, r->links[i].name) && (s.n[1] == 0 || is_on_subnet(&r->links[i], ip)))
+                        text = arena_printf(m->arena, "%s%s%s", text, text[0] ? ", " : "", r->links[i].name);
         return text;
 }
 
-const char *links_heir(const struct outlook *w, const struct outlook_election *e, const struct ip *ip)
+const char *link_rank_successor(const struct model *m, const struct model_election *e, const struct ip *ip)
 {
         size_t best = SIZE_MAX;
 
-        for (size_t i = 0; i < w->t->n_nodes && !w->speakers[e->result.chosen].theirs; i++)
-                if (e->places[i].rank > 0 && !w->speakers[i].theirs && links_of(w, e, ip, i) < LINKS_DOWN &&
-                        (best == SIZE_MAX || e->places[i].rank < e->places[best].rank))
+        for (size_t i = 0; i < m->tables->n_nodes && !m->speakers[e->result.chosen].is_legacy; i++)
+                if (e->node_results[i].rank > 0 && !m->speakers[i].is_legacy && link_rank_classify(m, e, ip, i) < LINK_RANK_DOWN &&
+                        (best == SIZE_MAX || e->node_results[i].rank < e->node_results[best].rank))
                         best = i;
-        return best == SIZE_MAX ? NULL : w->t->nodes[best].name;
+        return best == SIZE_MAX ? NULL : m->tables->nodes[best].name;
 }
 
 /* Returns true if a reported subnet contains @ip. If @ip is NULL, returns true if any subnet is reported. */
 static bool has_subnet(const struct nodereport *r, const struct ip *ip)
 {
         for (size_t i = 0; r && i < r->n_links; i++)
-                if (ip ? is_on(&r->links[i], ip) : r->links[i].n_subnets > 0)
+                if (ip ? is_on_subnet(&r->links[i], ip) : r->links[i].n_subnets > 0)
                         return true;
         return false;
 }
 
-static bool find_subnet(const struct outlook *w, const struct ip *ip)
+static bool any_node_has_subnet(const struct model *m, const struct ip *ip)
 {
-        for (size_t i = 0; i < w->t->n_nodes; i++)
-                if (has_subnet(w->speakers[i].report, ip))
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                if (has_subnet(m->speakers[i].report, ip))
                         return true;
         return false;
 }
 
-bool links_share_lan(const struct outlook_speaker *a, const struct outlook_speaker *b, const struct ip *ip)
+bool link_rank_same_segment(const struct model_speaker *a, const struct model_speaker *b, const struct ip *ip)
 {
         if (!a->report || !b->report || !nodereport_has_all_links(a->report) ||
                 !nodereport_has_all_links(b->report))
@@ -155,53 +155,53 @@ bool links_share_lan(const struct outlook_speaker *a, const struct outlook_speak
         return has_subnet(a->report, ip) == has_subnet(b->report, ip);
 }
 
-bool links_any_subnet(const struct outlook *w)
+bool link_rank_subnets_known(const struct model *m)
 {
-        return find_subnet(w, NULL);
+        return any_node_has_subnet(m, NULL);
 }
 
-bool links_is_near(const struct outlook *w, const struct ip *ip)
+bool link_rank_on_node_subnet(const struct model *m, const struct ip *ip)
 {
-        return find_subnet(w, ip);
+        return any_node_has_subnet(m, ip);
 }
 
 /* ---- Reordering the candidates ---- */
 
-enum { NEAR, OFF, THEIRS };
+enum { GROUP_ON_SUBNET, GROUP_OFF_SUBNET, GROUP_LEGACY };
 
-int links_arrange(
-        struct outlook *w, struct outlook_election *e, struct elect_place *places, const struct ip *ip)
+int link_rank_reorder(
+        struct model *m, struct model_election *e, struct elect_place *node_results, const struct ip *ip)
 {
-        size_t n = w->t->n_nodes, first = e->result.chosen, *by_rank;
+        size_t n = m->tables->n_nodes, first = e->result.chosen, *by_rank;
         uint32_t next = 1;
 
-        if (first == SIZE_MAX || w->speakers[first].theirs)
+        if (first == SIZE_MAX || m->speakers[first].is_legacy)
                 return 0;
-        by_rank = arena_calloc(w->a, n + 1, sizeof(*by_rank));
+        by_rank = arena_calloc(m->arena, n + 1, sizeof(*by_rank));
         if (!by_rank)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++)
-                by_rank[places[i].rank] = i; /* Slot 0 receives the non-candidates and is never read. */
-        for (int group = NEAR; group <= THEIRS; group++)
+                by_rank[node_results[i].rank] = i; /* Slot 0 receives the non-candidates and is never read. */
+        for (int group = GROUP_ON_SUBNET; group <= GROUP_LEGACY; group++)
                 for (size_t rank = 1; rank <= e->result.n_candidates; rank++) {
                         size_t i = by_rank[rank];
-                        enum links l = w->speakers[i].theirs ? LINKS_FINE : links_of(w, e, ip, i);
+                        enum link_rank_state l = m->speakers[i].is_legacy ? LINK_RANK_OK : link_rank_classify(m, e, ip, i);
 
-                        if (l == LINKS_NONE)
-                                places[i].rank = 0;
-                        if (l == LINKS_NONE ||
+                        if (l == LINK_RANK_NO_IFACE)
+                                node_results[i].rank = 0;
+                        if (l == LINK_RANK_NO_IFACE ||
                                 group !=
-                                        (w->speakers[i].theirs                  ? THEIRS
-                                                        : l == LINKS_OFF_SUBNET ? OFF
-                                                                                : NEAR))
+                                        (m->speakers[i].is_legacy                  ? GROUP_LEGACY
+                                                        : l == LINK_RANK_OFF_SUBNET ? GROUP_OFF_SUBNET
+                                                                                : GROUP_ON_SUBNET))
                                 continue;
                         /* Legacy speakers defer to the election winner even if it cannot announce. */
-                        if (group == THEIRS && next == 1)
-                                places[first].rank = next++;
+                        if (group == GROUP_LEGACY && next == 1)
+                                node_results[first].rank = next++;
                         if (next == 1)
                                 e->result.chosen = i;
-                        places[i].why = next == 1 ? ELECT_CHOSEN : ELECT_RUNNER_UP;
-                        places[i].rank = next++;
+                        node_results[i].why = next == 1 ? ELECT_CHOSEN : ELECT_RUNNER_UP;
+                        node_results[i].rank = next++;
                 }
         return 0;
 }

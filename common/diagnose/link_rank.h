@@ -9,37 +9,37 @@
  * and never otherwise. */
 #include "common/diagnose/model.h"
 
-enum links {
-        LINKS_FINE, /* An allowed interface is up on the IP's subnet, or the interfaces are unknown. */
-        LINKS_OFF_SUBNET, /* An allowed interface is up, but the IP is in none of its subnets. */
-        LINKS_DOWN, /* The interfaces that would be used have no carrier. */
-        LINKS_NONE, /* The node has none of the allowed interfaces. */
+enum link_rank_state {
+        LINK_RANK_OK, /* An allowed interface is up on the IP's subnet, or the interfaces are unknown. */
+        LINK_RANK_OFF_SUBNET, /* An allowed interface is up, but the IP is in none of its subnets. */
+        LINK_RANK_DOWN, /* The interfaces that would be used have no carrier. */
+        LINK_RANK_NO_IFACE, /* The node has none of the allowed interfaces. */
 };
 
 /* Returns the link state of @node for @ip. @e is the election for that IP. */
-enum links links_of(
-        const struct outlook *w, const struct outlook_election *e, const struct ip *ip, size_t node);
+enum link_rank_state link_rank_classify(
+        const struct model *m, const struct model_election *e, const struct ip *ip, size_t node);
 /* Returns the names of the interfaces without carrier ("eth0, eth1") if the state is LINK_RANK_DOWN,
  * otherwise "". The string is allocated in m->arena. */
-const char *links_down(struct outlook *w, const struct outlook_election *e, const struct ip *ip, size_t node);
+const char *link_rank_down_ifaces(struct model *m, const struct model_election *e, const struct ip *ip, size_t node);
 /* Returns the node that takes over the IP when the chosen node has no carrier: the highest-ranked non-legacy
  * speaker with a working interface. Returns NULL if there is none. */
-const char *links_heir(const struct outlook *w, const struct outlook_election *e, const struct ip *ip);
+const char *link_rank_successor(const struct model *m, const struct model_election *e, const struct ip *ip);
 /* Returns the interfaces that the L2Advertisements allow on any node ("eth7"), or "" if all interfaces are
  * allowed. The string is allocated in m->arena. */
-const char *links_allowed(struct outlook *w, const struct outlook_election *e);
+const char *link_rank_allowed_ifaces(struct model *m, const struct model_election *e);
 
 /* link_rank_subnets_known() returns true if any speaker reports a subnet. link_rank_on_node_subnet() returns
  * true if @ip is in a subnet of any node. */
-bool links_any_subnet(const struct outlook *w);
-bool links_is_near(const struct outlook *w, const struct ip *ip);
+bool link_rank_subnets_known(const struct model *m);
+bool link_rank_on_node_subnet(const struct model *m, const struct ip *ip);
 
 /* Returns true if one network segment may see announcements of @ip from both speakers. Returns false if only
  * one of them is on the IP's subnet. */
-bool links_share_lan(const struct outlook_speaker *a, const struct outlook_speaker *b, const struct ip *ip);
+bool link_rank_same_segment(const struct model_speaker *a, const struct model_speaker *b, const struct ip *ip);
 
 /* Applies the rules at the top of this file to the election @e: updates the ranks in @node_results and the
  * chosen node. A node with none of the allowed interfaces gets rank 0. If that applies to all candidates, the
  * original winner stays chosen although it cannot announce. Returns 0 or -ENOMEM. */
-int links_arrange(struct outlook *w, struct outlook_election *e, struct elect_place *places,
+int link_rank_reorder(struct model *m, struct model_election *e, struct elect_place *node_results,
         const struct ip *ip) MUST_CHECK;

@@ -13,16 +13,16 @@
 
 /* ---- Speaker liveness ---- */
 
-const struct outlook_speaker *outlook_speaker(const struct outlook *w, const char *node)
+const struct model_speaker *model_find_speaker(const struct model *m, const char *node)
 {
-        size_t lo = 0, hi = w->t->n_nodes;
+        size_t lo = 0, hi = m->tables->n_nodes;
 
         while (lo < hi) {
                 size_t mid = lo + (hi - lo) / 2;
-                int c = strcmp(node, w->speakers[mid].node);
+                int c = strcmp(node, m->speakers[mid].node);
 
                 if (c == 0)
-                        return &w->speakers[mid];
+                        return &m->speakers[mid];
                 if (c < 0)
                         hi = mid;
                 else
@@ -31,27 +31,27 @@ const struct outlook_speaker *outlook_speaker(const struct outlook *w, const cha
         return NULL;
 }
 
-static struct outlook_speaker *speaker_at(struct outlook *w, const char *node)
+static struct model_speaker *speaker_at(struct model *m, const char *node)
 {
-        const struct outlook_speaker *s = outlook_speaker(w, node);
+        const struct model_speaker *s = model_find_speaker(m, node);
 
-        return s ? &w->speakers[s - w->speakers] : NULL;
+        return s ? &m->speakers[s - m->speakers] : NULL;
 }
 
-static int read_report(struct outlook *w, struct outlook_speaker *s)
+static int read_report(struct model *m, struct model_speaker *s)
 {
         const char *text = kv_get(&s->state->annotations, NODEREPORT_ANNOTATION);
-        struct nodereport *report = text ? arena_calloc(w->a, 1, sizeof(*report)) : NULL;
-        int r = report ? nodereport_decode(report, w->a, text) : 0;
+        struct nodereport *report = text ? arena_calloc(m->arena, 1, sizeof(*report)) : NULL;
+        int r = report ? nodereport_decode(report, m->arena, text) : 0;
 
         if (r == 0)
                 s->report = report;
-        return r == -ENOMEM || !arena_ok(w->a) ? -ENOMEM : 0;
+        return r == -ENOMEM || !arena_ok(m->arena) ? -ENOMEM : 0;
 }
 
 /* Returns true if @s reports @node as dead. If two speakers report each other as dead, the network between
  * them is partitioned and neither is down. */
-static bool is_deaf_to(const struct outlook_speaker *s, const char *node)
+static bool reports_peer_dead(const struct model_speaker *s, const char *node)
 {
         const struct nodereport *r = s->report;
 
@@ -64,234 +64,234 @@ static bool is_deaf_to(const struct outlook_speaker *s, const char *node)
 /* Counts the membership view of @from as votes on the other speakers. Its view of itself is skipped, because
  * that is always alive. If the cluster is too large to list in a report, only the members that are not alive
  * are listed. */
-static void take_votes(struct outlook *w, const struct outlook_speaker *from)
+static void count_votes(struct model *m, const struct model_speaker *from)
 {
         const struct nodereport *r = from->report;
         size_t total = 0;
 
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
                 total += r->state_counts[i];
-        for (size_t i = 0; i < w->t->n_nodes && total > r->n_members; i++)
-                w->speakers[i].alive += &w->speakers[i] != from;
-        for (size_t m = 0; m < r->n_members; m++) {
-                struct outlook_speaker *s = speaker_at(w, r->members[m].name);
+        for (size_t i = 0; i < m->tables->n_nodes && total > r->n_members; i++)
+                m->speakers[i].alive_votes += &m->speakers[i] != from;
+        for (size_t k = 0; k < r->n_members; k++) {
+                struct model_speaker *s = speaker_at(m, r->members[k].name);
 
                 if (!s || s == from)
                         continue;
-                s->theirs |= !r->members[m].is_native && r->members[m].state == NODEREPORT_ALIVE;
-                if (r->members[m].state == NODEREPORT_ALIVE || r->members[m].state == NODEREPORT_SUSPECT) {
-                        s->alive += total <= r->n_members;
+                s->is_legacy |= !r->members[k].is_native && r->members[k].state == NODEREPORT_ALIVE;
+                if (r->members[k].state == NODEREPORT_ALIVE || r->members[k].state == NODEREPORT_SUSPECT) {
+                        s->alive_votes += total <= r->n_members;
                 } else {
-                        s->alive -= total > r->n_members && s->alive > 0;
-                        s->gone += !is_deaf_to(s, from->node);
+                        s->alive_votes -= total > r->n_members && s->alive_votes > 0;
+                        s->down_votes += !reports_peer_dead(s, from->node);
                 }
         }
 }
 
-bool outlook_is_cut(uint64_t *const *hears, size_t n, size_t a, size_t b)
+bool model_is_partitioned(uint64_t *const *reachable, size_t n, size_t a, size_t b)
 {
-        if (!hears[a] && hears[b])
-                return outlook_is_cut(hears, n, b, a);
-        if (!hears[a] || elect_bit(hears[a], b))
+        if (!reachable[a] && reachable[b])
+                return model_is_partitioned(reachable, n, b, a);
+        if (!reachable[a] || elect_bit(reachable[a], b))
                 return false;
-        if (hears[b])
-                return !elect_bit(hears[b], a);
+        if (reachable[b])
+                return !elect_bit(reachable[b], a);
         for (size_t i = 0; i < n; i++)
-                if (hears[i] && elect_bit(hears[i], a) && elect_bit(hears[i], b))
+                if (reachable[i] && elect_bit(reachable[i], a) && elect_bit(reachable[i], b))
                         return false;
         return true;
 }
 
-static void take_hearing(struct outlook *w, size_t from)
+static void build_reachable(struct model *m, size_t from)
 {
-        size_t total = 0, words = ELECT_WORDS(w->t->n_nodes);
-        const struct nodereport *r = w->speakers[from].report;
-        uint64_t *hears = w->hears[from] = arena_calloc(w->a, words, sizeof(*hears));
+        size_t total = 0, bitmap_len = ELECT_WORDS(m->tables->n_nodes);
+        const struct nodereport *r = m->speakers[from].report;
+        uint64_t *reachable = m->reachable[from] = arena_calloc(m->arena, bitmap_len, sizeof(*reachable));
 
-        if (!hears)
+        if (!reachable)
                 return;
         for (size_t i = 0; i < NODEREPORT_N_MEMBER_STATES; i++)
                 total += r->state_counts[i];
         if (total > r->n_members) /* The member list is abbreviated, so unlisted members are alive. */
-                memset(hears, 0xff, words * sizeof(*hears));
+                memset(reachable, 0xff, bitmap_len * sizeof(*reachable));
         for (size_t i = 0; i < r->n_members; i++) {
-                const struct outlook_speaker *x = outlook_speaker(w, r->members[i].name);
-                size_t at = x ? (size_t)(x - w->speakers) : 0;
+                const struct model_speaker *x = model_find_speaker(m, r->members[i].name);
+                size_t at = x ? (size_t)(x - m->speakers) : 0;
 
                 if (x && r->members[i].state <= NODEREPORT_SUSPECT)
-                        elect_set_bit(hears, at);
+                        elect_set_bit(reachable, at);
                 else if (x)
-                        hears[at / 64] &= ~((uint64_t)1 << at % 64);
+                        reachable[at / 64] &= ~((uint64_t)1 << at % 64);
         }
 }
 
-static void take_reports(struct outlook *w)
+static void process_reports(struct model *m)
 {
-        for (size_t i = 0; i < w->t->n_nodes; i++) {
-                const struct nodereport *r = w->speakers[i].report;
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = m->speakers[i].report;
 
                 if (r)
-                        w->all_nodes |= r->ignore_exclude_lb;
-                if (r && r->has_memberlist && w->speakers[i].is_vouched)
-                        take_votes(w, &w->speakers[i]);
+                        m->ignore_exclude |= r->ignore_exclude_lb;
+                if (r && r->has_memberlist && m->speakers[i].is_running)
+                        count_votes(m, &m->speakers[i]);
         }
 }
 
 /* Sets is_running for every speaker. @pods_known is true if speaker Pods were found. When a kubelet stops,
  * its Node becomes unready and the API server marks all its Pods unready, even if they still run. If every
  * Node is unready, readiness is ignored, because the caller itself runs on one of those Nodes. */
-static void vouch(struct outlook *w, bool pods)
+static void mark_running_speakers(struct model *m, bool pods_known)
 {
-        size_t lost = 0;
+        size_t n_unready = 0;
 
-        SNAPSHOT_FOREACH(o, w->s, SNAP_NODE)
-        lost += node_of(o)->unready;
-        for (size_t i = 0; i < w->t->n_nodes; i++) {
-                struct outlook_speaker *s = &w->speakers[i];
-                const struct object *o = snapshot_find(w->s, SNAP_NODE, "", s->node);
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
+        n_unready += node_of(o)->unready;
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                struct model_speaker *s = &m->speakers[i];
+                const struct object *o = snapshot_find(m->snap, SNAP_NODE, "", s->node);
 
-                if (lost == w->t->n_nodes)
-                        s->is_vouched = s->pod || s->state;
+                if (n_unready == m->tables->n_nodes)
+                        s->is_running = s->pod || s->state;
                 else
-                        s->is_vouched = (pods ? s->pod && s->pod->ready : s->state != NULL) &&
+                        s->is_running = (pods_known ? s->pod && s->pod->ready : s->state != NULL) &&
                                 !(o && node_of(o)->unready);
         }
 }
 
-static int read_speakers(struct outlook *w)
+static int read_speakers(struct model *m)
 {
-        bool pods = false;
+        bool pods_known = false;
 
-        w->all_nodes = w->s->ignore_exclude;
-        for (size_t i = 0; i < w->t->n_nodes; i++)
-                w->speakers[i].node = w->t->nodes[i].name;
-        SNAPSHOT_FOREACH(o, w->s, SNAP_POD)
+        m->ignore_exclude = m->snap->ignore_exclude;
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                m->speakers[i].node = m->tables->nodes[i].name;
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_POD)
         {
-                struct outlook_speaker *s;
+                struct model_speaker *s;
 
-                if (!pod_is_speaker(pod_of(o)))
+                if (!pods_is_speaker(pod_of(o)))
                         continue;
-                w->n_pods++;
-                w->all_nodes |= pod_ignores_exclude(pod_of(o));
-                s = speaker_at(w, pod_of(o)->node);
+                m->n_speaker_pods++;
+                m->ignore_exclude |= pods_ignores_exclude_label(pod_of(o));
+                s = speaker_at(m, pod_of(o)->node);
                 if (s && (!s->pod || pod_of(o)->ready))
                         s->pod = pod_of(o);
-                pods |= s != NULL;
+                pods_known |= s != NULL;
         }
-        SNAPSHOT_FOREACH(o, w->s, SNAP_CONFSTATE)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_CONFSTATE)
         {
-                struct outlook_speaker *s =
-                        strncmp(o->name, "speaker-", 8) == 0 ? speaker_at(w, o->name + 8) : NULL;
+                struct model_speaker *s =
+                        strncmp(o->name, "speaker-", 8) == 0 ? speaker_at(m, o->name + 8) : NULL;
 
                 if (!s)
                         continue;
                 s->state = o;
-                w->speakers_known = true;
-                if (read_report(w, s) < 0)
+                m->speakers_known = true;
+                if (read_report(m, s) < 0)
                         return -ENOMEM;
         }
-        w->speakers_known |= pods || snapshot_knows(w->s, SNAP_POD);
-        vouch(w, pods);
-        take_reports(w);
-        for (size_t i = 0; i < w->t->n_nodes; i++) {
-                struct outlook_speaker *s = &w->speakers[i];
+        m->speakers_known |= pods_known || snapshot_knows(m->snap, SNAP_POD);
+        mark_running_speakers(m, pods_known);
+        process_reports(m);
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                struct model_speaker *s = &m->speakers[i];
 
-                s->lives = s->is_vouched ? s->gone <= s->alive : s->gone < s->alive;
-                if (s->lives && s->report && s->report->has_memberlist)
-                        take_hearing(w, i);
-                w->n_speakers += s->lives;
-                w->t->nodes[i].has_speaker = s->lives || !w->speakers_known;
-                w->t->nodes[i].excluded &= !w->all_nodes;
+                s->alive = s->is_running ? s->down_votes <= s->alive_votes : s->down_votes < s->alive_votes;
+                if (s->alive && s->report && s->report->has_memberlist)
+                        build_reachable(m, i);
+                m->n_alive_speakers += s->alive;
+                m->tables->nodes[i].has_speaker = s->alive || !m->speakers_known;
+                m->tables->nodes[i].excluded &= !m->ignore_exclude;
                 /* Node readiness is already included in the liveness estimate, which also uses the Pod. */
-                w->t->nodes[i].last = false;
+                m->tables->nodes[i].last = false;
         }
         return 0;
 }
 
 /* ---- Indexing Services and IPs ---- */
 
-static struct outlook_service *service_at(struct outlook *w, const char *ns, const char *name, bool make)
+static struct model_service *get_service(struct model *m, const char *ns, const char *name, bool create)
 {
-        struct outlook_service *s;
-        const char *key = arena_printf(w->a, "%s/%s", ns, name);
+        struct model_service *s;
+        const char *key = arena_printf(m->arena, "%s/%s", ns, name);
 
-        if (!arena_ok(w->a))
+        if (!arena_ok(m->arena))
                 return NULL;
-        HASH_FIND_STR(w->services, key, s);
-        if (s || !make)
+        HASH_FIND_STR(m->services, key, s);
+        if (s || !create)
                 return s;
-        s = arena_calloc(w->a, 1, sizeof(*s));
+        s = arena_calloc(m->arena, 1, sizeof(*s));
         if (!s)
                 return NULL;
         s->key = key;
-        s->why = "";
-        HASH_ADD_KEYPTR(hh, w->services, s->key, strlen(s->key), s);
+        s->message = "";
+        HASH_ADD_KEYPTR(hh, m->services, s->key, strlen(s->key), s);
         return s->hh.tbl ? s : NULL;
 }
 
-struct outlook_service *outlook_service(const struct outlook *w, const char *ns, const char *name)
+struct model_service *model_find_service(const struct model *m, const char *ns, const char *name)
 {
         char key[1024];
-        struct outlook_service *s = NULL;
-        size_t n = strlen(ns), m = strlen(name);
+        struct model_service *s = NULL;
+        size_t ns_len = strlen(ns), name_len = strlen(name);
 
-        if (n + m + 2 > sizeof(key))
+        if (ns_len + name_len + 2 > sizeof(key))
                 return NULL;
-        memcpy(key, ns, n);
-        key[n] = '/';
-        memcpy(key + n + 1, name, m + 1);
-        HASH_FIND(hh, w->services, key, n + m + 1, s);
-        return s && s->o ? s : NULL;
+        memcpy(key, ns, ns_len);
+        key[ns_len] = '/';
+        memcpy(key + ns_len + 1, name, name_len + 1);
+        HASH_FIND(hh, m->services, key, ns_len + name_len + 1, s);
+        return s && s->object ? s : NULL;
 }
 
-struct outlook_address *outlook_address(const struct outlook *w, const struct ip *ip)
+struct model_address *model_find_address(const struct model *m, const struct ip *ip)
 {
-        struct outlook_address *p;
+        struct model_address *address;
 
-        HASH_FIND(hh, w->addresses, ip, sizeof(*ip), p);
-        return p;
+        HASH_FIND(hh, m->addresses, ip, sizeof(*ip), address);
+        return address;
 }
 
-static struct outlook_address *address_at(struct outlook *w, const struct ip *ip)
+static struct model_address *get_or_add_address(struct model *m, const struct ip *ip)
 {
-        struct outlook_address *p = outlook_address(w, ip);
+        struct model_address *address = model_find_address(m, ip);
 
-        if (p)
-                return p;
-        p = arena_calloc(w->a, 1, sizeof(*p));
-        if (!p)
+        if (address)
+                return address;
+        address = arena_calloc(m->arena, 1, sizeof(*address));
+        if (!address)
                 return NULL;
-        p->ip = *ip;
-        HASH_ADD(hh, w->addresses, ip, sizeof(p->ip), p);
-        return p->hh.tbl ? p : NULL;
+        address->ip = *ip;
+        HASH_ADD(hh, m->addresses, ip, sizeof(address->ip), address);
+        return address->hh.tbl ? address : NULL;
 }
 
-static int add_claims(struct outlook *w, struct outlook_service *s)
+static int add_claims(struct model *m, struct model_service *s)
 {
-        struct ip *ips = arena_calloc(w->a, s->o->n_ingress + 1, sizeof(*ips));
+        struct ip *ips = arena_calloc(m->arena, s->object->n_ingress + 1, sizeof(*ips));
         size_t n;
 
         if (!ips)
                 return -ENOMEM;
-        s->reason = claim_addresses(s->o, w->s->lb_class, ips, &n);
-        s->claims = arena_calloc(w->a, n + 1, sizeof(*s->claims));
+        s->reason = claim_addresses(s->object, m->snap->lb_class, ips, &n);
+        s->claims = arena_calloc(m->arena, n + 1, sizeof(*s->claims));
         if (!s->claims)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
-                struct outlook_claim *c = &s->claims[s->n_claims++];
-                struct outlook_address *p = address_at(w, &ips[i]);
+                struct model_claim *c = &s->claims[s->n_claims++];
+                struct model_address *address = get_or_add_address(m, &ips[i]);
 
-                if (!p)
+                if (!address)
                         return -ENOMEM;
-                *c = (struct outlook_claim){ .ip = ips[i], .s = s, .address = p, .next = p->claims };
-                p->claims = c;
+                *c = (struct model_claim){ .ip = ips[i], .service = s, .address = address, .next = address->claims };
+                address->claims = c;
         }
         return 0;
 }
 
 /* Parses node names from a condition or event message: the first run of quoted names that are separated by ",
  * " or " and ". Parsing stops there, because later text may quote a pool name. */
-static void add_announcers(struct outlook *w, struct outlook_service *s, const char *text)
+static void parse_announcers(struct model *m, struct model_service *s, const char *text)
 {
         const char *end;
 
@@ -300,7 +300,7 @@ static void add_announcers(struct outlook *w, struct outlook_service *s, const c
                 end = strchr(++text, '"');
                 if (!end)
                         return; /* The message was truncated. */
-                s->announcers[s->n_announcers++] = arena_dup_n(w->a, text, (size_t)(end - text));
+                s->announcers[s->n_announcers++] = arena_dup_n(m->arena, text, (size_t)(end - text));
         }
 }
 
@@ -311,203 +311,203 @@ static void add_announcers(struct outlook *w, struct outlook_service *s, const c
  * This function parses user-facing text. It looks for "announced by " and " is announced by " in the messages
  * of condition.c and service.c, and for "layer2" and the quoted node name in the event. Rewording those
  * messages changes behaviour. */
-static void take_hearsay(struct outlook *w)
+static void infer_announcers(struct model *m)
 {
-        SNAPSHOT_FOREACH(o, w->s, SNAP_EVENT)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_EVENT)
         {
                 const struct event *e = event_of(o);
-                struct outlook_service *s =
+                struct model_service *s =
                         strcmp(e->reason, "nodeAssigned") == 0 && strstr(e->message, "\"layer2\"")
-                        ? outlook_service(w, e->involved_ns, e->involved_name)
+                        ? model_find_service(m, e->involved_ns, e->involved_name)
                         : NULL;
 
-                if (s && (!s->assigned || e->last_s > s->assigned->last_s))
-                        s->assigned = e;
+                if (s && (!s->assigned_event || e->last_s > s->assigned_event->last_s))
+                        s->assigned_event = e;
         }
-        for (struct outlook_service *s = w->services; s; s = s->hh.next) {
+        for (struct model_service *s = m->services; s; s = s->hh.next) {
                 const struct condition *c =
-                        s->o ? condition_get(&s->o->conditions, ANNOUNCED_CONDITION) : NULL;
+                        s->object ? condition_get(&s->object->conditions, ANNOUNCED_CONDITION) : NULL;
 
-                s->is_told = c && !strstr(c->message, "announced by ");
-                s->misheard = c && strstr(c->message, " is announced by ") ? c->message : NULL;
+                s->reported_unannounced = c && !strstr(c->message, "announced by ");
+                s->network_problem = c && strstr(c->message, " is announced by ") ? c->message : NULL;
                 if (c && strncmp(c->message, "announced by ", 13) == 0)
-                        add_announcers(w, s, c->message);
-                else if (!c && s->assigned)
-                        add_announcers(w, s, s->assigned->message);
+                        parse_announcers(m, s, c->message);
+                else if (!c && s->assigned_event)
+                        parse_announcers(m, s, s->assigned_event->message);
         }
 }
 
-static int add_services(struct outlook *w)
+static int add_services(struct model *m)
 {
-        struct outlook_service *s;
+        struct model_service *s;
 
-        SNAPSHOT_FOREACH(o, w->s, SNAP_SERVICE)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_SERVICE)
         {
-                s = service_at(w, o->ns, o->name, true);
+                s = get_service(m, o->ns, o->name, true);
                 if (!s)
                         return -ENOMEM;
-                s->o = service_of(o);
-                if (add_claims(w, s) < 0)
+                s->object = service_of(o);
+                if (add_claims(m, s) < 0)
                         return -ENOMEM;
         }
-        SNAPSHOT_FOREACH(o, w->s, SNAP_SLICE)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_SLICE)
         {
-                struct outlook_endpoints *e;
+                struct model_endpoints *e;
 
-                s = outlook_service(w, o->ns, endpointslice_of(o)->service);
+                s = model_find_service(m, o->ns, endpointslice_of(o)->service);
                 if (!s)
                         continue;
-                e = arena_calloc(w->a, 1, sizeof(*e));
+                e = arena_calloc(m->arena, 1, sizeof(*e));
                 if (!e)
                         return -ENOMEM;
-                *e = (struct outlook_endpoints){ endpointslice_of(o), s->slices };
-                s->slices = e;
-                s->any_endpoint |= claim_has_usable(e->o);
+                *e = (struct model_endpoints){ endpointslice_of(o), s->endpointslices };
+                s->endpointslices = e;
+                s->any_endpoint |= claim_has_usable(e->eps);
         }
-        SNAPSHOT_FOREACH(o, w->s, SNAP_L2STATUS)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_L2STATUS)
         {
                 const struct l2status *l = l2status_of(o);
 
-                s = outlook_service(w, l->service_ns, l->service_name);
+                s = model_find_service(m, l->service_ns, l->service_name);
                 if (s && l->node[0] != '\0' && s->n_announcers < ARRAY_LEN(s->announcers))
                         s->announcers[s->n_announcers++] = l->node;
         }
-        if (!snapshot_knows(w->s, SNAP_L2STATUS))
-                take_hearsay(w);
-        return arena_ok(w->a) ? 0 : -ENOMEM;
+        if (!snapshot_knows(m->snap, SNAP_L2STATUS))
+                infer_announcers(m);
+        return arena_ok(m->arena) ? 0 : -ENOMEM;
 }
 
-static int build(struct outlook *w)
+static int build(struct model *m)
 {
-        int r = cluster_new(&w->cluster, "", false, 0, &w->members);
+        int r = cluster_new(&m->cluster, "", false, 0, &m->members);
 
         if (r < 0)
                 return r;
-        SNAPSHOT_FOREACH(o, w->s, SNAP_NODE)
-        if (cluster_node(w->cluster, NULL, o, 0) < 0)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
+        if (cluster_node(m->cluster, NULL, o, 0) < 0)
                 return -ENOMEM;
-        SNAPSHOT_FOREACH(o, w->s, SNAP_POOL)
-        if (cluster_pool(w->cluster, NULL, o, 0) < 0)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
+        if (cluster_pool(m->cluster, NULL, o, 0) < 0)
                 return -ENOMEM;
-        SNAPSHOT_FOREACH(o, w->s, SNAP_AD)
-        if (cluster_ad(w->cluster, NULL, o, 0) < 0)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_AD)
+        if (cluster_ad(m->cluster, NULL, o, 0) < 0)
                 return -ENOMEM;
-        r = cluster_build(w->cluster);
+        r = cluster_build(m->cluster);
         if (r < 0)
                 return r;
-        w->t = cluster_tables(w->cluster);
-        w->speakers = arena_calloc(w->a, w->t->n_nodes + 1, sizeof(*w->speakers));
-        w->hears = arena_calloc(w->a, w->t->n_nodes + 1, sizeof(*w->hears));
-        if (!w->speakers || !w->hears || read_speakers(w) < 0)
+        m->tables = cluster_tables(m->cluster);
+        m->speakers = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->speakers));
+        m->reachable = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*m->reachable));
+        if (!m->speakers || !m->reachable || read_speakers(m) < 0)
                 return -ENOMEM;
-        return add_services(w);
+        return add_services(m);
 }
 
-int outlook_init(struct outlook *ret, const struct snapshot *s)
+int model_init(struct model *ret, const struct snapshot *s)
 {
         int r;
 
-        *ret = (struct outlook){ .s = s, .a = arena_new(1 << 20) };
-        r = ret->a ? elect_new(&ret->elect) : -ENOMEM;
+        *ret = (struct model){ .snap = s, .arena = arena_new(1 << 20) };
+        r = ret->arena ? elect_new(&ret->elect) : -ENOMEM;
         if (r == 0)
                 r = build(ret);
         if (r < 0)
-                outlook_fini(ret);
+                model_fini(ret);
         return r;
 }
 
-void outlook_fini(struct outlook *w)
+void model_fini(struct model *m)
 {
-        HASH_CLEAR(hh, w->services);
-        HASH_CLEAR(hh, w->addresses);
-        w->ipam = ipam_free(w->ipam);
-        w->cluster = cluster_free(w->cluster);
-        w->elect = elect_free(w->elect);
-        w->a = arena_free(w->a);
+        HASH_CLEAR(hh, m->services);
+        HASH_CLEAR(hh, m->addresses);
+        m->ipam = ipam_free(m->ipam);
+        m->cluster = cluster_free(m->cluster);
+        m->elect = elect_free(m->elect);
+        m->arena = arena_free(m->arena);
 }
 
 /* ---- Elections ---- */
 
 static const struct service *next_service(void *ctx)
 {
-        const struct outlook_claim **at = ctx;
+        const struct model_claim **at = ctx;
         const struct service *s = NULL;
 
         for (; *at && !s; *at = (*at)->next)
-                s = (*at)->s->o;
+                s = (*at)->service->object;
         return s;
 }
 
-static int fill_claims(struct outlook *w, const struct outlook_address *p, const struct cluster_pool *pool,
+static int fill_claims(struct model *m, const struct model_address *address, const struct cluster_pool *pool,
         struct elect_input *in, struct elect_claim *claims, struct ip *key)
 {
         size_t n = 0;
 
-        for (const struct outlook_claim *c = p->claims; c; c = c->next, n++) {
-                const struct elect_ad **ads =
-                        arena_calloc(w->a, pool->n_ads + 1, sizeof(const struct elect_ad *));
-                uint64_t *local = arena_calloc(w->a, ELECT_WORDS(w->t->n_nodes) + 1, sizeof(*local));
+        for (const struct model_claim *c = address->claims; c; c = c->next, n++) {
+                const struct elect_ad **l2advs =
+                        arena_calloc(m->arena, pool->n_ads + 1, sizeof(const struct elect_ad *));
+                uint64_t *local = arena_calloc(m->arena, ELECT_WORDS(m->tables->n_nodes) + 1, sizeof(*local));
 
-                if (!arena_ok(w->a))
+                if (!arena_ok(m->arena))
                         return -ENOMEM;
-                claim_fill(&claims[n], c->s->o, c->s->any_endpoint, pool, ads, local);
+                claim_fill(&claims[n], c->service->object, c->service->any_endpoint, pool, l2advs, local);
                 /* If EndpointSlices are unknown, assume that every node has an endpoint. */
-                if (!snapshot_knows(w->s, SNAP_SLICE)) {
+                if (!snapshot_knows(m->snap, SNAP_SLICE)) {
                         claims[n].any_endpoint = true;
-                        memset(local, 0xff, ELECT_WORDS(w->t->n_nodes) * sizeof(*local));
+                        memset(local, 0xff, ELECT_WORDS(m->tables->n_nodes) * sizeof(*local));
                 }
-                for (const struct outlook_endpoints *e = c->s->slices; e && claims[n].local_policy;
+                for (const struct model_endpoints *e = c->service->endpointslices; e && claims[n].local_policy;
                         e = e->next)
-                        claim_local(w->cluster, e->o, local);
-                if (n == 0 || ip_cmp(&c->s->claims->ip, key) < 0)
-                        *key = c->s->claims->ip;
+                        claim_local(m->cluster, e->eps, local);
+                if (n == 0 || ip_cmp(&c->service->claims->ip, key) < 0)
+                        *key = c->service->claims->ip;
         }
         in->n_claims = n;
         return 0;
 }
 
-int outlook_elect(struct outlook *w, const struct outlook_address *p, struct outlook_election *ret)
+int model_elect(struct model *m, const struct model_address *address, struct model_election *ret)
 {
-        struct elect_input in = { .nodes = w->t->nodes, .n_nodes = w->t->n_nodes };
-        struct elect_place *places;
+        struct elect_input in = { .nodes = m->tables->nodes, .n_nodes = m->tables->n_nodes };
+        struct elect_place *node_results;
         struct elect_claim *claims;
         char text[IP_TEXT_MAX];
-        struct ip key = p->ip;
-        const struct outlook_claim *at = p->claims;
+        struct ip key = address->ip;
+        const struct model_claim *at = address->claims;
         size_t n = 0;
         int r;
 
-        *ret = (struct outlook_election){
-                .pool = claim_pool(w->cluster, &p->ip, next_service, &at),
+        *ret = (struct model_election){
+                .pool = claim_pool(m->cluster, &address->ip, next_service, &at),
                 .result = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX },
         };
         if (!ret->pool)
                 return 0;
-        for (const struct outlook_claim *c = p->claims; c; c = c->next)
+        for (const struct model_claim *c = address->claims; c; c = c->next)
                 n++;
-        claims = arena_calloc(w->a, n + 1, sizeof(*claims));
-        places = arena_calloc(w->a, w->t->n_nodes + 1, sizeof(*places));
-        if (!arena_ok(w->a) || fill_claims(w, p, ret->pool, &in, claims, &key) < 0)
+        claims = arena_calloc(m->arena, n + 1, sizeof(*claims));
+        node_results = arena_calloc(m->arena, m->tables->n_nodes + 1, sizeof(*node_results));
+        if (!arena_ok(m->arena) || fill_claims(m, address, ret->pool, &in, claims, &key) < 0)
                 return -ENOMEM;
         in.key = ip_format(&key, text);
         in.claims = claims;
-        r = elect_run(&ret->result, w->elect, &in, places);
+        r = elect_run(&ret->result, m->elect, &in, node_results);
         if (r == 0)
-                r = elect_rank(w->elect, &in, places);
-        ret->places = places;
+                r = elect_rank(m->elect, &in, node_results);
+        ret->node_results = node_results;
         ret->claims = claims;
         ret->n_claims = n;
-        return r == 0 ? links_arrange(w, ret, places, &p->ip) : r;
+        return r == 0 ? link_rank_reorder(m, ret, node_results, &address->ip) : r;
 }
 
-enum elect_reason outlook_outcome(const struct outlook_election *e, const struct outlook_claim *c)
+enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c)
 {
         enum elect_reason r;
         size_t i = 0;
 
         if (!e->pool)
                 return ELECT_IP_NOT_ALLOWED;
-        for (const struct outlook_claim *x = c->address->claims; x && x != c; x = x->next)
+        for (const struct model_claim *x = c->address->claims; x && x != c; x = x->next)
                 i++;
         r = elect_claim_reason(&e->claims[i]);
         if (r != ELECT_ANNOUNCED)
@@ -515,14 +515,14 @@ enum elect_reason outlook_outcome(const struct outlook_election *e, const struct
         return e->result.chosen == SIZE_MAX ? ELECT_NO_CANDIDATE : ELECT_ANNOUNCED;
 }
 
-const char *outlook_announcer(const struct outlook *w, const struct outlook_service *s, const char *elected)
+const char *model_announcer(const struct model *m, const struct model_service *s, const char *elected)
 {
         const char *best = "";
 
         for (size_t i = 0; i < s->n_announcers; i++) {
-                const struct outlook_speaker *sp = outlook_speaker(w, s->announcers[i]);
+                const struct model_speaker *sp = model_find_speaker(m, s->announcers[i]);
 
-                if (!sp || (w->speakers_known && !sp->lives))
+                if (!sp || (m->speakers_known && !sp->alive))
                         /* Skip a stale status from a node that was deleted or whose speaker is down. */
                         continue;
                 if (best[0] == '\0' || strcmp(s->announcers[i], elected) == 0)
@@ -533,151 +533,151 @@ const char *outlook_announcer(const struct outlook *w, const struct outlook_serv
 
 /* ---- Simulated allocation ---- */
 
-static int fill_ipam(struct outlook *w)
+static int fill_ipam(struct model *m)
 {
-        const struct snapshot_list *l = &w->s->lists[SNAP_POOL];
-        const struct pool **pools = arena_calloc(w->a, l->n + 1, sizeof(const struct pool *));
-        size_t n = 0, room = 1;
+        const struct snapshot_list *l = &m->snap->lists[SNAP_POOL];
+        const struct pool **pools = arena_calloc(m->arena, l->n + 1, sizeof(const struct pool *));
+        size_t n = 0, capacity = 1;
         struct ip *ips;
         int r;
 
-        SNAPSHOT_FOREACH(o, w->s, SNAP_NODE)
-        room += node_of(o)->n_addresses;
-        ips = arena_calloc(w->a, room, sizeof(*ips));
-        if (!arena_ok(w->a))
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
+        capacity += node_of(o)->n_addresses;
+        ips = arena_calloc(m->arena, capacity, sizeof(*ips));
+        if (!arena_ok(m->arena))
                 return -ENOMEM;
         for (size_t i = 0; i < l->n; i++)
                 pools[i] = pool_of(l->v[i]);
-        SNAPSHOT_FOREACH(o, w->s, SNAP_NODE)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
         for (size_t i = 0; i < node_of(o)->n_addresses; i++)
                 ips[n++] = node_of(o)->addresses[i];
-        r = ipam_set_pools(w->ipam, pools, l->n, 0);
+        r = ipam_set_pools(m->ipam, pools, l->n, 0);
         if (r >= 0)
-                r = ipam_set_nodes(w->ipam, ips, n);
+                r = ipam_set_nodes(m->ipam, ips, n);
         return MIN(r, 0);
 }
 
 /* Records why the Service got no IP by repeating the allocation. The allocation fails again, so it does not
  * change the ipam. */
-static int keep_refusals(struct outlook *w, struct outlook_service *s, const struct plan_in *in)
+static int record_rejections(struct model *m, struct model_service *s, const struct plan_in *in)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
-        struct ipam_why *why = arena_calloc(w->a, 1, sizeof(*why));
+        struct ipam_why *rejections = arena_calloc(m->arena, 1, sizeof(*rejections));
         struct request q;
         int r;
 
-        if (!a || !why || request_init(&q, a, in->service, in->ns_labels) < 0)
+        if (!a || !rejections || request_init(&q, a, in->service, in->ns_labels) < 0)
                 return -ENOMEM;
         if (q.fault != REQUEST_OK)
                 return 0;
-        r = ipam_allocate(w->ipam, &q, 0, why);
-        for (size_t i = 0; i < why->n; i++) {
+        r = ipam_allocate(m->ipam, &q, 0, rejections);
+        for (size_t i = 0; i < rejections->n; i++) {
                 /* Copy the names, because the next change to the ipam may free them. */
-                why->v[i].pool = arena_dup(w->a, why->v[i].pool);
-                why->v[i].other = arena_dup(w->a, why->v[i].other);
+                rejections->v[i].pool = arena_dup(m->arena, rejections->v[i].pool);
+                rejections->v[i].other = arena_dup(m->arena, rejections->v[i].other);
         }
-        s->refusals = why->n > 0 ? why : NULL;
-        return r == -ENOMEM || !arena_ok(w->a) ? -ENOMEM : 0;
+        s->rejections = rejections->n > 0 ? rejections : NULL;
+        return r == -ENOMEM || !arena_ok(m->arena) ? -ENOMEM : 0;
 }
 
-static const char *due_text(struct outlook *w, const struct plan *p)
+static const char *format_planned_ips(struct model *m, const struct plan *plan)
 {
         const char *text = "";
 
-        if (!p->ingress_differs)
+        if (!plan->ingress_differs)
                 return NULL;
-        for (size_t i = 0; i < p->n_ingress; i++)
-                text = arena_printf(w->a, "%s%s%s", text, i ? " and " : "", p->ingress[i].ip);
+        for (size_t i = 0; i < plan->n_ingress; i++)
+                text = arena_printf(m->arena, "%s%s%s", text, i ? " and " : "", plan->ingress[i].ip);
         return text;
 }
 
-int outlook_replan(struct outlook *w, struct outlook_service *s)
+int model_replan(struct model *m, struct model_service *s)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
-        const struct object *ns = snapshot_find(w->s, SNAP_NAMESPACE, "", s->o->meta.ns);
-        const struct plan_in in = { .service = s->o, .ns_labels = ns ? &ns->labels : NULL };
-        const struct plan_conf conf = { .lb_class = w->s->lb_class };
-        struct plan p;
-        int r = a ? plan_service(&p, a, w->ipam, &conf, &in, 0) : -ENOMEM;
+        const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", s->object->meta.ns);
+        const struct plan_in in = { .service = s->object, .ns_labels = ns ? &ns->labels : NULL };
+        const struct plan_conf conf = { .lb_class = m->snap->lb_class };
+        struct plan plan;
+        int r = a ? plan_service(&plan, a, m->ipam, &conf, &in, 0) : -ENOMEM;
 
         if (r < 0)
                 return r;
-        s->state = p.state;
-        s->why = "";
-        s->refusals = NULL;
-        s->due = due_text(w, &p);
-        if (p.state == PLAN_NOT_OURS)
+        s->state = plan.state;
+        s->message = "";
+        s->rejections = NULL;
+        s->planned_ips = format_planned_ips(m, &plan);
+        if (plan.state == PLAN_NOT_OURS)
                 return 0;
-        if (p.condition && p.state != PLAN_ASSIGNED)
-                s->why = arena_dup(w->a, p.condition->message);
+        if (plan.condition && plan.state != PLAN_ASSIGNED)
+                s->message = arena_dup(m->arena, plan.condition->message);
         /* The Service has an IP for each of its families. */
-        if (p.state == PLAN_ASSIGNED && (s->o->cluster_ips.n < 2 || p.n_ingress > 1))
+        if (plan.state == PLAN_ASSIGNED && (s->object->cluster_ips.n < 2 || plan.n_ingress > 1))
                 return 0;
-        return keep_refusals(w, s, &in);
+        return record_rejections(m, s, &in);
 }
 
 /* Undoes a trial allocation by restoring the Service's real IPs from @allocation. */
-static int give_back(struct outlook *w, const struct outlook_service *s, const struct ipam_held *held)
+static int restore_allocation(struct model *m, const struct model_service *s, const struct ipam_held *allocation)
 {
         CLEANUP(arena_freep) struct arena *a = NULL;
-        const struct object *ns = snapshot_find(w->s, SNAP_NAMESPACE, "", s->o->meta.ns);
+        const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", s->object->meta.ns);
         struct ipam_held now;
         struct request q;
         int r;
 
-        if (!ipam_get(w->ipam, s->key, &now))
+        if (!ipam_get(m->ipam, s->key, &now))
                 return 0;
-        if (now.n == held->n && memcmp(now.ips, held->ips, now.n * sizeof(now.ips[0])) == 0)
+        if (now.n == allocation->n && memcmp(now.ips, allocation->ips, now.n * sizeof(now.ips[0])) == 0)
                 return 0;
         a = arena_new(4096);
-        r = a ? request_init(&q, a, s->o, ns ? &ns->labels : NULL) : -ENOMEM;
-        return r < 0 ? r : MIN(ipam_claim(w->ipam, &q, held->ips, held->n, 0, NULL), 0);
+        r = a ? request_init(&q, a, s->object, ns ? &ns->labels : NULL) : -ENOMEM;
+        return r < 0 ? r : MIN(ipam_claim(m->ipam, &q, allocation->ips, allocation->n, 0, NULL), 0);
 }
 
-static int try_service(struct outlook *w, struct outlook_service *s)
+static int simulate_service(struct model *m, struct model_service *s)
 {
-        struct ipam_held held = { .n = 0 };
+        struct ipam_held allocation = { .n = 0 };
         int r;
 
         /* If the ipam does not know the Service, the allocation stays empty. */
-        (void)ipam_get(w->ipam, s->key, &held);
-        r = outlook_replan(w, s);
-        return r < 0 ? r : give_back(w, s, &held);
+        (void)ipam_get(m->ipam, s->key, &allocation);
+        r = model_replan(m, s);
+        return r < 0 ? r : restore_allocation(m, s, &allocation);
 }
 
-int outlook_claim(struct outlook *w)
+int model_load_ipam(struct model *m)
 {
         const struct ipam_conf none = { .reuse_delay_ms = 0 };
-        const struct plan_conf conf = { .lb_class = w->s->lb_class };
-        const struct snapshot_list *l = &w->s->lists[SNAP_SERVICE];
-        struct plan_in *v = arena_calloc(w->a, l->n + 1, sizeof(*v));
+        const struct plan_conf conf = { .lb_class = m->snap->lb_class };
+        const struct snapshot_list *l = &m->snap->lists[SNAP_SERVICE];
+        struct plan_in *v = arena_calloc(m->arena, l->n + 1, sizeof(*v));
         int r = v ? 0 : -ENOMEM;
 
-        if (r == 0 && w->ipam)
-                ipam_forget(w->ipam);
+        if (r == 0 && m->ipam)
+                ipam_forget(m->ipam);
         else if (r == 0)
-                r = ipam_new(&w->ipam, &none);
+                r = ipam_new(&m->ipam, &none);
         if (r == 0)
-                r = fill_ipam(w);
+                r = fill_ipam(m);
         if (r < 0)
                 return r;
         for (size_t i = 0; i < l->n; i++) {
-                const struct object *ns = snapshot_find(w->s, SNAP_NAMESPACE, "", l->v[i]->ns);
+                const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", l->v[i]->ns);
 
                 v[i] = (struct plan_in){ service_of(l->v[i]), ns ? &ns->labels : NULL };
         }
-        return plan_claim_all(w->ipam, &conf, v, l->n, 0);
+        return plan_claim_all(m->ipam, &conf, v, l->n, 0);
 }
 
-int outlook_allocate(struct outlook *w)
+int model_simulate_allocation(struct model *m)
 {
-        int r = w->ipam ? 0 : outlook_claim(w);
+        int r = m->ipam ? 0 : model_load_ipam(m);
 
-        if (w->is_allocated)
+        if (m->is_allocated)
                 return r;
-        for (struct outlook_service *s = w->services; s && r == 0; s = s->hh.next)
-                if (s->o && (!w->only || s == w->only))
-                        r = try_service(w, s);
-        w->is_allocated = r == 0;
+        for (struct model_service *s = m->services; s && r == 0; s = s->hh.next)
+                if (s->object && (!m->only_service || s == m->only_service))
+                        r = simulate_service(m, s);
+        m->is_allocated = r == 0;
         return r;
 }

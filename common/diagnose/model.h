@@ -15,130 +15,130 @@
 #include "common/election/claim.h"
 #include "common/ipam/plan.h"
 
-struct outlook_claim { /* One IP of one Service. */
+struct model_claim { /* One IP of one Service. */
         struct ip ip;
-        struct outlook_service *s;
-        struct outlook_address *address;
-        struct outlook_claim *next; /* The next claim on the same IP, in reverse snapshot order. */
+        struct model_service *service;
+        struct model_address *address;
+        struct model_claim *next; /* The next claim on the same IP, in reverse snapshot order. */
 };
 
-struct outlook_endpoints {
-        const struct endpointslice *o;
-        struct outlook_endpoints *next;
+struct model_endpoints {
+        const struct endpointslice *eps;
+        struct model_endpoints *next;
 };
 
-struct outlook_service {
+struct model_service {
         UT_hash_handle hh; /* Keyed by key. */
         const char *key; /* "namespace/name". */
-        const struct service *o; /* The Service object. Always set once the model is built. */
-        struct outlook_endpoints *slices;
+        const struct service *object; /* The Service object. Always set once the model is built. */
+        struct model_endpoints *endpointslices;
         /* ELECT_ANNOUNCED if the Service claims IPs, otherwise the reason why it does not. */
         enum elect_reason reason;
-        struct outlook_claim *claims;
+        struct model_claim *claims;
         size_t n_claims;
         bool any_endpoint;
         /* The nodes named by the Service's ServiceL2Statuses. If those cannot be read, the nodes named by its
          * Announced condition or by its latest nodeAssigned event. */
         const char *announcers[4];
         size_t n_announcers;
-        const struct event *assigned; /* The latest nodeAssigned event, or NULL. */
-        bool is_told; /* The Announced condition says that no node announces the Service. */
+        const struct event *assigned_event; /* The latest nodeAssigned event, or NULL. */
+        bool reported_unannounced; /* The Announced condition says that no node announces the Service. */
         /* The message of the Announced condition if it says that an IP is announced but has a problem on the
          * network; otherwise NULL. */
-        const char *misheard;
+        const char *network_problem;
         /* The following fields are set by model_simulate_allocation(). */
         enum plan_state state;
-        const char *why; /* Explains why the Service does not get what it requests; otherwise "". */
+        const char *message; /* Explains why the Service does not get what it requests; otherwise "". */
         /* Why each pool rejected the request; NULL if there are no rejections. */
-        const struct ipam_why *refusals;
+        const struct ipam_why *rejections;
         /* The IPs that the controller would assign, as text; NULL if they are the current IPs. */
-        const char *due;
+        const char *planned_ips;
 };
 
-struct outlook_address {
+struct model_address {
         UT_hash_handle hh;
         struct ip ip;
-        struct outlook_claim *claims;
+        struct model_claim *claims;
 };
 
-struct outlook_speaker { /* What is known about the speaker on one node. */
+struct model_speaker { /* What is known about the speaker on one node. */
         const char *node;
         const struct pod *pod; /* NULL if no speaker Pod is known on the node. */
         const struct object *state; /* The speaker's ConfigurationState, or NULL. */
         const struct nodereport *report; /* NULL if the speaker has not published a report. */
-        bool is_vouched; /* According to Kubernetes, the speaker is running and its node is Ready. */
+        bool is_running; /* According to Kubernetes, the speaker is running and its node is Ready. */
         /* Number of other running speakers that see this speaker as alive, and as dead or left. */
-        unsigned alive, gone;
-        bool lives; /* Best estimate, from is_running and the votes. */
-        bool theirs; /* The speaker is MetalLB's Go speaker. */
+        unsigned alive_votes, down_votes;
+        bool alive; /* Best estimate, from is_running and the votes. */
+        bool is_legacy; /* The speaker is MetalLB's Go speaker. */
 };
 
-struct outlook {
-        const struct snapshot *s;
-        struct arena *a; /* Owns the model's memory and the strings of all diagnoses. */
+struct model {
+        const struct snapshot *snap;
+        struct arena *arena; /* Owns the model's memory and the strings of all diagnoses. */
         struct cluster *cluster;
-        const struct cluster_tables *t;
+        const struct cluster_tables *tables;
         struct elect *elect;
         struct members members;
-        struct outlook_speaker *speakers; /* One entry per Node, parallel to tables->nodes. */
+        struct model_speaker *speakers; /* One entry per Node, parallel to tables->nodes. */
         /* For each speaker, a bitmap of the nodes that it can reach over memberlist. An entry is NULL if the
          * speaker is down or reports no membership. */
-        uint64_t **hears;
+        uint64_t **reachable;
         bool speakers_known; /* If false, every Node is assumed to have a speaker. */
-        size_t n_speakers, n_pods; /* Number of live speakers, and of speaker Pods. */
-        bool all_nodes; /* The speakers ignore the exclude-from-external-load-balancers label. */
-        struct outlook_service *services; /* Hash table. Iteration follows the snapshot order. */
-        struct outlook_address *addresses; /* Hash table, keyed by IP. */
+        size_t n_alive_speakers, n_speaker_pods; /* Number of live speakers, and of speaker Pods. */
+        bool ignore_exclude; /* The speakers ignore the exclude-from-external-load-balancers label. */
+        struct model_service *services; /* Hash table. Iteration follows the snapshot order. */
+        struct model_address *addresses; /* Hash table, keyed by IP. */
         struct ipam *ipam; /* Set by model_load_ipam(). */
         bool is_allocated;
-        const struct outlook_service *only; /* If not NULL, allocation is simulated for this Service only. */
+        const struct model_service *only_service; /* If not NULL, allocation is simulated for this Service only. */
 };
 
 /* Builds the model. @s is borrowed and must be sealed. Returns 0 or -ENOMEM. */
-int outlook_init(struct outlook *ret, const struct snapshot *s) MUST_CHECK;
-void outlook_fini(struct outlook *w); /* Idempotent. */
+int model_init(struct model *ret, const struct snapshot *s) MUST_CHECK;
+void model_fini(struct model *m); /* Idempotent. */
 
-struct outlook_service *outlook_service(const struct outlook *w, const char *ns, const char *name);
-struct outlook_address *outlook_address(const struct outlook *w, const struct ip *ip);
+struct model_service *model_find_service(const struct model *m, const char *ns, const char *name);
+struct model_address *model_find_address(const struct model *m, const struct ip *ip);
 
-struct outlook_election {
+struct model_election {
         const struct cluster_pool *pool; /* NULL if the IP is in no pool. */
         struct elect_result result;
-        const struct elect_place *places; /* One ranked result per node; NULL if pool is NULL. */
+        const struct elect_place *node_results; /* One ranked result per node; NULL if pool is NULL. */
         const struct elect_claim *claims; /* In the same order as model_address.claims. */
         size_t n_claims;
 };
 
 /* Runs the speaker's election for @address, including the link ranking of link_rank.h. The result is
  * allocated in the model's arena. Returns 0 or -ENOMEM. */
-int outlook_elect(
-        struct outlook *w, const struct outlook_address *p, struct outlook_election *ret) MUST_CHECK;
+int model_elect(
+        struct model *m, const struct model_address *address, struct model_election *ret) MUST_CHECK;
 /* Returns the result of the election for one claim: ELECT_ANNOUNCED, or the reason why no node announces
  * it. */
-enum elect_reason outlook_outcome(const struct outlook_election *e, const struct outlook_claim *c);
+enum elect_reason model_claim_reason(const struct model_election *e, const struct model_claim *c);
 
 /* Loads the IPs from every Service's status into m->ipam, as the controller does at startup. Calling it again
  * resets m->ipam. The snapshot must contain all Services. Returns 0 or -ENOMEM. */
-int outlook_claim(struct outlook *w) MUST_CHECK;
+int model_load_ipam(struct model *m) MUST_CHECK;
 
 /* Runs the controller's allocation rules for each Service and sets its state, message and rejections. Each
  * trial allocation is undone, so m->ipam ends up with the IPs that the Services really have. Only the first
  * call does any work. The snapshot must contain all Services. Returns 0 or -ENOMEM. */
-int outlook_allocate(struct outlook *w) MUST_CHECK;
+int model_simulate_allocation(struct model *m) MUST_CHECK;
 
 /* Reconciles one Service against m->ipam and keeps the resulting allocation. Returns 0 or -ENOMEM. */
-int outlook_replan(struct outlook *w, struct outlook_service *s) MUST_CHECK;
+int model_replan(struct model *m, struct model_service *s) MUST_CHECK;
 
 /* Returns a node that reports announcing the Service, preferring @elected if there are several. Returns "" if
  * there is none. */
-const char *outlook_announcer(const struct outlook *w, const struct outlook_service *s, const char *elected);
+const char *model_announcer(const struct model *m, const struct model_service *s, const char *elected);
 
 /* Returns the speaker entry of @node, or NULL if there is no such Node. */
-const struct outlook_speaker *outlook_speaker(const struct outlook *w, const char *node);
+const struct model_speaker *model_find_speaker(const struct model *m, const char *node);
 /* Returns true if memberlist is partitioned between the live speakers with the indexes @a and @b. @reachable
  * is model.reachable and has @n entries.
  *
  * A speaker that alone has lost its peer may just be the first to notice that the peer died. The loss must
  * therefore be mutual. If the peer publishes no membership, every speaker that reaches the peer must have
  * lost the first speaker instead. */
-bool outlook_is_cut(uint64_t *const *hears, size_t n, size_t a, size_t b);
+bool model_is_partitioned(uint64_t *const *reachable, size_t n, size_t a, size_t b);

@@ -6,22 +6,22 @@
 
 #include "common/diagnose/pods.h"
 
-static bool tells(enum snapshot_kind kind, const struct object *o)
+static bool indicates_namespace(enum snapshot_kind kind, const struct object *o)
 {
-        return kind != SNAP_POD || pod_is_speaker(pod_of(o)) || pod_is_controller(pod_of(o));
+        return kind != SNAP_POD || pods_is_speaker(pod_of(o)) || pods_is_controller(pod_of(o));
 }
 
-static size_t count(const struct snapshot_list *l, enum snapshot_kind kind, const char *ns)
+static size_t count_in_namespace(const struct snapshot_list *l, enum snapshot_kind kind, const char *ns)
 {
         size_t n = 0;
 
         for (size_t i = 0; i < l->n; i++)
-                n += strcmp(l->v[i]->ns, ns) == 0 && tells(kind, l->v[i]);
+                n += strcmp(l->v[i]->ns, ns) == 0 && indicates_namespace(kind, l->v[i]);
         return n;
 }
 
 /* Returns the namespace that has the most objects of @kind, or NULL if there are no such objects. */
-static const char *where_most(const struct snapshot *s, enum snapshot_kind kind)
+static const char *most_common_namespace(const struct snapshot *s, enum snapshot_kind kind)
 {
         const struct snapshot_list *l = &s->lists[kind];
         const char *best = NULL, *last = NULL;
@@ -31,12 +31,12 @@ static const char *where_most(const struct snapshot *s, enum snapshot_kind kind)
                 const char *ns = l->v[i]->ns;
                 size_t n;
 
-                if (!tells(kind, l->v[i]) || (last && strcmp(last, ns) == 0))
+                if (!indicates_namespace(kind, l->v[i]) || (last && strcmp(last, ns) == 0))
                         /* Lists are mostly sorted by namespace, so this avoids most repeated counting. */
                         continue;
                 last = ns;
-                n = count(l, kind, ns);
-                if (n > best_n || (n == best_n && strcmp(ns, HOME_NAMESPACE) == 0)) {
+                n = count_in_namespace(l, kind, ns);
+                if (n > best_n || (n == best_n && strcmp(ns, NAMESPACE_DEFAULT_INSTALL) == 0)) {
                         best = ns;
                         best_n = n;
                 }
@@ -44,21 +44,21 @@ static const char *where_most(const struct snapshot *s, enum snapshot_kind kind)
         return best;
 }
 
-const char *home_find(const struct snapshot *s)
+const char *namespace_detect(const struct snapshot *s)
 {
         static const enum snapshot_kind kinds[] = { SNAP_CONFSTATE, SNAP_POD, SNAP_L2STATUS, SNAP_POOL,
                 SNAP_AD };
 
         for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-                const char *ns = where_most(s, kinds[i]);
+                const char *ns = most_common_namespace(s, kinds[i]);
 
                 if (ns)
                         return ns;
         }
-        return HOME_NAMESPACE;
+        return NAMESPACE_DEFAULT_INSTALL;
 }
 
-void home_set(struct snapshot *s, const char *ns)
+void namespace_set(struct snapshot *s, const char *ns)
 {
         size_t n = MIN(strlen(ns), sizeof(s->ns) - 1);
 
@@ -66,12 +66,12 @@ void home_set(struct snapshot *s, const char *ns)
         s->ns[n] = '\0';
 }
 
-static bool is_at_home(const struct snapshot *s, enum snapshot_kind kind, const struct object *o)
+static bool should_keep(const struct snapshot *s, enum snapshot_kind kind, const struct object *o)
 {
-        return (!snapshot_types[kind].is_ours && kind != SNAP_POD) || strcmp(o->ns, s->ns) == 0;
+        return (!snapshot_types[kind].is_metallb && kind != SNAP_POD) || strcmp(o->ns, s->ns) == 0;
 }
 
-int home_clear(struct snapshot *s)
+int namespace_filter(struct snapshot *s)
 {
         int r = 0;
 
@@ -83,32 +83,32 @@ int home_clear(struct snapshot *s)
                         /* The snapshot owns the object, so casting away const is safe. */
                         struct object *o = (struct object *)(uintptr_t)l->v[i];
 
-                        if (is_at_home(s, k, o))
+                        if (should_keep(s, k, o))
                                 l->v[n++] = o;
                         else if (k == SNAP_POOL || k == SNAP_AD)
-                                r = MIN(snapshot_add_stray(s, k, o), r);
+                                r = MIN(snapshot_add_misplaced(s, k, o), r);
                         else
                                 (void)object_free(o);
                 }
                 if (k == SNAP_POD && n == 0 && l->n > 0)
                         /* A file that has only unrelated Pods says nothing about the Pods of this
                          * installation. */
-                        l->have = SNAP_UNKNOWN;
+                        l->state = SNAP_UNKNOWN;
                 l->n = n;
         }
         return r;
 }
 
-const struct object *home_only_stray(const struct snapshot *s, enum snapshot_kind kind)
+const struct object *namespace_only_misplaced(const struct snapshot *s, enum snapshot_kind kind)
 {
-        const struct snapshot_list *l = &s->strays[kind == SNAP_AD];
+        const struct snapshot_list *l = &s->misplaced[kind == SNAP_AD];
 
         return s->lists[kind].n == 0 && l->n > 0 ? l->v[0] : NULL;
 }
 
-bool home_has_stray(const struct snapshot *s, enum snapshot_kind kind, const struct object *o)
+bool namespace_is_misplaced(const struct snapshot *s, enum snapshot_kind kind, const struct object *o)
 {
-        const struct snapshot_list *l = &s->strays[kind == SNAP_AD];
+        const struct snapshot_list *l = &s->misplaced[kind == SNAP_AD];
 
         for (size_t i = 0; i < l->n; i++)
                 if (strcmp(l->v[i]->ns, o->ns) == 0 && strcmp(l->v[i]->name, o->name) == 0)

@@ -7,19 +7,19 @@
  * user has created in another namespace are called "misplaced". */
 #include "common/diagnose/snapshot.h"
 
-#define HOME_NAMESPACE "metallb-system" /* Used if the namespace is neither specified nor detected. */
+#define NAMESPACE_DEFAULT_INSTALL "metallb-system" /* Used if the namespace is neither specified nor detected. */
 
 /* Returns the namespace with the most ConfigurationStates. If there are none, the following are tried in
  * order: controller and speaker Pods, ServiceL2Statuses, pools, L2Advertisements. The result is borrowed from
  * @s or is NAMESPACE_DEFAULT_INSTALL. */
-const char *home_find(const struct snapshot *s);
+const char *namespace_detect(const struct snapshot *s);
 /* Sets the install namespace of @s, truncating @ns if it does not fit. */
-void home_set(struct snapshot *s, const char *ns);
+void namespace_set(struct snapshot *s, const char *ns);
 /* Removes the metallb.io objects and Pods that are outside s->ns. Removed pools and L2Advertisements are
  * moved to s->misplaced. Returns 0 or -ENOMEM. */
-int home_clear(struct snapshot *s) MUST_CHECK;
+int namespace_filter(struct snapshot *s) MUST_CHECK;
 /* If objects of @kind (SNAP_POOL or SNAP_AD) exist only in other namespaces, returns one of them. Otherwise
  * returns NULL. */
-const struct object *home_only_stray(const struct snapshot *s, enum snapshot_kind kind);
+const struct object *namespace_only_misplaced(const struct snapshot *s, enum snapshot_kind kind);
 /* Returns true if namespace_filter() removed an object of @kind with the namespace and name of @o. */
-bool home_has_stray(const struct snapshot *s, enum snapshot_kind kind, const struct object *o);
+bool namespace_is_misplaced(const struct snapshot *s, enum snapshot_kind kind, const struct object *o);

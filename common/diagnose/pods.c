@@ -16,7 +16,7 @@ static const char *label(const struct pod *p, const char *key)
 /* Returns true if the Pod belongs to another application. Other applications have controllers too, and
  * ingress-nginx even uses the same component label. A MetalLB Pod is recognised by its name label or, because
  * a chart value can change that label, by its image. */
-static bool is_anothers(const struct pod *p)
+static bool is_other_application(const struct pod *p)
 {
         const char *name = label(p, "app.kubernetes.io/name"), *app = label(p, "app");
 
@@ -33,17 +33,17 @@ static const char *component(const struct pod *p)
         return c;
 }
 
-bool pod_is_speaker(const struct pod *p)
+bool pods_is_speaker(const struct pod *p)
 {
         return strcmp(component(p), "speaker") == 0;
 }
 
-bool pod_is_controller(const struct pod *p)
+bool pods_is_controller(const struct pod *p)
 {
-        return strcmp(component(p), "controller") == 0 && !is_anothers(p);
+        return strcmp(component(p), "controller") == 0 && !is_other_application(p);
 }
 
-const char *pod_flag(const struct pod *p, const char *name)
+const char *pods_flag_value(const struct pod *p, const char *name)
 {
         size_t n = strlen(name);
 
@@ -63,23 +63,23 @@ const char *pod_flag(const struct pod *p, const char *name)
         return NULL;
 }
 
-const char *pod_version(const struct pod *p)
+const char *pods_image_tag(const struct pod *p)
 {
         const char *slash = strrchr(p->image, '/'), *colon = strchr(slash ? slash : p->image, ':');
 
         return colon ? colon + 1 : "";
 }
 
-bool pod_ignores_exclude(const struct pod *p)
+bool pods_ignores_exclude_label(const struct pod *p)
 {
-        const char *flag = pod_flag(p, "ignore-exclude-lb");
+        const char *flag = pods_flag_value(p, "ignore-exclude-lb");
 
         return flag && strcmp(flag, "false") != 0;
 }
 
 /* Returns the --lb-class of a controller or speaker Pod, "" if none of them has the flag, or NULL if there
  * are no such Pods. */
-static const char *class_by_pods(const struct snapshot *s)
+static const char *class_from_pods(const struct snapshot *s)
 {
         const char *class = NULL;
 
@@ -87,10 +87,10 @@ static const char *class_by_pods(const struct snapshot *s)
         {
                 const struct pod *p = pod_of(o);
 
-                if (!pod_is_speaker(p) && !pod_is_controller(p))
+                if (!pods_is_speaker(p) && !pods_is_controller(p))
                         continue;
-                if (pod_flag(p, "lb-class"))
-                        return pod_flag(p, "lb-class");
+                if (pods_flag_value(p, "lb-class"))
+                        return pods_flag_value(p, "lb-class");
                 class = "";
         }
         return class;
@@ -98,31 +98,31 @@ static const char *class_by_pods(const struct snapshot *s)
 
 /* Returns the class of the Services that have an IP from this installation. Returns NULL if there are no such
  * Services or if their classes differ. */
-static const char *class_by_services(const struct snapshot *s, bool *any)
+static const char *class_from_services(const struct snapshot *s, bool *any_has_class)
 {
         const char *class = NULL;
 
         SNAPSHOT_FOREACH(o, s, SNAP_SERVICE)
         {
-                const char *theirs = service_of(o)->lb_class ? service_of(o)->lb_class : "";
+                const char *service_class = service_of(o)->lb_class ? service_of(o)->lb_class : "";
 
-                *any |= service_of(o)->is_load_balancer && theirs[0] != '\0';
+                *any_has_class |= service_of(o)->is_load_balancer && service_class[0] != '\0';
                 if (!service_of(o)->is_load_balancer || !service_annotation(o, "ip-allocated-from-pool"))
                         continue;
-                if (class && strcmp(class, theirs) != 0)
+                if (class && strcmp(class, service_class) != 0)
                         return NULL;
-                class = theirs;
+                class = service_class;
         }
         return class;
 }
 
-void programs_read_class(struct snapshot *s, const char *told)
+void pods_detect_lb_class(struct snapshot *s, const char *user_class)
 {
-        const char *class = told ? told : class_by_pods(s);
-        bool any = false;
+        const char *class = user_class ? user_class : class_from_pods(s);
+        bool any_has_class = false;
 
         if (!class)
-                class = class_by_services(s, &any);
+                class = class_from_services(s, &any_has_class);
         s->lb_class = class ? class : "";
-        s->class_unknown = !class && any;
+        s->class_unknown = !class && any_has_class;
 }

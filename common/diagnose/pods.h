@@ -5,17 +5,17 @@
 #include "common/api/misc.h"
 #include "common/diagnose/snapshot.h"
 
-bool pod_is_speaker(const struct pod *p);
-bool pod_is_controller(const struct pod *p);
+bool pods_is_speaker(const struct pod *p);
+bool pods_is_controller(const struct pod *p);
 /* Returns the value of "--name=VALUE" or "--name VALUE" in the Pod's arguments. Returns "true" for a flag
  * without a value, and NULL if the flag is absent. */
-const char *pod_flag(const struct pod *p, const char *name);
+const char *pods_flag_value(const struct pod *p, const char *name);
 /* Returns true if a speaker Pod runs with --ignore-exclude-lb. Needed for speakers that publish no report. */
-bool pod_ignores_exclude(const struct pod *p);
+bool pods_ignores_exclude_label(const struct pod *p);
 /* Returns the tag of the Pod's image, or "" if it has none. */
-const char *pod_version(const struct pod *p);
+const char *pods_image_tag(const struct pod *p);
 
 /* Sets the loadBalancerClass that the installation handles in @s. Uses @user_class if it is not NULL,
  * otherwise the --lb-class flag of the Pods, otherwise the class of the Services that have an IP from a
  * pool. */
-void programs_read_class(struct snapshot *s, const char *told);
+void pods_detect_lb_class(struct snapshot *s, const char *user_class);

@@ -17,152 +17,152 @@
 
 #define NAMES_MAX 6 /* Maximum number of entries shown in one list. */
 
-struct judge {
-        struct verdict *v;
-        struct outlook *w;
-        const struct service *o;
+struct diagnose_context {
+        struct diagnose_result *result;
+        struct model *model;
+        const struct service *service;
         const char *reason; /* Reason given to the findings that are added next. */
-        const struct outlook_claim *claim; /* Claim given to the findings that are added next. */
-        bool is_settled; /* The diagnosis is complete; further findings are dropped. */
+        const struct model_claim *claim; /* Claim given to the findings that are added next. */
+        bool is_final; /* The diagnosis is complete; further findings are dropped. */
 };
 
-static void add(struct judge *j, enum level level, const char *text)
+static void add_finding(struct diagnose_context *ctx, enum diagnose_level level, const char *text)
 {
-        struct verdict *v = j->v;
-        size_t at = v->n_findings;
+        struct diagnose_result *result = ctx->result;
+        size_t at = result->n_findings;
 
-        if (at == JUDGE_FINDINGS || !text || j->is_settled)
+        if (at == DIAGNOSE_FINDINGS_MAX || !text || ctx->is_final)
                 return;
-        for (; at > 0 && v->findings[at - 1].level < level; at--)
-                v->findings[at] = v->findings[at - 1];
-        v->findings[at] = (struct finding){ level, j->reason, text, j->claim };
-        v->n_findings++;
-        v->level = MAX(v->level, level);
+        for (; at > 0 && result->findings[at - 1].level < level; at--)
+                result->findings[at] = result->findings[at - 1];
+        result->findings[at] = (struct diagnose_finding){ level, ctx->reason, text, ctx->claim };
+        result->n_findings++;
+        result->level = MAX(result->level, level);
 }
 
-const char *mac_text(struct arena *a, const uint8_t m[static 6])
+const char *diagnose_format_mac(struct arena *a, const uint8_t mac[static 6])
 {
         char text[MAC_TEXT_MAX];
-        const char *t = arena_dup(a, mac_format(m, text));
+        const char *t = arena_dup(a, mac_format(mac, text));
 
         return t ? t : "";
 }
 
-const char *pool_ranges(struct outlook *w, const struct pool *p)
+const char *diagnose_format_ranges(struct model *m, const struct pool *p)
 {
         size_t len = 1; /* Compute the length first, because a pool may have thousands of ranges. */
         char *text, *end;
 
         for (size_t i = 0; i < p->addresses.n; i++)
                 len += strlen(p->addresses.v[i]) + 1;
-        text = end = arena_calloc(w->a, len, 1);
+        text = end = arena_calloc(m->arena, len, 1);
         for (size_t i = 0; text && i < p->addresses.n; i++)
                 end = stpcpy(stpcpy(end, i ? "," : ""), p->addresses.v[i]);
         return text ? text : "";
 }
 
-const char *judge_stray(struct outlook *w, enum snapshot_kind kind)
+const char *diagnose_describe_misplaced(struct model *m, enum snapshot_kind kind)
 {
-        const struct object *o = home_only_stray(w->s, kind);
+        const struct object *o = namespace_only_misplaced(m->snap, kind);
 
-        return o ? arena_printf(w->a, "; %s %s is in namespace %s, where it counts for nothing",
+        return o ? arena_printf(m->arena, "; %s %s is in namespace %s, where it counts for nothing",
                            snapshot_types[kind].kind, o->name, o->ns)
                  : "";
 }
 
 /* ---- Lists of nodes ---- */
 
-struct names {
-        struct outlook *w;
+struct diagnose_name_list {
+        struct model *model;
         const char *text;
         size_t n;
 };
 
-static void add_name(struct names *l, const char *name)
+static void add_name(struct diagnose_name_list *l, const char *name)
 {
         if (l->n < NAMES_MAX)
-                l->text = arena_printf(l->w->a, "%s%s%s", l->n ? l->text : "", l->n ? ", " : "", name);
+                l->text = arena_printf(l->model->arena, "%s%s%s", l->n ? l->text : "", l->n ? ", " : "", name);
         l->n++;
 }
 
-static const char *names_text(const struct names *l)
+static const char *names_text(const struct diagnose_name_list *l)
 {
         if (l->n <= NAMES_MAX)
                 return l->n ? l->text : "";
-        return arena_printf(l->w->a, "%s and %zu more", l->text, l->n - NAMES_MAX);
+        return arena_printf(l->model->arena, "%s and %zu more", l->text, l->n - NAMES_MAX);
 }
 
-static struct names nodes_that(struct outlook *w, const struct elect_place *places, enum elect_why why)
+static struct diagnose_name_list nodes_with_status(struct model *m, const struct elect_place *node_results, enum elect_why status)
 {
-        struct names l = { .w = w };
+        struct diagnose_name_list l = { .model = m };
 
-        for (size_t i = 0; i < w->t->n_nodes; i++)
-                if (places[i].why == why)
-                        add_name(&l, w->t->nodes[i].name);
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                if (node_results[i].why == status)
+                        add_name(&l, m->tables->nodes[i].name);
         return l;
 }
 
 /* Returns a clause that explains why the nodes in @l are not candidates. */
-static const char *clause(struct outlook *w, enum elect_why why, const struct names *l)
+static const char *describe_ineligible(struct model *m, enum elect_why status, const struct diagnose_name_list *l)
 {
-        const char *who = names_text(l);
+        const char *names = names_text(l);
         bool one = l->n == 1;
 
-        switch (why) {
-        case ELECT_NO_SPEAKER: return arena_printf(w->a, "no living speaker on %s", who);
+        switch (status) {
+        case ELECT_NO_SPEAKER: return arena_printf(m->arena, "no living speaker on %s", names);
         case ELECT_NETWORK_UNAVAILABLE:
                 return arena_printf(
-                        w->a, "%s %s the condition NetworkUnavailable", who, one ? "has" : "have");
+                        m->arena, "%s %s the condition NetworkUnavailable", names, one ? "has" : "have");
         case ELECT_EXCLUDED:
                 return arena_printf(
-                        w->a, "%s %s the label " NODE_EXCLUDE_LABEL, who, one ? "carries" : "carry");
-        case ELECT_NOT_COVERED: return arena_printf(w->a, "no L2Advertisement of the pool selects %s", who);
+                        m->arena, "%s %s the label " NODE_EXCLUDE_LABEL, names, one ? "carries" : "carry");
+        case ELECT_NOT_COVERED: return arena_printf(m->arena, "no L2Advertisement of the pool selects %s", names);
         case ELECT_NO_LOCAL_ENDPOINT:
                 return arena_printf(
-                        w->a, "externalTrafficPolicy is Local and no ready endpoint is on %s", who);
-        default: return arena_printf(w->a, "%s: %s", who, elect_why_words(why));
+                        m->arena, "externalTrafficPolicy is Local and no ready endpoint is on %s", names);
+        default: return arena_printf(m->arena, "%s: %s", names, elect_why_words(status));
         }
 }
 
-static const char *no_speaker(struct outlook *w)
+static const char *describe_no_speaker(struct model *m)
 {
-        if (w->n_pods > 0)
-                return arena_printf(w->a, "no speaker is ready (%zu pod%s, in namespace %s)", w->n_pods,
-                        w->n_pods == 1 ? "" : "s", w->s->ns);
-        if (snapshot_knows(w->s, SNAP_POD))
-                return arena_printf(w->a, "no speaker runs: namespace %s has no pod of one", w->s->ns);
+        if (m->n_speaker_pods > 0)
+                return arena_printf(m->arena, "no speaker is ready (%zu pod%s, in namespace %s)", m->n_speaker_pods,
+                        m->n_speaker_pods == 1 ? "" : "s", m->snap->ns);
+        if (snapshot_knows(m->snap, SNAP_POD))
+                return arena_printf(m->arena, "no speaker runs: namespace %s has no pod of one", m->snap->ns);
         return "no living speaker is known";
 }
 
-static const char *no_candidate(struct outlook *w, const struct elect_place *places)
+static const char *describe_no_candidate(struct model *m, const struct elect_place *node_results)
 {
         const char *text = "";
 
-        if (w->t->n_nodes == 0)
-                return snapshot_knows(w->s, SNAP_NODE) ? "the cluster has no node" : "no node is known";
-        if (w->speakers_known && w->n_speakers == 0)
-                return no_speaker(w);
-        for (enum elect_why why = ELECT_NO_SPEAKER; why < ELECT_NOT_ASKED; why++) {
-                struct names l = nodes_that(w, places, why);
+        if (m->tables->n_nodes == 0)
+                return snapshot_knows(m->snap, SNAP_NODE) ? "the cluster has no node" : "no node is known";
+        if (m->speakers_known && m->n_alive_speakers == 0)
+                return describe_no_speaker(m);
+        for (enum elect_why status = ELECT_NO_SPEAKER; status < ELECT_NOT_ASKED; status++) {
+                struct diagnose_name_list l = nodes_with_status(m, node_results, status);
 
                 if (l.n > 0)
-                        text = arena_printf(w->a, "%s%s%s", text, text[0] ? "; " : "", clause(w, why, &l));
+                        text = arena_printf(m->arena, "%s%s%s", text, text[0] ? "; " : "", describe_ineligible(m, status, &l));
         }
-        return arena_printf(w->a, "no node can: %s", text);
+        return arena_printf(m->arena, "no node can: %s", text);
 }
 
 /* ---- Link problems and replies from other hosts ---- */
 
 /* Returns a clause saying that the candidates have none of the allowed interfaces. */
-static const char *no_interface(struct outlook *w, const struct judged_address *a)
+static const char *describe_no_interface(struct model *m, const struct diagnose_address_result *a)
 {
-        const char *allowed = links_allowed(w, &a->election);
-        struct names l = { .w = w };
+        const char *allowed = link_rank_allowed_ifaces(m, &a->election);
+        struct diagnose_name_list l = { .model = m };
 
-        for (size_t i = 0; i < w->t->n_nodes; i++)
-                if (a->election.places[i].why <= ELECT_RUNNER_UP)
-                        add_name(&l, w->t->nodes[i].name);
-        return arena_printf(w->a, "%s %s %s%s", names_text(&l), l.n == 1 ? "has" : "have",
+        for (size_t i = 0; i < m->tables->n_nodes; i++)
+                if (a->election.node_results[i].why <= ELECT_RUNNER_UP)
+                        add_name(&l, m->tables->nodes[i].name);
+        return arena_printf(m->arena, "%s %s %s%s", names_text(&l), l.n == 1 ? "has" : "have",
                 !allowed[0]                    ? "no interface to announce on"
                         : strchr(allowed, ',') ? "none of the interfaces "
                                                : "no interface ",
@@ -170,69 +170,69 @@ static const char *no_interface(struct outlook *w, const struct judged_address *
 }
 
 /* Describes the link problem that prevents @node from announcing the IP, or returns NULL. */
-static const char *link_text(struct outlook *w, const struct judged_address *a, size_t node)
+static const char *describe_link_problem(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
-        const char *down, *name = w->t->nodes[node].name;
+        const char *down, *name = m->tables->nodes[node].name;
 
-        if (links_of(w, &a->election, &a->claim->ip, node) == LINKS_NONE)
+        if (link_rank_classify(m, &a->election, &a->claim->ip, node) == LINK_RANK_NO_IFACE)
                 /* The node keeps its rank when legacy speakers are involved, because they do not skip
                  * nodes. */
-                return a->election.places[node].rank > 0
-                        ? arena_printf(w->a, "node %s has none of the interfaces it may use", name)
+                return a->election.node_results[node].rank > 0
+                        ? arena_printf(m->arena, "node %s has none of the interfaces it may use", name)
                         : arena_printf(
-                                  w->a, "%s%s", a->announcer[0] ? "" : "no node can: ", no_interface(w, a));
-        down = links_down(w, &a->election, &a->claim->ip, node);
-        return down[0] ? arena_printf(w->a, "link %s of node %s is down", down, name) : NULL;
+                                  m->arena, "%s%s", a->announcer[0] ? "" : "no node can: ", describe_no_interface(m, a));
+        down = link_rank_down_ifaces(m, &a->election, &a->claim->ip, node);
+        return down[0] ? arena_printf(m->arena, "link %s of node %s is down", down, name) : NULL;
 }
 
 /* Formats a MAC address together with the node and interface that own it, or marks it as foreign. */
-static const char *mac_owner(struct outlook *w, const uint8_t mac[static 6])
+static const char *describe_mac(struct model *m, const uint8_t mac[static 6])
 {
-        for (size_t i = 0; i < w->t->n_nodes; i++) {
-                const struct nodereport *r = w->speakers[i].report;
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct nodereport *r = m->speakers[i].report;
 
                 for (size_t k = 0; r && k < r->n_links; k++)
                         if (memcmp(r->links[k].mac, mac, 6) == 0)
-                                return arena_printf(w->a, "MAC %s (node %s, %s)", mac_text(w->a, mac),
-                                        w->speakers[i].node, r->links[k].name);
+                                return arena_printf(m->arena, "MAC %s (node %s, %s)", diagnose_format_mac(m->arena, mac),
+                                        m->speakers[i].node, r->links[k].name);
         }
-        return arena_printf(w->a, "foreign MAC %s", mac_text(w->a, mac));
+        return arena_printf(m->arena, "foreign MAC %s", diagnose_format_mac(m->arena, mac));
 }
 
-static const char *heard_by(
-        struct outlook *w, const struct outlook_speaker *s, const struct nodereport_address *x)
+static const char *describe_observer(
+        struct model *m, const struct model_speaker *s, const struct nodereport_address *x)
 {
-        return arena_printf(w->a, "heard by %s%s%s", s->node, x->iface[0] ? " on " : "", x->iface);
+        return arena_printf(m->arena, "heard by %s%s%s", s->node, x->iface[0] ? " on " : "", x->iface);
 }
 
-const char *judge_heard(
-        struct outlook *w, const struct outlook_speaker *s, const struct nodereport_address *x)
+const char *diagnose_describe_selftest(
+        struct model *m, const struct model_speaker *s, const struct nodereport_address *failure)
 {
-        if (x->reason == NODEREPORT_NO_REPLY)
-                return arena_printf(w->a, "nobody answers on the LAN when %s asks for it", s->node);
-        if (x->reason == NODEREPORT_KERNEL)
-                return arena_printf(w->a,
+        if (failure->reason == NODEREPORT_NO_REPLY)
+                return arena_printf(m->arena, "nobody answers on the LAN when %s asks for it", s->node);
+        if (failure->reason == NODEREPORT_KERNEL)
+                return arena_printf(m->arena,
                         "the kernel of %s answers for it too: it has it on %s, and strictARP is off", s->node,
-                        x->iface);
-        return arena_printf(w->a, "%s answers for it%s (%s)", mac_owner(w, x->mac),
-                x->reason == NODEREPORT_EXTRA_REPLY ? " too" : " instead of the announcing node", heard_by(w, s, x));
+                        failure->iface);
+        return arena_printf(m->arena, "%s answers for it%s (%s)", describe_mac(m, failure->mac),
+                failure->reason == NODEREPORT_EXTRA_REPLY ? " too" : " instead of the announcing node", describe_observer(m, s, failure));
 }
 
 /* Describes the foreign host that blocks a node from announcing @ip, or returns NULL. If @announcer is not
  * "", only the report of that node is considered. */
-static const char *stranger(struct outlook *w, const struct ip *ip, const char *announcer)
+static const char *describe_conflict(struct model *m, const struct ip *ip, const char *announcer)
 {
-        for (size_t i = 0; i < w->t->n_nodes; i++) {
-                const struct outlook_speaker *s = &w->speakers[i];
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *s = &m->speakers[i];
 
                 if (announcer[0] != '\0' && strcmp(announcer, s->node) != 0)
                         continue;
-                for (size_t k = 0; s->lives && s->report && k < s->report->n_blocked; k++) {
+                for (size_t k = 0; s->alive && s->report && k < s->report->n_blocked; k++) {
                         const struct nodereport_address *x = &s->report->blocked[k];
 
                         if (ip_equal(&x->ip, ip) && x->reason == NODEREPORT_CONFLICT)
-                                return arena_printf(w->a, "%s answers for it, so %s holds back (%s)",
-                                        mac_owner(w, x->mac), s->node, heard_by(w, s, x));
+                                return arena_printf(m->arena, "%s answers for it, so %s holds back (%s)",
+                                        describe_mac(m, x->mac), s->node, describe_observer(m, s, x));
                 }
         }
         return NULL;
@@ -240,7 +240,7 @@ static const char *stranger(struct outlook *w, const struct ip *ip, const char *
 
 /* Returns true if a self-test failure no longer applies now that @node announces the IP: the IP has moved, or
  * the node whose kernel replied has become the announcer. */
-static bool is_over(const struct outlook_speaker *s, const struct nodereport_address *x, const char *node)
+static bool failure_is_stale(const struct model_speaker *s, const struct nodereport_address *x, const char *node)
 {
         if (x->reason == NODEREPORT_KERNEL)
                 return strcmp(s->node, node) == 0;
@@ -249,159 +249,159 @@ static bool is_over(const struct outlook_speaker *s, const struct nodereport_add
 
 /* Describes the most significant self-test failure for @ip, which @node announces. A cause is preferred over
  * its symptoms. Returns NULL if there is no failure. */
-static const char *misheard(struct outlook *w, const struct ip *ip, const char *node)
+static const char *describe_worst_selftest_failure(struct model *m, const struct ip *ip, const char *node)
 {
         const struct nodereport_address *worst = NULL;
-        const struct outlook_speaker *by = NULL;
+        const struct model_speaker *by = NULL;
 
-        for (size_t i = 0; i < w->t->n_nodes; i++) {
-                const struct outlook_speaker *s = &w->speakers[i];
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct model_speaker *s = &m->speakers[i];
 
-                for (size_t k = 0; s->lives && s->report && k < s->report->n_anomalies; k++) {
+                for (size_t k = 0; s->alive && s->report && k < s->report->n_anomalies; k++) {
                         const struct nodereport_address *x = &s->report->anomalies[k];
 
-                        if (!ip_equal(&x->ip, ip) || is_over(s, x, node) || (worst && x->reason <= worst->reason))
+                        if (!ip_equal(&x->ip, ip) || failure_is_stale(s, x, node) || (worst && x->reason <= worst->reason))
                                 continue;
                         worst = x;
                         by = s;
                 }
         }
-        return worst ? judge_heard(w, by, worst) : NULL;
+        return worst ? diagnose_describe_selftest(m, by, worst) : NULL;
 }
 
-const char *judge_isolation(struct outlook *w, const struct outlook_speaker *s, const char *who)
+const char *diagnose_isolation(struct model *m, const struct model_speaker *s, const char *subject)
 {
         const struct nodereport *r = s->report;
-        size_t others = w->n_speakers - 1, heard = 0;
+        size_t others = m->n_alive_speakers - 1, n_reachable = 0;
 
         if (!r || !r->has_memberlist)
                 return NULL;
-        heard = r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT];
-        heard -= heard > 0; /* Do not count the speaker itself. */
-        return 2 * heard < others
-                ? arena_printf(w->a, "%s hears %zu of %zu other speakers: TCP and UDP 7946 open?", who, heard,
+        n_reachable = r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT];
+        n_reachable -= n_reachable > 0; /* Do not count the speaker itself. */
+        return 2 * n_reachable < others
+                ? arena_printf(m->arena, "%s hears %zu of %zu other speakers: TCP and UDP 7946 open?", subject, n_reachable,
                           others)
                 : NULL;
 }
 
 /* ---- Diagnosing one IP ---- */
 
-static const char *endpoints_text(struct judge *j)
+static const char *describe_no_endpoints(struct diagnose_context *ctx)
 {
         size_t not_usable = 0;
 
-        for (const struct outlook_endpoints *e = j->v->s->slices; e; e = e->next)
-                for (size_t i = 0; i < e->o->n_nodes; i++)
-                        not_usable += e->o->nodes[i].not_usable;
+        for (const struct model_endpoints *e = ctx->result->service->endpointslices; e; e = e->next)
+                for (size_t i = 0; i < e->eps->n_nodes; i++)
+                        not_usable += e->eps->nodes[i].not_usable;
         if (not_usable > 0)
-                return arena_printf(j->w->a, "the Service has no ready endpoint (%zu not ready)", not_usable);
-        if (j->o->selector.n == 0)
+                return arena_printf(ctx->model->arena, "the Service has no ready endpoint (%zu not ready)", not_usable);
+        if (ctx->service->selector.n == 0)
                 return "the Service has no endpoint: it has no selector, and nobody made an EndpointSlice for it";
         return "the Service has no endpoint: no running pod matches its selector";
 }
 
 /* Returns a clause that names an invalid or partly invalid L2Advertisement that may apply to @pool, or "" if
  * there is none. */
-static const char *invalid_text(struct outlook *w, const struct cluster_pool *pool)
+static const char *describe_invalid_l2adv(struct model *m, const struct cluster_pool *pool)
 {
-        SNAPSHOT_FOREACH(o, w->s, SNAP_AD)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_AD)
         {
                 const struct l2adv *l = l2adv_of(o);
 
                 if ((l->error || l->has_invalid_selector) && (l->pool_selectors.n > 0 || l2adv_selects_pool(l, *pool->object)))
                         return arena_printf(
-                                w->a, "; L2Advertisement %s is invalid: %s", o->name, l2adv_config_error(l));
+                                m->arena, "; L2Advertisement %s is invalid: %s", o->name, l2adv_config_error(l));
         }
         return "";
 }
 
-static const char *sharing_text(struct judge *j, const struct cluster_pool *pool)
+static const char *describe_sharing_conflict(struct diagnose_context *ctx, const struct cluster_pool *pool)
 {
-        struct names l = { .w = j->w };
+        struct diagnose_name_list l = { .model = ctx->model };
 
         for (size_t i = 0; i < pool->n_ads; i++) {
                 const struct object *o = *pool->ads[i]->object;
                 const struct selector_list *selectors = &l2adv_of(o)->service_selectors;
 
-                if (selectors->n > 0 && selector_list_matches(selectors, &j->o->meta.labels))
+                if (selectors->n > 0 && selector_list_matches(selectors, &ctx->service->meta.labels))
                         add_name(&l, o->name);
         }
-        return arena_printf(j->w->a,
+        return arena_printf(ctx->model->arena,
                 "its annotation allow-shared-ip does not go with the serviceSelectors of L2Advertisement %s",
                 names_text(&l));
 }
 
-static const char *advertisement_text(struct judge *j, const struct cluster_pool *pool)
+static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct cluster_pool *pool)
 {
-        struct names other = { .w = j->w };
+        struct diagnose_name_list other = { .model = ctx->model };
         const char *name = (*pool->object)->name;
 
-        if (whole_has_none(j->w->s, SNAP_AD))
+        if (completeness_files_lack(ctx->model->snap, SNAP_AD))
                 return "the files hold no L2Advertisement";
         for (size_t i = 0; i < pool->n_ads; i++)
                 add_name(&other, (*pool->ads[i]->object)->name);
         if (other.n > 0)
-                return arena_printf(j->w->a,
+                return arena_printf(ctx->model->arena,
                         "no L2Advertisement for pool \"%s\" takes this Service: serviceSelectors of %s do not match%s",
-                        name, names_text(&other), invalid_text(j->w, pool));
-        return arena_printf(j->w->a, "no L2Advertisement covers pool \"%s\"%s%s", name,
-                judge_stray(j->w, SNAP_AD), invalid_text(j->w, pool));
+                        name, names_text(&other), describe_invalid_l2adv(ctx->model, pool));
+        return arena_printf(ctx->model->arena, "no L2Advertisement covers pool \"%s\"%s%s", name,
+                diagnose_describe_misplaced(ctx->model, SNAP_AD), describe_invalid_l2adv(ctx->model, pool));
 }
 
-static const char *why_not(struct judge *j, const struct judged_address *a)
+static const char *describe_not_announced(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
         switch (a->reason) {
         case ELECT_IP_NOT_ALLOWED:
-                if (cluster_is_node(j->w->cluster, &a->claim->ip))
+                if (cluster_is_node(ctx->model->cluster, &a->claim->ip))
                         return "it is an address of a node, which answers for it itself";
-                return whole_has_none(j->w->s, SNAP_POOL)
+                return completeness_files_lack(ctx->model->snap, SNAP_POOL)
                         ? "the files hold no IPAddressPool"
-                        : arena_printf(j->w->a, "no IPAddressPool holds it%s", judge_stray(j->w, SNAP_POOL));
-        case ELECT_NO_ENDPOINTS: return endpoints_text(j);
-        case ELECT_NO_ADVERTISEMENT: return advertisement_text(j, a->election.pool);
+                        : arena_printf(ctx->model->arena, "no IPAddressPool holds it%s", diagnose_describe_misplaced(ctx->model, SNAP_POOL));
+        case ELECT_NO_ENDPOINTS: return describe_no_endpoints(ctx);
+        case ELECT_NO_ADVERTISEMENT: return describe_no_l2adv(ctx, a->election.pool);
         case ELECT_NO_CANDIDATE:
-                return arena_printf(j->w->a, "%s%s", no_candidate(j->w, a->election.places),
-                        invalid_text(j->w, a->election.pool));
-        case ELECT_SHARED_WITH_SELECTOR: return sharing_text(j, a->election.pool);
+                return arena_printf(ctx->model->arena, "%s%s", describe_no_candidate(ctx->model, a->election.node_results),
+                        describe_invalid_l2adv(ctx->model, a->election.pool));
+        case ELECT_SHARED_WITH_SELECTOR: return describe_sharing_conflict(ctx, a->election.pool);
         default: return elect_reason_words(a->reason);
         }
 }
 
-bool judge_is_seeking(const struct nodereport *r)
+bool diagnose_is_joining(const struct nodereport *r)
 {
         return r->has_memberlist && !r->joined && r->state_counts[NODEREPORT_ALIVE] + r->state_counts[NODEREPORT_SUSPECT] <= 1;
 }
 
 /* Uses the elected speaker's report to explain why it does not announce @ip yet. */
-static const char *hesitation(struct outlook *w, const struct nodereport *r, const struct ip *ip)
+static const char *describe_delay(struct model *m, const struct nodereport *r, const struct ip *ip)
 {
         for (size_t i = 0; r && i < r->n_blocked; i++)
                 if (ip_equal(&r->blocked[i].ip, ip) && r->blocked[i].reason == NODEREPORT_BLOCKED_BY_PEER)
-                        return arena_printf(w->a, "another node still answers for it, %s",
-                                r->blocked[i].node[0] ? r->blocked[i].node : mac_text(w->a, r->blocked[i].mac));
+                        return arena_printf(m->arena, "another node still answers for it, %s",
+                                r->blocked[i].node[0] ? r->blocked[i].node : diagnose_format_mac(m->arena, r->blocked[i].mac));
         if (r && r->has_memberlist && r->leaving)
                 return "its speaker is ending";
-        if (r && judge_is_seeking(r))
+        if (r && diagnose_is_joining(r))
                 return "its speaker still looks for the others";
-        if (r && r->failback_until_s > w->s->now_s)
+        if (r && r->failback_until_s > m->snap->now_s)
                 return "its speaker has just started and waits";
         return "no speaker says yet that it announces it";
 }
 
 /* Returns another node that announces the IP on the same network segment because it cannot reach the
  * announcer (split brain), or NULL. */
-static const char *rival(const struct judge *j, const struct judged_address *a)
+static const char *find_conflicting_peer(const struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
-        const struct outlook_speaker *by = outlook_speaker(j->w, a->announcer);
-        const struct outlook_service *s = j->v->s;
+        const struct model_speaker *by = model_find_speaker(ctx->model, a->announcer);
+        const struct model_service *s = ctx->result->service;
 
         for (size_t i = 0; i < s->n_announcers && by; i++) {
-                const struct outlook_speaker *x = outlook_speaker(j->w, s->announcers[i]);
+                const struct model_speaker *x = model_find_speaker(ctx->model, s->announcers[i]);
 
-                if (x && x->lives && x != by &&
-                        outlook_is_cut(j->w->hears, j->w->t->n_nodes, (size_t)(x - j->w->speakers),
-                                (size_t)(by - j->w->speakers)) &&
-                        links_share_lan(x, by, &a->claim->ip))
+                if (x && x->alive && x != by &&
+                        model_is_partitioned(ctx->model->reachable, ctx->model->tables->n_nodes, (size_t)(x - ctx->model->speakers),
+                                (size_t)(by - ctx->model->speakers)) &&
+                        link_rank_same_segment(x, by, &a->claim->ip))
                         return x->node;
         }
         return NULL;
@@ -409,16 +409,16 @@ static const char *rival(const struct judge *j, const struct judged_address *a)
 
 /* Returns true for a ready speaker without a ConfigurationState. MetalLB speakers before 0.14.6 do not report
  * what they announce. */
-static bool is_mute(const struct outlook *w, const struct outlook_speaker *s)
+static bool lacks_status_reporting(const struct model *m, const struct model_speaker *s)
 {
-        return s && s->pod && s->pod->ready && !s->state && snapshot_knows(w->s, SNAP_CONFSTATE);
+        return s && s->pod && s->pod->ready && !s->state && snapshot_knows(m->snap, SNAP_CONFSTATE);
 }
 
-static bool is_about_address(const char *words, const char *address)
+static bool starts_with_address(const char *message, const char *address)
 {
         size_t n = strlen(address);
 
-        return words && strncmp(words, address, n) == 0 && words[n] == ' ';
+        return message && strncmp(message, address, n) == 0 && message[n] == ' ';
 }
 
 /* Diagnoses an IP for which a node was elected, by checking whether that node really announces it.
@@ -426,91 +426,91 @@ static bool is_about_address(const char *words, const char *address)
  * These messages can end up in the Announced condition, which is parsed back: infer_announcers() in model.c
  * looks for "announced by ", and starts_with_address() expects the IP first. Rewording them changes
  * behaviour. */
-static void judge_announced(struct judge *j, const struct judged_address *a)
+static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
-        struct outlook *w = j->w;
-        const struct outlook_speaker *s = outlook_speaker(w, a->elected);
-        const char *link = link_text(w, a, a->election.result.chosen);
-        const char *held = stranger(w, &a->claim->ip, a->announcer);
-        const char *other = misheard(w, &a->claim->ip, a->announcer[0] ? a->announcer : a->elected);
-        const char *twin = rival(j, a), *heir = NULL;
-        bool is_told = snapshot_knows(w->s, SNAP_L2STATUS) || j->v->s->is_told;
+        struct model *m = ctx->model;
+        const struct model_speaker *s = model_find_speaker(m, a->elected);
+        const char *link = describe_link_problem(m, a, a->election.result.chosen);
+        const char *conflict = describe_conflict(m, &a->claim->ip, a->announcer);
+        const char *failure = describe_worst_selftest_failure(m, &a->claim->ip, a->announcer[0] ? a->announcer : a->elected);
+        const char *peer = find_conflicting_peer(ctx, a), *successor = NULL;
+        bool announcers_known = snapshot_knows(m->snap, SNAP_L2STATUS) || ctx->result->service->reported_unannounced;
 
         if (link)
-                heir = links_heir(w, &a->election, &a->claim->ip);
+                successor = link_rank_successor(m, &a->election, &a->claim->ip);
 
-        if (twin)
-                add(j, LEVEL_BAD, arena_printf(w->a, JUDGE_TWINS, a->text, a->announcer, twin));
-        else if (held)
-                add(j, LEVEL_BAD, arena_printf(w->a, "%s is not announced: %s", a->text, held));
-        else if (other && a->announcer[0] != '\0')
-                add(j, LEVEL_BAD,
-                        arena_printf(w->a, "%s is announced by %s, but %s", a->text, a->announcer, other));
-        else if (other)
-                add(j, LEVEL_BAD,
-                        arena_printf(w->a, "%s: %s is elected, but %s", a->text, a->elected, other));
-        else if (is_about_address(j->v->s->misheard, a->text))
-                add(j, LEVEL_BAD, j->v->s->misheard);
-        else if (a->announcer[0] == '\0' && heir && is_told)
-                add(j, LEVEL_WARN,
-                        arena_printf(w->a, "%s: %s, so it belongs to %s, but %s", a->text, link, heir,
-                                hesitation(w, outlook_speaker(w, heir)->report, &a->claim->ip)));
-        else if (a->announcer[0] == '\0' && heir)
-                add(j, LEVEL_WARN,
-                        arena_printf(w->a,
+        if (peer)
+                add_finding(ctx, DIAGNOSE_ERROR, arena_printf(m->arena, DIAGNOSE_SPLIT_BRAIN_FORMAT, a->text, a->announcer, peer));
+        else if (conflict)
+                add_finding(ctx, DIAGNOSE_ERROR, arena_printf(m->arena, "%s is not announced: %s", a->text, conflict));
+        else if (failure && a->announcer[0] != '\0')
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "%s is announced by %s, but %s", a->text, a->announcer, failure));
+        else if (failure)
+                add_finding(ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected, failure));
+        else if (starts_with_address(ctx->result->service->network_problem, a->text))
+                add_finding(ctx, DIAGNOSE_ERROR, ctx->result->service->network_problem);
+        else if (a->announcer[0] == '\0' && successor && announcers_known)
+                add_finding(ctx, DIAGNOSE_WARNING,
+                        arena_printf(m->arena, "%s: %s, so it belongs to %s, but %s", a->text, link, successor,
+                                describe_delay(m, model_find_speaker(m, successor)->report, &a->claim->ip)));
+        else if (a->announcer[0] == '\0' && successor)
+                add_finding(ctx, DIAGNOSE_WARNING,
+                        arena_printf(m->arena,
                                 "%s: %s, so it belongs to %s; whether %s announces it is not known", a->text,
-                                link, heir, heir));
+                                link, successor, successor));
         else if (a->announcer[0] == '\0' && link)
-                add(j, LEVEL_BAD, arena_printf(w->a, "%s is not announced: %s", a->text, link));
-        else if (a->announcer[0] == '\0' && is_mute(w, s))
-                add(j, LEVEL_GOOD,
-                        arena_printf(w->a, "%s belongs to %s, whose speaker does not say what it announces",
+                add_finding(ctx, DIAGNOSE_ERROR, arena_printf(m->arena, "%s is not announced: %s", a->text, link));
+        else if (a->announcer[0] == '\0' && lacks_status_reporting(m, s))
+                add_finding(ctx, DIAGNOSE_OK,
+                        arena_printf(m->arena, "%s belongs to %s, whose speaker does not say what it announces",
                                 a->text, a->elected));
-        else if (a->announcer[0] == '\0' && is_told)
-                add(j, LEVEL_WARN,
-                        arena_printf(w->a, "%s: %s is elected, but %s", a->text, a->elected,
-                                hesitation(w, s ? s->report : NULL, &a->claim->ip)));
+        else if (a->announcer[0] == '\0' && announcers_known)
+                add_finding(ctx, DIAGNOSE_WARNING,
+                        arena_printf(m->arena, "%s: %s is elected, but %s", a->text, a->elected,
+                                describe_delay(m, s ? s->report : NULL, &a->claim->ip)));
         else if (a->announcer[0] == '\0')
-                add(j, LEVEL_GOOD, arena_printf(w->a, "%s belongs to %s", a->text, a->elected));
+                add_finding(ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s belongs to %s", a->text, a->elected));
         else if (strcmp(a->announcer, a->elected) == 0 && !link)
-                add(j, LEVEL_GOOD, arena_printf(w->a, "%s is announced by %s", a->text, a->announcer));
+                add_finding(ctx, DIAGNOSE_OK, arena_printf(m->arena, "%s is announced by %s", a->text, a->announcer));
         else if (link)
-                add(j, LEVEL_WARN,
-                        arena_printf(w->a, "%s is announced by %s, but %s", a->text, a->announcer, link));
+                add_finding(ctx, DIAGNOSE_WARNING,
+                        arena_printf(m->arena, "%s is announced by %s, but %s", a->text, a->announcer, link));
         else
-                add(j, LEVEL_GOOD,
-                        arena_printf(w->a, "%s is announced by %s, ahead of %s, which is first in line",
+                add_finding(ctx, DIAGNOSE_OK,
+                        arena_printf(m->arena, "%s is announced by %s, ahead of %s, which is first in line",
                                 a->text, a->announcer, a->elected));
 }
 
 /* Adds notes about nodes that would be candidates if they were not excluded, down or without a link. */
-static void judge_bystanders(struct judge *j, const struct judged_address *a)
+static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
-        static const enum elect_why whys[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE, ELECT_NO_SPEAKER };
-        struct outlook *w = j->w;
-        struct names unlinked = { .w = w };
+        static const enum elect_why statuses[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE, ELECT_NO_SPEAKER };
+        struct model *m = ctx->model;
+        struct diagnose_name_list without_link = { .model = m };
         const char *link = NULL;
 
-        for (size_t i = 0; i < ARRAY_LEN(whys); i++) {
-                struct names l = nodes_that(w, a->election.places, whys[i]);
+        for (size_t i = 0; i < ARRAY_LEN(statuses); i++) {
+                struct diagnose_name_list l = nodes_with_status(m, a->election.node_results, statuses[i]);
 
                 if (l.n > 0)
-                        add(j, LEVEL_NOTE, clause(w, whys[i], &l));
+                        add_finding(ctx, DIAGNOSE_NOTE, describe_ineligible(m, statuses[i], &l));
         }
-        for (size_t i = 0; i < w->t->n_nodes; i++) {
-                const struct elect_place *p = &a->election.places[i];
-                const char *text = p->why == ELECT_RUNNER_UP && p->rank > 0 ? link_text(w, a, i) : NULL;
+        for (size_t i = 0; i < m->tables->n_nodes; i++) {
+                const struct elect_place *p = &a->election.node_results[i];
+                const char *text = p->why == ELECT_RUNNER_UP && p->rank > 0 ? describe_link_problem(m, a, i) : NULL;
 
                 if (text)
-                        add_name(&unlinked, w->t->nodes[i].name);
+                        add_name(&without_link, m->tables->nodes[i].name);
                 link = text ? text : link;
         }
-        if (unlinked.n > 1)
-                link = arena_printf(w->a, "%s have no link that could carry it", names_text(&unlinked));
-        add(j, LEVEL_NOTE, link);
+        if (without_link.n > 1)
+                link = arena_printf(m->arena, "%s have no link that could carry it", names_text(&without_link));
+        add_finding(ctx, DIAGNOSE_NOTE, link);
 }
 
-static const char *const reasons[ELECT_N_REASONS] = {
+static const char *const condition_reasons[ELECT_N_REASONS] = {
         [ELECT_ANNOUNCED] = "NotTaken",
         [ELECT_IP_NOT_ALLOWED] = "NotInAnyPool",
         [ELECT_NO_ENDPOINTS] = "NoEndpoints",
@@ -519,72 +519,72 @@ static const char *const reasons[ELECT_N_REASONS] = {
         [ELECT_NO_CANDIDATE] = "NoNode",
 };
 
-static const char *reason_of(const struct outlook *w, const struct judged_address *a)
+static const char *condition_reason(const struct model *m, const struct diagnose_address_result *a)
 {
         if (a->announcer[0] != '\0')
                 return "Announced";
-        if (a->reason == ELECT_NO_CANDIDATE && w->speakers_known && w->n_speakers == 0)
+        if (a->reason == ELECT_NO_CANDIDATE && m->speakers_known && m->n_alive_speakers == 0)
                 return "NoSpeaker";
-        return reasons[a->reason] ? reasons[a->reason] : "Unknown";
+        return condition_reasons[a->reason] ? condition_reasons[a->reason] : "Unknown";
 }
 
 /* Diagnoses an IP for which no node was elected. The IP may still be announced, because running speakers keep
  * using the last valid version of an L2Advertisement that has become invalid. infer_announcers() in model.c
  * looks for "announced by " in these messages. */
-static void judge_silence(struct judge *j, struct judged_address *a)
+static void diagnose_not_elected(struct diagnose_context *ctx, struct diagnose_address_result *a)
 {
-        struct outlook *w = j->w;
-        bool remembered = (a->reason == ELECT_NO_ADVERTISEMENT || a->reason == ELECT_NO_CANDIDATE) &&
-                j->v->s->n_claims == 1 && invalid_text(w, a->election.pool)[0] != '\0';
+        struct model *m = ctx->model;
+        bool uses_last_valid = (a->reason == ELECT_NO_ADVERTISEMENT || a->reason == ELECT_NO_CANDIDATE) &&
+                ctx->result->service->n_claims == 1 && describe_invalid_l2adv(m, a->election.pool)[0] != '\0';
 
-        if (remembered)
-                a->announcer = outlook_announcer(w, j->v->s, "");
+        if (uses_last_valid)
+                a->announcer = model_announcer(m, ctx->result->service, "");
         if (a->announcer[0] != '\0')
-                add(j, LEVEL_WARN,
-                        arena_printf(w->a, "%s is announced by %s, but only until the speakers restart: %s",
-                                a->text, a->announcer, why_not(j, a)));
+                add_finding(ctx, DIAGNOSE_WARNING,
+                        arena_printf(m->arena, "%s is announced by %s, but only until the speakers restart: %s",
+                                a->text, a->announcer, describe_not_announced(ctx, a)));
         else
-                add(j, LEVEL_BAD, arena_printf(w->a, "%s is not announced: %s", a->text, why_not(j, a)));
+                add_finding(ctx, DIAGNOSE_ERROR, arena_printf(m->arena, "%s is not announced: %s", a->text, describe_not_announced(ctx, a)));
 }
 
-static int judge_address(struct judge *j, struct judged_address *a, const struct outlook_claim *c)
+static int diagnose_address(struct diagnose_context *ctx, struct diagnose_address_result *a, const struct model_claim *c)
 {
         char text[IP_TEXT_MAX];
-        struct outlook *w = j->w;
+        struct model *m = ctx->model;
         int r;
 
         a->claim = c;
-        a->text = arena_dup(w->a, ip_format(&c->ip, text));
+        a->text = arena_dup(m->arena, ip_format(&c->ip, text));
         a->elected = a->announcer = "";
-        r = outlook_elect(w, c->address, &a->election);
+        r = model_elect(m, c->address, &a->election);
         if (r < 0)
                 return r;
-        a->reason = outlook_outcome(&a->election, c);
+        a->reason = model_claim_reason(&a->election, c);
         if (a->election.result.chosen != SIZE_MAX)
-                a->elected = w->t->nodes[a->election.result.chosen].name;
+                a->elected = m->tables->nodes[a->election.result.chosen].name;
         /* Otherwise the reported announcers refer to another IP of the Service. */
         if (a->reason == ELECT_ANNOUNCED)
-                a->announcer = outlook_announcer(w, j->v->s, a->elected);
-        j->reason = reason_of(w, a);
-        j->claim = c;
+                a->announcer = model_announcer(m, ctx->result->service, a->elected);
+        ctx->reason = condition_reason(m, a);
+        ctx->claim = c;
         if (a->reason != ELECT_ANNOUNCED) {
-                judge_silence(j, a);
+                diagnose_not_elected(ctx, a);
                 return 0;
         }
-        judge_announced(j, a);
-        if (links_any_subnet(w) && !links_is_near(w, &c->ip))
-                add(j, LEVEL_NOTE,
-                        arena_printf(w->a, "%s is in no subnet of any node: who is on the LAN needs a route",
+        diagnose_elected(ctx, a);
+        if (link_rank_subnets_known(m) && !link_rank_on_node_subnet(m, &c->ip))
+                add_finding(ctx, DIAGNOSE_NOTE,
+                        arena_printf(m->arena, "%s is in no subnet of any node: who is on the LAN needs a route",
                                 a->text));
-        j->claim = NULL;
-        if (a == j->v->addresses)
-                judge_bystanders(j, a);
+        ctx->claim = NULL;
+        if (a == ctx->result->addresses)
+                note_unusable_nodes(ctx, a);
         return 0;
 }
 
-const char *judge_place(struct outlook *w, const struct judged_address *a, size_t node)
+const char *diagnose_describe_candidate(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
-        const struct elect_place *p = &a->election.places[node];
+        const struct elect_place *p = &a->election.node_results[node];
         const char *link, *text;
 
         switch (p->why) {
@@ -595,68 +595,68 @@ const char *judge_place(struct outlook *w, const struct judged_address *a, size_
         }
         if (p->why <= ELECT_RUNNER_UP && p->rank == 0)
                 return "has none of the interfaces it may use";
-        link = p->why <= ELECT_RUNNER_UP ? link_text(w, a, node) : NULL;
+        link = p->why <= ELECT_RUNNER_UP ? describe_link_problem(m, a, node) : NULL;
         if (p->score != 0)
-                text = arena_printf(w->a, "%s, preferred with %" PRId64, text, p->score);
-        return link ? arena_printf(w->a, "%s, but %s", text, link) : text;
+                text = arena_printf(m->arena, "%s, preferred with %" PRId64, text, p->score);
+        return link ? arena_printf(m->arena, "%s, but %s", text, link) : text;
 }
 
 /* ---- Diagnosing the allocation ---- */
 
-static const char *refusal_text(struct judge *j, const struct ipam_refusal *f)
+static const char *describe_rejection(struct diagnose_context *ctx, const struct ipam_refusal *f)
 {
         struct ipam_why one = { .v = { *f }, .n = 1 };
         struct ipam_pool_info info;
         char text[IPAM_WHY_TEXT_MAX];
         size_t v6 = f->family == IP_V6;
 
-        if (f->reason == IPAM_BAD_POOL && ipam_pool_get(j->w->ipam, f->pool, &info) && info.error)
-                return arena_printf(j->w->a, "pool \"%s\" is invalid: %s", f->pool, info.error);
+        if (f->reason == IPAM_BAD_POOL && ipam_pool_get(ctx->model->ipam, f->pool, &info) && info.error)
+                return arena_printf(ctx->model->arena, "pool \"%s\" is invalid: %s", f->pool, info.error);
         if ((f->reason == IPAM_FULL || f->reason == IPAM_WITHHELD) &&
-                ipam_pool_get(j->w->ipam, f->pool, &info)) {
+                ipam_pool_get(ctx->model->ipam, f->pool, &info)) {
                 if (f->family == IP_NONE)
                         v6 = info.counts.capacity[0] == 0;
                 if (info.counts.withheld[v6] == 0)
-                        return arena_printf(j->w->a,
+                        return arena_printf(ctx->model->arena,
                                 "pool \"%s\" is full (%" PRId64 " of %" PRId64 "%s addresses in use)",
                                 f->pool, info.counts.assigned[v6], info.counts.capacity[v6],
                                 v6 ? " IPv6" : "");
-                return arena_printf(j->w->a,
+                return arena_printf(ctx->model->arena,
                         "pool \"%s\" is full (%" PRId64 " of %" PRId64 "%s addresses in use, %" PRId64
                         " withheld)",
                         f->pool, info.counts.assigned[v6], info.counts.capacity[v6], v6 ? " IPv6" : "",
                         info.counts.withheld[v6]);
         }
-        return arena_dup(j->w->a, ipam_why_text(&one, text));
+        return arena_dup(ctx->model->arena, ipam_why_text(&one, text));
 }
 
-static const char *refusals_text(struct judge *j)
+static const char *describe_rejections(struct diagnose_context *ctx)
 {
-        const struct ipam_why *why = j->v->s->refusals;
+        const struct ipam_why *rejections = ctx->result->service->rejections;
         const char *text = "";
         size_t n = 0;
 
         /* List full pools first, because that is the cause that most users can fix. */
         for (int pass = 0; pass < 2; pass++)
-                for (size_t i = 0; i < why->n && n < NAMES_MAX; i++) {
-                        bool full = why->v[i].reason == IPAM_FULL || why->v[i].reason == IPAM_WITHHELD;
+                for (size_t i = 0; i < rejections->n && n < NAMES_MAX; i++) {
+                        bool full = rejections->v[i].reason == IPAM_FULL || rejections->v[i].reason == IPAM_WITHHELD;
 
                         if (full == (pass == 0))
-                                text = arena_printf(j->w->a, "%s%s%s", text, n++ ? "; " : "",
-                                        refusal_text(j, &why->v[i]));
+                                text = arena_printf(ctx->model->arena, "%s%s%s", text, n++ ? "; " : "",
+                                        describe_rejection(ctx, &rejections->v[i]));
                 }
-        if (why->n + why->n_more > NAMES_MAX)
-                text = arena_printf(j->w->a, "%s; and %zu more", text, why->n + why->n_more - NAMES_MAX);
+        if (rejections->n + rejections->n_more > NAMES_MAX)
+                text = arena_printf(ctx->model->arena, "%s; and %zu more", text, rejections->n + rejections->n_more - NAMES_MAX);
         return text;
 }
 
-static const char *controller_text(const struct outlook *w)
+static const char *describe_controller_state(const struct model *m)
 {
         bool any = false;
 
-        SNAPSHOT_FOREACH(o, w->s, SNAP_POD)
+        SNAPSHOT_FOREACH(o, m->snap, SNAP_POD)
         {
-                if (!pod_is_controller(pod_of(o)))
+                if (!pods_is_controller(pod_of(o)))
                         continue;
                 any = true;
                 if (pod_of(o)->ready)
@@ -664,87 +664,87 @@ static const char *controller_text(const struct outlook *w)
         }
         if (any)
                 return "no controller pod is ready";
-        return snapshot_knows(w->s, SNAP_POD) ? "there is no controller pod"
+        return snapshot_knows(m->snap, SNAP_POD) ? "there is no controller pod"
                                               : "the controller has not acted (is it running?)";
 }
 
-static const char *pending_text(struct judge *j)
+static const char *describe_pending(struct diagnose_context *ctx)
 {
-        const struct condition *c = condition_get(&j->o->conditions, PLAN_CONDITION);
-        const struct outlook_service *s = j->v->s;
+        const struct condition *c = condition_get(&ctx->service->conditions, PLAN_CONDITION);
+        const struct model_service *s = ctx->result->service;
         struct err e;
 
-        if (whole_has_none(j->w->s, SNAP_POOL))
+        if (completeness_files_lack(ctx->model->snap, SNAP_POOL))
                 return "the files hold no IPAddressPool";
-        if (!j->w->ipam)
-                return c && strcmp(c->status, "False") == 0 ? arena_dup(j->w->a, c->message)
-                                                            : controller_text(j->w);
-        if (s->refusals && whole_labels(j->w->s, &e) < 0)
-                return arena_dup(j->w->a, e.text);
-        if (s->refusals)
-                return arena_printf(j->w->a, "%s%s", refusals_text(j), judge_stray(j->w, SNAP_POOL));
+        if (!ctx->model->ipam)
+                return c && strcmp(c->status, "False") == 0 ? arena_dup(ctx->model->arena, c->message)
+                                                            : describe_controller_state(ctx->model);
+        if (s->rejections && completeness_check_namespace_labels(ctx->model->snap, &e) < 0)
+                return arena_dup(ctx->model->arena, e.text);
+        if (s->rejections)
+                return arena_printf(ctx->model->arena, "%s%s", describe_rejections(ctx), diagnose_describe_misplaced(ctx->model, SNAP_POOL));
         if (s->state == PLAN_PENDING)
-                return s->why;
-        return arena_printf(j->w->a, "an address is free for it, but %s", controller_text(j->w));
+                return s->message;
+        return arena_printf(ctx->model->arena, "an address is free for it, but %s", describe_controller_state(ctx->model));
 }
 
 /* Describes a Service whose IP differs from what the allocator would assign now, because its request or a
  * pool has changed and the controller has not acted yet. Returns NULL otherwise. */
-static const char *overdue_text(struct judge *j)
+static const char *describe_pending_reassignment(struct diagnose_context *ctx)
 {
-        const struct outlook_service *s = j->v->s;
+        const struct model_service *s = ctx->result->service;
         /* Other Services were not fetched, so the planned IP may already be in use. */
-        bool lone = j->w->s->lists[SNAP_SERVICE].lone;
+        bool single_service = ctx->model->snap->lists[SNAP_SERVICE].single_service;
 
-        if (!s->due || whole_labels(j->w->s, NULL) < 0)
+        if (!s->planned_ips || completeness_check_namespace_labels(ctx->model->snap, NULL) < 0)
                 return NULL;
-        return arena_printf(j->w->a, "it should have %s, but %s", lone ? "another address" : s->due,
-                controller_text(j->w));
+        return arena_printf(ctx->model->arena, "it should have %s, but %s", single_service ? "another address" : s->planned_ips,
+                describe_controller_state(ctx->model));
 }
 
-static void judge_class(struct judge *j)
+static void diagnose_other_class(struct diagnose_context *ctx)
 {
-        const char *theirs = j->o->lb_class, *ours = j->w->s->lb_class;
+        const char *service_class = ctx->service->lb_class, *installed_class = ctx->model->snap->lb_class;
 
-        if (!theirs)
-                theirs = "";
-        if (j->w->s->class_unknown) {
-                add(j, LEVEL_WARN,
-                        arena_printf(j->w->a,
+        if (!service_class)
+                service_class = "";
+        if (ctx->model->snap->class_unknown) {
+                add_finding(ctx, DIAGNOSE_WARNING,
+                        arena_printf(ctx->model->arena,
                                 "its loadBalancerClass is \"%s\", and whether this installation serves it is not known "
                                 "here: say it with --lb-class",
-                                theirs));
+                                service_class));
                 return;
         }
-        add(j, LEVEL_BAD,
-                arena_printf(j->w->a,
+        add_finding(ctx, DIAGNOSE_ERROR,
+                arena_printf(ctx->model->arena,
                         "not ours: its loadBalancerClass is %s%s%s, this installation serves %s%s%s",
-                        theirs[0] ? "\"" : "", theirs[0] ? theirs : "not set", theirs[0] ? "\"" : "",
-                        ours[0] ? "\"" : "", ours[0] ? ours : "those without one", ours[0] ? "\"" : ""));
+                        service_class[0] ? "\"" : "", service_class[0] ? service_class : "not set", service_class[0] ? "\"" : "",
+                        installed_class[0] ? "\"" : "", installed_class[0] ? installed_class : "those without one", installed_class[0] ? "\"" : ""));
 }
 
 /* Reports a Service that another load balancer manages and that no speaker announces, and returns true in
  * that case. Findings about individual IPs are then suppressed. */
-static bool judge_writer(struct judge *j)
+static bool check_foreign_lb(struct diagnose_context *ctx)
 {
         const char *other =
-                outlook_announcer(j->w, j->v->s, "")[0] == '\0' ? writer_other(j->w, j->v->s) : NULL;
+                model_announcer(ctx->model, ctx->result->service, "")[0] == '\0' ? foreign_lb_describe(ctx->model, ctx->result->service) : NULL;
 
         if (!other)
                 return false;
-        j->reason = "OtherLoadBalancer";
+        ctx->reason = "OtherLoadBalancer";
         /* k3s ServiceLB clears the status of Services of any class, so it has to be disabled. It is
          * recognised by searching the user-facing text from foreign_lb.c for "ServiceLB"; rewording that text
          * changes behaviour. */
-        add(j, LEVEL_BAD,
-                arena_printf(j->w->a, "not ours: %s; %s", other,
+        add_finding(ctx, DIAGNOSE_ERROR,
+                arena_printf(ctx->model->arena, "not ours: %s; %s", other,
                         strstr(other, "ServiceLB") ? "turn it off (k3s server --disable servicelb)"
                                                    : "let one of the two serve it (loadBalancerClass)"));
-        j->is_settled = true;
+        ctx->is_final = true;
         return true;
 }
 
-static const char *no_address(const struct service *s)
+static const char *first_invalid_ip(const struct service *s)
 {
         const char *text = "";
         struct ip ip;
@@ -755,80 +755,80 @@ static const char *no_address(const struct service *s)
         return text;
 }
 
-int judge_service(struct verdict *ret, struct outlook *w, struct outlook_service *s)
+int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_service *s)
 {
-        struct judge j = { .v = ret, .w = w, .o = s->o, .reason = "NoAddress" };
-        int r = w->s->lists[SNAP_SERVICE].partial || !snapshot_knows(w->s, SNAP_POOL) ? 0
-                                                                                      : outlook_allocate(w);
+        struct diagnose_context ctx = { .result = ret, .model = m, .service = s->object, .reason = "NoAddress" };
+        int r = m->snap->lists[SNAP_SERVICE].partial || !snapshot_knows(m->snap, SNAP_POOL) ? 0
+                                                                                      : model_simulate_allocation(m);
 
-        *ret = (struct verdict){ .s = s };
+        *ret = (struct diagnose_result){ .service = s };
         if (r < 0)
                 return r;
         if (s->reason == ELECT_NOT_LOAD_BALANCER)
-                add(&j, LEVEL_BAD, "not of type LoadBalancer: it gets no address");
+                add_finding(&ctx, DIAGNOSE_ERROR, "not of type LoadBalancer: it gets no address");
         else if (s->reason == ELECT_OTHER_CLASS)
-                judge_class(&j);
-        else if (judge_writer(&j))
+                diagnose_other_class(&ctx);
+        else if (check_foreign_lb(&ctx))
                 r = 0; /* check_foreign_lb() has added the only finding. */
         else if (s->reason == ELECT_NO_IP)
-                add(&j, LEVEL_BAD, arena_printf(w->a, "no address: %s", pending_text(&j)));
+                add_finding(&ctx, DIAGNOSE_ERROR, arena_printf(m->arena, "no address: %s", describe_pending(&ctx)));
         else if (s->reason == ELECT_INVALID_IP) {
-                j.reason = "InvalidIP";
-                add(&j, LEVEL_BAD,
-                        arena_printf(w->a, "not announced: its status holds \"%s\", which is no address",
-                                no_address(s->o)));
+                ctx.reason = "InvalidIP";
+                add_finding(&ctx, DIAGNOSE_ERROR,
+                        arena_printf(m->arena, "not announced: its status holds \"%s\", which is no address",
+                                first_invalid_ip(s->object)));
         }
-        ret->addresses = arena_calloc(w->a, s->n_claims, sizeof(*ret->addresses));
+        ret->addresses = arena_calloc(m->arena, s->n_claims, sizeof(*ret->addresses));
         if (s->n_claims > 0 && !ret->addresses)
                 return -ENOMEM;
         ret->n_addresses = s->n_claims;
         for (size_t i = 0; i < s->n_claims && r == 0; i++)
-                r = judge_address(&j, &ret->addresses[i], &s->claims[i]);
-        j.claim = NULL;
-        if (s->n_claims > 0 && w->ipam && s->state == PLAN_DEGRADED)
-                add(&j, LEVEL_WARN, s->why);
-        else if (s->n_claims > 0 && w->ipam && s->state == PLAN_ASSIGNED)
-                add(&j, LEVEL_WARN, overdue_text(&j));
-        if (s->n_claims > 0 && w->ipam && s->state == PLAN_ASSIGNED)
-                add(&j, LEVEL_WARN, plan_slip(w->a, s->o));
-        if (s->n_claims == 1 && w->ipam && s->state == PLAN_ASSIGNED && s->refusals)
-                add(&j, LEVEL_NOTE, arena_printf(w->a, "it has no second address: %s", refusals_text(&j)));
-        return r == 0 && !arena_ok(w->a) ? -ENOMEM : r;
+                r = diagnose_address(&ctx, &ret->addresses[i], &s->claims[i]);
+        ctx.claim = NULL;
+        if (s->n_claims > 0 && m->ipam && s->state == PLAN_DEGRADED)
+                add_finding(&ctx, DIAGNOSE_WARNING, s->message);
+        else if (s->n_claims > 0 && m->ipam && s->state == PLAN_ASSIGNED)
+                add_finding(&ctx, DIAGNOSE_WARNING, describe_pending_reassignment(&ctx));
+        if (s->n_claims > 0 && m->ipam && s->state == PLAN_ASSIGNED)
+                add_finding(&ctx, DIAGNOSE_WARNING, plan_slip(m->arena, s->object));
+        if (s->n_claims == 1 && m->ipam && s->state == PLAN_ASSIGNED && s->rejections)
+                add_finding(&ctx, DIAGNOSE_NOTE, arena_printf(m->arena, "it has no second address: %s", describe_rejections(&ctx)));
+        return r == 0 && !arena_ok(m->arena) ? -ENOMEM : r;
 }
 
-static bool is_about(const struct finding *f, const struct outlook_claim *c)
+static bool applies_to_claim(const struct diagnose_finding *f, const struct model_claim *c)
 {
         return !c || !f->claim || f->claim == c;
 }
 
-const char *judge_headline_of(
-        struct outlook *w, const struct verdict *v, const struct outlook_claim *c, enum level *ret)
+const char *diagnose_claim_summary(
+        struct model *m, const struct diagnose_result *result, const struct model_claim *c, enum diagnose_level *ret)
 {
         const char *text = "";
         size_t n = 0;
 
-        *ret = LEVEL_GOOD;
+        *ret = DIAGNOSE_OK;
         /* Iterate backwards to end on the first match, which is the most severe. */
-        for (size_t i = v->n_findings; i-- > 0;)
-                if (is_about(&v->findings[i], c)) {
-                        *ret = v->findings[i].level;
-                        text = v->findings[i].text;
+        for (size_t i = result->n_findings; i-- > 0;)
+                if (applies_to_claim(&result->findings[i], c)) {
+                        *ret = result->findings[i].level;
+                        text = result->findings[i].text;
                 }
-        if (*ret >= LEVEL_WARN)
+        if (*ret >= DIAGNOSE_WARNING)
                 return text;
         /* The first pass adds the successes and the second pass adds the notes. */
         for (int pass = 0; pass < 2; pass++)
-                for (size_t i = 0; i < v->n_findings; i++)
-                        if ((v->findings[i].level == LEVEL_GOOD) == (pass == 0) &&
-                                is_about(&v->findings[i], c))
-                                text = n++ == 0 ? v->findings[i].text
-                                                : arena_printf(w->a, "%s; %s", text, v->findings[i].text);
+                for (size_t i = 0; i < result->n_findings; i++)
+                        if ((result->findings[i].level == DIAGNOSE_OK) == (pass == 0) &&
+                                applies_to_claim(&result->findings[i], c))
+                                text = n++ == 0 ? result->findings[i].text
+                                                : arena_printf(m->arena, "%s; %s", text, result->findings[i].text);
         return text;
 }
 
-const char *judge_headline(struct outlook *w, const struct verdict *v)
+const char *diagnose_summary(struct model *m, const struct diagnose_result *result)
 {
-        enum level unused;
+        enum diagnose_level unused;
 
-        return judge_headline_of(w, v, NULL, &unused);
+        return diagnose_claim_summary(m, result, NULL, &unused);
 }

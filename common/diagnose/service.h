@@ -8,78 +8,78 @@
  * allocation or a speaker's report. */
 #include "common/diagnose/model.h"
 
-enum level { LEVEL_GOOD, LEVEL_NOTE, LEVEL_WARN, LEVEL_BAD };
+enum diagnose_level { DIAGNOSE_OK, DIAGNOSE_NOTE, DIAGNOSE_WARNING, DIAGNOSE_ERROR };
 
-struct finding {
-        enum level level;
+struct diagnose_finding {
+        enum diagnose_level level;
         const char *reason; /* Condition reason, one CamelCase word. The string is static. */
         const char *text;
         /* The claim that the finding is about; NULL if it is not specific to one IP. */
-        const struct outlook_claim *claim;
+        const struct model_claim *claim;
 };
 
-struct judged_address {
-        const struct outlook_claim *claim;
+struct diagnose_address_result {
+        const struct model_claim *claim;
         const char *text; /* The IP as text. */
-        struct outlook_election election;
+        struct model_election election;
         enum elect_reason reason; /* The election result for this Service's claim. */
         const char *elected; /* Name of the elected node, or "". */
         const char *announcer; /* Name of the node that reports announcing the IP, or "". */
 };
 
-#define JUDGE_FINDINGS 16
+#define DIAGNOSE_FINDINGS_MAX 16
 
-struct verdict {
-        const struct outlook_service *s;
-        enum level level; /* Level of the most severe finding. */
-        struct finding findings[JUDGE_FINDINGS]; /* Most severe first. There is at least one finding. */
+struct diagnose_result {
+        const struct model_service *service;
+        enum diagnose_level level; /* Level of the most severe finding. */
+        struct diagnose_finding findings[DIAGNOSE_FINDINGS_MAX]; /* Most severe first. There is at least one finding. */
         size_t n_findings;
-        struct judged_address *addresses;
+        struct diagnose_address_result *addresses;
         size_t n_addresses;
 };
 
 /* Diagnoses @s. Strings are allocated in m->arena. If the snapshot contains all Services, this calls
  * model_simulate_allocation(). Returns 0 or -ENOMEM. */
-int judge_service(struct verdict *ret, struct outlook *w, struct outlook_service *s) MUST_CHECK;
+int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_service *s) MUST_CHECK;
 
 /* Returns a one-line summary: the most severe finding or, if there is no warning or error, the successes
  * followed by the notes. The string is allocated in m->arena. */
-const char *judge_headline(struct outlook *w, const struct verdict *v);
+const char *diagnose_summary(struct model *m, const struct diagnose_result *result);
 /* Like diagnose_summary(), but leaves out the findings about IPs other than that of @c. Stores the level in
  * @ret. */
-const char *judge_headline_of(
-        struct outlook *w, const struct verdict *v, const struct outlook_claim *c, enum level *ret);
+const char *diagnose_claim_summary(
+        struct model *m, const struct diagnose_result *result, const struct model_claim *c, enum diagnose_level *ret);
 
 /* Describes the status of @node in the election for the IP, such as "next in line" or "excluded by label
  * ...". Link problems that its speaker reports are included. The string is allocated in m->arena. */
-const char *judge_place(struct outlook *w, const struct judged_address *a, size_t node);
+const char *diagnose_describe_candidate(struct model *m, const struct diagnose_address_result *a, size_t node);
 
 /* Describes a failed self-test from the report of @s as a clause, such as "foreign MAC ... answers for it too
  * (heard by n2 on eth0)". The string is allocated in m->arena. */
-const char *judge_heard(
-        struct outlook *w, const struct outlook_speaker *s, const struct nodereport_address *x);
+const char *diagnose_describe_selftest(
+        struct model *m, const struct model_speaker *s, const struct nodereport_address *failure);
 
 /* Returns true if the speaker has not joined memberlist and no peer has contacted it. A speaker that may not
  * list Pods cannot look for peers, but peers can still find it. */
-bool judge_is_seeking(const struct nodereport *r);
+bool diagnose_is_joining(const struct nodereport *r);
 
 /* Detects a live speaker in the smaller part of a partitioned memberlist cluster. This happens when port 7946
  * is blocked, and each part then announces all IPs. Returns "@subject hears 0 of 2 other speakers ..." in
  * m->arena, or NULL if the speaker is not isolated. */
-const char *judge_isolation(struct outlook *w, const struct outlook_speaker *s, const char *who);
+const char *diagnose_isolation(struct model *m, const struct model_speaker *s, const char *subject);
 
 /* If objects of @kind exist only outside the install namespace, returns a clause such as "; IPAddressPool lan
  * is in namespace default, where it counts for nothing". Otherwise returns "". The string is allocated in
  * m->arena. */
-const char *judge_stray(struct outlook *w, enum snapshot_kind kind);
+const char *diagnose_describe_misplaced(struct model *m, enum snapshot_kind kind);
 
 /* Message for a split brain. Its arguments are an IP and two nodes that both announce it because they cannot
  * reach each other. infer_announcers() in model.c looks for " is announced by " in this text, and
  * starts_with_address() in service.c expects the IP first. */
-#define JUDGE_TWINS \
+#define DIAGNOSE_SPLIT_BRAIN_FORMAT \
         "%s is announced by %s and %s at once, so connections may break: they do not hear each other, TCP and UDP 7946 open?"
 
-const char *mac_text(struct arena *a, const uint8_t mac[static 6]);
+const char *diagnose_format_mac(struct arena *a, const uint8_t mac[static 6]);
 /* Returns the ranges of the pool as written in its spec, such as "10.0.0.1-10.0.0.9,fd00::/64". The string is
  * allocated in m->arena. */
-const char *pool_ranges(struct outlook *w, const struct pool *p);
+const char *diagnose_format_ranges(struct model *m, const struct pool *p);

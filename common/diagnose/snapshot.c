@@ -26,17 +26,17 @@ static const char *arena_text(struct arena *a, const struct buf *b)
 static int fill_webhook(struct object *o, const cJSON *json)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct fact *f = (struct fact *)o;
+        struct snapshot_summary *f = (struct snapshot_summary *)o;
         const cJSON *hook;
 
-        f->is_fine = true;
+        f->is_ok = true;
         cJSON_ArrayForEach (hook, json_at(json, "webhooks")) {
                 const cJSON *to = json_at(hook, "clientConfig.service");
 
                 buf_reset(&b);
                 buf_addf(&b, "%s/%s", json_str_at(to, "namespace", ""), json_str_at(to, "name", ""));
                 f->text = arena_text(o->arena, &b);
-                f->is_fine &= json_str_at(hook, "clientConfig.caBundle", "")[0] != '\0' ||
+                f->is_ok &= json_str_at(hook, "clientConfig.caBundle", "")[0] != '\0' ||
                         strcmp(json_str_at(hook, "failurePolicy", ""), "Ignore") == 0;
         }
         if (!f->text)
@@ -48,20 +48,20 @@ static int fill_configmap(struct object *o, const cJSON *json)
 {
         const cJSON *data = json_at(json, "data");
 
-        ((struct fact *)o)->text = "";
+        ((struct snapshot_summary *)o)->text = "";
         if (strstr(o->name, "kube-proxy")) {
                 const cJSON *conf = cJSON_GetObjectItemCaseSensitive(data, "config.conf");
 
-                ((struct fact *)o)->text = arena_dup(o->arena, cJSON_IsString(conf) ? conf->valuestring : "");
+                ((struct snapshot_summary *)o)->text = arena_dup(o->arena, cJSON_IsString(conf) ? conf->valuestring : "");
         } else if (strcmp(o->name, "kubeadm-config") == 0) {
-                ((struct fact *)o)->text = object_text(o->arena, data, "ClusterConfiguration");
+                ((struct snapshot_summary *)o)->text = object_text(o->arena, data, "ClusterConfiguration");
         }
         return 0;
 }
 
 /* Returns true for a kube-vip container that handles only the control plane and assigns no IPs to Services.
  * Settings from a ConfigMap (envFrom) are unknown, so such a container is assumed to handle Services. */
-static bool serves_no_service(const cJSON *container)
+static bool is_control_plane_only_kube_vip(const cJSON *container)
 {
         const cJSON *env = json_at(container, "env"), *item;
 
@@ -77,7 +77,7 @@ static bool serves_no_service(const cJSON *container)
         return true;
 }
 
-static bool takes_port(const cJSON *pod, int64_t port)
+static bool uses_host_port(const cJSON *pod, int64_t port)
 {
         const cJSON *c, *item;
         bool host = false;
@@ -94,18 +94,18 @@ static bool takes_port(const cJSON *pod, int64_t port)
 static int fill_workload(struct object *o, const cJSON *json)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct fact *f = (struct fact *)o;
+        struct snapshot_summary *f = (struct snapshot_summary *)o;
         const cJSON *status = json_at(json, "status"), *c;
 
-        f->wanted = json_int_clamped(
+        f->desired = json_int_clamped(
                 status, "desiredNumberScheduled", json_int_clamped(json_at(json, "spec"), "replicas", 0));
         f->ready = json_int_clamped(status, "numberReady", json_int_clamped(status, "readyReplicas", 0));
-        f->is_fine = !takes_port(json_at(json, "spec.template.spec"), 7946);
-        f->account = object_text(o->arena, json_at(json, "spec.template.spec"), "serviceAccountName");
-        if (f->account[0] == '\0')
-                f->account = "default";
+        f->is_ok = !uses_host_port(json_at(json, "spec.template.spec"), 7946);
+        f->service_account = object_text(o->arena, json_at(json, "spec.template.spec"), "serviceAccountName");
+        if (f->service_account[0] == '\0')
+                f->service_account = "default";
         cJSON_ArrayForEach (c, json_at(json, "spec.template.spec.containers"))
-                if (!serves_no_service(c))
+                if (!is_control_plane_only_kube_vip(c))
                         buf_addf(&b, " %s", json_str_at(c, "image", ""));
         f->text = arena_text(o->arena, &b);
         return buf_ok(&b) ? 0 : -ENOMEM;
@@ -119,34 +119,34 @@ static int fill_cidr(struct object *o, const cJSON *json)
         cJSON_ArrayForEach (item, json_at(json, "spec.cidrs"))
                 if (cJSON_IsString(item))
                         buf_addf(&b, "%s%s", b.len > 0 ? "," : "", item->valuestring);
-        ((struct fact *)o)->text = arena_text(o->arena, &b);
+        ((struct snapshot_summary *)o)->text = arena_text(o->arena, &b);
         return buf_ok(&b) ? 0 : -ENOMEM;
 }
 
 static int decode_cidr(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct fact), .fill = fill_cidr };
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .fill = fill_cidr };
 
         return object_build(ret, &kind, json);
 }
 
 static int decode_webhook(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct fact), .fill = fill_webhook };
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .fill = fill_webhook };
 
         return object_build(ret, &kind, json);
 }
 
 static int decode_configmap(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct fact), .fill = fill_configmap };
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .fill = fill_configmap };
 
         return object_build(ret, &kind, json);
 }
 
 static int decode_workload(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct fact), .fill = fill_workload };
+        static const struct object_kind kind = { .size = sizeof(struct snapshot_summary), .fill = fill_workload };
 
         return object_build(ret, &kind, json);
 }
@@ -169,7 +169,7 @@ const struct snapshot_type snapshot_types[SNAP_KINDS] = {
         [SNAP_CONFIGMAP] = { "ConfigMap", "configmaps", "", "v1", decode_configmap, false },
         [SNAP_WORKLOAD] = { "DaemonSet", "daemonsets", "apps", "v1", decode_workload, false },
         [SNAP_CIDR] = { "ServiceCIDR", "servicecidrs", "networking.k8s.io", "v1", decode_cidr, false },
-        [SNAP_WRITER] = { "Service", "services", "", "v1", writer_decode,
+        [SNAP_STATUS_MANAGER] = { "Service", "services", "", "v1", foreign_lb_decode_manager,
                 false }, /* Decoded from the same objects as SNAP_SERVICE. */
 };
 
@@ -187,8 +187,8 @@ void snapshot_fini(struct snapshot *s)
 {
         for (size_t k = 0; k < SNAP_KINDS; k++)
                 list_fini(&s->lists[k]);
-        for (size_t i = 0; i < ARRAY_LEN(s->strays); i++)
-                list_fini(&s->strays[i]);
+        for (size_t i = 0; i < ARRAY_LEN(s->misplaced); i++)
+                list_fini(&s->misplaced[i]);
 }
 
 static int list_add(struct snapshot_list *l, struct object *o)
@@ -213,9 +213,9 @@ int snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o)
         return list_add(&s->lists[kind], o);
 }
 
-int snapshot_add_stray(struct snapshot *s, enum snapshot_kind kind, struct object *o)
+int snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct object *o)
 {
-        return list_add(&s->strays[kind == SNAP_AD], o);
+        return list_add(&s->misplaced[kind == SNAP_AD], o);
 }
 
 static int add_one(struct snapshot *s, enum snapshot_kind kind, const cJSON *json)
@@ -225,9 +225,9 @@ static int add_one(struct snapshot *s, enum snapshot_kind kind, const cJSON *jso
 
         if (r == -ENOMEM)
                 return r;
-        s->lists[kind].have = SNAP_KNOWN;
+        s->lists[kind].state = SNAP_KNOWN;
         if (r < 0) {
-                s->n_odd++;
+                s->n_undecodable++;
                 return 0;
         }
         return snapshot_add(s, kind, o);
@@ -256,12 +256,12 @@ static enum snapshot_kind kind_of(const cJSON *json, const char *suffix)
 
 /* Marks the kind of a typed List as known. An empty "ServiceList", for example, means that there are no
  * Services. */
-static void note_list(struct snapshot *s, const cJSON *json)
+static void mark_list_known(struct snapshot *s, const cJSON *json)
 {
         enum snapshot_kind kind = kind_of(json, "List");
 
         if (kind != SNAP_KINDS)
-                s->lists[kind].have = SNAP_KNOWN;
+                s->lists[kind].state = SNAP_KNOWN;
 }
 
 int snapshot_add_json(struct snapshot *s, const cJSON *json)
@@ -273,7 +273,7 @@ int snapshot_add_json(struct snapshot *s, const cJSON *json)
         if (cJSON_IsArray(json))
                 items = json;
         else if (json_arr(json, "items", &items) == 0)
-                note_list(s, json);
+                mark_list_known(s, json);
         if (items) { /* The recursion is bounded, because the parser limits the nesting depth. */
                 cJSON_ArrayForEach (item, items) {
                         r = snapshot_add_json(s, item);
@@ -284,13 +284,13 @@ int snapshot_add_json(struct snapshot *s, const cJSON *json)
         }
         kind = kind_of(json, "");
         if (kind == SNAP_SERVICE && json_at(json, "metadata.managedFields")) {
-                r = add_one(s, SNAP_WRITER, json);
+                r = add_one(s, SNAP_STATUS_MANAGER, json);
                 if (r < 0)
                         return r;
         }
         if (kind != SNAP_KINDS)
                 return add_one(s, kind, json);
-        s->n_other++;
+        s->n_other_kinds++;
         return 0;
 }
 
@@ -302,31 +302,31 @@ static int by_key(const void *a, const void *b)
         return c != 0 ? c : strcmp(x->name, y->name);
 }
 
-struct placed {
+struct snapshot_sort_entry {
         const struct object *o;
-        size_t at;
+        size_t index;
 };
 
-static int by_key_and_place(const void *a, const void *b)
+static int by_key_and_index(const void *a, const void *b)
 {
-        const struct placed *x = a, *y = b;
+        const struct snapshot_sort_entry *x = a, *y = b;
         int c = by_key(&x->o, &y->o);
 
-        return c != 0 ? c : (x->at > y->at) - (x->at < y->at);
+        return c != 0 ? c : (x->index > y->index) - (x->index < y->index);
 }
 
 int snapshot_seal(struct snapshot *s)
 {
         for (size_t k = 0; k < SNAP_KINDS; k++) {
                 struct snapshot_list *l = &s->lists[k];
-                CLEANUP(freep) struct placed *sorted = calloc(l->n + 1, sizeof(*sorted));
+                CLEANUP(freep) struct snapshot_sort_entry *sorted = calloc(l->n + 1, sizeof(*sorted));
                 size_t n = 0;
 
                 if (!sorted)
                         return -ENOMEM;
                 for (size_t i = 0; i < l->n; i++)
-                        sorted[i] = (struct placed){ l->v[i], i };
-                qsort(sorted, l->n, sizeof(*sorted), by_key_and_place);
+                        sorted[i] = (struct snapshot_sort_entry){ l->v[i], i };
+                qsort(sorted, l->n, sizeof(*sorted), by_key_and_index);
                 for (size_t i = 0; i < l->n; i++) {
                         if (n > 0 && by_key(&l->v[n - 1], &sorted[i].o) == 0)
                                 (void)arena_free(l->v[--n]->arena);

@@ -23,22 +23,22 @@ enum snapshot_kind {
         SNAP_CONFIGMAP, /* ConfigMaps in kube-system, as struct snapshot_summary. */
         SNAP_WORKLOAD, /* Deployments and DaemonSets, as struct snapshot_summary. */
         SNAP_CIDR, /* ServiceCIDRs (newer API servers only), as struct snapshot_summary. */
-        SNAP_WRITER, /* The field manager of each Service's status, as struct snapshot_summary. */
+        SNAP_STATUS_MANAGER, /* The field manager of each Service's status, as struct snapshot_summary. */
         SNAP_KINDS
 };
 
 struct snapshot_type { /* The API names and the decoder of one kind. */
         const char *kind, *plural, *group, *version;
         object_decode_fn decode;
-        bool is_ours; /* The kind is in the metallb.io API group. */
+        bool is_metallb; /* The kind is in the metallb.io API group. */
 };
 extern const struct snapshot_type snapshot_types[SNAP_KINDS];
 
-enum snapshot_have {
+enum snapshot_list_state {
         SNAP_UNKNOWN, /* The list was not requested. */
         SNAP_KNOWN,
         SNAP_DENIED, /* The user is not permitted to read the list. */
-        SNAP_UNSERVED, /* The API server does not serve this kind. */
+        SNAP_NOT_SERVED, /* The API server does not serve this kind. */
         SNAP_FAILED, /* The list request failed. */
 };
 
@@ -46,19 +46,19 @@ struct snapshot_list {
         /* After snapshot_seal(): sorted by namespace and name, without duplicates. */
         const struct object **v;
         size_t n, cap;
-        enum snapshot_have have;
+        enum snapshot_list_state state;
         bool partial; /* The list contains only some of the objects of its kind. */
         /* Services only: just one Service was fetched, because it already has all the IPs that it
          * requested. */
-        bool lone;
-        char words[256]; /* Message that explains why the list is not known. */
+        bool single_service;
+        char error[256]; /* Message that explains why the list is not known. */
 };
 
 struct snapshot {
         struct snapshot_list lists[SNAP_KINDS];
         /* Pools (index 0) and L2Advertisements (index 1) outside the install namespace, where they have no
          * effect. */
-        struct snapshot_list strays[2];
+        struct snapshot_list misplaced[2];
         char ns[256]; /* The install namespace. */
         const char *lb_class; /* The --lb-class of the controller and the speakers; "" if not set. */
         /* The class could not be determined, and some Services have a loadBalancerClass. */
@@ -69,9 +69,9 @@ struct snapshot {
         /* The snapshot was loaded from files, so a missing object may still exist in the cluster. */
         bool from_files;
         /* The user may read the requested Service but not all of pools, L2Advertisements and Nodes. */
-        bool is_hearsay;
-        size_t n_odd; /* Number of objects that were skipped because they could not be decoded. */
-        size_t n_other; /* Number of objects that were skipped because their kind is not used. */
+        bool conditions_only;
+        size_t n_undecodable; /* Number of objects that were skipped because they could not be decoded. */
+        size_t n_other_kinds; /* Number of objects that were skipped because their kind is not used. */
 };
 
 #define SNAPSHOT_INIT \
@@ -85,7 +85,7 @@ void snapshot_fini(struct snapshot *s);
 /* Adds @o to the list of @kind. Takes ownership of @o even on failure. Returns 0 or -ENOMEM. */
 int snapshot_add(struct snapshot *s, enum snapshot_kind kind, struct object *o) MUST_CHECK;
 /* Like snapshot_add(), for an object outside the install namespace. @kind must be SNAP_POOL or SNAP_AD. */
-int snapshot_add_stray(struct snapshot *s, enum snapshot_kind kind, struct object *o) MUST_CHECK;
+int snapshot_add_misplaced(struct snapshot *s, enum snapshot_kind kind, struct object *o) MUST_CHECK;
 /* Adds the content of a file: one object, or Lists nested to any depth. Each object goes into the list for
  * its "kind" field, and that list becomes SNAP_KNOWN. Unusable objects are skipped and counted. Returns 0 or
  * -ENOMEM. */
@@ -97,7 +97,7 @@ const struct object *snapshot_find(
         const struct snapshot *s, enum snapshot_kind kind, const char *ns, const char *name);
 static inline bool snapshot_knows(const struct snapshot *s, enum snapshot_kind kind)
 {
-        return s->lists[kind].have == SNAP_KNOWN;
+        return s->lists[kind].state == SNAP_KNOWN;
 }
 
 #define SNAPSHOT_FOREACH(pos, s, kind) \
@@ -107,7 +107,7 @@ static inline bool snapshot_knows(const struct snapshot *s, enum snapshot_kind k
 
 /* The few fields that the diagnostics need from kinds that have no full decoder. Their meaning depends on the
  * list. */
-struct fact {
+struct snapshot_summary {
         struct object meta;
         /* The text depends on the list:
          * - SNAP_WEBHOOK: "namespace/name" of the webhook's Service.
@@ -118,11 +118,11 @@ struct fact {
         const char *text;
         /* SNAP_WEBHOOK: every webhook has a CA bundle or failurePolicy Ignore. SNAP_WORKLOAD: the Pods do not
          * use host port 7946. */
-        bool is_fine;
-        int64_t wanted, ready; /* SNAP_WORKLOAD: number of desired and of ready Pods. */
-        const char *account; /* SNAP_WORKLOAD: the ServiceAccount of the Pods. */
+        bool is_ok;
+        int64_t desired, ready; /* SNAP_WORKLOAD: number of desired and of ready Pods. */
+        const char *service_account; /* SNAP_WORKLOAD: the ServiceAccount of the Pods. */
 };
-static inline const struct fact *fact_of(const struct object *o)
+static inline const struct snapshot_summary *snapshot_summary_of(const struct object *o)
 {
-        return (const struct fact *)o;
+        return (const struct snapshot_summary *)o;
 }

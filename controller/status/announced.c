@@ -69,7 +69,7 @@ struct record {
         uint64_t judged_ms; /* list_started_ms of the last round that evaluated this entry. */
         uint64_t move_ms; /* While in_handover is set: when to call on_service_changed(). */
         uint64_t object; /* Hash of the Service fields that a diagnosis depends on. */
-        struct announced_why *why; /* The last diagnosis; NULL if there is none yet. */
+        struct announced_result *why; /* The last diagnosis; NULL if there is none yet. */
         const char *ns, *name; /* ns points to a NUL-terminated copy stored after the key. */
         char key[]; /* "namespace/name" */
 };
@@ -110,7 +110,7 @@ struct announcer {
         struct look *look;
         bool is_judging; /* The list is complete and batches of diagnoses are still running. */
         bool is_news; /* At least one diagnosis changed in the current round. */
-        struct announced_why said; /* Storage for the strings that announced_status_desired() returns. */
+        struct announced_result said; /* Storage for the strings that announced_status_desired() returns. */
         bool stopped, closing;
         unsigned n_open;
         void (*closed)(void *ctx);
@@ -183,10 +183,10 @@ static uint64_t due_of(const struct announcer *a, const struct record *r)
         uint64_t passed_ms;
 
         const struct announced_speakers *said = said_of(a);
-        bool is_early = !r->why && said && !said->is_any && a->inf && informer_count(a->inf) == 0;
+        bool is_early = !r->why && said && !said->any_reported && a->inf && informer_count(a->inf) == 0;
         uint64_t since_ms = MAX(r->since_ms, a->began_ms);
 
-        if (is_early && !said->is_none)
+        if (is_early && !said->no_pods)
                 return since_ms + NO_SPEAKER_MS;
         passed_ms = MAX(since_ms + PASSING_MS, MIN(a->heard_ms + ARRIVING_MS, since_ms + PATIENCE_MS));
         return MAX(r->is_passing ? passed_ms : since_ms + SILENCE_MS, is_early ? a->began_ms + NO_POD_MS : 0);
@@ -259,7 +259,7 @@ static bool is_dead(const struct announcer *a, const char *node)
 {
         const struct announced_speakers *said = said_of(a);
 
-        return said && !announced_lives(said, node);
+        return said && !announced_speaker_is_alive(said, node);
 }
 
 static bool has_voice(const struct record *r)
@@ -352,12 +352,12 @@ static size_t voices_of(const struct record *r, const char *nodes[static NODES_M
 
 static bool is_misheard(struct announcer *a, const struct announced_speakers *said, const struct record *r)
 {
-        const struct object *o = r->has_address && r->refs && (said->n_heard > 0 || r->refs->next)
+        const struct object *o = r->has_address && r->refs && (said->n_failures > 0 || r->refs->next)
                 ? informer_get(a->conf.services, r->ns, r->name)
                 : NULL;
         const char *nodes[NODES_MAX];
 
-        return o && announced_misheard(&a->said, service_of(o), said, nodes, voices_of(r, nodes));
+        return o && announced_check_network(&a->said, service_of(o), said, nodes, voices_of(r, nodes));
 }
 
 /* Called when the speaker summary may have changed: a speaker died or recovered, a self-test has a new
@@ -383,9 +383,9 @@ static void on_speakers(void *ctx)
         a->is_sure = true;
         find_stale(a);
         look_soon(a, AGAIN_MS);
-        if (a->links != said->links && !a->stopped)
+        if (a->links != said->ifaces_hash && !a->stopped)
                 a->conf.on_links(a->conf.ctx);
-        a->links = said->links;
+        a->links = said->ifaces_hash;
 }
 
 static void tell_parts(struct announcer *a)
@@ -421,10 +421,10 @@ static int gather_silent(const struct announcer *a, struct announced_list *l, st
 
 /* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
  * true. */
-static bool judge(struct announcer *a, struct announced *world, struct record *r)
+static bool judge(struct announcer *a, struct announced_context *world, struct record *r)
 {
         const struct object *o = informer_get(a->conf.services, r->ns, r->name);
-        struct announced_why why;
+        struct announced_result why;
 
         if (o && hash_of(service_of(o)) != r->object) {
                 /* The cached Service differs from the version last passed to announced_status_desired(). Skip
@@ -435,9 +435,9 @@ static bool judge(struct announcer *a, struct announced *world, struct record *r
         }
         /* Too early, or out of memory. The next round tries again. */
         if (!o || r->since_ms >= a->look_ms || now(a) < due_of(a, r) ||
-                announced_why(world, service_of(o), &why) < 0)
+                announced_diagnose(world, service_of(o), &why) < 0)
                 return false;
-        r->is_passing = why.is_passing;
+        r->is_passing = why.is_transient;
         if (now(a) < due_of(a, r))
                 return false;
         r->is_stale = false;
@@ -467,7 +467,7 @@ static uint64_t busy_ms(void)
 
 /* Diagnoses entries for up to BATCH_CPU_MS. Returns 1 if entries remain for the next loop iteration,
  * otherwise 0. */
-static int judge_some(struct announcer *a, struct announced *world)
+static int judge_some(struct announcer *a, struct announced_context *world)
 {
         uint64_t end_ms = busy_ms() + TURN_MS;
         struct record *r;
@@ -489,7 +489,7 @@ static int judge_some(struct announcer *a, struct announced *world)
 static int judge_with(struct announcer *a)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
-        CLEANUP(announced_freep) struct announced *world = NULL;
+        CLEANUP(announced_freep) struct announced_context *world = NULL;
         struct announced_lists l = {
                 .ns = a->conf.ns, .lb_class = a->conf.lb_class, .now_s = (int64_t)time(NULL)
         };
@@ -500,9 +500,9 @@ static int judge_with(struct announcer *a)
         if (r == 0)
                 r = speakers_list_of(&l.pools, arena, a->conf.pools);
         if (r == 0)
-                r = speakers_list_of(&l.ads, arena, a->conf.ads(a->conf.ctx));
+                r = speakers_list_of(&l.l2advs, arena, a->conf.ads(a->conf.ctx));
         if (r == 0)
-                r = speakers_list_of(&l.slices, arena, look_informer(a->look, 0));
+                r = speakers_list_of(&l.endpointslices, arena, look_informer(a->look, 0));
         if (r == 0)
                 r = announced_new(&world, &l);
         return r < 0 ? r : judge_some(a, world);
@@ -788,8 +788,8 @@ static bool is_in_part(struct announcer *a, const struct service *s)
         struct announced_lists l;
 
         return arena && speakers_list_of(&l.pools, arena, a->conf.pools) == 0 &&
-                speakers_list_of(&l.ads, arena, a->conf.ads(a->conf.ctx)) == 0 &&
-                speakers_list_of(&l.nodes, arena, nodes_of(a)) == 0 && announced_in_part(&a->said, s, &l);
+                speakers_list_of(&l.l2advs, arena, a->conf.ads(a->conf.ctx)) == 0 &&
+                speakers_list_of(&l.nodes, arena, nodes_of(a)) == 0 && announced_check_partial(&a->said, s, &l);
 }
 
 static struct patch_announced announced_by_refs(
@@ -799,8 +799,8 @@ static struct patch_announced announced_by_refs(
         size_t n = voices_of(r, nodes);
         bool holds;
 
-        announced_by(&a->said, nodes, n);
-        r->is_misheard = announced_misheard(&a->said, s, said_of(a), nodes, n);
+        announced_format_nodes(&a->said, nodes, n);
+        r->is_misheard = announced_check_network(&a->said, s, said_of(a), nodes, n);
         holds = !r->is_misheard && !(r->has_several && is_in_part(a, s));
         return (struct patch_announced){ PATCH_SET, holds, a->said.reason, a->said.message };
 }

@@ -25,7 +25,7 @@ struct adstatus {
         struct keeper *keeper;
         struct tree faults;
         /* Cached objects for the current batch; snapshot.pools is NULL until the snapshot is built. */
-        struct advert_world world;
+        struct diagnose_l2adv_input world;
         bool is_asking; /* In the current batch, the nodes' interfaces are not known yet. */
         /* Result of l2adv_status_enqueue_with_ifaces(): at least one L2Advertisement names interfaces. */
         bool is_linked;
@@ -73,27 +73,27 @@ static const struct object **gather(const struct informer *inf, size_t *n)
 void adstatus_end_round(struct adstatus *s)
 {
         free(s->world.pools);
-        free(s->world.ads);
+        free(s->world.l2advs);
         free(s->world.nodes);
-        s->world = (struct advert_world){ .pools = NULL };
+        s->world = (struct diagnose_l2adv_input){ .pools = NULL };
 }
 
 /* Returns the snapshot of the current batch, which is built and sorted on first use. Returns NULL if out of
  * memory. */
-static const struct advert_world *world_of(struct adstatus *s)
+static const struct diagnose_l2adv_input *world_of(struct adstatus *s)
 {
         const struct informer *nodes = s->conf.nodes(s->conf.ctx);
-        struct advert_world *w = &s->world;
+        struct diagnose_l2adv_input *w = &s->world;
 
         if (w->pools)
                 return w;
         w->nodes_known = nodes != NULL;
-        w->said = s->conf.said(s->conf.ctx);
-        s->is_asking = !w->said && s->conf.is_asking(s->conf.ctx);
+        w->speakers = s->conf.said(s->conf.ctx);
+        s->is_asking = !w->speakers && s->conf.is_asking(s->conf.ctx);
         w->pools = gather(s->conf.pools, &w->n_pools);
-        w->ads = gather(s->conf.ads(s->conf.ctx), &w->n_ads);
+        w->l2advs = gather(s->conf.ads(s->conf.ctx), &w->n_l2advs);
         w->nodes = gather(nodes, &w->n_nodes);
-        if (w->pools && w->ads && w->nodes)
+        if (w->pools && w->l2advs && w->nodes)
                 return w;
         adstatus_end_round(s);
         return NULL;
@@ -125,7 +125,7 @@ static int fault_cmp(struct tree_node *a, struct tree_node *b)
 
 /* Remembers @v as the latest result for the object. Returns true if @v is a problem that differs from the
  * last one logged. */
-static bool is_news(struct adstatus *s, const char *kind, const char *name, const struct advert_verdict *v)
+static bool is_news(struct adstatus *s, const char *kind, const char *name, const struct diagnose_l2adv_result *v)
 {
         CLEANUP(buf_fini) struct buf key = BUF_INIT;
         uint64_t hash = fnv_text(FNV_BASIS, v->message);
@@ -176,7 +176,7 @@ static void forget_gone(struct adstatus *s)
         }
 }
 
-static void say(struct adstatus *s, const struct l2adv *l, const struct advert_verdict *v)
+static void say(struct adstatus *s, const struct l2adv *l, const struct diagnose_l2adv_result *v)
 {
         const struct event_object on = { "metallb.io/v1beta1", "L2Advertisement", s->conf.ns, l->meta.name,
                 l->meta.uid };
@@ -191,21 +191,21 @@ static void say(struct adstatus *s, const struct l2adv *l, const struct advert_v
 }
 
 /* True if an L2Advertisement that selects @pool names interfaces. */
-static bool is_by_link(const struct advert_world *w, const struct pool *pool)
+static bool is_by_link(const struct diagnose_l2adv_input *w, const struct pool *pool)
 {
-        for (size_t i = 0; i < w->n_ads; i++)
-                if (l2adv_of(w->ads[i])->interfaces.n > 0 && l2adv_selects_pool(l2adv_of(w->ads[i]), &pool->meta))
+        for (size_t i = 0; i < w->n_l2advs; i++)
+                if (l2adv_of(w->l2advs[i])->interfaces.n > 0 && l2adv_selects_pool(l2adv_of(w->l2advs[i]), &pool->meta))
                         return true;
         return false;
 }
 
-bool adstatus_judge_pool(struct adstatus *s, const struct pool *pool, struct advert_verdict *ret)
+bool adstatus_judge_pool(struct adstatus *s, const struct pool *pool, struct diagnose_l2adv_result *ret)
 {
-        const struct advert_world *w = s->conf.ads(s->conf.ctx) ? world_of(s) : NULL;
+        const struct diagnose_l2adv_input *w = s->conf.ads(s->conf.ctx) ? world_of(s) : NULL;
 
         if (!w || (s->is_asking && is_by_link(w, pool)))
                 return false;
-        advert_judge_pool(ret, w, pool);
+        diagnose_l2adv_pool(ret, w, pool);
         if (is_news(s, "pool", pool->meta.name, ret))
                 log_warn("nobody answers for the addresses of a pool", F_STR("pool", pool->meta.name),
                         F_STR("error", ret->message));
@@ -226,20 +226,20 @@ static bool differs(void *ctx, const struct object *o, bool extended, struct buf
 {
         struct adstatus *s = ctx;
         const struct l2adv *l = l2adv_of(o);
-        const struct advert_world *w = world_of(s);
+        const struct diagnose_l2adv_input *w = world_of(s);
         const char *mistake = l2adv_config_error(l);
         struct patch_condition want[2];
-        struct advert_verdict v;
+        struct diagnose_l2adv_result v;
         uv_timeval64_t wall = { 0 };
 
         if (!w || (s->is_asking && l->interfaces.n > 0))
                 /* l2adv_status_enqueue_with_ifaces() enqueues the object again once the interfaces are
                  * known. */
                 return false;
-        advert_judge(&v, w, l);
+        diagnose_l2adv(&v, w, l);
         say(s, l, &v);
         if (!l->error && l->service_selectors.n > 0 && !adstatus_finds_service(s, &l->service_selectors))
-                advert_add_idle(&v, &(struct advert_idle){ .service_selectors = true });
+                diagnose_l2adv_add_unmatched(&v, &(struct diagnose_l2adv_unmatched){ .service_selectors = true });
         want[0] = (struct patch_condition){ CONDITION_VALID, !mistake, mistake ? "InvalidSpec" : "Valid",
                 mistake ? mistake : "" };
         want[1] = (struct patch_condition){ CONDITION_EFFECTIVE, v.ok, v.reason, v.message };

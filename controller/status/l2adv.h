@@ -51,7 +51,7 @@ bool adstatus_finds_service(const struct adstatus *s, const struct selector_list
 
 /* Evaluates whether any node will announce the addresses of @pool, and logs a negative result once. Returns
  * false, without setting @ret, if the result cannot be determined yet. */
-bool adstatus_judge_pool(struct adstatus *s, const struct pool *pool, struct advert_verdict *ret);
+bool adstatus_judge_pool(struct adstatus *s, const struct pool *pool, struct diagnose_l2adv_result *ret);
 /* Frees the snapshot that l2adv_status_evaluate_pool() builds. Call after one or more evaluations, before
  * returning to the event loop. */
 void adstatus_end_round(struct adstatus *s);

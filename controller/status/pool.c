@@ -103,11 +103,11 @@ static int find_namespace(void *ctx, const struct object *o)
 
 /* Adds to @v the pool's namespaces that do not exist and its selectors that currently match nothing. Returns
  * 0 or -ENOMEM. */
-static int add_idle(struct advert_verdict *v, const struct poolstatus *p, const struct pool *pool)
+static int add_idle(struct diagnose_l2adv_result *v, const struct poolstatus *p, const struct pool *pool)
 {
         CLEANUP(freep) const char **missing = calloc(pool->namespaces.n + 1, sizeof(*missing));
         const struct selector_list *by_label = &pool->ns_selectors;
-        struct advert_idle idle = { .namespaces = { .v = missing } };
+        struct diagnose_l2adv_unmatched idle = { .namespaces = { .v = missing } };
 
         if (!missing)
                 return -ENOMEM;
@@ -118,7 +118,7 @@ static int add_idle(struct advert_verdict *v, const struct poolstatus *p, const 
                 by_label->n > 0 && informer_each(p->conf.namespaces, find_namespace, &by_label) == 0;
         idle.service_selectors = pool->service_selectors.n > 0 &&
                 !adstatus_finds_service(p->conf.ads, &pool->service_selectors);
-        advert_add_idle(v, &idle);
+        diagnose_l2adv_add_unmatched(v, &idle);
         return 0;
 }
 
@@ -128,7 +128,7 @@ static bool differs(void *ctx, const struct object *o, bool extended, struct buf
         const struct pool *pool = pool_of(o);
         struct patch_condition conditions[2];
         struct pool_status want = { .extended = extended, .conditions = conditions, .n_conditions = 1 };
-        struct advert_verdict advertised, valid = { .ok = true, .reason = "Valid" };
+        struct diagnose_l2adv_result advertised, valid = { .ok = true, .reason = "Valid" };
         struct record *r = record_find(p, o->name);
         struct ipam_pool_info info;
         uv_timeval64_t wall = { 0 };

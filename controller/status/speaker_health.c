@@ -86,7 +86,7 @@ static void on_timer(uv_timer_t *t)
         int r = arena ? speakers_list(s, &l, arena) : -ENOMEM;
 
         if (r == 0)
-                r = announced_ask(&said, &l);
+                r = announced_collect_speakers(&said, &l);
         if (r < 0) { /* Keep the previous summary and retry. */
                 ask_in(s, PAUSE_MS);
                 return;
@@ -111,7 +111,7 @@ static void changed(struct speakers *s, unsigned ms)
  * matter, and of those only a Pod's readiness and a ConfigurationState's annotations. */
 static bool is_news(enum kind kind, const struct object *old, const struct object *o)
 {
-        if (kind == PODS ? !announced_is_speaker(o ? o : old) : !announced_node_of(o ? o : old))
+        if (kind == PODS ? !announced_is_speaker(o ? o : old) : !announced_state_node_name(o ? o : old))
                 return false;
         if (!old || !o)
                 return true;

@@ -58,14 +58,14 @@ const struct object **admit_sorted(const struct admit_view *view)
 static int warn_uncovered(struct admit *a, const struct pool *p, const struct admit_world *w)
 {
         CLEANUP(freep) const struct object **ads = NULL;
-        struct advert_verdict v;
+        struct diagnose_l2adv_result v;
 
         if (!w->view[ADMIT_ADS].known)
                 return 0;
         ads = admit_sorted(&w->view[ADMIT_ADS]);
         if (!ads)
                 return -ENOMEM;
-        advert_judge_pool(&v, &(struct advert_world){ .ads = ads, .n_ads = w->view[ADMIT_ADS].n }, p);
+        diagnose_l2adv_pool(&v, &(struct diagnose_l2adv_input){ .l2advs = ads, .n_l2advs = w->view[ADMIT_ADS].n }, p);
         if (!v.ok)
                 admit_warn(a, "IPAddressPool %.60s: %.180s", p->meta.name, v.message);
         return 0;
@@ -129,8 +129,8 @@ static int warn_in_vain(struct admit *a, const struct l2adv *l, const struct adm
 {
         const struct admit_view *pools = &w->view[ADMIT_POOLS], *nodes = &w->view[ADMIT_NODES];
         CLEANUP(freep) const struct object **by = NULL, **all = NULL;
-        struct advert_world world = { .n_pools = pools->n, .n_nodes = nodes->n, .nodes_known = nodes->known };
-        struct advert_verdict v;
+        struct diagnose_l2adv_input world = { .n_pools = pools->n, .n_nodes = nodes->n, .nodes_known = nodes->known };
+        struct diagnose_l2adv_result v;
 
         if (!pools->known)
                 return 0;
@@ -138,7 +138,7 @@ static int warn_in_vain(struct admit *a, const struct l2adv *l, const struct adm
         world.nodes = all = admit_sorted(nodes);
         if (!by || !all)
                 return -ENOMEM;
-        advert_judge(&v, &world, l);
+        diagnose_l2adv(&v, &world, l);
         if (!v.ok)
                 admit_warn(
                         a, "L2Advertisement %.60s does not do all it says: %.160s", l->meta.name, v.message);

@@ -151,16 +151,16 @@ static void remember(struct mistakes_said **state, const char *name, const char 
 void mistakes_judge(struct mistakes_said **state, const struct informer *pools, const struct informer *ads)
 {
         struct list p = list_of(pools), a = list_of(ads);
-        const struct advert_world world = {
-                .pools = p.v, .n_pools = p.n, .ads = a.v, .n_ads = a.n, .nodes_known = false
+        const struct diagnose_l2adv_input world = {
+                .pools = p.v, .n_pools = p.n, .l2advs = a.v, .n_l2advs = a.n, .nodes_known = false
         };
         struct mistakes_said *now = NULL;
-        struct advert_verdict verdict;
+        struct diagnose_l2adv_result verdict;
 
         for (size_t i = 0; p.v && a.v && i < MIN(a.n, (size_t)SAID_MAX); i++) {
                 const struct l2adv *ad = l2adv_of(a.v[i]);
 
-                advert_judge(&verdict, &world, ad);
+                diagnose_l2adv(&verdict, &world, ad);
                 /* Invalid objects are logged by config_errors_log_change(). */
                 if (verdict.ok || l2adv_config_error(ad))
                         continue;

@@ -158,7 +158,7 @@ START_TEST(check_says_what_was_asked)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
         struct snapshot s;
-        struct outlook w;
+        struct model w;
         int r;
 
         memcpy(asked.dry_run_message, asked_cases[_i].refusal, strlen(asked_cases[_i].refusal) + 1);
@@ -173,13 +173,13 @@ START_TEST(check_says_what_was_asked)
         }
         build(&s, asked_cases[_i].objects);
         read_into(&s, CONTROLLER("True", ""));
-        ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.arena = w.a;
+        ck_assert_int_eq(model_init(&w, &s), 0);
+        p.arena = w.arena;
         r = cli_cmd_check(&p, &w, &asked, NULL);
         ck_assert_msg(
                 strstr(buf_str(&out), asked_cases[_i].row), "%s:\n%s", asked_cases[_i].name, buf_str(&out));
         ck_assert_msg(r == asked_cases[_i].code, "%s: %d", asked_cases[_i].name, r);
-        outlook_fini(&w);
+        model_fini(&w);
         snapshot_fini(&s);
 }
 END_TEST
@@ -202,7 +202,7 @@ START_TEST(check_before_anything_is_installed)
         struct cli_check_probes asked = { .dry_run_status = -1 };
         struct cli_output p = { .buf = &out };
         struct snapshot s = SNAPSHOT_INIT;
-        struct outlook w;
+        struct model w;
 
         memcpy(s.ns, "metallb-system", sizeof("metallb-system"));
         read_into(&s,
@@ -215,16 +215,16 @@ START_TEST(check_before_anything_is_installed)
                                    "data: {ClusterConfiguration: 'networking: {podSubnet: 10.244.0.0/16}'}\n"
                                    "---\napiVersion: networking.k8s.io/v1\nkind: ServiceCIDR\n" META(
                                            "kubernetes") "spec: {cidrs: [10.96.0.0/12]}\n");
-        s.lists[SNAP_POOL].have = s.lists[SNAP_AD].have = SNAP_UNSERVED;
+        s.lists[SNAP_POOL].state = s.lists[SNAP_AD].state = SNAP_NOT_SERVED;
         ck_assert_int_eq(snapshot_seal(&s), 0);
-        ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.arena = w.a;
+        ck_assert_int_eq(model_init(&w, &s), 0);
+        p.arena = w.arena;
         ck_assert_int_eq(cli_cmd_check(&p, &w, &asked, NULL), CLI_EXIT_FINDINGS);
         for (size_t i = 0; i < ARRAY_LEN(rows); i++)
                 ck_assert_msg(strstr(buf_str(&out), rows[i]), "%s in:\n%s", rows[i], buf_str(&out));
         ck_assert_msg(
                 !strstr(buf_str(&out), "RBAC") && !strstr(buf_str(&out), "webhook"), "%s", buf_str(&out));
-        outlook_fini(&w);
+        model_fini(&w);
         snapshot_fini(&s);
 }
 END_TEST
@@ -234,17 +234,17 @@ START_TEST(check_has_the_row)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
         struct snapshot s;
-        struct outlook w;
+        struct model w;
         int r;
 
         build(&s, cases[_i].objects);
         read_into(&s, CONTROLLER("True", ""));
-        ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.arena = w.a;
+        ck_assert_int_eq(model_init(&w, &s), 0);
+        p.arena = w.arena;
         r = cli_cmd_check(&p, &w, NULL, NULL);
         ck_assert_msg(strstr(buf_str(&out), cases[_i].row), "%s:\n%s", cases[_i].name, buf_str(&out));
         ck_assert_int_eq(r, cases[_i].code);
-        outlook_fini(&w);
+        model_fini(&w);
         snapshot_fini(&s);
 }
 END_TEST

@@ -198,7 +198,7 @@ START_TEST(pools_elsewhere_do_not_count)
                 &conf);
         ck_assert_str_eq(s.ns, "metallb-system");
         ck_assert_uint_eq(s.lists[SNAP_POOL].n, 1);
-        ck_assert_uint_eq(s.strays[0].n, 1);
+        ck_assert_uint_eq(s.misplaced[0].n, 1);
         snapshot_fini(&s);
 }
 END_TEST
@@ -237,7 +237,7 @@ START_TEST(check_asks)
 
         look(&s, _i == NO_PROGRAM ? NODE(META("n1")) : NODE(META("n1")) PROGRAMS, _i == EARLY ? "early" : "",
                 &conf);
-        ck_assert_int_eq(s.lists[SNAP_POOL].have, _i == EARLY ? SNAP_UNSERVED : SNAP_KNOWN);
+        ck_assert_int_eq(s.lists[SNAP_POOL].state, _i == EARLY ? SNAP_NOT_SERVED : SNAP_KNOWN);
         ck_assert_int_eq(asked.dry_run_status, _i == EARLY ? -1 : 403);
         ck_assert_str_eq(asked.dry_run_message, _i == EARLY ? "" : "denied the request");
         for (size_t i = 0; i < CHECK_RBAC_N_RULES; i++) {
@@ -274,10 +274,10 @@ START_TEST(who_wrote_a_status_is_asked_where_it_matters)
         struct snapshot s;
 
         look(&s, writers[_i].objects, writers[_i].denied, &conf);
-        o = snapshot_find(&s, SNAP_WRITER, "shop", "web");
+        o = snapshot_find(&s, SNAP_STATUS_MANAGER, "shop", "web");
         ck_assert_int_eq(o != NULL, writers[_i].writer != NULL);
         if (o)
-                ck_assert_str_eq(fact_of(o)->text, writers[_i].writer);
+                ck_assert_str_eq(snapshot_summary_of(o)->text, writers[_i].writer);
         snapshot_fini(&s);
 }
 END_TEST
@@ -310,20 +310,20 @@ START_TEST(a_tenant_reads_what_the_controller_says)
         CLEANUP(buf_fini) struct buf out = BUF_INIT, all = BUF_INIT;
         struct cli_output p = { .buf = &out };
         struct snapshot s;
-        struct outlook w;
+        struct model w;
 
         buf_adds(&all, "---\napiVersion: v1\nkind: Service\n" SHOP("web"));
         if (!strstr(tenants[_i].status, "spec:"))
                 buf_adds(&all, "spec: {type: LoadBalancer, clusterIP: 10.96.0.5, ports: [{port: 80}]}\n");
         buf_adds(&all, tenants[_i].status);
         look(&s, buf_str(&all), tenants[_i].denied, &conf);
-        ck_assert(s.is_hearsay);
-        ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.arena = w.a;
+        ck_assert(s.conditions_only);
+        ck_assert_int_eq(model_init(&w, &s), 0);
+        p.arena = w.arena;
         ck_assert_int_eq(cli_cmd_why(&p, &w, "shop", "web", NULL), 0);
         ck_assert_str_eq(buf_str(&out) + strlen("shop/web: "), tenants[_i].lines);
         ck_assert_int_eq(cli_cmd_why(&p, &w, "shop", "other", NULL), ERR_MISSING);
-        outlook_fini(&w);
+        model_fini(&w);
         snapshot_fini(&s);
 }
 END_TEST
@@ -336,7 +336,7 @@ START_TEST(others_may_be_closed)
         struct snapshot s;
 
         look(&s, SERVICE("web", "", "") SERVICES_WEB, "/v1/services", &conf);
-        ck_assert(!s.is_hearsay && s.lists[SNAP_SERVICE].partial && snapshot_knows(&s, SNAP_SERVICE));
+        ck_assert(!s.conditions_only && s.lists[SNAP_SERVICE].partial && snapshot_knows(&s, SNAP_SERVICE));
         ck_assert_uint_eq(s.lists[SNAP_SERVICE].n, 1);
         snapshot_fini(&s);
 }

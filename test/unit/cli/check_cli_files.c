@@ -144,7 +144,7 @@ START_TEST(a_cluster_has_services_and_nodes)
         int r;
 
         ck_assert_int_eq(read_text(&s, lacking[_i].text, strlen(lacking[_i].text), &e), 0);
-        r = whole_cluster(&s, ~0u, lacking[_i].file, &e);
+        r = completeness_check_cluster(&s, ~0u, lacking[_i].file, &e);
         ck_assert_int_eq(r, words ? ERR_MISSING : 0);
         ck_assert_msg(strncmp(e.text, words ? words : "", strlen(words ? words : "")) == 0, "%s", e.text);
         ck_assert(!words || e.text[strlen(e.text) - 1] == '`'); /* The message was not truncated. */
@@ -160,10 +160,10 @@ START_TEST(a_cluster_may_be_without_pools)
 
         s.from_files = true;
         read_into(&s, SERVICE("web", "", ""));
-        ck_assert_int_eq(whole_pools(&s, &e), 0);
+        ck_assert_int_eq(completeness_check_pools(&s, &e), 0);
         read_into(&s,
                 "{apiVersion: v1, kind: Service, metadata: {name: a, annotations: {metallb.io/ip-allocated-from-pool: x}}}");
-        ck_assert_int_eq(whole_pools(&s, &e), ERR_MISSING);
+        ck_assert_int_eq(completeness_check_pools(&s, &e), ERR_MISSING);
         ck_assert_str_eq(strrchr(e.text, ':'),
                 ": save the cluster with all of `kubectl get -A -o yaml svc,endpointslices,nodes,ns,ipaddresspools,"
                 "l2advertisements`");
@@ -185,16 +185,16 @@ static const struct {
 START_TEST(what_files_lack_is_no_fault_of_the_cluster)
 {
         struct snapshot s = SNAPSHOT_INIT;
-        struct verdict v;
-        struct outlook w;
+        struct diagnose_result v;
+        struct model w;
 
         s.from_files = true;
         read_into(&s, blames[_i].objects);
         ck_assert_int_eq(snapshot_seal(&s), 0);
-        ck_assert_int_eq(outlook_init(&w, &s), 0);
-        ck_assert_int_eq(judge_service(&v, &w, outlook_service(&w, "shop", "web")), 0);
-        ck_assert_str_eq(judge_headline(&w, &v), blames[_i].headline);
-        outlook_fini(&w);
+        ck_assert_int_eq(model_init(&w, &s), 0);
+        ck_assert_int_eq(diagnose_service(&v, &w, model_find_service(&w, "shop", "web")), 0);
+        ck_assert_str_eq(diagnose_summary(&w, &v), blames[_i].headline);
+        model_fini(&w);
         snapshot_fini(&s);
 }
 END_TEST

@@ -40,9 +40,9 @@ START_TEST(the_installation_is_found)
 
         read_into(&s, homes[_i].objects);
         ck_assert_int_eq(snapshot_seal(&s), 0);
-        ck_assert_msg(strcmp(home_find(&s), homes[_i].ns) == 0, "%s: %s", homes[_i].name, home_find(&s));
-        home_set(&s, home_find(&s));
-        ck_assert_int_eq(home_clear(&s), 0);
+        ck_assert_msg(strcmp(namespace_detect(&s), homes[_i].ns) == 0, "%s: %s", homes[_i].name, namespace_detect(&s));
+        namespace_set(&s, namespace_detect(&s));
+        ck_assert_int_eq(namespace_filter(&s), 0);
         ck_assert_str_eq(s.ns, homes[_i].ns);
         SNAPSHOT_FOREACH(o, &s, SNAP_POOL)
         ck_assert_str_eq(o->ns, homes[_i].ns);
@@ -68,18 +68,18 @@ static const struct {
 START_TEST(what_is_elsewhere_is_the_cause)
 {
         struct snapshot s = SNAPSHOT_INIT;
-        struct verdict v;
-        struct outlook w;
+        struct diagnose_result v;
+        struct model w;
 
         s.from_files = true;
         read_into(&s, strays[_i].objects);
         ck_assert_int_eq(snapshot_seal(&s), 0);
-        home_set(&s, "metallb-system");
-        ck_assert_int_eq(home_clear(&s), 0);
-        ck_assert_int_eq(outlook_init(&w, &s), 0);
-        ck_assert_int_eq(judge_service(&v, &w, outlook_service(&w, "shop", "web")), 0);
-        ck_assert_str_eq(judge_headline(&w, &v), strays[_i].headline);
-        outlook_fini(&w);
+        namespace_set(&s, "metallb-system");
+        ck_assert_int_eq(namespace_filter(&s), 0);
+        ck_assert_int_eq(model_init(&w, &s), 0);
+        ck_assert_int_eq(diagnose_service(&v, &w, model_find_service(&w, "shop", "web")), 0);
+        ck_assert_str_eq(diagnose_summary(&w, &v), strays[_i].headline);
+        model_fini(&w);
         snapshot_fini(&s);
 }
 END_TEST
@@ -91,17 +91,17 @@ START_TEST(a_stray_pool_is_named)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct snapshot s = SNAPSHOT_INIT;
         struct cli_output p = { .buf = &out };
-        struct outlook w;
+        struct model w;
 
         read_into(&s, IN("IPAddressPool", "default", "a") IN("ConfigurationState", "lb", "speaker-n1"));
-        home_set(&s, home_find(&s));
-        ck_assert_int_eq(home_clear(&s), 0);
-        ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.arena = w.a;
+        namespace_set(&s, namespace_detect(&s));
+        ck_assert_int_eq(namespace_filter(&s), 0);
+        ck_assert_int_eq(model_init(&w, &s), 0);
+        p.arena = w.arena;
         ck_assert_int_eq(cli_cmd_pools(&p, &w, NULL), 0);
         ck_assert_str_eq(buf_str(&out),
                 "no IPAddressPool in namespace lb; IPAddressPool a is in namespace default, where it counts for nothing\n");
-        outlook_fini(&w);
+        model_fini(&w);
         snapshot_fini(&s);
 }
 END_TEST
@@ -112,8 +112,8 @@ START_TEST(pods_of_others_alone_tell_nothing)
         struct snapshot s = SNAPSHOT_INIT;
 
         read_into(&s, INGRESS);
-        home_set(&s, "lb");
-        ck_assert_int_eq(home_clear(&s), 0);
+        namespace_set(&s, "lb");
+        ck_assert_int_eq(namespace_filter(&s), 0);
         ck_assert(!snapshot_knows(&s, SNAP_POD));
         snapshot_fini(&s);
 }
@@ -142,7 +142,7 @@ START_TEST(a_speaker_is_a_speaker)
         struct snapshot s = SNAPSHOT_INIT;
 
         read_into(&s, POD("lb", "component: speaker, app: mine, app.kubernetes.io/name: lb", "mirror/s:1"));
-        ck_assert(pod_is_speaker(pod_of(s.lists[SNAP_POD].v[0])));
+        ck_assert(pods_is_speaker(pod_of(s.lists[SNAP_POD].v[0])));
         snapshot_fini(&s);
 }
 END_TEST
@@ -153,7 +153,7 @@ START_TEST(controllers_of_others_are_none)
 
         read_into(&s, pods[_i].pod);
         ck_assert_uint_eq(s.lists[SNAP_POD].n, 1);
-        ck_assert_int_eq(pod_is_controller(pod_of(s.lists[SNAP_POD].v[0])), pods[_i].controller);
+        ck_assert_int_eq(pods_is_controller(pod_of(s.lists[SNAP_POD].v[0])), pods[_i].controller);
         snapshot_fini(&s);
 }
 END_TEST
@@ -188,7 +188,7 @@ START_TEST(the_class_is_found)
         struct snapshot s = SNAPSHOT_INIT;
 
         read_into(&s, classes[_i].objects);
-        programs_read_class(&s, classes[_i].told);
+        pods_detect_lb_class(&s, classes[_i].told);
         ck_assert_msg(s.class_unknown == !classes[_i].class, "%s", classes[_i].name);
         ck_assert_str_eq(s.lb_class, classes[_i].class ? classes[_i].class : "");
         snapshot_fini(&s);

@@ -192,8 +192,8 @@ START_TEST(lists_and_documents_are_sorted_in)
         ck_assert_ptr_null(snapshot_find(&s, SNAP_NODE, "", "c"));
         ck_assert(snapshot_knows(&s, SNAP_SERVICE) && s.lists[SNAP_SERVICE].n == 0);
         ck_assert(!snapshot_knows(&s, SNAP_POOL));
-        ck_assert_uint_eq(s.n_other, 2);
-        ck_assert_uint_eq(s.n_odd, 1);
+        ck_assert_uint_eq(s.n_other_kinds, 2);
+        ck_assert_uint_eq(s.n_undecodable, 1);
         snapshot_fini(&s);
 }
 END_TEST

@@ -210,7 +210,7 @@ START_TEST(what_lies_elsewhere_may_stay_there)
         struct snapshot s;
 
         build(&s, ELSEWHERE("x"));
-        ck_assert_int_eq(home_clear(&s), 0);
+        ck_assert_int_eq(namespace_filter(&s), 0);
         ck_assert_msg(run_plan(&out, &s, ELSEWHERE("x"), false, &e) == 0, "%s", e.text);
         ck_assert_str_eq(buf_str(&out),
                 "IPAddressPool x is in namespace other, where it counts for nothing\nno Service would change\n");
@@ -228,7 +228,7 @@ START_TEST(what_is_not_known_is_no_answer)
         struct snapshot s;
 
         build(&s, _i == 0 ? by_label : "");
-        s.lists[SNAP_NAMESPACE] = (struct snapshot_list){ .have = SNAP_DENIED, .words = "forbidden" };
+        s.lists[SNAP_NAMESPACE] = (struct snapshot_list){ .state = SNAP_DENIED, .error = "forbidden" };
         s.class_unknown = _i == 2;
         ck_assert_int_eq(run_plan(&out, &s, _i == 1 ? by_label : AD("ad", ""), false, &e), ERR_MISSING);
         ck_assert_msg(strstr(e.text,
@@ -246,7 +246,7 @@ START_TEST(what_is_missing_is_said)
         struct snapshot s;
 
         build(&s, "");
-        s.lists[SNAP_NAMESPACE].have = SNAP_DENIED;
+        s.lists[SNAP_NAMESPACE].state = SNAP_DENIED;
         ck_assert_int_eq(run_plan_as(&out, &s, AD("ad", ""), false, _i ? CLI_FORMAT_YAML : CLI_FORMAT_TEXT, NULL), 0);
         ck_assert_msg(strstr(buf_str(&out), "not allowed to read namespaces"), "%s", buf_str(&out));
         snapshot_fini(&s);

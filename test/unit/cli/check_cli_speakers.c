@@ -28,14 +28,14 @@ START_TEST(what_is_said_of_speakers)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
         struct snapshot s;
-        struct outlook w;
+        struct model w;
 
         build(&s, cases[_i].objects);
-        ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.arena = w.a;
+        ck_assert_int_eq(model_init(&w, &s), 0);
+        p.arena = w.arena;
         ck_assert_int_eq(cli_cmd_speakers(&p, &w, NULL), 0);
         ck_assert_msg(strstr(buf_str(&out), cases[_i].words), "%s:\n%s", cases[_i].name, buf_str(&out));
-        outlook_fini(&w);
+        model_fini(&w);
         snapshot_fini(&s);
 }
 END_TEST

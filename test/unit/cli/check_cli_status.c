@@ -53,14 +53,14 @@ static const struct {
 static int ask_status(struct buf *out, const struct snapshot *s, enum cli_format f)
 {
         struct cli_output p = { .buf = out };
-        struct outlook w;
-        int r = outlook_init(&w, s);
+        struct model w;
+        int r = model_init(&w, s);
 
         if (r < 0)
                 return r;
-        p.arena = w.a;
+        p.arena = w.arena;
         r = cli_cmd_status(&p, &w, f, NULL);
-        outlook_fini(&w);
+        model_fini(&w);
         return r >= 0 && !buf_ok(out) ? -ENOMEM : r;
 }
 

@@ -69,15 +69,15 @@ START_TEST(who_speaks_of_that_address)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct cli_output p = { .buf = &out };
         struct snapshot s;
-        struct outlook w;
+        struct model w;
 
         build(&s, cases[_i].objects);
-        ck_assert_int_eq(outlook_init(&w, &s), 0);
-        p.arena = w.a;
+        ck_assert_int_eq(model_init(&w, &s), 0);
+        p.arena = w.arena;
         ck_assert_int_eq(cli_cmd_who(&p, &w, cases[_i].ip, NULL), 0);
         ck_assert_msg(strncmp(buf_str(&out), cases[_i].lines, strlen(cases[_i].lines)) == 0, "%s:\n%s",
                 cases[_i].name, buf_str(&out));
-        outlook_fini(&w);
+        model_fini(&w);
         snapshot_fini(&s);
 }
 END_TEST

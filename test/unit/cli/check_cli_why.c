@@ -301,16 +301,16 @@ static const struct {
 static int ask_why(struct buf *out, const struct snapshot *s)
 {
         struct cli_output p = { .buf = out };
-        struct outlook w;
-        int r = outlook_init(&w, s);
+        struct model w;
+        int r = model_init(&w, s);
 
         if (r < 0)
                 return r;
-        p.arena = w.a;
+        p.arena = w.arena;
         r = cli_cmd_why(&p, &w, "shop", "web", NULL);
         if (r >= 0 && !buf_ok(out))
                 r = -ENOMEM;
-        outlook_fini(&w);
+        model_fini(&w);
         return r;
 }
 
@@ -389,7 +389,7 @@ START_TEST(why_without_what_speakers_announce)
 
         buf_addf(&objects, "%s%s", L2("''"), hearsay[_i].objects);
         build(&s, buf_str(&objects));
-        s.lists[SNAP_L2STATUS].have = SNAP_DENIED;
+        s.lists[SNAP_L2STATUS].state = SNAP_DENIED;
         ck_assert_int_eq(ask_why(&out, &s), 0);
         buf_addf(&want, "shop/web: %s\n", hearsay[_i].first);
         ck_assert_msg(strncmp(buf_str(&out), buf_str(&want), want.len) == 0, "%s:\n%s", hearsay[_i].name,

@@ -29,8 +29,8 @@ struct stage {
 
 static struct announced_list *list_at(struct stage *s, size_t i)
 {
-        struct announced_list *const lists[] = { &s->l.services, &s->l.slices, &s->l.nodes, &s->l.pools,
-                &s->l.ads, &s->l.states, &s->l.pods };
+        struct announced_list *const lists[] = { &s->l.services, &s->l.endpointslices, &s->l.nodes, &s->l.pools,
+                &s->l.l2advs, &s->l.states, &s->l.pods };
 
         return i < ARRAY_LEN(lists) ? lists[i] : NULL;
 }
@@ -71,11 +71,11 @@ static void add(struct stage *s, const char *line)
                                 "{'metadata':{'namespace':'lb','name':'p'},'spec':{'addresses':['%s']}}",
                                 rest));
         } else if (strncmp(line, "ad ", 3) == 0) {
-                put(&s->l.ads,
+                put(&s->l.l2advs,
                         object_from(l2adv_decode, "{'metadata':{'namespace':'lb','name':'a'},'spec':{%s}}",
                                 rest));
         } else if (strncmp(line, "slice ", 6) == 0) {
-                put(&s->l.slices, object_from(endpointslice_decode, "{'metadata':{'namespace':'ns',%s}", rest));
+                put(&s->l.endpointslices, object_from(endpointslice_decode, "{'metadata':{'namespace':'ns',%s}", rest));
         } else if (strncmp(line, "svc ", 4) == 0) {
                 put(&s->l.services,
                         object_from(service_decode,
@@ -238,13 +238,13 @@ static void build(struct stage *s, size_t i)
 
 START_TEST(it_says_why)
 {
-        CLEANUP(announced_freep) struct announced *a = NULL;
-        struct announced_why why;
+        CLEANUP(announced_freep) struct announced_context *a = NULL;
+        struct announced_result why;
         struct stage s;
 
         build(&s, (size_t)_i);
         ck_assert_int_eq(announced_new(&a, &s.l), 0);
-        ck_assert_int_eq(announced_why(a, service_of(s.v[0][0]), &why), 0);
+        ck_assert_int_eq(announced_diagnose(a, service_of(s.v[0][0]), &why), 0);
         ck_assert_str_eq(why.message, cases[_i].message);
         ck_assert_str_eq(why.reason, cases[_i].reason);
         ck_assert(why.is_unknown == (strncmp(why.message, MUTE, strlen(MUTE)) == 0));
@@ -254,14 +254,14 @@ END_TEST
 
 START_TEST(what_may_not_be_read_is_not_blamed)
 {
-        CLEANUP(announced_freep) struct announced *a = NULL;
-        struct announced_why why;
+        CLEANUP(announced_freep) struct announced_context *a = NULL;
+        struct announced_result why;
         struct stage s;
 
         build(&s, 1);
-        s.l.slices.known = s.l.states.known = false;
+        s.l.endpointslices.known = s.l.states.known = false;
         ck_assert_int_eq(announced_new(&a, &s.l), 0);
-        ck_assert_int_eq(announced_why(a, service_of(s.v[0][0]), &why), 0);
+        ck_assert_int_eq(announced_diagnose(a, service_of(s.v[0][0]), &why), 0);
         ck_assert_str_eq(why.reason, "NotTaken");
         stage_fini(&s);
 }
@@ -313,9 +313,9 @@ START_TEST(it_knows_who_lives)
         stage_init(&s);
         for (size_t i = 0; i < ARRAY_LEN(life_cases[_i].lines) && life_cases[_i].lines[i]; i++)
                 add(&s, life_cases[_i].lines[i]);
-        ck_assert_int_eq(announced_ask(&said, &s.l), 0);
+        ck_assert_int_eq(announced_collect_speakers(&said, &s.l), 0);
         for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
-                if (announced_lives(&said, nodes[i]))
+                if (announced_speaker_is_alive(&said, nodes[i]))
                         buf_addf(&living, "%s%s", living.len ? " " : "", nodes[i]);
         ck_assert_msg(strcmp(buf_str(&living), life_cases[_i].living) == 0, "%s: %s", life_cases[_i].name,
                 buf_str(&living));
@@ -367,15 +367,15 @@ START_TEST(it_says_what_the_lan_hears)
 {
         static const char *const nodes[] = { "n1" };
         struct announced_speakers said;
-        struct announced_why why;
+        struct announced_result why;
         struct stage s;
 
         stage_init(&s);
         for (size_t i = 0; i < ARRAY_LEN(heard_cases[_i].lines) && heard_cases[_i].lines[i]; i++)
                 add(&s, heard_cases[_i].lines[i]);
-        ck_assert_int_eq(announced_ask(&said, &s.l), 0);
-        announced_by(&why, nodes, 1);
-        ck_assert_int_eq(announced_misheard(&why, service_of(s.v[0][0]), &said, nodes, 1),
+        ck_assert_int_eq(announced_collect_speakers(&said, &s.l), 0);
+        announced_format_nodes(&why, nodes, 1);
+        ck_assert_int_eq(announced_check_network(&why, service_of(s.v[0][0]), &said, nodes, 1),
                 heard_cases[_i].reason != NULL);
         ck_assert_str_eq(why.reason, heard_cases[_i].reason ? heard_cases[_i].reason : "Announced");
         ck_assert_str_eq(
@@ -430,15 +430,15 @@ START_TEST(two_nodes_announce_it)
 {
         static const char *const nodes[] = { "n1", "n2" };
         struct announced_speakers said;
-        struct announced_why why;
+        struct announced_result why;
         struct stage s;
 
         stage_init(&s);
         for (size_t i = 0; i < ARRAY_LEN(twin_cases[_i].lines) && twin_cases[_i].lines[i]; i++)
                 add(&s, twin_cases[_i].lines[i]);
-        ck_assert_int_eq(announced_ask(&said, &s.l), 0);
-        announced_by(&why, nodes, 2);
-        ck_assert_int_eq(announced_misheard(&why, service_of(s.v[0][0]), &said, nodes, 2),
+        ck_assert_int_eq(announced_collect_speakers(&said, &s.l), 0);
+        announced_format_nodes(&why, nodes, 2);
+        ck_assert_int_eq(announced_check_network(&why, service_of(s.v[0][0]), &said, nodes, 2),
                 strcmp(twin_cases[_i].message, TWINS) == 0);
         ck_assert_str_eq(why.message, twin_cases[_i].message);
         announced_speakers_fini(&said);
@@ -449,11 +449,11 @@ END_TEST
 START_TEST(it_says_who)
 {
         static const char *const nodes[] = { "n1", "n2", "n3" };
-        struct announced_why why;
+        struct announced_result why;
 
-        announced_by(&why, nodes, 1);
+        announced_format_nodes(&why, nodes, 1);
         ck_assert_str_eq(why.message, "announced by node \"n1\"");
-        announced_by(&why, nodes, 3);
+        announced_format_nodes(&why, nodes, 3);
         ck_assert_str_eq(why.message, "announced by the nodes \"n1\", \"n2\" and \"n3\"");
         ck_assert_str_eq(why.reason, "Announced");
 }
@@ -488,17 +488,17 @@ START_TEST(it_says_what_of_it)
 {
         static const char *const nodes[] = { "n1" };
         const char *want = part_cases[_i].message;
-        struct announced_why why;
+        struct announced_result why;
         struct stage s;
 
         stage_init(&s);
         for (size_t i = 0; i < ARRAY_LEN(part_cases[_i].lines) && part_cases[_i].lines[i]; i++)
                 add(&s, part_cases[_i].lines[i]);
-        announced_by(&why, nodes, 1);
-        ck_assert_int_eq(announced_in_part(&why, service_of(s.v[0][0]), &s.l), want != NULL);
+        announced_format_nodes(&why, nodes, 1);
+        ck_assert_int_eq(announced_check_partial(&why, service_of(s.v[0][0]), &s.l), want != NULL);
         ck_assert_str_eq(why.message, want ? want : "announced by node \"n1\"");
-        s.l.ads.known = false;
-        ck_assert(!announced_in_part(&why, service_of(s.v[0][0]), &s.l));
+        s.l.l2advs.known = false;
+        ck_assert(!announced_check_partial(&why, service_of(s.v[0][0]), &s.l));
         stage_fini(&s);
 }
 END_TEST
@@ -509,14 +509,14 @@ START_TEST(any_allocation_may_fail)
 
         build(&s, 5);
         for (unsigned n = 0;; n++) {
-                struct announced *a = NULL;
-                struct announced_why why;
+                struct announced_context *a = NULL;
+                struct announced_result why;
                 int r;
 
                 fault_arm(n);
                 r = announced_new(&a, &s.l);
                 if (r == 0)
-                        r = announced_why(a, service_of(s.v[0][0]), &why);
+                        r = announced_diagnose(a, service_of(s.v[0][0]), &why);
                 if (!fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         (void)announced_free(a);
@@ -541,7 +541,7 @@ START_TEST(any_allocation_may_fail_of_what_speakers_say)
                 int r;
 
                 fault_arm(n);
-                r = announced_ask(&said, &s.l);
+                r = announced_collect_speakers(&said, &s.l);
                 announced_speakers_fini(&said);
                 if (!fault_disarm()) {
                         ck_assert_int_eq(r, 0);

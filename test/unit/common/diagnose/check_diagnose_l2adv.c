@@ -12,7 +12,7 @@
 struct stage {
         struct object *pools[3], *nodes[2], *ads[4];
         const struct object *pool_v[3], *node_v[2], *ad_v[4];
-        struct advert_world w;
+        struct diagnose_l2adv_input w;
 };
 
 static void stage_init(struct stage *s)
@@ -37,13 +37,13 @@ static void stage_init(struct stage *s)
         s->w.n_pools = 3;
         s->w.nodes = s->node_v;
         s->w.n_nodes = 2;
-        s->w.ads = s->ad_v;
+        s->w.l2advs = s->ad_v;
 }
 
 static void add_ad(struct stage *s, const char *spec)
 {
         static const char *const names[] = { "ad1", "ad2", "ad3", "ad4" };
-        size_t i = s->w.n_ads++;
+        size_t i = s->w.n_l2advs++;
 
         s->ads[i] = object_make(l2adv_decode, &(struct object_text){ "lb", names[i], 1, NULL, spec, NULL });
         s->ad_v[i] = s->ads[i];
@@ -55,7 +55,7 @@ static void stage_fini(struct stage *s)
                 arena_free(s->pools[i]->arena);
         for (size_t i = 0; i < 2; i++)
                 arena_free(s->nodes[i]->arena);
-        for (size_t i = 0; i < s->w.n_ads; i++)
+        for (size_t i = 0; i < s->w.n_l2advs; i++)
                 arena_free(s->ads[i]->arena);
 }
 
@@ -113,7 +113,7 @@ static const struct {
 
 START_TEST(judges_advertisements)
 {
-        struct advert_verdict v;
+        struct diagnose_l2adv_result v;
         struct stage s;
         char covers[8] = "";
         size_t n = 0;
@@ -123,12 +123,12 @@ START_TEST(judges_advertisements)
         s.w.n_pools = ad_cases[_i].stage & NO_POOLS ? 0 : 3;
         s.w.n_nodes = ad_cases[_i].stage & (NO_NODES | NODES_UNKNOWN) ? 0 : 2;
         s.w.nodes_known = !(ad_cases[_i].stage & NODES_UNKNOWN);
-        advert_judge(&v, &s.w, l2adv_of(s.ads[0]));
+        diagnose_l2adv(&v, &s.w, l2adv_of(s.ads[0]));
         ck_assert_msg(strcmp(v.reason, ad_cases[_i].reason) == 0, "%s: %s", ad_cases[_i].name, v.reason);
         ck_assert_msg(strcmp(v.message, ad_cases[_i].message) == 0, "%s: %s", ad_cases[_i].name, v.message);
         ck_assert(v.ok == (strcmp(v.reason, "Effective") == 0));
         for (size_t i = 0; i < s.w.n_pools; i++) {
-                advert_judge_pool(&v, &s.w, pool_of(s.pools[i]));
+                diagnose_l2adv_pool(&v, &s.w, pool_of(s.pools[i]));
                 ck_assert(v.ok == (strcmp(v.reason, "Advertised") == 0));
                 if (v.ok)
                         covers[n++] = s.pools[i]->name[0];
@@ -170,7 +170,7 @@ START_TEST(judges_interfaces)
         struct announced_node nodes[2];
         const char *links[2][1];
         struct announced_speakers said = { .nodes = nodes };
-        struct advert_verdict v;
+        struct diagnose_l2adv_result v;
         struct stage s;
 
         stage_init(&s);
@@ -178,14 +178,14 @@ START_TEST(judges_interfaces)
         for (size_t i = 0; i < 2 && link_cases[_i].links[i]; i++) {
                 links[i][0] = link_cases[_i].links[i];
                 nodes[said.n_nodes++] = (struct announced_node){ .name = names[i],
-                        .is_untold = strcmp(links[i][0], "?") == 0,
-                        .links = { links[i], links[i][0][0] != '\0' } };
+                        .ifaces_incomplete = strcmp(links[i][0], "?") == 0,
+                        .ifaces = { links[i], links[i][0][0] != '\0' } };
         }
-        s.w.said = &said;
-        advert_judge(&v, &s.w, l2adv_of(s.ads[0]));
+        s.w.speakers = &said;
+        diagnose_l2adv(&v, &s.w, l2adv_of(s.ads[0]));
         ck_assert_msg(strcmp(v.reason, link_cases[_i].reason) == 0, "%s: %s", link_cases[_i].name, v.reason);
         ck_assert_str_eq(v.message, link_cases[_i].message);
-        advert_judge_pool(&v, &s.w, pool_of(s.pools[0]));
+        diagnose_l2adv_pool(&v, &s.w, pool_of(s.pools[0]));
         ck_assert_msg(v.ok == link_cases[_i].is_advertised, "%s: %s", link_cases[_i].name, v.message);
         ck_assert(v.ok || strstr(v.message, "; without an interface: \"ad1\""));
         stage_fini(&s);
@@ -193,7 +193,7 @@ START_TEST(judges_interfaces)
 END_TEST
 
 static const struct {
-        struct advert_verdict before;
+        struct diagnose_l2adv_result before;
         const char *namespaces[2];
         bool ns_selectors, service_selectors;
         const char *reason, *message;
@@ -213,12 +213,12 @@ static const struct {
 START_TEST(what_may_come_is_no_fault)
 {
         const char *names[] = { idle_cases[_i].namespaces[0], idle_cases[_i].namespaces[1] };
-        const struct advert_idle idle = { .namespaces = { names, (size_t) !!names[0] + !!names[1] },
+        const struct diagnose_l2adv_unmatched idle = { .namespaces = { names, (size_t) !!names[0] + !!names[1] },
                 .ns_selectors = idle_cases[_i].ns_selectors,
                 .service_selectors = idle_cases[_i].service_selectors };
-        struct advert_verdict v = idle_cases[_i].before;
+        struct diagnose_l2adv_result v = idle_cases[_i].before;
 
-        advert_add_idle(&v, &idle);
+        diagnose_l2adv_add_unmatched(&v, &idle);
         ck_assert(v.ok == idle_cases[_i].before.ok);
         ck_assert_str_eq(v.reason, idle_cases[_i].reason);
         ck_assert_str_eq(v.message, idle_cases[_i].message);
@@ -249,13 +249,13 @@ static const struct {
 
 START_TEST(judges_pools)
 {
-        struct advert_verdict v;
+        struct diagnose_l2adv_result v;
         struct stage s;
 
         stage_init(&s);
         for (size_t i = 0; i < 4 && pool_cases[_i].specs[i]; i++)
                 add_ad(&s, pool_cases[_i].specs[i]);
-        advert_judge_pool(&v, &s.w, pool_of(s.pools[0]));
+        diagnose_l2adv_pool(&v, &s.w, pool_of(s.pools[0]));
         ck_assert_msg(
                 strcmp(v.message, pool_cases[_i].message) == 0, "%s: %s", pool_cases[_i].name, v.message);
         stage_fini(&s);
@@ -265,7 +265,7 @@ END_TEST
 START_TEST(long_lists_are_cut)
 {
         CLEANUP(buf_fini) struct buf spec = BUF_INIT;
-        struct advert_verdict v;
+        struct diagnose_l2adv_result v;
         struct stage s;
 
         stage_init(&s);
@@ -274,9 +274,9 @@ START_TEST(long_lists_are_cut)
                 buf_addf(&spec, ",'p%03d-%0240d'", i, i);
         buf_adds(&spec, "]");
         add_ad(&s, buf_str(&spec));
-        advert_judge(&v, &s.w, l2adv_of(s.ads[0]));
+        diagnose_l2adv(&v, &s.w, l2adv_of(s.ads[0]));
         ck_assert_str_eq(v.reason, "UnknownPools");
-        ck_assert_uint_lt(strlen(v.message), ADVERT_TEXT_MAX - 1);
+        ck_assert_uint_lt(strlen(v.message), DIAGNOSE_L2ADV_TEXT_MAX - 1);
         ck_assert_ptr_nonnull(strstr(v.message, "there is no pool \"p000-"));
         ck_assert_ptr_nonnull(strstr(v.message, " and 32 more"));
         stage_fini(&s);
