@@ -137,7 +137,7 @@ static bool check_webhooks(struct check_report *c)
                 n++;
                 SNAPSHOT_FOREACH(e, s, SNAP_SLICE)
                 usable |= strcmp(e->ns, s->ns) == 0 && strcmp(endpointslice_of(e)->service, slash + 1) == 0 &&
-                        claim_has_usable(endpointslice_of(e));
+                        claim_has_usable_endpoint(endpointslice_of(e));
                 if (!snapshot_summary_of(o)->is_ok)
                         check_add_row(c, CHECK_FAIL, "webhook", "%s has no caBundle: pools cannot be changed",
                                 o->name);

@@ -211,7 +211,7 @@ static int print_pools(struct cli_output *out, struct model *m, const struct dia
 
 static int print_candidates(struct cli_output *out, struct model *m, const struct diagnose_address_result *a)
 {
-        const struct elect_place *node_results = a->election.node_results;
+        const struct elect_node_result *node_results = a->election.node_results;
         size_t n = m->tables->n_nodes;
         struct cli_table table = CLI_TABLE_INIT(out);
 

@@ -244,7 +244,7 @@ static int copy_ifaces(struct announced_speakers *to, struct announced_node *n, 
 
 static uint64_t *copy_reachable(struct arena *a, const uint64_t *reachable, size_t n_nodes)
 {
-        size_t size = ELECT_WORDS(n_nodes) * sizeof(*reachable);
+        size_t size = ELECT_BITMAP_WORDS(n_nodes) * sizeof(*reachable);
         uint64_t *copy = reachable ? arena_calloc(a, 1, size) : NULL;
 
         return copy ? memcpy(copy, reachable, size) : NULL;

@@ -8,10 +8,10 @@
 
 /* ---- Allowed interfaces ---- */
 
-static const struct l2adv *l2adv_object(const struct elect_ad *l2adv)
+static const struct l2adv *l2adv_object(const struct elect_l2adv *l2adv)
 {
         /* The cast is valid because the election data is the first member of struct cluster_l2adv. */
-        return l2adv_of(*((const struct cluster_ad *)(const void *)l2adv)->object);
+        return l2adv_of(*((const struct cluster_l2adv *)(const void *)l2adv)->object);
 }
 
 static bool iface_is_allowed(const struct model_election *e, size_t node, const char *name)
@@ -21,11 +21,11 @@ static bool iface_is_allowed(const struct model_election *e, size_t node, const 
         for (size_t c = 0; c < e->n_claims; c++) {
                 if (elect_claim_reason(&e->claims[c]) != ELECT_ANNOUNCED)
                         continue;
-                for (size_t i = 0; i < e->claims[c].n_ads; i++) {
-                        const struct elect_ad *l2adv = e->claims[c].ads[i];
+                for (size_t i = 0; i < e->claims[c].n_l2advs; i++) {
+                        const struct elect_l2adv *l2adv = e->claims[c].l2advs[i];
                         const struct str_list *l = &l2adv_object(l2adv)->interfaces;
 
-                        if (!elect_bit(l2adv->covers, node))
+                        if (!elect_bit(l2adv->selected_nodes, node))
                                 continue;
                         if (l->n == 0 || str_list_has(l, name))
                                 return true;
@@ -40,8 +40,8 @@ const char *link_rank_allowed_ifaces(struct model *m, const struct model_electio
         const char *text = "";
 
         for (size_t c = 0; c < e->n_claims; c++)
-                for (size_t i = 0; i < e->claims[c].n_ads; i++) {
-                        const struct str_list *l = &l2adv_object(e->claims[c].ads[i])->interfaces;
+                for (size_t i = 0; i < e->claims[c].n_l2advs; i++) {
+                        const struct str_list *l = &l2adv_object(e->claims[c].l2advs[i])->interfaces;
 
                         if (l->n == 0)
                                 return "";
@@ -170,7 +170,7 @@ bool link_rank_on_node_subnet(const struct model *m, const struct ip *ip)
 enum { GROUP_ON_SUBNET, GROUP_OFF_SUBNET, GROUP_LEGACY };
 
 int link_rank_reorder(
-        struct model *m, struct model_election *e, struct elect_place *node_results, const struct ip *ip)
+        struct model *m, struct model_election *e, struct elect_node_result *node_results, const struct ip *ip)
 {
         size_t n = m->tables->n_nodes, first = e->result.chosen, *by_rank;
         uint32_t next = 1;
@@ -200,7 +200,7 @@ int link_rank_reorder(
                                 node_results[first].rank = next++;
                         if (next == 1)
                                 e->result.chosen = i;
-                        node_results[i].why = next == 1 ? ELECT_CHOSEN : ELECT_RUNNER_UP;
+                        node_results[i].status = next == 1 ? ELECT_CHOSEN : ELECT_ELIGIBLE;
                         node_results[i].rank = next++;
                 }
         return 0;

@@ -41,5 +41,5 @@ bool link_rank_same_segment(const struct model_speaker *a, const struct model_sp
 /* Applies the rules at the top of this file to the election @e: updates the ranks in @node_results and the
  * chosen node. A node with none of the allowed interfaces gets rank 0. If that applies to all candidates, the
  * original winner stays chosen although it cannot announce. Returns 0 or -ENOMEM. */
-int link_rank_reorder(struct model *m, struct model_election *e, struct elect_place *node_results,
+int link_rank_reorder(struct model *m, struct model_election *e, struct elect_node_result *node_results,
         const struct ip *ip) MUST_CHECK;

@@ -104,7 +104,7 @@ bool model_is_partitioned(uint64_t *const *reachable, size_t n, size_t a, size_t
 
 static void build_reachable(struct model *m, size_t from)
 {
-        size_t total = 0, bitmap_len = ELECT_WORDS(m->tables->n_nodes);
+        size_t total = 0, bitmap_len = ELECT_BITMAP_WORDS(m->tables->n_nodes);
         const struct nodereport *r = m->speakers[from].report;
         uint64_t *reachable = m->reachable[from] = arena_calloc(m->arena, bitmap_len, sizeof(*reachable));
 
@@ -203,7 +203,7 @@ static int read_speakers(struct model *m)
                 m->tables->nodes[i].has_speaker = s->alive || !m->speakers_known;
                 m->tables->nodes[i].excluded &= !m->ignore_exclude;
                 /* Node readiness is already included in the liveness estimate, which also uses the Pod. */
-                m->tables->nodes[i].last = false;
+                m->tables->nodes[i].last_resort = false;
         }
         return 0;
 }
@@ -362,7 +362,7 @@ static int add_services(struct model *m)
                         return -ENOMEM;
                 *e = (struct model_endpoints){ endpointslice_of(o), s->endpointslices };
                 s->endpointslices = e;
-                s->any_endpoint |= claim_has_usable(e->eps);
+                s->any_endpoint |= claim_has_usable_endpoint(e->eps);
         }
         SNAPSHOT_FOREACH(o, m->snap, SNAP_L2STATUS)
         {
@@ -384,13 +384,13 @@ static int build(struct model *m)
         if (r < 0)
                 return r;
         SNAPSHOT_FOREACH(o, m->snap, SNAP_NODE)
-        if (cluster_node(m->cluster, NULL, o, 0) < 0)
+        if (cluster_update_node(m->cluster, NULL, o, 0) < 0)
                 return -ENOMEM;
         SNAPSHOT_FOREACH(o, m->snap, SNAP_POOL)
-        if (cluster_pool(m->cluster, NULL, o, 0) < 0)
+        if (cluster_update_pool(m->cluster, NULL, o, 0) < 0)
                 return -ENOMEM;
         SNAPSHOT_FOREACH(o, m->snap, SNAP_AD)
-        if (cluster_ad(m->cluster, NULL, o, 0) < 0)
+        if (cluster_update_l2adv(m->cluster, NULL, o, 0) < 0)
                 return -ENOMEM;
         r = cluster_build(m->cluster);
         if (r < 0)
@@ -444,9 +444,9 @@ static int fill_claims(struct model *m, const struct model_address *address, con
         size_t n = 0;
 
         for (const struct model_claim *c = address->claims; c; c = c->next, n++) {
-                const struct elect_ad **l2advs =
-                        arena_calloc(m->arena, pool->n_ads + 1, sizeof(const struct elect_ad *));
-                uint64_t *local = arena_calloc(m->arena, ELECT_WORDS(m->tables->n_nodes) + 1, sizeof(*local));
+                const struct elect_l2adv **l2advs =
+                        arena_calloc(m->arena, pool->n_l2advs + 1, sizeof(const struct elect_l2adv *));
+                uint64_t *local = arena_calloc(m->arena, ELECT_BITMAP_WORDS(m->tables->n_nodes) + 1, sizeof(*local));
 
                 if (!arena_ok(m->arena))
                         return -ENOMEM;
@@ -454,11 +454,11 @@ static int fill_claims(struct model *m, const struct model_address *address, con
                 /* If EndpointSlices are unknown, assume that every node has an endpoint. */
                 if (!snapshot_knows(m->snap, SNAP_SLICE)) {
                         claims[n].any_endpoint = true;
-                        memset(local, 0xff, ELECT_WORDS(m->tables->n_nodes) * sizeof(*local));
+                        memset(local, 0xff, ELECT_BITMAP_WORDS(m->tables->n_nodes) * sizeof(*local));
                 }
                 for (const struct model_endpoints *e = c->service->endpointslices; e && claims[n].local_policy;
                         e = e->next)
-                        claim_local(m->cluster, e->eps, local);
+                        claim_mark_local_endpoints(m->cluster, e->eps, local);
                 if (n == 0 || ip_cmp(&c->service->claims->ip, key) < 0)
                         *key = c->service->claims->ip;
         }
@@ -469,7 +469,7 @@ static int fill_claims(struct model *m, const struct model_address *address, con
 int model_elect(struct model *m, const struct model_address *address, struct model_election *ret)
 {
         struct elect_input in = { .nodes = m->tables->nodes, .n_nodes = m->tables->n_nodes };
-        struct elect_place *node_results;
+        struct elect_node_result *node_results;
         struct elect_claim *claims;
         char text[IP_TEXT_MAX];
         struct ip key = address->ip;
@@ -478,7 +478,7 @@ int model_elect(struct model *m, const struct model_address *address, struct mod
         int r;
 
         *ret = (struct model_election){
-                .pool = claim_pool(m->cluster, &address->ip, next_service, &at),
+                .pool = claim_find_pool(m->cluster, &address->ip, next_service, &at),
                 .result = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX },
         };
         if (!ret->pool)

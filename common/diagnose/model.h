@@ -104,7 +104,7 @@ struct model_address *model_find_address(const struct model *m, const struct ip 
 struct model_election {
         const struct cluster_pool *pool; /* NULL if the IP is in no pool. */
         struct elect_result result;
-        const struct elect_place *node_results; /* One ranked result per node; NULL if pool is NULL. */
+        const struct elect_node_result *node_results; /* One ranked result per node; NULL if pool is NULL. */
         const struct elect_claim *claims; /* In the same order as model_address.claims. */
         size_t n_claims;
 };

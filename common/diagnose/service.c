@@ -92,18 +92,18 @@ static const char *names_text(const struct diagnose_name_list *l)
         return arena_printf(l->model->arena, "%s and %zu more", l->text, l->n - NAMES_MAX);
 }
 
-static struct diagnose_name_list nodes_with_status(struct model *m, const struct elect_place *node_results, enum elect_why status)
+static struct diagnose_name_list nodes_with_status(struct model *m, const struct elect_node_result *node_results, enum elect_node_status status)
 {
         struct diagnose_name_list l = { .model = m };
 
         for (size_t i = 0; i < m->tables->n_nodes; i++)
-                if (node_results[i].why == status)
+                if (node_results[i].status == status)
                         add_name(&l, m->tables->nodes[i].name);
         return l;
 }
 
 /* Returns a clause that explains why the nodes in @l are not candidates. */
-static const char *describe_ineligible(struct model *m, enum elect_why status, const struct diagnose_name_list *l)
+static const char *describe_ineligible(struct model *m, enum elect_node_status status, const struct diagnose_name_list *l)
 {
         const char *names = names_text(l);
         bool one = l->n == 1;
@@ -120,7 +120,7 @@ static const char *describe_ineligible(struct model *m, enum elect_why status, c
         case ELECT_NO_LOCAL_ENDPOINT:
                 return arena_printf(
                         m->arena, "externalTrafficPolicy is Local and no ready endpoint is on %s", names);
-        default: return arena_printf(m->arena, "%s: %s", names, elect_why_words(status));
+        default: return arena_printf(m->arena, "%s: %s", names, elect_node_status_message(status));
         }
 }
 
@@ -134,7 +134,7 @@ static const char *describe_no_speaker(struct model *m)
         return "no living speaker is known";
 }
 
-static const char *describe_no_candidate(struct model *m, const struct elect_place *node_results)
+static const char *describe_no_candidate(struct model *m, const struct elect_node_result *node_results)
 {
         const char *text = "";
 
@@ -142,7 +142,7 @@ static const char *describe_no_candidate(struct model *m, const struct elect_pla
                 return snapshot_knows(m->snap, SNAP_NODE) ? "the cluster has no node" : "no node is known";
         if (m->speakers_known && m->n_alive_speakers == 0)
                 return describe_no_speaker(m);
-        for (enum elect_why status = ELECT_NO_SPEAKER; status < ELECT_NOT_ASKED; status++) {
+        for (enum elect_node_status status = ELECT_NO_SPEAKER; status < ELECT_IP_NOT_ANNOUNCED; status++) {
                 struct diagnose_name_list l = nodes_with_status(m, node_results, status);
 
                 if (l.n > 0)
@@ -160,7 +160,7 @@ static const char *describe_no_interface(struct model *m, const struct diagnose_
         struct diagnose_name_list l = { .model = m };
 
         for (size_t i = 0; i < m->tables->n_nodes; i++)
-                if (a->election.node_results[i].why <= ELECT_RUNNER_UP)
+                if (a->election.node_results[i].status <= ELECT_ELIGIBLE)
                         add_name(&l, m->tables->nodes[i].name);
         return arena_printf(m->arena, "%s %s %s%s", names_text(&l), l.n == 1 ? "has" : "have",
                 !allowed[0]                    ? "no interface to announce on"
@@ -319,8 +319,8 @@ static const char *describe_sharing_conflict(struct diagnose_context *ctx, const
 {
         struct diagnose_name_list l = { .model = ctx->model };
 
-        for (size_t i = 0; i < pool->n_ads; i++) {
-                const struct object *o = *pool->ads[i]->object;
+        for (size_t i = 0; i < pool->n_l2advs; i++) {
+                const struct object *o = *pool->l2advs[i]->object;
                 const struct selector_list *selectors = &l2adv_of(o)->service_selectors;
 
                 if (selectors->n > 0 && selector_list_matches(selectors, &ctx->service->meta.labels))
@@ -338,8 +338,8 @@ static const char *describe_no_l2adv(struct diagnose_context *ctx, const struct 
 
         if (completeness_files_lack(ctx->model->snap, SNAP_AD))
                 return "the files hold no L2Advertisement";
-        for (size_t i = 0; i < pool->n_ads; i++)
-                add_name(&other, (*pool->ads[i]->object)->name);
+        for (size_t i = 0; i < pool->n_l2advs; i++)
+                add_name(&other, (*pool->l2advs[i]->object)->name);
         if (other.n > 0)
                 return arena_printf(ctx->model->arena,
                         "no L2Advertisement for pool \"%s\" takes this Service: serviceSelectors of %s do not match%s",
@@ -352,7 +352,7 @@ static const char *describe_not_announced(struct diagnose_context *ctx, const st
 {
         switch (a->reason) {
         case ELECT_IP_NOT_ALLOWED:
-                if (cluster_is_node(ctx->model->cluster, &a->claim->ip))
+                if (cluster_is_node_ip(ctx->model->cluster, &a->claim->ip))
                         return "it is an address of a node, which answers for it itself";
                 return completeness_files_lack(ctx->model->snap, SNAP_POOL)
                         ? "the files hold no IPAddressPool"
@@ -363,7 +363,7 @@ static const char *describe_not_announced(struct diagnose_context *ctx, const st
                 return arena_printf(ctx->model->arena, "%s%s", describe_no_candidate(ctx->model, a->election.node_results),
                         describe_invalid_l2adv(ctx->model, a->election.pool));
         case ELECT_SHARED_WITH_SELECTOR: return describe_sharing_conflict(ctx, a->election.pool);
-        default: return elect_reason_words(a->reason);
+        default: return elect_reason_message(a->reason);
         }
 }
 
@@ -486,7 +486,7 @@ static void diagnose_elected(struct diagnose_context *ctx, const struct diagnose
 /* Adds notes about nodes that would be candidates if they were not excluded, down or without a link. */
 static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagnose_address_result *a)
 {
-        static const enum elect_why statuses[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE, ELECT_NO_SPEAKER };
+        static const enum elect_node_status statuses[] = { ELECT_EXCLUDED, ELECT_NETWORK_UNAVAILABLE, ELECT_NO_SPEAKER };
         struct model *m = ctx->model;
         struct diagnose_name_list without_link = { .model = m };
         const char *link = NULL;
@@ -498,8 +498,8 @@ static void note_unusable_nodes(struct diagnose_context *ctx, const struct diagn
                         add_finding(ctx, DIAGNOSE_NOTE, describe_ineligible(m, statuses[i], &l));
         }
         for (size_t i = 0; i < m->tables->n_nodes; i++) {
-                const struct elect_place *p = &a->election.node_results[i];
-                const char *text = p->why == ELECT_RUNNER_UP && p->rank > 0 ? describe_link_problem(m, a, i) : NULL;
+                const struct elect_node_result *p = &a->election.node_results[i];
+                const char *text = p->status == ELECT_ELIGIBLE && p->rank > 0 ? describe_link_problem(m, a, i) : NULL;
 
                 if (text)
                         add_name(&without_link, m->tables->nodes[i].name);
@@ -584,18 +584,18 @@ static int diagnose_address(struct diagnose_context *ctx, struct diagnose_addres
 
 const char *diagnose_describe_candidate(struct model *m, const struct diagnose_address_result *a, size_t node)
 {
-        const struct elect_place *p = &a->election.node_results[node];
+        const struct elect_node_result *p = &a->election.node_results[node];
         const char *link, *text;
 
-        switch (p->why) {
+        switch (p->status) {
         case ELECT_CHOSEN: text = "first in line"; break;
-        case ELECT_RUNNER_UP: text = p->rank == 2 ? "next in line" : "in line"; break;
+        case ELECT_ELIGIBLE: text = p->rank == 2 ? "next in line" : "in line"; break;
         case ELECT_EXCLUDED: text = "excluded by label " NODE_EXCLUDE_LABEL; break;
-        default: text = elect_why_words(p->why); break;
+        default: text = elect_node_status_message(p->status); break;
         }
-        if (p->why <= ELECT_RUNNER_UP && p->rank == 0)
+        if (p->status <= ELECT_ELIGIBLE && p->rank == 0)
                 return "has none of the interfaces it may use";
-        link = p->why <= ELECT_RUNNER_UP ? describe_link_problem(m, a, node) : NULL;
+        link = p->status <= ELECT_ELIGIBLE ? describe_link_problem(m, a, node) : NULL;
         if (p->score != 0)
                 text = arena_printf(m->arena, "%s, preferred with %" PRId64, text, p->score);
         return link ? arena_printf(m->arena, "%s, but %s", text, link) : text;

@@ -31,61 +31,61 @@ enum elect_reason claim_addresses(
         return n > 0 ? ELECT_ANNOUNCED : ELECT_NO_IP;
 }
 
-bool claim_has_usable(const struct endpointslice *slice)
+bool claim_has_usable_endpoint(const struct endpointslice *eps)
 {
-        for (size_t i = 0; i < slice->n_nodes; i++)
-                if (slice->nodes[i].usable > 0)
+        for (size_t i = 0; i < eps->n_nodes; i++)
+                if (eps->nodes[i].usable > 0)
                         return true;
         return false;
 }
 
-void claim_local(const struct cluster *c, const struct endpointslice *slice, uint64_t *map)
+void claim_mark_local_endpoints(const struct cluster *c, const struct endpointslice *eps, uint64_t *map)
 {
-        for (size_t i = 0; i < slice->n_nodes; i++) {
-                const struct endpointslice_node *n = &slice->nodes[i];
-                size_t at = n->usable > 0 && n->node[0] != '\0' ? cluster_node_index(c, n->node) : SIZE_MAX;
+        for (size_t i = 0; i < eps->n_nodes; i++) {
+                const struct endpointslice_node *n = &eps->nodes[i];
+                size_t index = n->usable > 0 && n->node[0] != '\0' ? cluster_node_index(c, n->node) : SIZE_MAX;
 
-                if (at != SIZE_MAX)
-                        elect_set_bit(map, at);
+                if (index != SIZE_MAX)
+                        elect_set_bit(map, index);
         }
 }
 
 void claim_fill(struct elect_claim *ret, const struct service *s, bool any_endpoint,
-        const struct cluster_pool *pool, const struct elect_ad **ads, const uint64_t *local)
+        const struct cluster_pool *pool, const struct elect_l2adv **l2advs, const uint64_t *local)
 {
         *ret = (struct elect_claim){
-                .shares = service_annotation(&s->meta, "allow-shared-ip") != NULL,
+                .allows_sharing = service_annotation(&s->meta, "allow-shared-ip") != NULL,
                 .any_endpoint = any_endpoint,
                 .local_policy = s->local_policy,
-                .local = local,
-                .ads = ads,
+                .local_endpoints = local,
+                .l2advs = l2advs,
         };
-        for (size_t i = 0; i < pool->n_ads; i++) {
-                const struct l2adv *ad = l2adv_of(*pool->ads[i]->object);
+        for (size_t i = 0; i < pool->n_l2advs; i++) {
+                const struct l2adv *l2adv = l2adv_of(*pool->l2advs[i]->object);
 
-                if (selector_list_matches(&ad->service_selectors, &s->meta.labels))
-                        ads[ret->n_ads++] = &pool->ads[i]->elect;
+                if (selector_list_matches(&l2adv->service_selectors, &s->meta.labels))
+                        l2advs[ret->n_l2advs++] = &pool->l2advs[i]->elect;
         }
 }
 
-const struct cluster_pool *claim_pool(
+const struct cluster_pool *claim_find_pool(
         const struct cluster *c, const struct ip *ip, const struct service *(*next)(void *ctx), void *ctx)
 {
-        const struct cluster_pool *covers = cluster_pool_of(c, ip), *broken = NULL;
-        bool is_node = cluster_is_node(c, ip), is_given = false;
+        const struct cluster_pool *containing = cluster_pool_of(c, ip), *invalid = NULL;
+        bool is_node = cluster_is_node_ip(c, ip), is_allocated = false;
         const struct service *s;
 
-        if (covers && !is_node)
-                return covers;
+        if (containing && !is_node)
+                return containing;
         while ((s = next(ctx)) != NULL) {
                 const char *name = service_annotation(&s->meta, "ip-allocated-from-pool");
-                const struct cluster_pool *named = name ? cluster_broken_pool(c, name) : NULL;
+                const struct cluster_pool *named = name ? cluster_invalid_pool(c, name) : NULL;
 
-                is_given |= name != NULL;
-                if (named && (!broken || named < broken))
-                        broken = named; /* Pick the oldest pool, so that all speakers agree. */
+                is_allocated |= name != NULL;
+                if (named && (!invalid || named < invalid))
+                        invalid = named; /* Pick the oldest pool, so that all speakers agree. */
         }
-        if (is_node && !is_given)
+        if (is_node && !is_allocated)
                 return NULL;
-        return covers ? covers : broken;
+        return containing ? containing : invalid;
 }

@@ -15,15 +15,15 @@
 enum elect_reason claim_addresses(
         const struct service *s, const char *lb_class, struct ip *ips, size_t *ret_n) MUST_CHECK;
 
-bool claim_has_usable(const struct endpointslice *slice);
+bool claim_has_usable_endpoint(const struct endpointslice *eps);
 /* Sets the bit in @map of every node that has a usable endpoint in @eps. */
-void claim_local(const struct cluster *c, const struct endpointslice *slice, uint64_t *map);
+void claim_mark_local_endpoints(const struct cluster *c, const struct endpointslice *eps, uint64_t *map);
 
 /* Fills @ret for the Service @s. @l2advs receives the L2Advertisements of @pool that select the Service and
  * must have room for pool->n_l2advs entries. Only the pointer @local is stored: under externalTrafficPolicy
  * Local the caller must fill that bitmap with claim_mark_local_endpoints(). */
 void claim_fill(struct elect_claim *ret, const struct service *s, bool any_endpoint,
-        const struct cluster_pool *pool, const struct elect_ad **ads, const uint64_t *local);
+        const struct cluster_pool *pool, const struct elect_l2adv **l2advs, const uint64_t *local);
 
 /* Returns the pool whose L2Advertisements apply to @ip, or NULL if there is none. @next iterates over the
  * Services that claim @ip and returns NULL at the end. Two special cases exist:
@@ -32,5 +32,5 @@ void claim_fill(struct elect_claim *ret, const struct service *s, bool any_endpo
  *   allocated from it.
  * - A node's own IP has no pool unless the controller allocated it, even if a pool contains it. Such an IP
  *   was written to the status by k3s ServiceLB or by hand, and only that node may reply for it. */
-const struct cluster_pool *claim_pool(
+const struct cluster_pool *claim_find_pool(
         const struct cluster *c, const struct ip *ip, const struct service *(*next)(void *ctx), void *ctx);

@@ -11,15 +11,15 @@
 #include "common/election/elect.h"
 #include "common/election/members.h"
 
-struct cluster_ad {
-        struct elect_ad elect; /* The part that an election reads. Must be the first member. */
+struct cluster_l2adv {
+        struct elect_l2adv elect; /* The part that an election reads. Must be the first member. */
         const struct object *const *object; /* The latest valid version of the L2Advertisement. */
 };
 
 struct cluster_pool {
         const struct object *const *object; /* The latest version of the IPAddressPool. */
-        const struct cluster_ad **ads; /* The L2Advertisements that select this pool, sorted by name. */
-        size_t n_ads;
+        const struct cluster_l2adv **l2advs; /* The L2Advertisements that select this pool, sorted by name. */
+        size_t n_l2advs;
 };
 
 struct cluster_range;
@@ -28,15 +28,15 @@ struct cluster_tables { /* Valid only while cluster_is_changed() returns false. 
         struct arena *arena;
         struct elect_node *nodes; /* Sorted by name. */
         size_t n_nodes;
-        size_t me; /* Index of the local node in nodes; SIZE_MAX if its Node object is unknown. */
+        size_t self_index; /* Index of the local node in nodes; SIZE_MAX if its Node object is unknown. */
         /* The n_pools current pools, oldest first, followed by n_old_pools versions of pools that were
          * recently changed or deleted. */
         struct cluster_pool *pools;
-        size_t n_pools, n_former;
+        size_t n_pools, n_old_pools;
         struct cluster_range *ranges;
         size_t n_ranges;
-        struct ip *own; /* The IPs of all nodes, sorted. */
-        size_t n_own;
+        struct ip *node_ips; /* The IPs of all nodes, sorted. */
+        size_t n_node_ips;
 };
 
 struct cluster;
@@ -47,19 +47,19 @@ struct cluster;
  * A deleted object stays in effect for a while, because it may be about to be re-created under the same name
  * (or, for a pool, under another name). Nodes and L2Advertisements stay for @grace_ms. The old ranges of a
  * pool stay for ten seconds, which gives the controller time to move the Services of that pool. */
-int cluster_new(struct cluster **ret, const char *self, bool ignore_exclude, uint32_t hold_ms,
+int cluster_new(struct cluster **ret, const char *self, bool ignore_exclude, uint32_t grace_ms,
         const struct members *members) MUST_CHECK;
 struct cluster *cluster_free(struct cluster *c);
 DEFINE_CLEANUP(struct cluster, cluster_free);
 
 /* The three update functions apply one change: @old is NULL for an added object and @cur is NULL for a
  * deleted object. They return 0 or -ENOMEM. A deletion never fails. */
-int cluster_node(
-        struct cluster *c, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-int cluster_pool(
-        struct cluster *c, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-int cluster_ad(
-        struct cluster *c, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
+int cluster_update_node(
+        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms) MUST_CHECK;
+int cluster_update_pool(
+        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms) MUST_CHECK;
+int cluster_update_l2adv(
+        struct cluster *c, const struct object *old, const struct object *cur, uint64_t now_ms) MUST_CHECK;
 void cluster_members_changed(struct cluster *c);
 
 /* Returns true if an election input has changed since the last cluster_build(). */
@@ -74,8 +74,8 @@ const struct cluster_tables *cluster_tables(const struct cluster *c);
 /* Returns the pool that contains @ip, or NULL. */
 const struct cluster_pool *cluster_pool_of(const struct cluster *c, const struct ip *ip);
 /* Returns the pool called @name if it has a configuration error, otherwise NULL. */
-const struct cluster_pool *cluster_broken_pool(const struct cluster *c, const char *name);
+const struct cluster_pool *cluster_invalid_pool(const struct cluster *c, const char *name);
 /* Returns true if @ip is the IP of a node. */
-bool cluster_is_node(const struct cluster *c, const struct ip *ip);
+bool cluster_is_node_ip(const struct cluster *c, const struct ip *ip);
 /* Returns the index of the node in the tables, or SIZE_MAX if the node is unknown. */
 size_t cluster_node_index(const struct cluster *c, const char *name);

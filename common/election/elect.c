@@ -17,7 +17,7 @@ struct elect {
 };
 
 static const struct {
-        const char *name, *metallb, *words;
+        const char *name, *metallb, *message;
 } reasons[ELECT_N_REASONS] = {
         [ELECT_ANNOUNCED] = { "announced", "", "it is announced" },
         [ELECT_NOT_OWNER] = { "notOwner", "notOwner", "another node announces it" },
@@ -49,9 +49,9 @@ static const struct {
         [ELECT_CONFLICT] = { "conflict", "notOwner", "a host that is no speaker answers for it" },
 };
 
-static const char *const whys[ELECT_N_WHYS] = {
+static const char *const node_status_messages[ELECT_N_NODE_STATUSES] = {
         [ELECT_CHOSEN] = "announces it",
-        [ELECT_RUNNER_UP] = "able, but ordered behind the announcing node",
+        [ELECT_ELIGIBLE] = "able, but ordered behind the announcing node",
         [ELECT_NO_SPEAKER] = "no living speaker is known on it",
         [ELECT_NETWORK_UNAVAILABLE] = "its condition NetworkUnavailable is True",
         [ELECT_EXCLUDED] = "it is labelled node.kubernetes.io/exclude-from-external-load-balancers",
@@ -59,7 +59,7 @@ static const char *const whys[ELECT_N_WHYS] = {
         [ELECT_NO_LOCAL_ENDPOINT] = "externalTrafficPolicy is Local and it has no usable endpoint",
         [ELECT_SERVES_FEWER] = "other nodes serve more of the Services that share the address",
         [ELECT_NOT_READY] = "it is not Ready, and without the speakers' ring nobody knows more",
-        [ELECT_NOT_ASKED] = "able, but the address is not announced at all",
+        [ELECT_IP_NOT_ANNOUNCED] = "able, but the address is not announced at all",
 };
 
 const char *elect_reason_name(enum elect_reason r)
@@ -72,14 +72,14 @@ const char *elect_reason_metallb(enum elect_reason r)
         return reasons[r].metallb;
 }
 
-const char *elect_reason_words(enum elect_reason r)
+const char *elect_reason_message(enum elect_reason r)
 {
-        return reasons[r].words;
+        return reasons[r].message;
 }
 
-const char *elect_why_words(enum elect_why w)
+const char *elect_node_status_message(enum elect_node_status status)
 {
-        return whys[w];
+        return node_status_messages[status];
 }
 
 int elect_new(struct elect **ret)
@@ -111,75 +111,75 @@ enum elect_reason elect_claim_reason(const struct elect_claim *c)
 {
         if (!c->any_endpoint)
                 return ELECT_NO_ENDPOINTS;
-        for (size_t i = 0; c->shares && i < c->n_ads; i++)
-                if (c->ads[i]->selects_services)
+        for (size_t i = 0; c->allows_sharing && i < c->n_l2advs; i++)
+                if (c->l2advs[i]->selects_services)
                         return ELECT_SHARED_WITH_SELECTOR;
-        return c->n_ads > 0 ? ELECT_ANNOUNCED : ELECT_NO_ADVERTISEMENT;
+        return c->n_l2advs > 0 ? ELECT_ANNOUNCED : ELECT_NO_ADVERTISEMENT;
 }
 
 /* Returns the status that prevents node @i from serving the claim, or ELECT_ELIGIBLE, and computes the node's
  * score. The score wraps around on overflow, as it does in MetalLB. */
-static enum elect_why claim_node(const struct elect_claim *c, size_t i, int64_t *ret_score)
+static enum elect_node_status evaluate_claim_on_node(const struct elect_claim *c, size_t i, int64_t *ret_score)
 {
         bool covered = false;
         uint64_t score = 0;
 
-        for (size_t a = 0; a < c->n_ads; a++) {
-                if (!elect_bit(c->ads[a]->covers, i))
+        for (size_t a = 0; a < c->n_l2advs; a++) {
+                if (!elect_bit(c->l2advs[a]->selected_nodes, i))
                         continue;
                 covered = true;
-                if (c->ads[a]->scores)
-                        score += (uint64_t)c->ads[a]->scores[i];
+                if (c->l2advs[a]->scores)
+                        score += (uint64_t)c->l2advs[a]->scores[i];
         }
         *ret_score = (int64_t)score;
         if (!covered)
                 return ELECT_NOT_COVERED;
-        if (c->local_policy && !elect_bit(c->local, i))
+        if (c->local_policy && !elect_bit(c->local_endpoints, i))
                 return ELECT_NO_LOCAL_ENDPOINT;
-        return ELECT_RUNNER_UP;
+        return ELECT_ELIGIBLE;
 }
 
-enum elect_why elect_node_refusal(const struct elect_node *node)
+enum elect_node_status elect_node_eligibility(const struct elect_node *node)
 {
         if (node->network_unavailable)
                 return ELECT_NETWORK_UNAVAILABLE;
-        return node->excluded ? ELECT_EXCLUDED : ELECT_RUNNER_UP;
+        return node->excluded ? ELECT_EXCLUDED : ELECT_ELIGIBLE;
 }
 
 /* Evaluates node @i, first on its own properties and then against each claim that takes part in the election.
  * @n_active_claims is the number of such claims. */
-static struct elect_place place_node(const struct elect_input *in, size_t i, size_t n_taking)
+static struct elect_node_result evaluate_node(const struct elect_input *in, size_t i, size_t n_active_claims)
 {
         const struct elect_node *node = &in->nodes[i];
-        struct elect_place p = { .score = INT64_MIN };
-        enum elect_why refusal = ELECT_NOT_COVERED, alone = elect_node_refusal(node);
+        struct elect_node_result p = { .score = INT64_MIN };
+        enum elect_node_status claim_status = ELECT_NOT_COVERED, node_status = elect_node_eligibility(node);
 
         for (size_t c = 0; c < in->n_claims; c++) {
-                enum elect_why why;
+                enum elect_node_status status;
                 int64_t score;
 
                 if (elect_claim_reason(&in->claims[c]) != ELECT_ANNOUNCED)
                         continue;
-                why = claim_node(&in->claims[c], i, &score);
-                if (why == ELECT_RUNNER_UP) {
-                        p.serves++;
+                status = evaluate_claim_on_node(&in->claims[c], i, &score);
+                if (status == ELECT_ELIGIBLE) {
+                        p.n_served++;
                         p.score = MAX(p.score, score);
                 } else {
                         /* If claims fail for different reasons, report the check that comes last. */
-                        refusal = MAX(refusal, why);
+                        claim_status = MAX(claim_status, status);
                 }
         }
-        if (p.serves == 0)
+        if (p.n_served == 0)
                 p.score = 0;
-        p.why = !node->has_speaker         ? ELECT_NO_SPEAKER
-                : alone != ELECT_RUNNER_UP ? alone
-                : n_taking == 0            ? ELECT_NOT_ASKED
-                : p.serves == 0            ? refusal
-                                           : ELECT_RUNNER_UP;
+        p.status = !node->has_speaker         ? ELECT_NO_SPEAKER
+                : node_status != ELECT_ELIGIBLE ? node_status
+                : n_active_claims == 0            ? ELECT_IP_NOT_ANNOUNCED
+                : p.n_served == 0            ? claim_status
+                                           : ELECT_ELIGIBLE;
         return p;
 }
 
-static int hash_place(struct elect *e, const struct elect_input *in, size_t i, struct elect_place *p)
+static int hash_node(struct elect *e, const struct elect_input *in, size_t i, struct elect_node_result *p)
 {
         const char *name = in->nodes[i].name;
 
@@ -196,7 +196,7 @@ static int hash_place(struct elect *e, const struct elect_input *in, size_t i, s
 
 /* Returns the reason to report when no claim takes part. Taking the highest enum value makes the result
  * independent of the order of the claims. */
-static enum elect_reason common_refusal(const struct elect_input *in)
+static enum elect_reason combined_claim_reason(const struct elect_input *in)
 {
         enum elect_reason r = ELECT_ANNOUNCED;
 
@@ -206,84 +206,84 @@ static enum elect_reason common_refusal(const struct elect_input *in)
 }
 
 /* Marks the last-resort nodes as ELECT_NOT_READY if any other node is eligible. */
-static void leave_last(const struct elect_input *in, struct elect_place *places)
+static void exclude_last_resort_nodes(const struct elect_input *in, struct elect_node_result *node_results)
 {
         bool others = false;
 
         for (size_t i = 0; i < in->n_nodes; i++)
-                others |= places[i].why == ELECT_RUNNER_UP && !in->nodes[i].last;
+                others |= node_results[i].status == ELECT_ELIGIBLE && !in->nodes[i].last_resort;
         for (size_t i = 0; others && i < in->n_nodes; i++)
-                if (places[i].why == ELECT_RUNNER_UP && in->nodes[i].last)
-                        places[i].why = ELECT_NOT_READY;
+                if (node_results[i].status == ELECT_ELIGIBLE && in->nodes[i].last_resort)
+                        node_results[i].status = ELECT_NOT_READY;
 }
 
 /* Keeps only the eligible nodes that serve the most claims, and returns their number. Also returns the
  * highest score and the number of candidates that have it. */
-static size_t narrow(struct elect_place *places, size_t n, int64_t *ret_score, size_t *ret_best)
+static size_t narrow_candidates(struct elect_node_result *node_results, size_t n, int64_t *ret_score, size_t *ret_n_best)
 {
         size_t n_candidates = 0;
-        uint32_t serves = 0;
+        uint32_t max_served = 0;
 
         for (size_t i = 0; i < n; i++)
-                if (places[i].why == ELECT_RUNNER_UP)
-                        serves = MAX(serves, places[i].serves);
-        *ret_best = 0;
+                if (node_results[i].status == ELECT_ELIGIBLE)
+                        max_served = MAX(max_served, node_results[i].n_served);
+        *ret_n_best = 0;
         for (size_t i = 0; i < n; i++) {
-                if (places[i].why != ELECT_RUNNER_UP)
+                if (node_results[i].status != ELECT_ELIGIBLE)
                         continue;
-                if (places[i].serves < serves) {
-                        places[i].why = ELECT_SERVES_FEWER;
+                if (node_results[i].n_served < max_served) {
+                        node_results[i].status = ELECT_SERVES_FEWER;
                         continue;
                 }
                 n_candidates++;
-                if (*ret_best == 0 || places[i].score > *ret_score) {
-                        *ret_score = places[i].score;
-                        *ret_best = 0;
+                if (*ret_n_best == 0 || node_results[i].score > *ret_score) {
+                        *ret_score = node_results[i].score;
+                        *ret_n_best = 0;
                 }
-                *ret_best += places[i].score == *ret_score;
+                *ret_n_best += node_results[i].score == *ret_score;
         }
         return n_candidates;
 }
 
 int elect_run(
-        struct elect_result *ret, struct elect *e, const struct elect_input *in, struct elect_place *places)
+        struct elect_result *ret, struct elect *e, const struct elect_input *in, struct elect_node_result *node_results)
 {
         struct elect_result res = { .reason = ELECT_NO_CANDIDATE, .chosen = SIZE_MAX };
-        size_t n_taking = 0, n_best;
+        size_t n_active_claims = 0, n_best;
         int64_t score = 0;
         int r;
 
         for (size_t c = 0; c < in->n_claims; c++)
-                n_taking += elect_claim_reason(&in->claims[c]) == ELECT_ANNOUNCED;
+                n_active_claims += elect_claim_reason(&in->claims[c]) == ELECT_ANNOUNCED;
         for (size_t i = 0; i < in->n_nodes; i++)
-                places[i] = place_node(in, i, n_taking);
-        leave_last(in, places);
-        res.n_candidates = narrow(places, in->n_nodes, &score, &n_best);
+                node_results[i] = evaluate_node(in, i, n_active_claims);
+        exclude_last_resort_nodes(in, node_results);
+        res.n_candidates = narrow_candidates(node_results, in->n_nodes, &score, &n_best);
         for (size_t i = 0; i < in->n_nodes; i++) {
-                if (places[i].why != ELECT_RUNNER_UP || places[i].score != score)
+                if (node_results[i].status != ELECT_ELIGIBLE || node_results[i].score != score)
                         continue;
                 if (n_best > 1) { /* A node that alone has the highest score wins without hashing. */
-                        r = hash_place(e, in, i, &places[i]);
+                        r = hash_node(e, in, i, &node_results[i]);
                         if (r < 0)
                                 return r;
                 }
-                if (res.chosen == SIZE_MAX || memcmp(places[i].digest, places[res.chosen].digest, 32) < 0)
+                if (res.chosen == SIZE_MAX || memcmp(node_results[i].digest, node_results[res.chosen].digest, 32) < 0)
                         res.chosen = i;
         }
-        if (n_taking == 0)
-                res.reason = common_refusal(in);
+        if (n_active_claims == 0)
+                res.reason = combined_claim_reason(in);
         if (res.chosen != SIZE_MAX) {
                 res.reason = ELECT_ANNOUNCED;
-                places[res.chosen].why = ELECT_CHOSEN;
+                node_results[res.chosen].status = ELECT_CHOSEN;
         }
 
         *ret = res;
         return 0;
 }
 
-static int by_order(const void *a, const void *b)
+static int by_score_and_digest(const void *a, const void *b)
 {
-        const struct elect_place *x = *(struct elect_place *const *)a, *y = *(struct elect_place *const *)b;
+        const struct elect_node_result *x = *(struct elect_node_result *const *)a, *y = *(struct elect_node_result *const *)b;
 
         if (x->score != y->score)
                 return x->score > y->score ? -1 : 1;
@@ -292,65 +292,65 @@ static int by_order(const void *a, const void *b)
 
 /* Finds the best candidate that is not yet in @list, or SIZE_MAX if none is left. Digests break ties between
  * equal scores. */
-static int next_in_line(struct elect *e, const struct elect_input *in, struct elect_place *places,
-        const size_t *line, size_t n_line, size_t *ret)
+static int next_candidate(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results,
+        const size_t *list, size_t n_list, size_t *ret)
 {
         size_t best = SIZE_MAX;
 
         for (size_t i = 0; i < in->n_nodes; i++) {
-                bool in_line = places[i].why != ELECT_RUNNER_UP && places[i].why != ELECT_CHOSEN;
+                bool skip = node_results[i].status != ELECT_ELIGIBLE && node_results[i].status != ELECT_CHOSEN;
                 int r;
 
-                for (size_t k = 0; k < n_line; k++)
-                        in_line |= line[k] == i;
-                if (in_line || (best != SIZE_MAX && places[i].score < places[best].score))
+                for (size_t k = 0; k < n_list; k++)
+                        skip |= list[k] == i;
+                if (skip || (best != SIZE_MAX && node_results[i].score < node_results[best].score))
                         continue;
-                r = hash_place(e, in, i, &places[i]);
+                r = hash_node(e, in, i, &node_results[i]);
                 if (r < 0)
                         return r;
-                if (best == SIZE_MAX || places[i].score > places[best].score ||
-                        memcmp(places[i].digest, places[best].digest, sizeof(places[i].digest)) < 0)
+                if (best == SIZE_MAX || node_results[i].score > node_results[best].score ||
+                        memcmp(node_results[i].digest, node_results[best].digest, sizeof(node_results[i].digest)) < 0)
                         best = i;
         }
         *ret = best;
         return 0;
 }
 
-int elect_line(struct elect *e, const struct elect_input *in, struct elect_place *places, size_t max,
-        size_t *ret_line, size_t *ret_n)
+int elect_candidate_list(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results, size_t max,
+        size_t *ret_list, size_t *ret_n)
 {
         size_t n = 0, next;
         int r;
 
-        while (n < MIN(max, (size_t)ELECT_LINE_MAX)) {
-                r = next_in_line(e, in, places, ret_line, n, &next);
+        while (n < MIN(max, (size_t)ELECT_CANDIDATES_MAX)) {
+                r = next_candidate(e, in, node_results, ret_list, n, &next);
                 if (r < 0)
                         return r;
                 if (next == SIZE_MAX)
                         break;
-                ret_line[n++] = next;
+                ret_list[n++] = next;
         }
         *ret_n = n;
         return 0;
 }
 
-int elect_rank(struct elect *e, const struct elect_input *in, struct elect_place *places)
+int elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results)
 {
-        CLEANUP(freep) struct elect_place **order = calloc(in->n_nodes + 1, sizeof(struct elect_place *));
+        CLEANUP(freep) struct elect_node_result **order = calloc(in->n_nodes + 1, sizeof(struct elect_node_result *));
         size_t n = 0;
         int r;
 
         if (!order)
                 return -ENOMEM;
         for (size_t i = 0; i < in->n_nodes; i++) {
-                if (places[i].why != ELECT_CHOSEN && places[i].why != ELECT_RUNNER_UP)
+                if (node_results[i].status != ELECT_CHOSEN && node_results[i].status != ELECT_ELIGIBLE)
                         continue;
-                r = hash_place(e, in, i, &places[i]);
+                r = hash_node(e, in, i, &node_results[i]);
                 if (r < 0)
                         return r;
-                order[n++] = &places[i];
+                order[n++] = &node_results[i];
         }
-        qsort(order, n, sizeof(struct elect_place *), by_order);
+        qsort(order, n, sizeof(struct elect_node_result *), by_score_and_digest);
         for (size_t i = 0; i < n; i++)
                 order[i]->rank = (uint32_t)(i + 1);
         return 0;

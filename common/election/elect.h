@@ -47,12 +47,12 @@ const char *elect_reason_name(enum elect_reason r);
  * "ipNotAllowed". The string is static. */
 const char *elect_reason_metallb(enum elect_reason r);
 /* Returns a human-readable clause that describes the reason. The string is static. */
-const char *elect_reason_words(enum elect_reason r);
+const char *elect_reason_message(enum elect_reason r);
 
 /* The status of one node in the election for one IP. */
-enum elect_why {
+enum elect_node_status {
         ELECT_CHOSEN,
-        ELECT_RUNNER_UP, /* The node could announce the IP but ranks below the chosen node. */
+        ELECT_ELIGIBLE, /* The node could announce the IP but ranks below the chosen node. */
         ELECT_NO_SPEAKER, /* No live speaker is known on the node. */
         ELECT_NETWORK_UNAVAILABLE, /* The Node condition NetworkUnavailable is True. */
         ELECT_EXCLUDED, /* The node has the label node.kubernetes.io/exclude-from-external-load-balancers. */
@@ -60,25 +60,25 @@ enum elect_why {
         ELECT_NO_LOCAL_ENDPOINT, /* externalTrafficPolicy is Local and the node has no usable endpoint. */
         ELECT_SERVES_FEWER, /* Other nodes can serve more of the Services that share the IP. */
         ELECT_NOT_READY, /* elect_node.last_resort is set and other nodes are eligible. */
-        ELECT_NOT_ASKED, /* The node is usable, but no node announces the IP; see elect_result.reason. */
-        ELECT_N_WHYS,
+        ELECT_IP_NOT_ANNOUNCED, /* The node is usable, but no node announces the IP; see elect_result.reason. */
+        ELECT_N_NODE_STATUSES,
 };
-const char *elect_why_words(enum elect_why w);
+const char *elect_node_status_message(enum elect_node_status status);
 
 struct elect_node { /* Node properties that are the same for every IP. Node names must be unique. */
         const char *name;
         bool has_speaker;
         bool network_unavailable;
         bool excluded; /* The node has the exclude label. Always false with --ignore-exclude-lb. */
-        bool last; /* The node is a candidate only if no other node is eligible. */
+        bool last_resort; /* The node is a candidate only if no other node is eligible. */
 };
 
 /* Checks the Node's conditions and labels, which apply to every IP. Returns the status that disqualifies the
  * node, or ELECT_ELIGIBLE. */
-enum elect_why elect_node_refusal(const struct elect_node *node);
+enum elect_node_status elect_node_eligibility(const struct elect_node *node);
 
 /* Number of 64-bit words in a bitmap of nodes. Node i is bit i % 64 of word i / 64. */
-#define ELECT_WORDS(n_nodes) (((n_nodes) + 63) / 64)
+#define ELECT_BITMAP_WORDS(n_nodes) (((n_nodes) + 63) / 64)
 static inline bool elect_bit(const uint64_t *map, size_t i)
 {
         return (map[i / 64] >> (i % 64)) & 1;
@@ -88,8 +88,8 @@ static inline void elect_set_bit(uint64_t *map, size_t i)
         map[i / 64] |= (uint64_t)1 << (i % 64);
 }
 
-struct elect_ad { /* An L2Advertisement that selects the pool of the IP. */
-        const uint64_t *covers; /* Bitmap of the nodes that match its nodeSelectors. */
+struct elect_l2adv { /* An L2Advertisement that selects the pool of the IP. */
+        const uint64_t *selected_nodes; /* Bitmap of the nodes that match its nodeSelectors. */
         /* Score of each node from preferredNodeSelectors, or NULL if there are no preferences. Scores of
          * nodes that are not in selected_nodes are ignored. */
         const int64_t *scores;
@@ -97,13 +97,13 @@ struct elect_ad { /* An L2Advertisement that selects the pool of the IP. */
 };
 
 struct elect_claim { /* One Service that has the IP in its status. */
-        bool shares; /* The Service has an allow-shared-ip annotation, with any value. */
+        bool allows_sharing; /* The Service has an allow-shared-ip annotation, with any value. */
         bool any_endpoint; /* The Service has a usable endpoint on any node. */
         bool local_policy; /* externalTrafficPolicy is Local. */
         /* Bitmap of the nodes with a usable endpoint. Read only if local_policy is set. */
-        const uint64_t *local;
-        const struct elect_ad *const *ads; /* The L2Advertisements that select the Service. */
-        size_t n_ads;
+        const uint64_t *local_endpoints;
+        const struct elect_l2adv *const *l2advs; /* The L2Advertisements that select the Service. */
+        size_t n_l2advs;
 };
 
 struct elect_input {
@@ -116,13 +116,13 @@ struct elect_input {
         size_t n_claims;
 };
 
-struct elect_place { /* The result for one node. Arrays of this type are parallel to elect_input.nodes. */
-        enum elect_why why;
+struct elect_node_result { /* The result for one node. Arrays of this type are parallel to elect_input.nodes. */
+        enum elect_node_status status;
         /* Set by elect_rank(): 1 for the chosen node, 2 for its successor, and so on; 0 if the node is not a
          * candidate. */
         uint32_t rank;
         int64_t score;
-        uint32_t serves; /* Number of claims that this node could serve. */
+        uint32_t n_served; /* Number of claims that this node could serve. */
         bool hashed;
         uint8_t digest[32]; /* Valid only if hashed is set. */
 };
@@ -142,15 +142,15 @@ DEFINE_CLEANUP(struct elect, elect_free);
 /* Runs the election. @node_results must have room for in->n_nodes entries. At most one digest is computed per
  * candidate. Returns 0, or -ENOMEM if OpenSSL fails. */
 int elect_run(struct elect_result *ret, struct elect *e, const struct elect_input *in,
-        struct elect_place *places) MUST_CHECK;
+        struct elect_node_result *node_results) MUST_CHECK;
 /* Sets the rank of every candidate in the @node_results that elect_run() produced. Returns 0 or -ENOMEM. */
-int elect_rank(struct elect *e, const struct elect_input *in, struct elect_place *places) MUST_CHECK;
+int elect_rank(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results) MUST_CHECK;
 /* elect_candidate_list() writes the node indexes of the first @max candidates to @ret_list, in rank order,
  * using the @node_results that elect_run() produced. It writes at most ELECT_CANDIDATES_MAX entries and
  * returns 0 or -ENOMEM. */
-#define ELECT_LINE_MAX 8
-int elect_line(struct elect *e, const struct elect_input *in, struct elect_place *places, size_t max,
-        size_t *ret_line, size_t *ret_n) MUST_CHECK;
+#define ELECT_CANDIDATES_MAX 8
+int elect_candidate_list(struct elect *e, const struct elect_input *in, struct elect_node_result *node_results, size_t max,
+        size_t *ret_list, size_t *ret_n) MUST_CHECK;
 /* Returns ELECT_ANNOUNCED if the claim takes part in the election, otherwise the reason why it does not. The
  * checks run in the same order as in MetalLB. */
 enum elect_reason elect_claim_reason(const struct elect_claim *c);

@@ -8,11 +8,11 @@ struct members {
         /* Returns true if a live speaker is known on @node. If the callback is NULL, liveness is unknown:
          * every Node in the API is a candidate, and Nodes that are not Ready are used only as a last resort.
          * Every node must then run a speaker. */
-        bool (*has)(void *ctx, const char *node);
+        bool (*is_alive)(void *ctx, const char *node);
         void *ctx;
 };
 
-static inline bool members_has(const struct members *m, const char *node)
+static inline bool members_is_alive(const struct members *m, const char *node)
 {
-        return !m->has || m->has(m->ctx, node);
+        return !m->is_alive || m->is_alive(m->ctx, node);
 }

@@ -121,12 +121,12 @@ static const char *why(const struct view_address *a)
 {
         /* A foreign host has the address. This node was not the elected node, but had been announcing it. */
         if (a->reason == ELECT_NOT_OWNER && a->stranger)
-                return elect_reason_words(ELECT_CONFLICT);
+                return elect_reason_message(ELECT_CONFLICT);
         if (a->here == ELECT_NETWORK_UNAVAILABLE)
                 return "speaker's node has NodeNetworkUnavailable condition";
         if (a->here == ELECT_EXCLUDED)
                 return "speaker's node has labeled '" NODE_EXCLUDE_LABEL "'";
-        return elect_reason_words(a->reason);
+        return elect_reason_message(a->reason);
 }
 
 static void say_withdrawn(const struct view_address *a, const char *service)
@@ -153,7 +153,7 @@ static void add_failure(
                         ip, r->node);
         else
                 buf_addf(b, "LB IP \"%s\" is not announced from assigned node \"%s\": %s", ip, r->node,
-                        elect_reason_words(a->reason));
+                        elect_reason_message(a->reason));
         for (size_t i = 0; i < a->n_interfaces; i++)
                 buf_addf(b, "%s%s", i == 0 ? ": " : ", ", a->interfaces[i]);
 }
@@ -176,7 +176,7 @@ static void say_failed(const struct report *r, const struct view_change *c, cons
         else
                 log_warn("nobody can hear this node announce LB IP", F_STR("event", "announceFailed"),
                         F_STR("service", service), F_STR("ip", ip), F_STR("node", r->node),
-                        F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_words(a->reason)),
+                        F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_message(a->reason)),
                         F_JSON("interfaces", buf_ok(&interfaces) ? buf_str(&interfaces) : "[]"));
         if (r->events && c->service)
                 events_say(r->events,
@@ -194,7 +194,7 @@ static const char *skip_words(enum elect_reason reason)
         case ELECT_NO_CANDIDATE: return "no available nodes";
         case ELECT_SHARED_WITH_SELECTOR:
                 return "allow-shared-ip is incompatible with serviceSelectors on L2 advertisements";
-        default: return elect_reason_words(reason);
+        default: return elect_reason_message(reason);
         }
 }
 
@@ -229,7 +229,7 @@ void report_reasons(const struct report *r, const struct view_change *c)
         buf_addf(&name, "%s/%s", c->ns, c->name);
         if (c->nothing == ELECT_INVALID_IP)
                 log_error("invalid IP allocated by controller", F_STR("service", buf_str(&name)),
-                        F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_words(c->nothing)));
+                        F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_message(c->nothing)));
         for (size_t i = 0; i < c->n; i++) {
                 const struct view_address *a = &c->addresses[i];
 

@@ -21,12 +21,12 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
         for (size_t c = 0; c < in->n_claims; c++) {
                 if (elect_claim_reason(&in->claims[c]) != ELECT_ANNOUNCED)
                         continue;
-                for (size_t a = 0; a < in->claims[c].n_ads; a++) {
-                        /* The elect_ad is the first member of its cluster_ad. */
-                        const struct cluster_ad *ad = (const void *)in->claims[c].ads[a];
+                for (size_t a = 0; a < in->claims[c].n_l2advs; a++) {
+                        /* The elect_l2adv is the first member of its cluster_ad. */
+                        const struct cluster_l2adv *ad = (const void *)in->claims[c].l2advs[a];
                         const struct str_list *names = &l2adv_of(*ad->object)->interfaces;
 
-                        if (!elect_bit(ad->elect.covers, node))
+                        if (!elect_bit(ad->elect.selected_nodes, node))
                                 continue;
                         if (names->n == 0) {
                                 *ret = NULL;
@@ -70,7 +70,7 @@ static int able(
 /* Stores the indexes of all candidate nodes in v->order, best rank first. */
 static int put_in_order(struct view *v, const struct elect_input *in, size_t n)
 {
-        const struct elect_place *places = v->places.p;
+        const struct elect_node_result *places = v->places.p;
         size_t *order;
         int r = elect_rank(v->elect, in, v->places.p);
 
@@ -125,9 +125,9 @@ int view_make_line(struct view *v, struct vip *p, const struct elect_input *in, 
         const struct cluster_tables *t = cluster_tables(v->cluster);
         struct ifset *interfaces[LINE_PLACES] = { NULL };
         struct line_place places[LINE_PLACES];
-        size_t line[ELECT_LINE_MAX], n;
+        size_t line[ELECT_CANDIDATES_MAX], n;
         struct line *made = NULL;
-        int r = elect_line(v->elect, in, v->places.p, LINE_PLACES, line, &n);
+        int r = elect_candidate_list(v->elect, in, v->places.p, LINE_PLACES, line, &n);
 
         if (r == 0 && n_candidates > n && v->able)
                 r = prefer_able(v, p, in, n_candidates, line, n);
@@ -141,7 +141,7 @@ int view_make_line(struct view *v, struct vip *p, const struct elect_input *in, 
         if (r == 0)
                 r = line_get(&made, &v->kept, places, n);
         for (size_t i = 0; i < n; i++) {
-                if (r == 0 && line[i] == t->me) {
+                if (r == 0 && line[i] == t->self_index) {
                         ifset_unref(&v->interfaces, p->interfaces);
                         p->interfaces = ifset_ref(interfaces[i]);
                         p->handed = true;

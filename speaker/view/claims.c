@@ -10,7 +10,7 @@
 static bool has_usable(const struct vservice *s)
 {
         for (const struct slot *slot = s->slices; slot; slot = slot->next)
-                if (claim_has_usable(slot->o))
+                if (claim_has_usable_endpoint(slot->o))
                         return true;
         return false;
 }

@@ -13,15 +13,15 @@ static int fill_input(struct view *v, const struct vip *p, const struct cluster_
         struct elect_input *in, struct ip *key)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
-        size_t n = 0, words = ELECT_WORDS(t->n_nodes);
+        size_t n = 0, words = ELECT_BITMAP_WORDS(t->n_nodes);
         struct elect_claim *claims;
 
         for (const struct claim *c = p->claims; c; c = c->next_in_vip)
                 n++;
         if (view_scratch(&v->claims, n, sizeof(struct elect_claim)) < 0 ||
-                view_scratch(&v->ads, n * pool->n_ads, sizeof(const struct elect_ad *)) < 0 ||
+                view_scratch(&v->ads, n * pool->n_l2advs, sizeof(const struct elect_l2adv *)) < 0 ||
                 view_scratch(&v->local, n * words, sizeof(uint64_t)) < 0 ||
-                view_scratch(&v->places, t->n_nodes, sizeof(struct elect_place)) < 0)
+                view_scratch(&v->places, t->n_nodes, sizeof(struct elect_node_result)) < 0)
                 return -ENOMEM;
         if (n * words > 0)
                 memset(v->local.p, 0, n * words * sizeof(uint64_t));
@@ -31,10 +31,10 @@ static int fill_input(struct view *v, const struct vip *p, const struct cluster_
                 uint64_t *local = (uint64_t *)v->local.p + n * words;
 
                 claim_fill(&claims[n], c->s->o, c->s->any_endpoint, pool,
-                        (const struct elect_ad **)v->ads.p + n * pool->n_ads, local);
+                        (const struct elect_l2adv **)v->ads.p + n * pool->n_l2advs, local);
                 for (const struct slot *slot = c->s->slices; slot && claims[n].local_policy;
                         slot = slot->next)
-                        claim_local(v->cluster, slot->o, local);
+                        claim_mark_local_endpoints(v->cluster, slot->o, local);
                 if (n == 0 || ip_cmp(&c->s->claims->ip, key) < 0)
                         *key = c->s->claims->ip;
         }
@@ -47,14 +47,14 @@ static int fill_input(struct view *v, const struct vip *p, const struct cluster_
 /* Returns ELECT_ANNOUNCED if this node was elected for the claim, or else the reason why this node does not
  * announce it. */
 static enum elect_reason claim_outcome(const struct view *v, const struct elect_claim *c,
-        const struct elect_result *res, const struct elect_place *places)
+        const struct elect_result *res, const struct elect_node_result *places)
 {
-        size_t me = cluster_tables(v->cluster)->me;
+        size_t me = cluster_tables(v->cluster)->self_index;
         enum elect_reason r = elect_claim_reason(c);
 
         if (r != ELECT_ANNOUNCED)
                 return r;
-        if (me == SIZE_MAX || places[me].why == ELECT_NOT_COVERED)
+        if (me == SIZE_MAX || places[me].status == ELECT_NOT_COVERED)
                 return ELECT_NOT_COVERED_HERE;
         if (res->chosen == me)
                 return ELECT_ANNOUNCED;
@@ -63,7 +63,7 @@ static enum elect_reason claim_outcome(const struct view *v, const struct elect_
 
 static void settle(struct view *v, struct vip *p, const struct elect_result *res, struct ifset *interfaces)
 {
-        const bool mine = res->chosen != SIZE_MAX && res->chosen == cluster_tables(v->cluster)->me;
+        const bool mine = res->chosen != SIZE_MAX && res->chosen == cluster_tables(v->cluster)->self_index;
 
         if (!v->lines) {
                 if (mine != p->mine || interfaces != p->interfaces)
@@ -95,13 +95,13 @@ const struct cluster_pool *view_pool_of(const struct view *v, const struct vip *
 {
         const struct claim *at = p->claims;
 
-        return claim_pool(v->cluster, &p->ip, next_service, &at);
+        return claim_find_pool(v->cluster, &p->ip, next_service, &at);
 }
 
 int view_elect_vip(struct view *v, struct vip *p)
 {
         const struct cluster_pool *pool = view_pool_of(v, p);
-        const size_t me = cluster_tables(v->cluster)->me;
+        const size_t me = cluster_tables(v->cluster)->self_index;
         struct elect_result res = { .reason = ELECT_IP_NOT_ALLOWED, .chosen = SIZE_MAX };
         struct ifset *interfaces = NULL;
         struct elect_input in = { 0 };
@@ -119,7 +119,7 @@ int view_elect_vip(struct view *v, struct vip *p)
                 if (r < 0)
                         return r;
                 if (me != SIZE_MAX)
-                        p->here = ((const struct elect_place *)v->places.p)[me].why;
+                        p->here = ((const struct elect_node_result *)v->places.p)[me].status;
         }
         if (res.chosen != SIZE_MAX && v->lines) {
                 r = view_make_line(v, p, &in, res.n_candidates);

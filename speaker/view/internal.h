@@ -23,7 +23,7 @@ struct claim { /* A claim: one IP address in the status of one Service. */
         struct ifset *shown; /* The interfaces last reported to on_change. */
         enum view_state state; /* The state last reported to on_change. */
         enum elect_reason reason, counted;
-        enum elect_why here; /* The value of view_address.local_reason last reported to on_change. */
+        enum elect_node_status here; /* The value of view_address.local_reason last reported to on_change. */
 };
 
 struct vservice { /* A Service, or a placeholder for a Service that only EndpointSlices refer to. */
@@ -66,7 +66,7 @@ struct vip {
         struct vip *next_dirty;
         /* Index of the elected node; SIZE_MAX if there is none. Valid only while the VIP is not dirty. */
         size_t chosen;
-        enum elect_why here; /* How this node fared in the election. */
+        enum elect_node_status here; /* How this node fared in the election. */
         size_t n_candidates; /* SIZE_MAX until the first election. */
         /* The owner reported by view_set_inactive(), stored as a set that contains only the node's name. */
         struct ifset *heir;
@@ -143,7 +143,7 @@ struct vip *view_vip_at(struct view *v, const struct ip *ip);
 /* Step 1, in claims.c. Updates the claims of a Service to match its status. Returns 0 or -ENOMEM. */
 int view_refresh_service(struct view *v, struct vservice *s, uint64_t now_ms) MUST_CHECK;
 
-/* Defined in elect.c. Returns the pool that the VIP belongs to; see claim_pool(). */
+/* Defined in elect.c. Returns the pool that the VIP belongs to; see claim_find_pool(). */
 const struct cluster_pool *view_pool_of(const struct view *v, const struct vip *p);
 /* Step 2, in elect.c. Runs the election for a VIP, and marks the Services that claim the VIP for reporting.
  * Returns 0 or -ENOMEM. */

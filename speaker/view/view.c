@@ -292,17 +292,17 @@ int view_slice(struct view *v, const struct object *old, const struct object *no
 
 int view_pool(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
-        return cluster_pool(v->cluster, old, now, now_ms);
+        return cluster_update_pool(v->cluster, old, now, now_ms);
 }
 
 int view_l2adv(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
-        return cluster_ad(v->cluster, old, now, now_ms);
+        return cluster_update_l2adv(v->cluster, old, now, now_ms);
 }
 
 int view_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
-        return cluster_node(v->cluster, old, now, now_ms);
+        return cluster_update_node(v->cluster, old, now, now_ms);
 }
 
 void view_members_changed(struct view *v)
@@ -543,7 +543,7 @@ static void judge_own_node(struct view *v)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         bool is_out =
-                v->lines && (t->me == SIZE_MAX || elect_node_refusal(&t->nodes[t->me]) != ELECT_RUNNER_UP);
+                v->lines && (t->self_index == SIZE_MAX || elect_node_eligibility(&t->nodes[t->self_index]) != ELECT_ELIGIBLE);
 
         v->desired_changed |= is_out != v->is_out;
         v->is_out = is_out;
@@ -678,5 +678,5 @@ void view_count(const struct view *v, struct view_counts *ret)
         ret->services = HASH_COUNT(v->services);
         ret->nodes = cluster_tables(v->cluster)->n_nodes;
         ret->addresses = HASH_COUNT(v->vips);
-        ret->own_nodes = cluster_tables(v->cluster)->me != SIZE_MAX;
+        ret->own_nodes = cluster_tables(v->cluster)->self_index != SIZE_MAX;
 }

@@ -88,7 +88,7 @@ struct view_address { /* The state of one IP address of a Service. */
         enum view_state was, now;
         /* ELECT_ANNOUNCED, or the reason why this node does not announce the address. */
         enum elect_reason reason;
-        enum elect_why here; /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
+        enum elect_node_status here; /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
         bool other_reason; /* reason or local_reason differs from the last report. */
         /* The elected node, or the node that owns the address instead; NULL if there is none. */
         const char *winner;

@@ -112,10 +112,10 @@ static void say_metrics(struct program *p, struct buf *b)
 static int say_winner(struct program *p, const char *ip, struct buf *b)
 {
         static struct elect_node nodes[MEMBERS_MAX];
-        static struct elect_place places[MEMBERS_MAX];
-        static uint64_t all[ELECT_WORDS(MEMBERS_MAX)];
-        const struct elect_ad ad = { .covers = all }, *ads[] = { &ad };
-        const struct elect_claim claim = { .any_endpoint = true, .ads = ads, .n_ads = 1 };
+        static struct elect_node_result places[MEMBERS_MAX];
+        static uint64_t all[ELECT_BITMAP_WORDS(MEMBERS_MAX)];
+        const struct elect_l2adv ad = { .selected_nodes = all }, *ads[] = { &ad };
+        const struct elect_claim claim = { .any_endpoint = true, .l2advs = ads, .n_l2advs = 1 };
         struct elect_input in = { .key = ip, .nodes = nodes, .claims = &claim, .n_claims = 1 };
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct elect_result r;

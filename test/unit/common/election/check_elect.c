@@ -46,16 +46,16 @@ static const struct {
                 "32f8e1696803838a32e83036add9565eb8129345a00b067966f0876be2b2c4f8" },
 };
 
-static const uint64_t everywhere[ELECT_WORDS(MAX_NODES)] = { ~(uint64_t)0, ~(uint64_t)0 };
-static const struct elect_ad plain = { .covers = everywhere };
-static const struct elect_ad *const one_plain[] = { &plain };
-static const struct elect_claim simple = { .any_endpoint = true, .ads = one_plain, .n_ads = 1 };
+static const uint64_t everywhere[ELECT_BITMAP_WORDS(MAX_NODES)] = { ~(uint64_t)0, ~(uint64_t)0 };
+static const struct elect_l2adv plain = { .selected_nodes = everywhere };
+static const struct elect_l2adv *const one_plain[] = { &plain };
+static const struct elect_claim simple = { .any_endpoint = true, .l2advs = one_plain, .n_l2advs = 1 };
 
 START_TEST(ranks_as_recorded)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct elect_node nodes[MAX_NODES] = { 0 };
-        struct elect_place places[MAX_NODES];
+        struct elect_node_result places[MAX_NODES];
         struct elect_result res;
         struct elect_input in = { .key = vectors[_i].key, .nodes = nodes, .claims = &simple, .n_claims = 1 };
         char order[256] = "", digests[128] = "";
@@ -81,7 +81,7 @@ START_TEST(ranks_as_recorded)
                         for (size_t b = 0; b < bytes; b++)
                                 at += (size_t)snprintf(
                                         digests + at, sizeof(digests) - at, "%02x", places[i].digest[b]);
-                        ck_assert_int_eq(places[i].why, rank == 1 ? ELECT_CHOSEN : ELECT_RUNNER_UP);
+                        ck_assert_int_eq(places[i].status, rank == 1 ? ELECT_CHOSEN : ELECT_ELIGIBLE);
                         ck_assert(rank > 1 || res.chosen == i);
                 }
         }
@@ -104,12 +104,12 @@ END_TEST
 struct built_ad {
         uint64_t covers[1];
         int64_t scores[8];
-        struct elect_ad ad;
+        struct elect_l2adv ad;
 };
 
 struct built {
         struct built_ad ads[4][4];
-        const struct elect_ad *list[4][4];
+        const struct elect_l2adv *list[4][4];
         uint64_t local[4][1];
         struct elect_claim claims[4];
 };
@@ -127,20 +127,20 @@ static void build_claim(struct built *b, size_t c, const char *text)
         struct built_ad *ad = NULL;
         char *end;
 
-        claim->local = b->local[c];
-        claim->ads = b->list[c];
+        claim->local_endpoints = b->local[c];
+        claim->l2advs = b->list[c];
         for (const char *p = text; *p;) {
                 switch (*p++) {
                 case 'e': claim->any_endpoint = true; break;
-                case 's': claim->shares = true; break;
+                case 's': claim->allows_sharing = true; break;
                 case 'l':
                         claim->local_policy = true;
                         p = read_mask(p, b->local[c]);
                         break;
                 case 'a':
-                        ad = &b->ads[c][claim->n_ads];
-                        ad->ad.covers = ad->covers;
-                        b->list[c][claim->n_ads++] = &ad->ad;
+                        ad = &b->ads[c][claim->n_l2advs];
+                        ad->ad.selected_nodes = ad->covers;
+                        b->list[c][claim->n_l2advs++] = &ad->ad;
                         p = read_mask(p, ad->covers);
                         break;
                 case '!': ad->ad.selects_services = true; break;
@@ -226,10 +226,10 @@ static void build_case(size_t row, struct built *b, struct elect_node *nodes, st
                 build_claim(b, in->n_claims, cases[row].claims[in->n_claims]);
 }
 
-static void describe(char out[static 8], const struct elect_place *places, size_t n)
+static void describe(char out[static 8], const struct elect_node_result *places, size_t n)
 {
         for (size_t i = 0; i < n; i++)
-                out[i] = letters[places[i].why];
+                out[i] = letters[places[i].status];
         out[n] = '\0';
 }
 
@@ -237,7 +237,7 @@ START_TEST(judges_every_node)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct elect_node nodes[8];
-        struct elect_place places[8];
+        struct elect_node_result places[8];
         struct elect_result res;
         struct elect_input in;
         struct built b;
@@ -275,8 +275,8 @@ struct world {
         struct elect_node nodes[MAX_NODES];
         uint64_t covers[3][2], local[2][2];
         int64_t scores[3][MAX_NODES];
-        struct elect_ad ads[3];
-        const struct elect_ad *lists[2][3];
+        struct elect_l2adv ads[3];
+        const struct elect_l2adv *lists[2][3];
         struct elect_claim claims[2];
         struct elect_input in;
 };
@@ -304,17 +304,17 @@ static void random_world(struct world *w, struct rng *rng)
                                 elect_set_bit(w->local[c], i);
         }
         for (size_t a = 0; a < 3; a++)
-                w->ads[a] = (struct elect_ad){ w->covers[a], rng_below(rng, 2) ? w->scores[a] : NULL,
+                w->ads[a] = (struct elect_l2adv){ w->covers[a], rng_below(rng, 2) ? w->scores[a] : NULL,
                         rng_below(rng, 6) == 0 };
         for (size_t c = 0; c < 2; c++) {
-                w->claims[c] = (struct elect_claim){ .shares = rng_below(rng, 4) == 0,
+                w->claims[c] = (struct elect_claim){ .allows_sharing = rng_below(rng, 4) == 0,
                         .any_endpoint = rng_below(rng, 8) > 0,
                         .local_policy = rng_below(rng, 2) > 0,
-                        .local = w->local[c],
-                        .ads = w->lists[c] };
+                        .local_endpoints = w->local[c],
+                        .l2advs = w->lists[c] };
                 for (size_t a = 0; a < 3; a++)
                         if (rng_below(rng, 2) > 0)
-                                w->lists[c][w->claims[c].n_ads++] = &w->ads[a];
+                                w->lists[c][w->claims[c].n_l2advs++] = &w->ads[a];
         }
 }
 
@@ -346,7 +346,7 @@ START_TEST(order_and_losers_change_nothing)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct rng rng = { (uint64_t)_i * 7919 + 1 };
-        struct elect_place places[MAX_NODES];
+        struct elect_node_result places[MAX_NODES];
         struct elect_result first, again;
         struct world w;
 
@@ -383,7 +383,7 @@ START_TEST(rank_agrees_with_run)
 {
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct rng rng = { 42 };
-        struct elect_place places[MAX_NODES];
+        struct elect_node_result places[MAX_NODES];
         struct elect_result res;
         struct world w;
 
@@ -396,8 +396,8 @@ START_TEST(rank_agrees_with_run)
                 ck_assert_int_eq(elect_rank(e, &w.in, places), 0);
                 for (size_t i = 0; i < w.in.n_nodes; i++) {
                         ranked += places[i].rank > 0;
-                        ck_assert_int_eq(places[i].rank == 1, places[i].why == ELECT_CHOSEN);
-                        ck_assert_int_eq(places[i].rank > 1, places[i].why == ELECT_RUNNER_UP);
+                        ck_assert_int_eq(places[i].rank == 1, places[i].status == ELECT_CHOSEN);
+                        ck_assert_int_eq(places[i].rank > 1, places[i].status == ELECT_ELIGIBLE);
                 }
                 ck_assert_uint_eq(ranked, res.n_candidates);
         }
@@ -422,11 +422,11 @@ START_TEST(every_code_has_words)
 {
         for (int r = 0; r < ELECT_N_REASONS; r++) {
                 ck_assert_uint_gt(strlen(elect_reason_name((enum elect_reason)r)), 0);
-                ck_assert_uint_gt(strlen(elect_reason_words((enum elect_reason)r)), 0);
+                ck_assert_uint_gt(strlen(elect_reason_message((enum elect_reason)r)), 0);
                 ck_assert(r == ELECT_ANNOUNCED || strlen(elect_reason_metallb((enum elect_reason)r)) > 0);
         }
-        for (int w = 0; w < ELECT_N_WHYS; w++)
-                ck_assert_uint_gt(strlen(elect_why_words((enum elect_why)w)), 0);
+        for (int w = 0; w < ELECT_N_NODE_STATUSES; w++)
+                ck_assert_uint_gt(strlen(elect_node_status_message((enum elect_node_status)w)), 0);
         ck_assert_str_eq(elect_reason_metallb(ELECT_NO_ENDPOINTS), "notOwner");
         ck_assert_str_eq(elect_reason_metallb(ELECT_NOT_COVERED_HERE), "noMatchingAdvertisement");
 }
@@ -435,7 +435,7 @@ END_TEST
 START_TEST(survives_no_memory)
 {
         struct elect_node nodes[8];
-        struct elect_place places[8];
+        struct elect_node_result places[8];
         struct elect_result res;
         struct elect_input in;
         struct built b;

@@ -32,7 +32,7 @@ struct world {
 
 static void world_open(struct world *w)
 {
-        static const struct members members = { .has = NULL };
+        static const struct members members = { .is_alive = NULL };
         struct kube_conf kube = { .server = NULL };
 
         *w = (struct world){ .log = tmpfile(),

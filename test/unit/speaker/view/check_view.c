@@ -253,7 +253,7 @@ static struct view *new_view(struct story *w, uint32_t hold_ms)
         static struct members members;
         struct view *v = NULL;
 
-        members = (struct members){ .has = story_alive, .ctx = w };
+        members = (struct members){ .is_alive = story_alive, .ctx = w };
         ck_assert_int_eq(
                 view_new(&v,
                         &(struct view_conf){
@@ -409,7 +409,7 @@ START_TEST(lines_and_what_is_taken)
         static struct story w;
 
         w = (struct story){ .now_ms = 1000000 };
-        members = (struct members){ .has = story_alive, .ctx = &w };
+        members = (struct members){ .is_alive = story_alive, .ctx = &w };
         ck_assert_int_eq(view_new(&w.view,
                                  &(struct view_conf){
                                          .node = "n1", .lb_class = "", .members = &members, .lines = true }),
