@@ -20,32 +20,32 @@
 
 /* Timeout of each review. Two reviews fit into the 10 s limit of an HTTP request and of a Prometheus
  * scrape. */
-#define REVIEW_MS     4000
+#define REVIEW_TIMEOUT_MS     4000
 #define TOKEN_TTL_MS  60000
 #define ALLOW_TTL_MS  300000
 #define DENY_TTL_MS   30000
 #define CACHE_MAX     64
-#define OPEN_MAX      16
-#define WARN_EVERY_MS 60000
+#define PENDING_MAX      16
+#define WARN_INTERVAL_MS 60000
 
-struct entry {
+struct authz_cache_entry {
         unsigned char key[32];
-        uint64_t until_ms; /* Expiry time; 0 marks an unused entry. */
-        bool yes;
+        uint64_t expires_ms; /* Expiry time; 0 marks an unused entry. */
+        bool allowed;
         /* Token cache only: status.user of the TokenReview as JSON; NULL if the token is invalid. */
         char *user;
 };
 
-struct cache {
-        struct entry entries[CACHE_MAX];
+struct authz_cache {
+        struct authz_cache_entry entries[CACHE_MAX];
 };
 
-TAILQ_HEAD(ask_list, authz_ask);
+TAILQ_HEAD(authz_request_list, authz_request);
 
-struct authz_ask {
-        TAILQ_ENTRY(authz_ask) link;
+struct authz_request {
+        TAILQ_ENTRY(authz_request) link;
         struct authz *a; /* NULL after authz_free(); the result is then discarded. */
-        void (*done)(void *ctx, enum authz_verdict v); /* NULL after authz_cancel(). */
+        void (*done)(void *ctx, enum authz_result result); /* NULL after authz_cancel(). */
         void *ctx;
         bool counted; /* The check is in a->pending and counts towards PENDING_MAX. */
         /* Cache key: first the hash of the token, later the hash of the user, verb and path. */
@@ -55,23 +55,23 @@ struct authz_ask {
 
 struct authz {
         struct authz_conf conf;
-        struct cache tokens, rights;
-        struct ask_list open;
+        struct authz_cache tokens, permissions;
+        struct authz_request_list pending;
         unsigned n_open;
-        struct log_limit warned;
+        struct log_limit warn_limit;
 };
 
-static void cache_clear(struct cache *c)
+static void cache_clear(struct authz_cache *c)
 {
         for (size_t i = 0; i < CACHE_MAX; i++)
                 free(c->entries[i].user);
 }
 
-static const struct entry *cache_get(
-        const struct cache *c, const unsigned char key[static 32], uint64_t now_ms)
+static const struct authz_cache_entry *cache_get(
+        const struct authz_cache *c, const unsigned char key[static 32], uint64_t now_ms)
 {
         for (size_t i = 0; i < CACHE_MAX; i++)
-                if (c->entries[i].until_ms > now_ms && memcmp(c->entries[i].key, key, 32) == 0)
+                if (c->entries[i].expires_ms > now_ms && memcmp(c->entries[i].key, key, 32) == 0)
                         return &c->entries[i];
         return NULL;
 }
@@ -79,28 +79,28 @@ static const struct entry *cache_get(
 /* Stores a result and takes ownership of @user. Replaces the existing entry for @key, or else the entry that
  * expires first. */
 static void cache_put(
-        struct cache *c, const unsigned char key[static 32], uint64_t until_ms, bool yes, char *user)
+        struct authz_cache *c, const unsigned char key[static 32], uint64_t expires_ms, bool allowed, char *user)
 {
-        struct entry *at = &c->entries[0];
+        struct authz_cache_entry *slot = &c->entries[0];
 
         for (size_t i = 0; i < CACHE_MAX; i++) {
                 if (memcmp(c->entries[i].key, key, 32) == 0) {
-                        at = &c->entries[i];
+                        slot = &c->entries[i];
                         break;
                 }
-                if (c->entries[i].until_ms < at->until_ms)
-                        at = &c->entries[i];
+                if (c->entries[i].expires_ms < slot->expires_ms)
+                        slot = &c->entries[i];
         }
-        free(at->user);
-        memcpy(at->key, key, 32);
-        at->until_ms = until_ms;
-        at->yes = yes;
-        at->user = user;
+        free(slot->user);
+        memcpy(slot->key, key, 32);
+        slot->expires_ms = expires_ms;
+        slot->allowed = allowed;
+        slot->user = user;
 }
 
 /* Computes the SHA-256 of the strings, including their terminating NULs. Returns false if OpenSSL runs out of
  * memory. */
-static bool hash(unsigned char ret[static 32], const char *const *parts, size_t n)
+static bool hash_strings(unsigned char ret[static 32], const char *const *parts, size_t n)
 {
         EVP_MD_CTX *md = EVP_MD_CTX_new();
         bool ok = md && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
@@ -124,133 +124,133 @@ int authz_new(struct authz **ret, const struct authz_conf *conf)
         if (!a)
                 return -ENOMEM;
         a->conf = *conf;
-        TAILQ_INIT(&a->open);
+        TAILQ_INIT(&a->pending);
         *ret = a;
         return 0;
 }
 
-static struct authz_ask *ask_free(struct authz_ask *q)
+static struct authz_request *request_free(struct authz_request *req)
 {
-        if (!q)
+        if (!req)
                 return NULL;
-        free(q->user);
-        free(q->verb);
-        free(q->path);
-        free(q);
+        free(req->user);
+        free(req->verb);
+        free(req->path);
+        free(req);
         return NULL;
 }
-DEFINE_CLEANUP(struct authz_ask, ask_free);
+DEFINE_CLEANUP(struct authz_request, request_free);
 
 struct authz *authz_free(struct authz *a)
 {
-        struct authz_ask *q;
+        struct authz_request *req;
 
         if (!a)
                 return NULL;
-        for (q = TAILQ_FIRST(&a->open); q; q = TAILQ_NEXT(q, link))
-                q->a = NULL;
+        for (req = TAILQ_FIRST(&a->pending); req; req = TAILQ_NEXT(req, link))
+                req->a = NULL;
         cache_clear(&a->tokens);
-        cache_clear(&a->rights);
+        cache_clear(&a->permissions);
         free(a);
         return NULL;
 }
 
-void authz_drop(struct authz_ask *q)
+void authz_cancel(struct authz_request *req)
 {
-        q->done = NULL;
+        req->done = NULL;
 }
 
-static void finish(struct authz_ask *q, enum authz_verdict v)
+static void finish(struct authz_request *req, enum authz_result result)
 {
-        void (*done)(void *ctx, enum authz_verdict v) = q->a ? q->done : NULL;
-        void *ctx = q->ctx;
+        void (*done)(void *ctx, enum authz_result result) = req->a ? req->done : NULL;
+        void *ctx = req->ctx;
 
-        if (q->a) {
-                TAILQ_REMOVE(&q->a->open, q, link);
-                q->a->n_open--;
+        if (req->a) {
+                TAILQ_REMOVE(&req->a->pending, req, link);
+                req->a->n_open--;
         }
-        ask_free(q);
+        request_free(req);
         if (done)
-                done(ctx, v);
+                done(ctx, result);
 }
 
-static void warn(struct authz *a, const char *op, const char *why)
+static void warn_failure(struct authz *a, const char *op, const char *reason)
 {
-        if (log_limit_ok(&a->warned, now(a), WARN_EVERY_MS, NULL))
-                log_warn("metrics access not checked, answering 500", F_STR("op", op), F_STR("error", why));
+        if (log_limit_ok(&a->warn_limit, now(a), WARN_INTERVAL_MS, NULL))
+                log_warn("metrics access not checked, answering 500", F_STR("op", op), F_STR("error", reason));
 }
 
 /* ---- TokenReview and SubjectAccessReview ---- */
 
-static enum authz_verdict post(struct authz_ask *q, const char *path, const char *resource, struct buf *body,
+static enum authz_result post_review(struct authz_request *req, const char *path, const char *resource, struct buf *body,
         void (*on_done)(void *ctx, const struct kube_response *res))
 {
         struct kube_call call = { .method = "POST",
                 .path = path,
                 .body = body->p,
                 .body_len = body->len,
-                .timeout_ms = REVIEW_MS,
+                .timeout_ms = REVIEW_TIMEOUT_MS,
                 .on_done = on_done,
-                .ctx = q,
+                .ctx = req,
                 .verb = "create",
                 .resource = resource };
         int r = buf_ok(body) ? 0 : -ENOMEM;
 
-        if (!q->counted && q->a->n_open >= OPEN_MAX)
+        if (!req->counted && req->a->n_open >= PENDING_MAX)
                 return AUTHZ_BUSY;
         if (r == 0)
-                r = q->a->conf.send(q->a->conf.ctx, NULL, &call);
+                r = req->a->conf.send(req->a->conf.ctx, NULL, &call);
         if (body->p)
                 OPENSSL_cleanse(body->p, body->cap); /* The body may contain the token. */
         if (r == 0)
                 return AUTHZ_PENDING;
-        warn(q->a, resource, err_name(r));
+        warn_failure(req->a, resource, err_name(r));
         return AUTHZ_FAILED;
 }
 
 /* Returns the "status" member of a review response; the member belongs to *@ret_tree, which the caller frees.
  * If the review failed, logs a warning and returns NULL. */
-static const cJSON *status_of(
-        struct authz_ask *q, const char *op, cJSON **ret_tree, const struct kube_response *res)
+static const cJSON *parse_review_status(
+        struct authz_request *req, const char *op, cJSON **ret_tree, const struct kube_response *res)
 {
         const cJSON *status;
 
         if (kube_response_code(res) < 0) {
-                warn(q->a, op, *res->error ? res->error : err_name(kube_response_code(res)));
+                warn_failure(req->a, op, *res->error ? res->error : err_name(kube_response_code(res)));
                 return NULL;
         }
         if (json_parse(ret_tree, res->body, res->len) < 0 || json_obj(*ret_tree, "status", &status) < 0) {
-                warn(q->a, op, "the answer has no status");
+                warn_failure(req->a, op, "the answer has no status");
                 return NULL;
         }
         return status;
 }
 
-static enum authz_verdict remember_rights(struct authz *a, const unsigned char key[static 32], bool allowed)
+static enum authz_result cache_permission(struct authz *a, const unsigned char key[static 32], bool allowed)
 {
-        cache_put(&a->rights, key, now(a) + (allowed ? ALLOW_TTL_MS : DENY_TTL_MS), allowed, NULL);
+        cache_put(&a->permissions, key, now(a) + (allowed ? ALLOW_TTL_MS : DENY_TTL_MS), allowed, NULL);
         return allowed ? AUTHZ_ALLOWED : AUTHZ_DENIED;
 }
 
-static void on_access(void *ctx, const struct kube_response *res)
+static void on_access_review(void *ctx, const struct kube_response *res)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
-        enum authz_verdict v = AUTHZ_FAILED;
-        struct authz_ask *q = ctx;
-        const cJSON *status = q->a ? status_of(q, "subjectaccessreviews", &tree, res) : NULL;
+        enum authz_result result = AUTHZ_FAILED;
+        struct authz_request *req = ctx;
+        const cJSON *status = req->a ? parse_review_status(req, "subjectaccessreviews", &tree, res) : NULL;
         bool allowed = false, denied = false;
 
         if (status) {
                 (void)json_bool(status, "allowed", &allowed);
                 (void)json_bool(status, "denied", &denied);
-                v = remember_rights(q->a, q->key, allowed && !denied);
+                result = cache_permission(req->a, req->key, allowed && !denied);
         }
-        finish(q, v);
+        finish(req, result);
 }
 
 /* Builds a SubjectAccessReview. Its spec takes the members of the TokenReview's status.user, with "username"
  * renamed to "user". */
-static bool access_body(struct buf *out, const struct authz_ask *q)
+static bool build_access_review(struct buf *out, const struct authz_request *req)
 {
         static const struct {
                 const char *from, *to;
@@ -258,7 +258,7 @@ static bool access_body(struct buf *out, const struct authz_ask *q)
                 { "extra", "extra" } };
         CLEANUP(json_deletep) cJSON *user = NULL;
 
-        if (json_parse(&user, q->user, strlen(q->user)) < 0)
+        if (json_parse(&user, req->user, strlen(req->user)) < 0)
                 return false;
         buf_adds(out,
                 "{\"apiVersion\":\"authorization.k8s.io/v1\",\"kind\":\"SubjectAccessReview\",\"spec\":{");
@@ -272,34 +272,34 @@ static bool access_body(struct buf *out, const struct authz_ask *q)
                         buf_addf(out, "\"%s\":%s,", members[i].to, text);
         }
         buf_adds(out, "\"nonResourceAttributes\":{\"path\":");
-        buf_add_json(out, q->path);
+        buf_add_json(out, req->path);
         buf_adds(out, ",\"verb\":");
-        buf_add_json(out, q->verb);
+        buf_add_json(out, req->verb);
         buf_adds(out, "}}}");
         return true;
 }
 
 /* Checks the access of an authenticated user. Returns the cached result, or sends a SubjectAccessReview and
  * returns AUTHZ_PENDING. */
-static enum authz_verdict ask_access(struct authz_ask *q)
+static enum authz_result review_access(struct authz_request *req)
 {
         static const char path[] = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
-        const char *const parts[] = { q->user, q->verb, q->path };
+        const char *const parts[] = { req->user, req->verb, req->path };
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        const struct entry *known;
+        const struct authz_cache_entry *cached;
 
-        if (!hash(q->key, parts, ARRAY_LEN(parts)))
+        if (!hash_strings(req->key, parts, ARRAY_LEN(parts)))
                 return AUTHZ_FAILED;
-        known = cache_get(&q->a->rights, q->key, now(q->a));
-        if (known)
-                return known->yes ? AUTHZ_ALLOWED : AUTHZ_DENIED;
-        if (!access_body(&body, q))
+        cached = cache_get(&req->a->permissions, req->key, now(req->a));
+        if (cached)
+                return cached->allowed ? AUTHZ_ALLOWED : AUTHZ_DENIED;
+        if (!build_access_review(&body, req))
                 return AUTHZ_FAILED;
-        return post(q, path, "subjectaccessreviews", &body, on_access);
+        return post_review(req, path, "subjectaccessreviews", &body, on_access_review);
 }
 
 /* Sets *@ret to the JSON text of status.user, or to NULL if the token is unauthenticated or anonymous. */
-static int user_text(char **ret, const cJSON *status)
+static int serialize_user(char **ret, const cJSON *status)
 {
         const char *name = json_str_at(status, "user.username", "");
         bool authenticated = false;
@@ -312,30 +312,30 @@ static int user_text(char **ret, const cJSON *status)
         return *ret ? 0 : -ENOMEM;
 }
 
-static void on_token(void *ctx, const struct kube_response *res)
+static void on_token_review(void *ctx, const struct kube_response *res)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         CLEANUP(freep) char *user = NULL;
-        struct authz_ask *q = ctx;
-        const cJSON *status = q->a ? status_of(q, "tokenreviews", &tree, res) : NULL;
-        enum authz_verdict v = AUTHZ_FAILED;
+        struct authz_request *req = ctx;
+        const cJSON *status = req->a ? parse_review_status(req, "tokenreviews", &tree, res) : NULL;
+        enum authz_result result = AUTHZ_FAILED;
 
-        if (!status || user_text(&user, status) < 0) {
-                finish(q, AUTHZ_FAILED);
+        if (!status || serialize_user(&user, status) < 0) {
+                finish(req, AUTHZ_FAILED);
                 return;
         }
-        q->user = user ? strdup(user) : NULL;
+        req->user = user ? strdup(user) : NULL;
         if (!user)
-                v = AUTHZ_NOBODY;
-        cache_put(&q->a->tokens, q->key, now(q->a) + TOKEN_TTL_MS, user != NULL, user);
+                result = AUTHZ_UNAUTHENTICATED;
+        cache_put(&req->a->tokens, req->key, now(req->a) + TOKEN_TTL_MS, user != NULL, user);
         user = NULL;
-        if (q->user && q->done)
-                v = ask_access(q);
-        if (v != AUTHZ_PENDING)
-                finish(q, v);
+        if (req->user && req->done)
+                result = review_access(req);
+        if (result != AUTHZ_PENDING)
+                finish(req, result);
 }
 
-static enum authz_verdict ask_token(struct authz_ask *q, const char *token)
+static enum authz_result review_token(struct authz_request *req, const char *token)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
 
@@ -343,36 +343,36 @@ static enum authz_verdict ask_token(struct authz_ask *q, const char *token)
                 "{\"apiVersion\":\"authentication.k8s.io/v1\",\"kind\":\"TokenReview\",\"spec\":{\"token\":");
         buf_add_json(&body, token);
         buf_adds(&body, "}}");
-        return post(q, "/apis/authentication.k8s.io/v1/tokenreviews", "tokenreviews", &body, on_token);
+        return post_review(req, "/apis/authentication.k8s.io/v1/tokenreviews", "tokenreviews", &body, on_token_review);
 }
 
-enum authz_verdict authz_check(struct authz *a, struct authz_ask **ret, const char *token, const char *verb,
-        const char *path, void (*done)(void *ctx, enum authz_verdict v), void *ctx)
+enum authz_result authz_check(struct authz *a, struct authz_request **ret, const char *token, const char *verb,
+        const char *path, void (*done)(void *ctx, enum authz_result result), void *ctx)
 {
-        CLEANUP(ask_freep) struct authz_ask *q = NULL;
-        const struct entry *known;
-        enum authz_verdict v;
+        CLEANUP(request_freep) struct authz_request *req = NULL;
+        const struct authz_cache_entry *cached;
+        enum authz_result result;
 
-        q = calloc(1, sizeof(*q));
-        if (!q || !hash(q->key, &token, 1))
+        req = calloc(1, sizeof(*req));
+        if (!req || !hash_strings(req->key, &token, 1))
                 return AUTHZ_FAILED;
-        known = cache_get(&a->tokens, q->key, now(a));
-        if (known && !known->user)
-                return AUTHZ_NOBODY;
-        q->a = a;
-        q->done = done;
-        q->ctx = ctx;
-        q->user = known ? strdup(known->user) : NULL;
-        q->verb = strdup(verb);
-        q->path = strdup(path);
-        if ((known && !q->user) || !q->verb || !q->path)
+        cached = cache_get(&a->tokens, req->key, now(a));
+        if (cached && !cached->user)
+                return AUTHZ_UNAUTHENTICATED;
+        req->a = a;
+        req->done = done;
+        req->ctx = ctx;
+        req->user = cached ? strdup(cached->user) : NULL;
+        req->verb = strdup(verb);
+        req->path = strdup(path);
+        if ((cached && !req->user) || !req->verb || !req->path)
                 return AUTHZ_FAILED;
-        v = known ? ask_access(q) : ask_token(q, token);
-        if (v != AUTHZ_PENDING)
-                return v;
-        q->counted = true;
+        result = cached ? review_access(req) : review_token(req, token);
+        if (result != AUTHZ_PENDING)
+                return result;
+        req->counted = true;
         a->n_open++;
-        TAILQ_INSERT_TAIL(&a->open, q, link);
-        *ret = TAKE(q);
+        TAILQ_INSERT_TAIL(&a->pending, req, link);
+        *ret = TAKE(req);
         return AUTHZ_PENDING;
 }

@@ -12,17 +12,17 @@
  * subjectaccessreviews.authorization.k8s.io. */
 #include "common/kube/kube.h"
 
-enum authz_verdict {
+enum authz_result {
         AUTHZ_PENDING, /* The done callback delivers the result later. */
         AUTHZ_ALLOWED,
-        AUTHZ_NOBODY, /* HTTP 401: the token is not valid. */
+        AUTHZ_UNAUTHENTICATED, /* HTTP 401: the token is not valid. */
         AUTHZ_DENIED, /* HTTP 403: the user lacks the permission. */
         AUTHZ_FAILED, /* HTTP 500: the API server gave no usable response. */
         AUTHZ_BUSY, /* HTTP 503: too many checks are in flight. */
 };
 
 struct authz;
-struct authz_ask; /* One check in flight. */
+struct authz_request; /* One check in flight. */
 
 struct authz_conf {
         /* Sends a request to the API server: kube_send(), or a test double. */
@@ -40,7 +40,7 @@ DEFINE_CLEANUP(struct authz, authz_free);
 /* Checks whether @token may use @verb (the HTTP method in lower case) on @path. If the result is
  * AUTHZ_PENDING, *ret identifies the check until @done or authz_cancel() is called. Any other result is
  * final, and @done is not called. */
-enum authz_verdict authz_check(struct authz *a, struct authz_ask **ret, const char *token, const char *verb,
-        const char *path, void (*done)(void *ctx, enum authz_verdict v), void *ctx) MUST_CHECK;
+enum authz_result authz_check(struct authz *a, struct authz_request **ret, const char *token, const char *verb,
+        const char *path, void (*done)(void *ctx, enum authz_result result), void *ctx) MUST_CHECK;
 /* Cancels the done callback, for example after the client has disconnected. */
-void authz_drop(struct authz_ask *q);
+void authz_cancel(struct authz_request *req);

@@ -43,20 +43,20 @@ static bool is_token(const char *p, size_t len)
         return len > 0;
 }
 
-struct line {
+struct http_span {
         char *p;
         size_t len;
 };
 
 /* Consumes the next line, which must end in CRLF. A bare CR or LF is an error, because parsers disagree on
  * its meaning. */
-static bool take_line(struct line *ret, char **p, char *end)
+static bool take_line(struct http_span *ret, char **p, char *end)
 {
         char *cr = memchr(*p, '\r', (size_t)(end - *p));
 
         if (!cr || cr + 1 == end || cr[1] != '\n')
                 return false;
-        *ret = (struct line){ *p, (size_t)(cr - *p) };
+        *ret = (struct http_span){ *p, (size_t)(cr - *p) };
         *p = cr + 2;
         return memchr(ret->p, '\n', ret->len) == NULL;
 }
@@ -90,7 +90,7 @@ static int parse_target(struct http_head *h, char *p, size_t len)
         return 0;
 }
 
-static int parse_request_line(struct http_head *h, bool *ret_old, struct line l)
+static int parse_request_line(struct http_head *h, bool *ret_is_http10, struct http_span l)
 {
         char *sp1 = memchr(l.p, ' ', l.len), *sp2 = memrchr(l.p, ' ', l.len), *version;
 
@@ -101,38 +101,38 @@ static int parse_request_line(struct http_head *h, bool *ret_old, struct line l)
                 return ERR_MALFORMED;
         if (version[5] != '1' || (version[7] != '0' && version[7] != '1'))
                 return ERR_REJECTED;
-        *ret_old = version[7] == '0';
+        *ret_is_http10 = version[7] == '0';
         *sp1 = '\0';
         h->method = l.p;
         return parse_target(h, sp1 + 1, (size_t)(sp2 - sp1) - 1);
 }
 
-enum field {
-        F_OTHER,
-        F_AUTHORIZATION,
-        F_CONNECTION,
-        F_CONTENT_LENGTH,
-        F_EXPECT,
-        F_HOST,
-        F_TRANSFER_ENCODING
+enum http_field {
+        FIELD_OTHER,
+        FIELD_AUTHORIZATION,
+        FIELD_CONNECTION,
+        FIELD_CONTENT_LENGTH,
+        FIELD_EXPECT,
+        FIELD_HOST,
+        FIELD_TRANSFER_ENCODING
 };
 
-static enum field field_of(const char *name, size_t len)
+static enum http_field field_of(const char *name, size_t len)
 {
         static const char *const names[] = { "", "authorization", "connection", "content-length", "expect",
                 "host", "transfer-encoding" };
 
         for (size_t i = 1; i < ARRAY_LEN(names); i++)
                 if (strlen(names[i]) == len && strncasecmp(names[i], name, len) == 0)
-                        return (enum field)i;
-        return F_OTHER;
+                        return (enum http_field)i;
+        return FIELD_OTHER;
 }
 
-struct seen {
-        bool host, length, coding, close, keep;
+struct http_seen_fields {
+        bool host, length, transfer_encoding, close, keep_alive;
 };
 
-static int parse_length(struct http_head *h, struct seen *seen, struct line v)
+static int parse_length(struct http_head *h, struct http_seen_fields *seen, struct http_span v)
 {
         uint64_t n = 0;
 
@@ -150,7 +150,7 @@ static int parse_length(struct http_head *h, struct seen *seen, struct line v)
 }
 
 /* Parses the Connection field, a comma-separated list of tokens (RFC 9110 section 7.6.1). */
-static void parse_connection(struct seen *seen, struct line v)
+static void parse_connection(struct http_seen_fields *seen, struct http_span v)
 {
         while (v.len > 0) {
                 size_t n = 0;
@@ -160,14 +160,14 @@ static void parse_connection(struct seen *seen, struct line v)
                 if (n == 5 && strncasecmp(v.p, "close", n) == 0)
                         seen->close = true;
                 if (n == 10 && strncasecmp(v.p, "keep-alive", n) == 0)
-                        seen->keep = true;
+                        seen->keep_alive = true;
                 n += n < v.len;
                 v.p += n;
                 v.len -= n;
         }
 }
 
-static void parse_authorization(struct http_head *h, struct line v)
+static void parse_authorization(struct http_head *h, struct http_span v)
 {
         size_t skip = 7;
 
@@ -179,44 +179,44 @@ static void parse_authorization(struct http_head *h, struct line v)
         h->bearer = v.p + skip;
 }
 
-static int parse_value(struct http_head *h, struct seen *seen, enum field f, struct line v)
+static int parse_value(struct http_head *h, struct http_seen_fields *seen, enum http_field f, struct http_span v)
 {
         switch (f) {
-        case F_AUTHORIZATION:
+        case FIELD_AUTHORIZATION:
                 if (h->bearer)
                         return ERR_MALFORMED; /* A second Authorization field would be ambiguous. */
                 parse_authorization(h, v);
                 return 0;
-        case F_CONNECTION: parse_connection(seen, v); return 0;
-        case F_CONTENT_LENGTH: return parse_length(h, seen, v);
-        case F_EXPECT:
+        case FIELD_CONNECTION: parse_connection(seen, v); return 0;
+        case FIELD_CONTENT_LENGTH: return parse_length(h, seen, v);
+        case FIELD_EXPECT:
                 if (v.len != 12 || strncasecmp(v.p, "100-continue", 12) != 0)
                         return ERR_REJECTED;
                 h->expect_continue = true;
                 return 0;
-        case F_HOST:
+        case FIELD_HOST:
                 if (seen->host)
                         return ERR_MALFORMED;
                 seen->host = true;
                 return 0;
-        case F_TRANSFER_ENCODING:
-                if (seen->coding)
+        case FIELD_TRANSFER_ENCODING:
+                if (seen->transfer_encoding)
                         return ERR_MALFORMED;
-                seen->coding = true;
+                seen->transfer_encoding = true;
                 return v.len == 7 && strncasecmp(v.p, "chunked", 7) == 0 ? 0 : ERR_REJECTED;
-        case F_OTHER: break;
+        case FIELD_OTHER: break;
         }
         return 0;
 }
 
-static int parse_field(struct http_head *h, struct seen *seen, struct line l)
+static int parse_field(struct http_head *h, struct http_seen_fields *seen, struct http_span l)
 {
         char *colon = memchr(l.p, ':', l.len);
-        struct line v;
+        struct http_span v;
 
         if (!colon || !is_token(l.p, (size_t)(colon - l.p)))
                 return ERR_MALFORMED; /* This also rejects folded lines and whitespace before the colon. */
-        v = (struct line){ colon + 1, l.len - (size_t)(colon - l.p) - 1 };
+        v = (struct http_span){ colon + 1, l.len - (size_t)(colon - l.p) - 1 };
         while (v.len > 0 && (v.p[0] == ' ' || v.p[0] == '\t')) {
                 v.p++;
                 v.len--;
@@ -236,16 +236,16 @@ int http_head_parse(struct http_head *ret, char *bytes, size_t len)
 {
         char *p = bytes, *end = bytes + len;
         struct http_head h = { 0 };
-        struct seen seen = { 0 };
-        struct line l;
-        bool old;
+        struct http_seen_fields seen = { 0 };
+        struct http_span l;
+        bool is_http10;
         int r;
 
         while (end - p >= 2 && p[0] == '\r' && p[1] == '\n')
                 p += 2;
         if (!take_line(&l, &p, end))
                 return ERR_MALFORMED;
-        r = parse_request_line(&h, &old, l);
+        r = parse_request_line(&h, &is_http10, l);
         if (r < 0)
                 return r;
         for (;;) {
@@ -259,17 +259,17 @@ int http_head_parse(struct http_head *ret, char *bytes, size_t len)
         }
         /* Reject a request that lacks the required Host field or has ambiguous body framing (RFC 9112
          * sections 3.2 and 6.1). */
-        if (p != end || (!old && !seen.host) || (seen.coding && (seen.length || old)))
+        if (p != end || (!is_http10 && !seen.host) || (seen.transfer_encoding && (seen.length || is_http10)))
                 return ERR_MALFORMED;
-        h.body = seen.coding ? HTTP_BODY_CHUNKED : seen.length ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
-        h.keep_alive = old ? seen.keep && !seen.close : !seen.close;
+        h.body = seen.transfer_encoding ? HTTP_BODY_CHUNKED : seen.length ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
+        h.keep_alive = is_http10 ? seen.keep_alive && !seen.close : !seen.close;
         *ret = h;
         return 0;
 }
 
-enum { C_SIZE, C_EXT, C_SIZE_LF, C_DATA, C_DATA_CR, C_DATA_LF, C_TRAILER, C_TRAILER_LF, C_END_LF, C_DONE };
+enum { CHUNK_SIZE, CHUNK_EXT, CHUNK_SIZE_LF, CHUNK_DATA, CHUNK_DATA_CR, CHUNK_DATA_LF, CHUNK_TRAILER, CHUNK_TRAILER_LF, CHUNK_END_LF, CHUNK_DONE };
 
-static int hex(char c)
+static int hex_value(char c)
 {
         char low = (char)(c | 0x20);
 
@@ -277,16 +277,16 @@ static int hex(char c)
 }
 
 /* Moves the decoder to state @next if the current byte is acceptable (@ok). Returns @ok. */
-static bool expect(struct http_chunks *c, bool ok, int next)
+static bool advance_if(struct http_chunks *c, bool ok, int next)
 {
         if (ok)
                 c->state = next;
         return ok;
 }
 
-static bool size_byte(struct http_chunks *c, char b)
+static bool read_size_byte(struct http_chunks *c, char b)
 {
-        int d = hex(b);
+        int d = hex_value(b);
 
         if (d >= 0 && c->n < 15) {
                 c->left = c->left * 16 + (uint64_t)d;
@@ -295,25 +295,25 @@ static bool size_byte(struct http_chunks *c, char b)
         }
         if (c->n == 0 || d >= 0)
                 return false;
-        return expect(c, b == '\r' || b == ';' || b == ' ' || b == '\t', b == '\r' ? C_SIZE_LF : C_EXT);
+        return advance_if(c, b == '\r' || b == ';' || b == ' ' || b == '\t', b == '\r' ? CHUNK_SIZE_LF : CHUNK_EXT);
 }
 
 /* Processes one byte of chunk framing, that is, any byte other than chunk data. Returns false on a syntax
  * error. */
-static bool frame_byte(struct http_chunks *c, char b)
+static bool read_framing_byte(struct http_chunks *c, char b)
 {
         switch (c->state) {
-        case C_SIZE: return size_byte(c, b);
-        case C_EXT: return expect(c, b != '\n' && ++c->n < CHUNK_LINE_MAX, b == '\r' ? C_SIZE_LF : C_EXT);
-        case C_SIZE_LF: c->n = 0; return expect(c, b == '\n', c->left > 0 ? C_DATA : C_TRAILER);
-        case C_DATA_CR: return expect(c, b == '\r', C_DATA_LF);
-        case C_DATA_LF: return expect(c, b == '\n', C_SIZE);
-        case C_TRAILER:
+        case CHUNK_SIZE: return read_size_byte(c, b);
+        case CHUNK_EXT: return advance_if(c, b != '\n' && ++c->n < CHUNK_LINE_MAX, b == '\r' ? CHUNK_SIZE_LF : CHUNK_EXT);
+        case CHUNK_SIZE_LF: c->n = 0; return advance_if(c, b == '\n', c->left > 0 ? CHUNK_DATA : CHUNK_TRAILER);
+        case CHUNK_DATA_CR: return advance_if(c, b == '\r', CHUNK_DATA_LF);
+        case CHUNK_DATA_LF: return advance_if(c, b == '\n', CHUNK_SIZE);
+        case CHUNK_TRAILER:
                 if (b == '\r')
-                        return expect(c, true, c->n == 0 ? C_END_LF : C_TRAILER_LF);
+                        return advance_if(c, true, c->n == 0 ? CHUNK_END_LF : CHUNK_TRAILER_LF);
                 return b != '\n' && ++c->n < CHUNK_LINE_MAX;
-        case C_TRAILER_LF: c->n = 0; return expect(c, b == '\n', C_TRAILER);
-        case C_END_LF: return expect(c, b == '\n', C_DONE);
+        case CHUNK_TRAILER_LF: c->n = 0; return advance_if(c, b == '\n', CHUNK_TRAILER);
+        case CHUNK_END_LF: return advance_if(c, b == '\n', CHUNK_DONE);
         default: return false;
         }
 }
@@ -322,13 +322,13 @@ int http_chunks_read(struct http_chunks *c, struct buf *body, const char *bytes,
 {
         size_t at = 0;
 
-        while (at < len && c->state != C_DONE) {
+        while (at < len && c->state != CHUNK_DONE) {
                 size_t n = c->left < len - at ? (size_t)c->left : len - at;
 
-                if (c->state != C_DATA) {
-                        if (!frame_byte(c, bytes[at++]))
+                if (c->state != CHUNK_DATA) {
+                        if (!read_framing_byte(c, bytes[at++]))
                                 return ERR_MALFORMED;
-                        if (c->state == C_DATA && c->left > body->max - body->len)
+                        if (c->state == CHUNK_DATA && c->left > body->max - body->len)
                                 return ERR_TOO_BIG;
                         continue;
                 }
@@ -338,14 +338,14 @@ int http_chunks_read(struct http_chunks *c, struct buf *body, const char *bytes,
                 at += n;
                 c->left -= n;
                 if (c->left == 0)
-                        c->state = C_DATA_CR;
+                        c->state = CHUNK_DATA_CR;
         }
         return (int)at;
 }
 
 bool http_chunks_done(const struct http_chunks *c)
 {
-        return c->state == C_DONE;
+        return c->state == CHUNK_DONE;
 }
 
 static const struct {

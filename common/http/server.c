@@ -23,12 +23,12 @@
 #define BACKLOG      128
 #define ACCEPT_BATCH 16 /* Maximum connections accepted per loop iteration. */
 #define TICK_MS      1000
-#define CHECK_MS     2000
+#define CERT_CHECK_INTERVAL_MS     2000
 
-struct check { /* One check of the certificate files, run on a worker thread. */
+struct http_server_cert_check { /* One check of the certificate files, run on a worker thread. */
         uv_work_t work;
-        struct serve *s;
-        struct tlsctx_source *source;
+        struct http_server *s;
+        struct tlsctx_config *config;
         struct tlsctx_stamp stamp;
         bool changed;
         SSL_CTX *tls;
@@ -38,7 +38,7 @@ struct check { /* One check of the certificate files, run on a worker thread. */
 
 /* ---- Listening socket ---- */
 
-static int open_socket(int family, const struct sockaddr *at, socklen_t len)
+static int open_socket(int family, const struct sockaddr *addr, socklen_t len)
 {
         int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), on = 1, off = 0, r;
 
@@ -46,7 +46,7 @@ static int open_socket(int family, const struct sockaddr *at, socklen_t len)
                 return -errno;
         if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) < 0 ||
                 (family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) < 0) ||
-                bind(fd, at, len) < 0 || listen(fd, BACKLOG) < 0) {
+                bind(fd, addr, len) < 0 || listen(fd, BACKLOG) < 0) {
                 r = -errno;
                 (void)close(fd);
                 return r;
@@ -74,14 +74,14 @@ static int listen_on(const char *address, uint16_t port, struct err *e)
         return fd;
 }
 
-static uint16_t port_of(int fd)
+static uint16_t local_port(int fd)
 {
-        struct sockaddr_in6 at = { 0 }; /* The port has the same offset in sockaddr_in and sockaddr_in6. */
-        socklen_t len = sizeof(at);
+        struct sockaddr_in6 addr = { 0 }; /* The port has the same offset in sockaddr_in and sockaddr_in6. */
+        socklen_t len = sizeof(addr);
 
-        if (getsockname(fd, (struct sockaddr *)&at, &len) < 0)
+        if (getsockname(fd, (struct sockaddr *)&addr, &len) < 0)
                 return 0;
-        return ntohs(at.sin6_port);
+        return ntohs(addr.sin6_port);
 }
 
 /* ---- Timer and connection limits ---- */
@@ -90,14 +90,14 @@ static void on_tick(uv_timer_t *t);
 
 /* Schedules the next tick. A running timer is never postponed, because a steady stream of new connections
  * would then keep the timer from ever firing. */
-static void arm(struct serve *s)
+static void arm_timer(struct http_server *s)
 {
         uint64_t now = uv_now(s->loop), due = UINT64_MAX;
 
         if (s->n_conns > 0 || s->paused)
                 due = now + TICK_MS;
-        if (s->source && tlsctx_source_has_files(s->source) && !s->checking)
-                due = MIN(due, MAX(s->check_ms, now));
+        if (s->tls_config && tlsctx_config_has_files(s->tls_config) && !s->checking)
+                due = MIN(due, MAX(s->next_check_ms, now));
         if (s->closing || due == UINT64_MAX) {
                 (void)uv_timer_stop(&s->tick);
                 return;
@@ -107,50 +107,50 @@ static void arm(struct serve *s)
                 (void)uv_timer_start(&s->tick, on_tick, due - now, 0);
 }
 
-static bool is_idle(const struct serve_request *c)
+static bool is_idle(const struct http_server_request *c)
 {
-        return c->state != CONN_HANDLING && c->state != CONN_WRITING;
+        return c->state != HTTP_CONN_HANDLING && c->state != HTTP_CONN_WRITING;
 }
 
 /* Closes the connection that has been idle longest. If no connection is idle, closes the connection that has
  * been sending its response longest. Returns false if no connection can be evicted. */
-static bool evict(struct serve *s)
+static bool evict_connection(struct http_server *s)
 {
-        struct serve_request *c, *victim = NULL;
+        struct http_server_request *c, *victim = NULL;
 
         for (c = TAILQ_FIRST(&s->conns); c; c = TAILQ_NEXT(c, link)) {
                 if (is_idle(c)) {
                         victim = c;
                         break;
                 }
-                if (!victim && c->state == CONN_WRITING)
+                if (!victim && c->state == HTTP_CONN_WRITING)
                         victim = c;
         }
         if (victim)
-                conn_close(victim, DROP_EVICTED);
+                http_server_conn_close(victim, HTTP_DROP_EVICTED);
         return victim != NULL;
 }
 
-static void take_connection(struct serve *s, int fd)
+static void accept_connection(struct http_server *s, int fd)
 {
-        if ((s->source && !s->tls) || (s->n_conns >= s->max_connections && !evict(s))) {
-                series_add(s->m_drops[DROP_REFUSED], 1);
+        if ((s->tls_config && !s->tls) || (s->n_conns >= s->max_connections && !evict_connection(s))) {
+                series_add(s->m_drops[HTTP_DROP_REFUSED], 1);
                 (void)close(fd);
                 return;
         }
-        if (conn_new(s, fd) < 0)
-                series_add(s->m_drops[DROP_REFUSED], 1);
+        if (http_server_conn_new(s, fd) < 0)
+                series_add(s->m_drops[HTTP_DROP_REFUSED], 1);
 }
 
 static void on_connection(uv_poll_t *h, int status, int events UNUSED)
 {
-        struct serve *s = h->data;
+        struct http_server *s = h->data;
 
         for (int i = 0; i < ACCEPT_BATCH && status == 0 && !s->closing; i++) {
                 int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 
                 if (fd >= 0) {
-                        take_connection(s, fd);
+                        accept_connection(s, fd);
                         continue;
                 }
                 if (errno == EAGAIN)
@@ -162,15 +162,15 @@ static void on_connection(uv_poll_t *h, int status, int events UNUSED)
                         break;
                 }
         }
-        arm(s);
+        arm_timer(s);
 }
 
-static void start_check(struct serve *s);
+static void start_cert_check(struct http_server *s);
 
 static void on_tick(uv_timer_t *t)
 {
-        struct serve *s = t->data;
-        struct serve_request *c, *next;
+        struct http_server *s = t->data;
+        struct http_server_request *c, *next;
         uint64_t now = uv_now(s->loop);
 
         if (s->closing)
@@ -182,190 +182,190 @@ static void on_tick(uv_timer_t *t)
                  * callback closes the whole server, which ends this loop. */
                 next = TAILQ_NEXT(c, link);
                 if (c->deadline_ms <= now)
-                        conn_expire(c);
+                        http_server_conn_expire(c);
         }
-        if (!s->closing && s->source && tlsctx_source_has_files(s->source) && !s->checking &&
-                s->check_ms <= now)
-                start_check(s);
-        arm(s);
+        if (!s->closing && s->tls_config && tlsctx_config_has_files(s->tls_config) && !s->checking &&
+                s->next_check_ms <= now)
+                start_cert_check(s);
+        arm_timer(s);
 }
 
 /* ---- Certificates ---- */
 
-static void check_files(uv_work_t *w)
+static void check_cert_files(uv_work_t *w)
 {
-        struct check *k = container_of(w, struct check, work);
+        struct http_server_cert_check *check = container_of(w, struct http_server_cert_check, work);
         struct tlsctx_stamp stamp;
 
-        tlsctx_source_stamp(k->source, &stamp);
-        if (memcmp(&stamp, &k->stamp, sizeof(stamp)) == 0)
+        tlsctx_config_stamp(check->config, &stamp);
+        if (memcmp(&stamp, &check->stamp, sizeof(stamp)) == 0)
                 return;
-        k->stamp = stamp;
-        k->changed = true;
-        k->r = tlsctx_new(&k->tls, k->source, &k->err);
+        check->stamp = stamp;
+        check->changed = true;
+        check->r = tlsctx_new(&check->tls, check->config, &check->err);
 }
 
-enum serve_cert serve_cert(const struct serve *s, struct buf *why)
+enum http_server_cert_state http_server_cert_state(const struct http_server *s, struct buf *reason)
 {
         const char *name = s->name ? s->name : "TLS";
         int64_t now = (int64_t)time(NULL);
 
-        if (!s->source)
-                return SERVE_CERT_GOOD;
+        if (!s->tls_config)
+                return HTTP_SERVER_CERT_GOOD;
         if (!s->tls) {
-                buf_addf(why, "%s certificate: %s", name, s->tls_error.text);
-                return SERVE_CERT_NONE;
+                buf_addf(reason, "%s certificate: %s", name, s->tls_error.text);
+                return HTTP_SERVER_CERT_NONE;
         }
         if (now > s->not_after || now < s->not_before) {
-                buf_addf(why, "%s certificate: %s", name,
+                buf_addf(reason, "%s certificate: %s", name,
                         now > s->not_after ? "it has expired" : "it is not valid yet; is the clock right?");
-                return SERVE_CERT_EXPIRED;
+                return HTTP_SERVER_CERT_EXPIRED;
         }
         if (s->tls_error.text[0]) {
-                buf_addf(why, "%s certificate: the files hold another one, which cannot be used: %s", name,
+                buf_addf(reason, "%s certificate: the files hold another one, which cannot be used: %s", name,
                         s->tls_error.text);
-                return SERVE_CERT_OLD;
+                return HTTP_SERVER_CERT_STALE;
         }
-        return SERVE_CERT_GOOD;
+        return HTTP_SERVER_CERT_GOOD;
 }
 
 /* Updates the certificate metrics, and logs one warning when the certificate is outside its validity
  * period. */
-static void tell_cert(struct serve *s)
+static void report_cert_state(struct http_server *s)
 {
-        CLEANUP(buf_fini) struct buf why = BUF_INIT;
-        enum serve_cert state = serve_cert(s, &why);
+        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        enum http_server_cert_state state = http_server_cert_state(s, &reason);
 
         series_set(s->m_expiry, s->tls ? (double)s->not_after : 0);
-        series_set(s->m_good, state == SERVE_CERT_GOOD);
-        if (state == SERVE_CERT_EXPIRED && !s->told_expired)
-                log_warn("the certificate in use is not valid", F_STR("error", buf_str(&why)));
-        s->told_expired = state == SERVE_CERT_EXPIRED;
+        series_set(s->m_good, state == HTTP_SERVER_CERT_GOOD);
+        if (state == HTTP_SERVER_CERT_EXPIRED && !s->logged_expired)
+                log_warn("the certificate in use is not valid", F_STR("error", buf_str(&reason)));
+        s->logged_expired = state == HTTP_SERVER_CERT_EXPIRED;
 }
 
-static void adopt(struct serve *s, SSL_CTX *tls, const struct tlsctx_stamp *stamp)
+static void install_tls_context(struct http_server *s, SSL_CTX *tls, const struct tlsctx_stamp *stamp)
 {
         SSL_CTX_free(s->tls);
         s->tls = tls;
         s->stamp = *stamp;
         s->tls_error.text[0] = '\0';
-        s->told_expired = false;
+        s->logged_expired = false;
         tlsctx_validity(tls, &s->not_before, &s->not_after);
         series_add(s->m_reads, 1);
-        tell_cert(s);
+        report_cert_state(s);
 }
 
-static void on_checked(uv_work_t *w, int status)
+static void on_cert_checked(uv_work_t *w, int status)
 {
-        struct check *k = container_of(w, struct check, work);
-        struct serve *s = k->s;
+        struct http_server_cert_check *check = container_of(w, struct http_server_cert_check, work);
+        struct http_server *s = check->s;
 
         s->checking = false;
-        if (status == 0 && k->changed && !s->closing && k->source == s->source) {
-                if (k->r == 0) {
-                        adopt(s, TAKE(k->tls), &k->stamp);
+        if (status == 0 && check->changed && !s->closing && check->config == s->tls_config) {
+                if (check->r == 0) {
+                        install_tls_context(s, TAKE(check->tls), &check->stamp);
                         log_info("certificate loaded", F_STR("listener", s->name ? s->name : ""));
                 } else {
-                        s->tls_error = k->err;
-                        if (s->tls || k->r != -ENOENT) {
+                        s->tls_error = check->err;
+                        if (s->tls || check->r != -ENOENT) {
                                 /* Files that do not exist yet were already logged at startup. */
                                 series_add(s->m_read_errors, 1);
                                 if (log_limit_ok(&s->read_errors, uv_now(s->loop), 60000, NULL))
                                         log_warn("certificate not loaded, trying again",
                                                 F_STR("listener", s->name ? s->name : ""),
-                                                F_STR("error", k->err.text));
+                                                F_STR("error", check->err.text));
                         }
                 }
-        } else if (status == 0 && !k->changed && k->source == s->source) {
+        } else if (status == 0 && !check->changed && check->config == s->tls_config) {
                 s->tls_error.text[0] = '\0'; /* The files match the certificate in use again. */
         }
-        if (!s->closing && k->source == s->source)
-                tell_cert(s);
+        if (!s->closing && check->config == s->tls_config)
+                report_cert_state(s);
         if (!s->closing)
-                arm(s);
-        SSL_CTX_free(k->tls);
-        tlsctx_source_unref(k->source);
-        free(k);
-        serve_released(s);
+                arm_timer(s);
+        SSL_CTX_free(check->tls);
+        tlsctx_config_unref(check->config);
+        free(check);
+        http_server_release_ref(s);
 }
 
-static void start_check(struct serve *s)
+static void start_cert_check(struct http_server *s)
 {
-        struct check *k = calloc(1, sizeof(*k));
+        struct http_server_cert_check *check = calloc(1, sizeof(*check));
 
-        s->check_ms = uv_now(s->loop) + CHECK_MS;
-        if (!k)
+        s->next_check_ms = uv_now(s->loop) + CERT_CHECK_INTERVAL_MS;
+        if (!check)
                 return; /* The next check retries. */
-        k->s = s;
-        k->source = tlsctx_source_ref(s->source);
-        k->stamp = s->stamp;
-        if (uv_queue_work(s->loop, &k->work, check_files, on_checked) < 0) {
-                tlsctx_source_unref(k->source);
-                free(k);
+        check->s = s;
+        check->config = tlsctx_config_ref(s->tls_config);
+        check->stamp = s->stamp;
+        if (uv_queue_work(s->loop, &check->work, check_cert_files, on_cert_checked) < 0) {
+                tlsctx_config_unref(check->config);
+                free(check);
                 return;
         }
         s->checking = true;
         s->n_open++;
 }
 
-int serve_set_tls(struct serve *s, const struct serve_tls *tls, struct err *e)
+int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e)
 {
-        struct tlsctx_source *source;
+        struct tlsctx_config *config;
         struct tlsctx_stamp stamp;
         SSL_CTX *ctx;
         int r;
 
-        if (!s->source)
+        if (!s->tls_config)
                 return err_set(e, -EINVAL, "a plain server has no certificate");
-        r = tlsctx_source_new(&source, tls);
+        r = tlsctx_config_new(&config, tls);
         if (r < 0)
                 return err_set(e, r, "no memory");
-        tlsctx_source_stamp(source, &stamp);
-        r = tlsctx_new(&ctx, source, e);
+        tlsctx_config_stamp(config, &stamp);
+        r = tlsctx_new(&ctx, config, e);
         if (r < 0) {
-                tlsctx_source_unref(source);
+                tlsctx_config_unref(config);
                 return r;
         }
-        tlsctx_source_unref(s->source);
-        s->source = source;
-        adopt(s, ctx, &stamp);
-        arm(s);
+        tlsctx_config_unref(s->tls_config);
+        s->tls_config = config;
+        install_tls_context(s, ctx, &stamp);
+        arm_timer(s);
         return 0;
 }
 
 /* ---- Creation and shutdown ---- */
 
-static struct serve *serve_free(struct serve *s)
+static struct http_server *http_server_free(struct http_server *s)
 {
         if (!s)
                 return NULL;
         if (s->fd >= 0)
                 (void)close(s->fd);
         SSL_CTX_free(s->tls);
-        tlsctx_source_unref(s->source);
+        tlsctx_config_unref(s->tls_config);
         free(s);
         return NULL;
 }
-DEFINE_CLEANUP(struct serve, serve_free);
+DEFINE_CLEANUP(struct http_server, http_server_free);
 
-void serve_released(struct serve *s)
+void http_server_release_ref(struct http_server *s)
 {
         void (*closed)(void *ctx) = s->closed;
         void *ctx = s->closed_ctx;
 
         if (--s->n_open > 0)
                 return;
-        serve_free(s);
+        http_server_free(s);
         if (closed)
                 closed(ctx);
 }
 
 static void on_handle_closed(uv_handle_t *h)
 {
-        serve_released(h->data);
+        http_server_release_ref(h->data);
 }
 
-void serve_close(struct serve *s, void (*closed)(void *ctx), void *ctx)
+void http_server_close(struct http_server *s, void (*closed)(void *ctx), void *ctx)
 {
         if (s->closing)
                 return;
@@ -373,53 +373,53 @@ void serve_close(struct serve *s, void (*closed)(void *ctx), void *ctx)
         s->closed = closed;
         s->closed_ctx = ctx;
         while (!TAILQ_EMPTY(&s->conns))
-                conn_close(TAILQ_FIRST(&s->conns), -1);
+                http_server_conn_close(TAILQ_FIRST(&s->conns), -1);
         uv_close((uv_handle_t *)&s->listener, on_handle_closed);
         uv_close((uv_handle_t *)&s->tick, on_handle_closed);
 }
 
-static int load_tls(struct serve *s, const struct serve_tls *tls, struct err *e)
+static int load_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e)
 {
-        struct err *why = &s->tls_error;
+        struct err *reason = &s->tls_error;
         SSL_CTX *ctx;
-        int r = tlsctx_source_new(&s->source, tls);
+        int r = tlsctx_config_new(&s->tls_config, tls);
 
         if (r < 0)
                 return err_set(e, r, "no memory");
-        tlsctx_source_stamp(s->source, &s->stamp);
-        r = tlsctx_new(&ctx, s->source, why);
+        tlsctx_config_stamp(s->tls_config, &s->stamp);
+        r = tlsctx_new(&ctx, s->tls_config, reason);
         if (r == 0) {
-                adopt(s, ctx, &s->stamp);
+                install_tls_context(s, ctx, &s->stamp);
                 return 0;
         }
-        if (!tlsctx_source_has_files(s->source) || r == -EINVAL || r == -ENOMEM)
-                return err_set(e, r, "%s", why->text);
+        if (!tlsctx_config_has_files(s->tls_config) || r == -EINVAL || r == -ENOMEM)
+                return err_set(e, r, "%s", reason->text);
         /* Missing or invalid files are not fatal. The files may appear or be fixed later, and a speaker must
          * be able to announce in the meantime. */
         if (r == -ENOENT)
                 log_warn("certificate is not there yet, refusing connections until it is",
-                        F_STR("listener", s->name ? s->name : ""), F_STR("error", why->text));
+                        F_STR("listener", s->name ? s->name : ""), F_STR("error", reason->text));
         else
                 log_warn("certificate cannot be used, refusing connections until it can",
-                        F_STR("listener", s->name ? s->name : ""), F_STR("error", why->text));
+                        F_STR("listener", s->name ? s->name : ""), F_STR("error", reason->text));
         if (r != -ENOENT)
                 series_add(s->m_read_errors, 1);
         /* This stamp matches neither existing nor missing files, so every check tries to load the files and
          * updates the error message. */
         memset(&s->stamp, 0xff, sizeof(s->stamp));
-        tell_cert(s);
+        report_cert_state(s);
         return 0;
 }
 
-static void register_metrics(struct serve *s, struct metrics *reg, bool with_tls)
+static void register_metrics(struct http_server *s, struct metrics *reg, bool with_tls)
 {
         static const char *const codes[] = { "code", NULL }, *const reasons[] = { "reason", NULL };
         static const char *const listeners[] = { "listener", NULL };
-        static const char *const drops[N_DROPS] = { [DROP_EVICTED] = "evicted",
-                [DROP_REFUSED] = "refused",
-                [DROP_TIMEOUT] = "timeout",
-                [DROP_TLS] = "tls",
-                [DROP_MALFORMED] = "malformed" };
+        static const char *const drops[HTTP_N_DROPS] = { [HTTP_DROP_EVICTED] = "evicted",
+                [HTTP_DROP_REFUSED] = "refused",
+                [HTTP_DROP_TIMEOUT] = "timeout",
+                [HTTP_DROP_TLS] = "tls",
+                [HTTP_DROP_MALFORMED] = "malformed" };
         struct family *f;
 
         if (!reg)
@@ -428,7 +428,7 @@ static void register_metrics(struct serve *s, struct metrics *reg, bool with_tls
                 "Answers of the HTTP servers of this process, by status.", codes, NULL, 0);
         f = metrics_family(reg, METRIC_COUNTER, "metallb_http_dropped_total",
                 "Connections that were closed early, by reason.", reasons, NULL, 0);
-        for (int i = 0; i < N_DROPS; i++)
+        for (int i = 0; i < HTTP_N_DROPS; i++)
                 s->m_drops[i] = metrics_with(f, drops[i]);
         if (!with_tls)
                 return;
@@ -452,23 +452,23 @@ static void register_metrics(struct serve *s, struct metrics *reg, bool with_tls
                 s->name);
 }
 
-int serve_new(struct serve **ret, uv_loop_t *loop, const struct serve_conf *conf, struct err *e)
+int http_server_new(struct http_server **ret, uv_loop_t *loop, const struct http_server_conf *conf, struct err *e)
 {
-        CLEANUP(serve_freep) struct serve *s = calloc(1, sizeof(*s));
+        CLEANUP(http_server_freep) struct http_server *s = calloc(1, sizeof(*s));
         int r;
 
         if (!s)
                 return err_set(e, -ENOMEM, "no memory");
-        *s = (struct serve){ .loop = loop,
+        *s = (struct http_server){ .loop = loop,
                 .fd = -1,
                 .on_request = conf->on_request,
-                .on_gone = conf->on_gone,
+                .on_abort = conf->on_abort,
                 .ctx = conf->ctx,
                 .name = conf->name };
         s->max_connections = conf->max_connections ? conf->max_connections : 256;
         s->max_body = conf->max_body ? conf->max_body : (size_t)64 * 1024;
-        s->max_bodies = conf->max_bodies;
-        s->request_ms = conf->request_ms ? conf->request_ms : 10000;
+        s->max_total_body = conf->max_total_body;
+        s->request_timeout_ms = conf->request_timeout_ms ? conf->request_timeout_ms : 10000;
         TAILQ_INIT(&s->conns);
         register_metrics(s, conf->reg, conf->tls != NULL);
         if (conf->tls) {
@@ -482,22 +482,22 @@ int serve_new(struct serve **ret, uv_loop_t *loop, const struct serve_conf *conf
         s->fd = listen_on(conf->address, conf->port, e);
         if (s->fd < 0)
                 return s->fd;
-        s->port = port_of(s->fd);
+        s->port = local_port(s->fd);
         r = uv_poll_init(loop, &s->listener, s->fd);
         if (r < 0)
                 return err_set(e, r, "listen: %s", uv_strerror(r));
         (void)uv_timer_init(loop, &s->tick); /* Cannot fail. */
         s->listener.data = s->tick.data = s;
         s->n_open = 2;
-        s->check_ms = uv_now(loop) + CHECK_MS;
+        s->next_check_ms = uv_now(loop) + CERT_CHECK_INTERVAL_MS;
         /* If polling cannot start, the next tick retries. */
         s->paused = uv_poll_start(&s->listener, UV_READABLE, on_connection) < 0;
-        arm(s);
+        arm_timer(s);
         *ret = TAKE(s);
         return 0;
 }
 
-uint16_t serve_port(const struct serve *s)
+uint16_t http_server_port(const struct http_server *s)
 {
         return s->port;
 }

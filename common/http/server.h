@@ -19,10 +19,10 @@
 #include "common/base/err.h"
 #include "common/runtime/metrics.h"
 
-struct serve;
-struct serve_request; /* A request that is waiting for its response. */
+struct http_server;
+struct http_server_request; /* A request that is waiting for its response. */
 
-struct serve_tls { /* TLS settings. A NULL string means that the setting is not given. */
+struct http_server_tls { /* TLS settings. A NULL string means that the setting is not given. */
         /* Paths of PEM files. If the files are missing or invalid, the server starts serving once they are
          * fixed. */
         const char *cert_file, *key_file;
@@ -32,10 +32,10 @@ struct serve_tls { /* TLS settings. A NULL string means that the setting is not 
         const char *groups; /* OpenSSL group list; NULL for the default. */
 };
 
-struct serve_conf { /* Server settings. http_server_new() copies the struct. */
+struct http_server_conf { /* Server settings. http_server_new() copies the struct. */
         const char *address; /* Listen address; "" or NULL means all IPv4 and IPv6 addresses. */
         uint16_t port; /* 0 picks a free port; see http_server_port(). */
-        const struct serve_tls *tls; /* NULL for plain HTTP. */
+        const struct http_server_tls *tls; /* NULL for plain HTTP. */
         /* Static name of the certificate in logs and metrics. If NULL, the per-certificate metrics are not
          * exported. */
         const char *name;
@@ -43,9 +43,9 @@ struct serve_conf { /* Server settings. http_server_new() copies the struct. */
         size_t max_body; /* Size limit of one request body in bytes; 0 selects 64 KiB. */
         /* Size limit of all buffered request bodies together, in bytes; 0 means unlimited. Above the limit,
          * requests with a body over 64 KiB get a 503. */
-        size_t max_bodies;
+        size_t max_total_body;
         /* Time allowed to receive a request, and again to respond to it; 0 selects 10000. */
-        unsigned request_ms;
+        unsigned request_timeout_ms;
         /* on_request is called for each complete request. The handler must call http_server_reply() exactly
          * once, immediately or later.
          *
@@ -54,46 +54,46 @@ struct serve_conf { /* Server settings. http_server_new() copies the struct. */
          * replied to after that.
          *
          * Neither callback is ever called from inside an http_server_* function. */
-        void (*on_request)(void *ctx, struct serve_request *r);
-        void (*on_gone)(void *ctx, struct serve_request *r);
+        void (*on_request)(void *ctx, struct http_server_request *r);
+        void (*on_abort)(void *ctx, struct http_server_request *r);
         void *ctx;
         struct metrics *reg; /* Metrics registry; may be NULL. */
 };
 
 /* Creates a server. Returns 0 once the server is listening. Otherwise returns a negative code with a message,
  * such as -EADDRINUSE, or -EINVAL if the address is not an IP address. */
-int serve_new(struct serve **ret, uv_loop_t *loop, const struct serve_conf *conf, struct err *e) MUST_CHECK;
+int http_server_new(struct http_server **ret, uv_loop_t *loop, const struct http_server_conf *conf, struct err *e) MUST_CHECK;
 /* Closes all connections, then frees @s and calls @closed (optional) once. Until then, repeated calls do
  * nothing. */
-void serve_close(struct serve *s, void (*closed)(void *ctx), void *ctx);
-uint16_t serve_port(const struct serve *s);
+void http_server_close(struct http_server *s, void (*closed)(void *ctx), void *ctx);
+uint16_t http_server_port(const struct http_server *s);
 
-enum serve_cert {
-        SERVE_CERT_GOOD, /* The certificate is valid, or the server uses plain HTTP. */
+enum http_server_cert_state {
+        HTTP_SERVER_CERT_GOOD, /* The certificate is valid, or the server uses plain HTTP. */
         /* A certificate is in use, but the files now hold a different one that cannot be loaded. */
-        SERVE_CERT_OLD,
-        SERVE_CERT_EXPIRED, /* The certificate in use has expired or is not valid yet. */
-        SERVE_CERT_NONE, /* There is no certificate, so connections are refused. */
+        HTTP_SERVER_CERT_STALE,
+        HTTP_SERVER_CERT_EXPIRED, /* The certificate in use has expired or is not valid yet. */
+        HTTP_SERVER_CERT_NONE, /* There is no certificate, so connections are refused. */
 };
 /* Returns the state of the certificate. Unless the state is HTTP_SERVER_CERT_GOOD, appends an explanation to
  * @reason. */
-enum serve_cert serve_cert(const struct serve *s, struct buf *why);
+enum http_server_cert_state http_server_cert_state(const struct http_server *s, struct buf *reason);
 /* Replaces the TLS settings for new connections. Files are read synchronously. Returns 0, or a negative code
  * with a message; missing files are an error here (-ENOENT). On failure the previous settings stay in use. */
-int serve_set_tls(struct serve *s, const struct serve_tls *tls, struct err *e) MUST_CHECK;
+int http_server_set_tls(struct http_server *s, const struct http_server_tls *tls, struct err *e) MUST_CHECK;
 
-const char *serve_method(const struct serve_request *r);
-const char *serve_path(const struct serve_request *r); /* Returns the request path without the query. */
+const char *http_server_method(const struct http_server_request *r);
+const char *http_server_path(const struct http_server_request *r); /* Returns the request path without the query. */
 /* Returns the query string, or "" if there is none. */
-const char *serve_query(const struct serve_request *r);
+const char *http_server_query(const struct http_server_request *r);
 /* Returns the token from "Authorization: Bearer", or NULL if absent. */
-const char *serve_bearer(const struct serve_request *r);
-const char *serve_body(const struct serve_request *r, size_t *ret_len);
-void serve_set_user(struct serve_request *r, void *user);
-void *serve_user(const struct serve_request *r);
+const char *http_server_bearer(const struct http_server_request *r);
+const char *http_server_body(const struct http_server_request *r, size_t *ret_len);
+void http_server_set_user_data(struct http_server_request *r, void *user);
+void *http_server_user_data(const struct http_server_request *r);
 /* Sends the response. @body is copied, and @content_type must be a static string. @r must not be used
  * afterwards. */
-void serve_reply(struct serve_request *r, int status, const char *content_type, const void *body, size_t len);
+void http_server_reply(struct http_server_request *r, int status, const char *content_type, const void *body, size_t len);
 /* Like http_server_reply(), but takes over the memory of @body, which avoids copying megabytes. @body must
  * satisfy buf_ok() and is empty afterwards. */
-void serve_reply_take(struct serve_request *r, int status, const char *content_type, struct buf *body);
+void http_server_reply_take(struct http_server_request *r, int status, const char *content_type, struct buf *body);

@@ -23,22 +23,22 @@
  * callback. A handler that closes the server inside on_request can therefore still read the request. The
  * close callback calls on_abort for a request that never got a reply. */
 
-#define STEPS      16 /* Step budget per loop iteration. A step reads 4 KiB or writes 16 KiB. */
+#define STEPS_PER_RUN      16 /* Step budget per loop iteration. A step reads 4 KiB or writes 16 KiB. */
 #define WRITE_MAX  16384 /* The size of one TLS record. */
-#define IDLE_MS    120000 /* Idle time allowed between requests. Prometheus scrapes every 15 to 60 s. */
+#define IDLE_TIMEOUT_MS    120000 /* Idle time allowed between requests. Prometheus scrapes every 15 to 60 s. */
 #define LINGER_MS  2000
 #define SMALL_BODY ((size_t)64 * 1024) /* Bodies up to this size are accepted even above max_total_body. */
-#define SLOWEST_BS 262144 /* Slowest rate at which a client may read a response. */
+#define MIN_BYTES_PER_SECOND 262144 /* Slowest rate at which a client may read a response. */
 
-#define IN_SIZE (HTTP_HEAD_MAX + CONN_WINDOW)
+#define IN_SIZE (HTTP_HEAD_MAX + HTTP_CONN_BODY_WINDOW)
 
 /* ---- Socket I/O ---- */
 
-static ssize_t ssl_result(struct serve_request *c, int r)
+static ssize_t ssl_result(struct http_server_request *c, int r)
 {
         switch (SSL_get_error(c->ssl, r)) {
-        case SSL_ERROR_WANT_READ: c->want = UV_READABLE; return -EAGAIN;
-        case SSL_ERROR_WANT_WRITE: c->want = UV_WRITABLE; return -EAGAIN;
+        case SSL_ERROR_WANT_READ: c->wanted_events = UV_READABLE; return -EAGAIN;
+        case SSL_ERROR_WANT_WRITE: c->wanted_events = UV_WRITABLE; return -EAGAIN;
         case SSL_ERROR_ZERO_RETURN: return 0;
         default: return -ECONNRESET;
         }
@@ -46,7 +46,7 @@ static ssize_t ssl_result(struct serve_request *c, int r)
 
 /* conn_read() and conn_write() return the number of bytes transferred, 0 at end of file (when reading),
  * -EAGAIN with c->wanted_events set, or another negative code. */
-static ssize_t conn_read(struct serve_request *c, char *p, size_t len)
+static ssize_t conn_read(struct http_server_request *c, char *p, size_t len)
 {
         ssize_t n;
 
@@ -58,11 +58,11 @@ static ssize_t conn_read(struct serve_request *c, char *p, size_t len)
         do
                 n = recv(c->fd, p, len, 0);
         while (n < 0 && errno == EINTR);
-        c->want = UV_READABLE;
+        c->wanted_events = UV_READABLE;
         return n < 0 ? -errno : n;
 }
 
-static ssize_t conn_write(struct serve_request *c, const char *p, size_t len)
+static ssize_t conn_write(struct http_server_request *c, const char *p, size_t len)
 {
         ssize_t n;
 
@@ -74,44 +74,44 @@ static ssize_t conn_write(struct serve_request *c, const char *p, size_t len)
         do
                 n = send(c->fd, p, len, MSG_NOSIGNAL);
         while (n < 0 && errno == EINTR);
-        c->want = UV_WRITABLE;
+        c->wanted_events = UV_WRITABLE;
         return n < 0 ? -errno : n;
 }
 
 /* ---- Opening and closing ---- */
 
-static void input_free(struct serve_request *c)
+static void input_free(struct http_server_request *c)
 {
         if (c->in)
                 OPENSSL_cleanse(c->in, IN_SIZE); /* The input may contain bearer tokens. */
         free(c->in);
         c->in = NULL;
-        c->in_len = c->head_len = c->at = c->scanned = 0;
+        c->in_len = c->head_len = c->in_pos = c->scanned = 0;
 }
 
-static void body_free(struct serve_request *c)
+static void body_free(struct http_server_request *c)
 {
-        c->s->bodies -= c->body.len;
+        c->s->total_body -= c->body.len;
         buf_fini(&c->body);
 }
 
 static void on_conn_closed(uv_handle_t *h)
 {
-        struct serve_request *c = h->data;
-        struct serve *s = c->s;
+        struct http_server_request *c = h->data;
+        struct http_server *s = c->s;
 
-        if (c->state == CONN_HANDLING && s->on_gone)
-                s->on_gone(s->ctx, c);
+        if (c->state == HTTP_CONN_HANDLING && s->on_abort)
+                s->on_abort(s->ctx, c);
         (void)close(c->fd); /* No buffered data remains whose write could fail. */
         input_free(c);
         body_free(c);
         buf_fini(&c->out);
-        buf_fini(&c->rest);
+        buf_fini(&c->out_body);
         free(c);
-        serve_released(s);
+        http_server_release_ref(s);
 }
 
-void conn_close(struct serve_request *c, int drop)
+void http_server_conn_close(struct http_server_request *c, int drop)
 {
         if (c->closing)
                 return;
@@ -127,39 +127,39 @@ void conn_close(struct serve_request *c, int drop)
 
 static void on_poll(uv_poll_t *h, int status, int events);
 
-static void conn_poll(struct serve_request *c)
+static void conn_poll(struct http_server_request *c)
 {
-        int events = c->state == CONN_HANDLING ? UV_DISCONNECT : c->want;
+        int events = c->state == HTTP_CONN_HANDLING ? UV_DISCONNECT : c->wanted_events;
 
-        if (c->closing || events == c->polled)
+        if (c->closing || events == c->polled_events)
                 return;
-        c->polled = events;
+        c->polled_events = events;
         if (uv_poll_start(&c->poll, events, on_poll) < 0)
-                conn_close(c, -1);
+                http_server_conn_close(c, -1);
 }
 
-static int conn_open(struct serve_request *c)
+static int conn_open(struct http_server_request *c)
 {
-        if (c->s->source) {
+        if (c->s->tls_config) {
                 ERR_clear_error();
                 c->ssl = SSL_new(c->s->tls);
                 if (!c->ssl || SSL_set_fd(c->ssl, c->fd) != 1)
                         return -ENOMEM;
                 SSL_set_accept_state(c->ssl);
-                c->state = CONN_HANDSHAKE;
+                c->state = HTTP_CONN_HANDSHAKE;
         }
         return uv_poll_init(c->s->loop, &c->poll, c->fd);
 }
 
-int conn_new(struct serve *s, int fd)
+int http_server_conn_new(struct http_server *s, int fd)
 {
-        struct serve_request *c = calloc(1, sizeof(*c));
+        struct http_server_request *c = calloc(1, sizeof(*c));
         int r = -ENOMEM, on = 1;
 
         if (c) {
                 c->s = s;
                 c->fd = fd;
-                c->state = CONN_HEAD;
+                c->state = HTTP_CONN_HEAD;
                 r = conn_open(c);
         }
         if (r < 0) {
@@ -173,8 +173,8 @@ int conn_new(struct serve *s, int fd)
          * ACK. A failure here only adds latency. */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
         c->poll.data = c;
-        c->want = UV_READABLE;
-        c->deadline_ms = uv_now(s->loop) + s->request_ms;
+        c->wanted_events = UV_READABLE;
+        c->deadline_ms = uv_now(s->loop) + s->request_timeout_ms;
         TAILQ_INSERT_TAIL(&s->conns, c, link);
         s->n_conns++;
         s->n_open++;
@@ -184,114 +184,114 @@ int conn_new(struct serve *s, int fd)
 
 /* ---- Responses ---- */
 
-static void answer(
-        struct serve_request *c, int status, const char *content_type, const void *body, size_t len)
+static void queue_response(
+        struct http_server_request *c, int status, const char *content_type, const void *body, size_t len)
 {
-        struct serve *s = c->s;
+        struct http_server *s = c->s;
         char code[16];
 
         (void)snprintf(code, sizeof(code), "%d", status);
         series_add(metrics_with(s->m_responses, code), 1);
         http_response_head(
-                &c->out, status, content_type, len + c->rest.len, c->keep_alive, (int64_t)time(NULL));
+                &c->out, status, content_type, len + c->out_body.len, c->keep_alive, (int64_t)time(NULL));
         if (c->is_head)
-                buf_fini(&c->rest);
+                buf_fini(&c->out_body);
         else
                 buf_add(&c->out, body, len);
         if (!buf_ok(&c->out)) {
-                c->state = CONN_WRITING; /* Mark the request as replied to, so that on_abort is not called. */
-                conn_close(c, -1);
+                c->state = HTTP_CONN_WRITING; /* Mark the request as replied to, so that on_abort is not called. */
+                http_server_conn_close(c, -1);
                 return;
         }
-        c->out_at = 0;
-        c->state = CONN_WRITING;
-        c->want = UV_WRITABLE;
-        c->deadline_ms = uv_now(s->loop) + s->request_ms + (c->out.len + c->rest.len) * 1000 / SLOWEST_BS;
+        c->out_pos = 0;
+        c->state = HTTP_CONN_WRITING;
+        c->wanted_events = UV_WRITABLE;
+        c->deadline_ms = uv_now(s->loop) + s->request_timeout_ms + (c->out.len + c->out_body.len) * 1000 / MIN_BYTES_PER_SECOND;
         if (!c->running)
                 conn_poll(c);
 }
 
 /* Sends an error response without calling the handler, and closes the connection afterwards, because the rest
  * of the input stream cannot be trusted. */
-static void refuse(struct serve_request *c, int status)
+static void reject_request(struct http_server_request *c, int status)
 {
         char text[64];
         int n = snprintf(text, sizeof(text), "%d %s\n", status, http_reason(status));
 
-        series_add(c->s->m_drops[DROP_MALFORMED], 1);
+        series_add(c->s->m_drops[HTTP_DROP_MALFORMED], 1);
         c->keep_alive = false;
-        answer(c, status, "text/plain; charset=utf-8", text, (size_t)n);
+        queue_response(c, status, "text/plain; charset=utf-8", text, (size_t)n);
 }
 
-void serve_reply(struct serve_request *r, int status, const char *content_type, const void *body, size_t len)
+void http_server_reply(struct http_server_request *r, int status, const char *content_type, const void *body, size_t len)
 {
-        assert(r->state == CONN_HANDLING);
+        assert(r->state == HTTP_CONN_HANDLING);
         if (r->closing) {
                 /* Mark the request as replied to, although the response is never sent. */
-                r->state = CONN_WRITING;
+                r->state = HTTP_CONN_WRITING;
                 return;
         }
-        answer(r, status, content_type, body, len);
+        queue_response(r, status, content_type, body, len);
 }
 
-void serve_reply_take(struct serve_request *r, int status, const char *content_type, struct buf *body)
+void http_server_reply_take(struct http_server_request *r, int status, const char *content_type, struct buf *body)
 {
         assert(buf_ok(body));
         if (body->len > 0) {
-                r->rest = *body;
+                r->out_body = *body;
                 *body = (struct buf)BUF_INIT;
         }
-        serve_reply(r, status, content_type, "", 0);
+        http_server_reply(r, status, content_type, "", 0);
 }
 
-void conn_expire(struct serve_request *c)
+void http_server_conn_expire(struct http_server_request *c)
 {
-        struct serve *s = c->s;
+        struct http_server *s = c->s;
 
         if (c->closing)
                 return;
-        if (c->state != CONN_HANDLING) {
-                conn_close(c, c->state == CONN_LINGER ? -1 : DROP_TIMEOUT);
+        if (c->state != HTTP_CONN_HANDLING) {
+                http_server_conn_close(c, c->state == HTTP_CONN_LINGER ? -1 : HTTP_DROP_TIMEOUT);
                 return;
         }
-        series_add(s->m_drops[DROP_TIMEOUT], 1);
-        if (s->on_gone)
-                s->on_gone(s->ctx, c);
+        series_add(s->m_drops[HTTP_DROP_TIMEOUT], 1);
+        if (s->on_abort)
+                s->on_abort(s->ctx, c);
         if (c->closing) {
-                c->state = CONN_WRITING;
+                c->state = HTTP_CONN_WRITING;
                 return;
         }
         c->keep_alive = false;
-        answer(c, 503, "text/plain; charset=utf-8", "no answer in time\n", 18);
+        queue_response(c, 503, "text/plain; charset=utf-8", "no answer in time\n", 18);
 }
 
 /* ---- State machine steps: each returns 0 to continue, -EAGAIN to wait, or another error to close ---- */
 
-static int step_handshake(struct serve_request *c)
+static int step_handshake(struct http_server_request *c)
 {
         int r;
 
         ERR_clear_error();
         r = SSL_do_handshake(c->ssl);
         if (r == 1) {
-                c->state = CONN_HEAD;
+                c->state = HTTP_CONN_HEAD;
                 return 0;
         }
         r = (int)ssl_result(c, r);
         if (r != -EAGAIN)
-                series_add(c->s->m_drops[DROP_TLS], 1);
+                series_add(c->s->m_drops[HTTP_DROP_TLS], 1);
         return r == 0 ? -ECONNRESET : r;
 }
 
-static int request_complete(struct serve_request *c)
+static int request_complete(struct http_server_request *c)
 {
-        c->state = CONN_HANDLING;
-        c->deadline_ms = uv_now(c->s->loop) + c->s->request_ms;
+        c->state = HTTP_CONN_HANDLING;
+        c->deadline_ms = uv_now(c->s->loop) + c->s->request_timeout_ms;
         c->s->on_request(c->s->ctx, c);
-        return c->state == CONN_HANDLING ? -EAGAIN : 0;
+        return c->state == HTTP_CONN_HANDLING ? -EAGAIN : 0;
 }
 
-static int read_more(struct serve_request *c, size_t limit)
+static int read_more(struct http_server_request *c, size_t limit)
 {
         ssize_t n = conn_read(c, c->in + c->in_len, limit - c->in_len);
 
@@ -300,21 +300,21 @@ static int read_more(struct serve_request *c, size_t limit)
         /* The first byte of a request on a reused connection replaces the idle timeout with the request
          * timeout. */
         if (c->in_len == 0)
-                c->deadline_ms = MIN(c->deadline_ms, uv_now(c->s->loop) + c->s->request_ms);
+                c->deadline_ms = MIN(c->deadline_ms, uv_now(c->s->loop) + c->s->request_timeout_ms);
         c->in_len += (size_t)n;
         return 0;
 }
 
-static int head_complete(struct serve_request *c)
+static int head_complete(struct http_server_request *c)
 {
-        static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
+        static const char continue_line[] = "HTTP/1.1 100 Continue\r\n\r\n";
         int r = http_head_parse(&c->head, c->in, c->head_len);
 
         if (r < 0) {
-                refuse(c, r == ERR_REJECTED ? 501 : 400);
+                reject_request(c, r == ERR_REJECTED ? 501 : 400);
                 return 0;
         }
-        c->at = c->head_len;
+        c->in_pos = c->head_len;
         c->keep_alive = c->head.keep_alive;
         c->is_head = strcmp(c->head.method, "HEAD") == 0;
         c->chunks = (struct http_chunks){ 0 };
@@ -322,19 +322,19 @@ static int head_complete(struct serve_request *c)
         if (c->head.body == HTTP_BODY_NONE || (c->head.body == HTTP_BODY_LENGTH && c->head.length == 0))
                 return request_complete(c);
         if (c->head.length > c->s->max_body) {
-                refuse(c, 413);
+                reject_request(c, 413);
                 return 0;
         }
-        c->state = CONN_BODY;
+        c->state = HTTP_CONN_BODY;
         /* No other output is pending, so these few bytes fit into the socket buffer unless the connection is
          * dead. */
         if (c->head.expect_continue && c->in_len == c->head_len)
-                return conn_write(c, go_on, sizeof(go_on) - 1) == (ssize_t)sizeof(go_on) - 1 ? 0
+                return conn_write(c, continue_line, sizeof(continue_line) - 1) == (ssize_t)sizeof(continue_line) - 1 ? 0
                                                                                              : -ECONNRESET;
         return 0;
 }
 
-static int step_head(struct serve_request *c)
+static int step_head(struct http_server_request *c)
 {
         int r;
 
@@ -348,7 +348,7 @@ static int step_head(struct serve_request *c)
                 return head_complete(c);
         c->scanned = MIN(c->in_len, (size_t)HTTP_HEAD_MAX);
         if (c->in_len >= HTTP_HEAD_MAX) {
-                refuse(c, 431);
+                reject_request(c, 431);
                 return 0;
         }
         r = read_more(c, HTTP_HEAD_MAX);
@@ -357,40 +357,40 @@ static int step_head(struct serve_request *c)
         return r;
 }
 
-static int step_body(struct serve_request *c)
+static int step_body(struct http_server_request *c)
 {
-        size_t n = c->in_len - c->at, before = c->body.len;
+        size_t n = c->in_len - c->in_pos, before = c->body.len;
         bool done;
         int r = 0;
 
         if (c->head.body == HTTP_BODY_LENGTH) {
                 n = (size_t)MIN((uint64_t)n, c->head.length - c->body.len);
-                buf_add(&c->body, c->in + c->at, n);
+                buf_add(&c->body, c->in + c->in_pos, n);
                 r = buf_ok(&c->body) ? (int)n : -ENOMEM;
                 done = c->body.len == c->head.length;
         } else {
-                r = http_chunks_read(&c->chunks, &c->body, c->in + c->at, n);
+                r = http_chunks_read(&c->chunks, &c->body, c->in + c->in_pos, n);
                 done = http_chunks_done(&c->chunks);
         }
-        c->s->bodies += c->body.len - before;
+        c->s->total_body += c->body.len - before;
         if (r == ERR_TOO_BIG || r == ERR_MALFORMED) {
-                refuse(c, r == ERR_TOO_BIG ? 413 : 400);
+                reject_request(c, r == ERR_TOO_BIG ? 413 : 400);
                 return 0;
         }
         if (r < 0)
                 return r;
-        if (c->s->max_bodies > 0 && c->s->bodies > c->s->max_bodies && c->body.len > SMALL_BODY) {
-                refuse(c, 503);
+        if (c->s->max_total_body > 0 && c->s->total_body > c->s->max_total_body && c->body.len > SMALL_BODY) {
+                reject_request(c, 503);
                 return 0;
         }
-        c->at += (size_t)r;
+        c->in_pos += (size_t)r;
         if (done)
                 return request_complete(c);
-        c->in_len = c->at = c->head_len; /* All buffered body bytes are consumed, so reuse the window. */
+        c->in_len = c->in_pos = c->head_len; /* All buffered body bytes are consumed, so reuse the window. */
         return read_more(c, IN_SIZE);
 }
 
-static int start_linger(struct serve_request *c)
+static int start_linger(struct http_server_request *c)
 {
         if (c->ssl) {
                 ERR_clear_error();
@@ -398,138 +398,138 @@ static int start_linger(struct serve_request *c)
         }
         (void)shutdown(c->fd, SHUT_WR);
         input_free(c);
-        c->state = CONN_LINGER;
+        c->state = HTTP_CONN_LINGER;
         c->deadline_ms = uv_now(c->s->loop) + LINGER_MS;
         return 0;
 }
 
 /* Prepares for the next request after a response has been sent. A pipelined request may already be in the
  * input buffer. */
-static int next_request(struct serve_request *c)
+static int next_request(struct http_server_request *c)
 {
-        size_t rest = c->in_len - c->at;
+        size_t leftover = c->in_len - c->in_pos;
 
         buf_fini(&c->out);
         body_free(c);
-        c->user = NULL;
+        c->user_data = NULL;
         c->is_head = false;
         TAILQ_REMOVE(&c->s->conns, c, link);
         TAILQ_INSERT_TAIL(&c->s->conns, c, link);
         if (!c->keep_alive)
                 return start_linger(c);
-        c->state = CONN_HEAD;
-        c->deadline_ms = uv_now(c->s->loop) + (rest > 0 ? c->s->request_ms : IDLE_MS);
-        if (rest == 0) {
+        c->state = HTTP_CONN_HEAD;
+        c->deadline_ms = uv_now(c->s->loop) + (leftover > 0 ? c->s->request_timeout_ms : IDLE_TIMEOUT_MS);
+        if (leftover == 0) {
                 input_free(c);
                 return 0;
         }
-        memmove(c->in, c->in + c->at, rest);
-        OPENSSL_cleanse(c->in + rest, IN_SIZE - rest);
-        c->in_len = rest;
-        c->head_len = c->at = c->scanned = 0;
+        memmove(c->in, c->in + c->in_pos, leftover);
+        OPENSSL_cleanse(c->in + leftover, IN_SIZE - leftover);
+        c->in_len = leftover;
+        c->head_len = c->in_pos = c->scanned = 0;
         return 0;
 }
 
-static int step_writing(struct serve_request *c)
+static int step_writing(struct http_server_request *c)
 {
-        size_t left = c->out.len - c->out_at;
-        ssize_t n = conn_write(c, c->out.p + c->out_at, MIN(left, (size_t)WRITE_MAX));
+        size_t remaining = c->out.len - c->out_pos;
+        ssize_t n = conn_write(c, c->out.p + c->out_pos, MIN(remaining, (size_t)WRITE_MAX));
 
         if (n <= 0)
                 return n == 0 ? -ECONNRESET : (int)n;
-        c->out_at += (size_t)n;
-        if (c->out_at < c->out.len)
+        c->out_pos += (size_t)n;
+        if (c->out_pos < c->out.len)
                 return 0;
-        if (c->rest.len == 0)
+        if (c->out_body.len == 0)
                 return next_request(c);
         buf_fini(&c->out);
-        c->out = c->rest;
-        c->rest = (struct buf)BUF_INIT;
-        c->out_at = 0;
+        c->out = c->out_body;
+        c->out_body = (struct buf)BUF_INIT;
+        c->out_pos = 0;
         return 0;
 }
 
-static int step_linger(struct serve_request *c)
+static int step_linger(struct http_server_request *c)
 {
-        char dropped[4096];
-        ssize_t n = recv(c->fd, dropped, sizeof(dropped), 0);
+        char discard[4096];
+        ssize_t n = recv(c->fd, discard, sizeof(discard), 0);
 
-        c->want = UV_READABLE;
+        c->wanted_events = UV_READABLE;
         return n > 0 ? 0 : n == 0 ? -ECONNRESET : -errno;
 }
 
-static void conn_run(struct serve_request *c)
+static void conn_run(struct http_server_request *c)
 {
-        static int (*const steps[])(struct serve_request *) = { [CONN_HANDSHAKE] = step_handshake,
-                [CONN_HEAD] = step_head,
-                [CONN_BODY] = step_body,
-                [CONN_WRITING] = step_writing,
-                [CONN_LINGER] = step_linger };
-        int r = 0, left = STEPS;
+        static int (*const steps[])(struct http_server_request *) = { [HTTP_CONN_HANDSHAKE] = step_handshake,
+                [HTTP_CONN_HEAD] = step_head,
+                [HTTP_CONN_BODY] = step_body,
+                [HTTP_CONN_WRITING] = step_writing,
+                [HTTP_CONN_LINGER] = step_linger };
+        int r = 0, budget = STEPS_PER_RUN;
 
         c->running = true;
-        while (r == 0 && left-- > 0 && !c->closing)
+        while (r == 0 && budget-- > 0 && !c->closing)
                 r = steps[c->state](c);
         c->running = false;
         if (c->closing)
                 return;
         if (r < 0 && r != -EAGAIN) {
-                conn_close(c, -1);
+                http_server_conn_close(c, -1);
                 return;
         }
         if (r == 0)
                 /* The step budget is used up. The socket is normally writable, so the run resumes in the next
                  * loop iteration, after the other connections. */
-                c->want = UV_WRITABLE;
+                c->wanted_events = UV_WRITABLE;
         conn_poll(c);
 }
 
 static void on_poll(uv_poll_t *h, int status, int events)
 {
-        struct serve_request *c = h->data;
+        struct http_server_request *c = h->data;
 
         if (c->closing)
                 return;
-        if (status < 0 || (c->state == CONN_HANDLING && (events & UV_DISCONNECT)))
-                conn_close(c, -1);
-        else if (c->state != CONN_HANDLING)
+        if (status < 0 || (c->state == HTTP_CONN_HANDLING && (events & UV_DISCONNECT)))
+                http_server_conn_close(c, -1);
+        else if (c->state != HTTP_CONN_HANDLING)
                 conn_run(c);
 }
 
 /* ---- Request accessors ---- */
 
-const char *serve_method(const struct serve_request *r)
+const char *http_server_method(const struct http_server_request *r)
 {
         return r->head.method;
 }
 
-const char *serve_path(const struct serve_request *r)
+const char *http_server_path(const struct http_server_request *r)
 {
         return r->head.path;
 }
 
-const char *serve_query(const struct serve_request *r)
+const char *http_server_query(const struct http_server_request *r)
 {
         return r->head.query;
 }
 
-const char *serve_bearer(const struct serve_request *r)
+const char *http_server_bearer(const struct http_server_request *r)
 {
         return r->head.bearer;
 }
 
-const char *serve_body(const struct serve_request *r, size_t *ret_len)
+const char *http_server_body(const struct http_server_request *r, size_t *ret_len)
 {
         *ret_len = r->body.len;
         return buf_str(&r->body);
 }
 
-void serve_set_user(struct serve_request *r, void *user)
+void http_server_set_user_data(struct http_server_request *r, void *user)
 {
-        r->user = user;
+        r->user_data = user;
 }
 
-void *serve_user(const struct serve_request *r)
+void *http_server_user_data(const struct http_server_request *r)
 {
-        return r->user;
+        return r->user_data;
 }

@@ -10,53 +10,53 @@
 #include "common/http/tlsctx.h"
 #include "common/runtime/log.h"
 
-enum serve_drop { DROP_EVICTED, DROP_REFUSED, DROP_TIMEOUT, DROP_TLS, DROP_MALFORMED, N_DROPS };
+enum http_server_drop_reason { HTTP_DROP_EVICTED, HTTP_DROP_REFUSED, HTTP_DROP_TIMEOUT, HTTP_DROP_TLS, HTTP_DROP_MALFORMED, HTTP_N_DROPS };
 
-enum conn_state {
-        CONN_HANDSHAKE, /* The TLS handshake is in progress. */
-        CONN_HEAD, /* Idle between requests, or receiving a request head. */
-        CONN_BODY,
-        CONN_HANDLING, /* The handler has the request and has not replied yet. */
-        CONN_WRITING,
+enum http_server_conn_state {
+        HTTP_CONN_HANDSHAKE, /* The TLS handshake is in progress. */
+        HTTP_CONN_HEAD, /* Idle between requests, or receiving a request head. */
+        HTTP_CONN_BODY,
+        HTTP_CONN_HANDLING, /* The handler has the request and has not replied yet. */
+        HTTP_CONN_WRITING,
         /* The last response is sent. The connection waits for the client to close, because a TCP reset could
          * destroy the response before the client reads it. */
-        CONN_LINGER,
+        HTTP_CONN_LINGER,
 };
 
 /* Bytes of the input buffer that remain for body data after the longest possible head. */
-#define CONN_WINDOW 4096
+#define HTTP_CONN_BODY_WINDOW 4096
 
-TAILQ_HEAD(conn_list, serve_request);
+TAILQ_HEAD(http_server_conn_list, http_server_request);
 
 /* A connection together with the single request that is in progress on the connection. */
-struct serve_request {
+struct http_server_request {
         /* Entry in http_server.conns; removed when the connection starts closing. */
-        TAILQ_ENTRY(serve_request) link;
-        struct serve *s;
+        TAILQ_ENTRY(http_server_request) link;
+        struct http_server *s;
         uv_poll_t poll;
         int fd;
         SSL *ssl; /* NULL for plain HTTP. */
-        enum conn_state state;
+        enum http_server_conn_state state;
         bool closing, running, keep_alive, is_head;
         /* The event (UV_READABLE or UV_WRITABLE) that the last -EAGAIN is waiting for, and the event that is
          * currently being polled. */
-        int want, polled;
+        int wanted_events, polled_events;
         uint64_t deadline_ms;
         /* Input buffer of HTTP_HEAD_MAX + HTTP_CONN_BODY_WINDOW bytes: the head, followed by a window onto
          * the body. Allocated only while there is input. */
         char *in;
         /* Bytes in the input buffer, bytes of the head, and bytes consumed so far. */
-        size_t in_len, head_len, at;
+        size_t in_len, head_len, in_pos;
         size_t scanned;
         struct http_head head;
         struct http_chunks chunks;
         struct buf body, out;
-        struct buf rest; /* Response body from http_server_reply_take(), sent after @out. */
-        size_t out_at;
-        void *user;
+        struct buf out_body; /* Response body from http_server_reply_take(), sent after @out. */
+        size_t out_pos;
+        void *user_data;
 };
 
-struct serve {
+struct http_server {
         uv_loop_t *loop;
         uv_poll_t listener;
         /* Runs while there are connections or certificate files, or while the listener is paused. */
@@ -67,33 +67,33 @@ struct serve {
         unsigned n_open;
         bool closing;
         bool paused; /* File descriptors ran out; accepting resumes at the next tick. */
-        unsigned max_connections, request_ms;
+        unsigned max_connections, request_timeout_ms;
         /* total_body is the current size of all buffered request bodies, in bytes. */
-        size_t max_body, max_bodies, bodies;
-        void (*on_request)(void *ctx, struct serve_request *r);
-        void (*on_gone)(void *ctx, struct serve_request *r);
+        size_t max_body, max_total_body, total_body;
+        void (*on_request)(void *ctx, struct http_server_request *r);
+        void (*on_abort)(void *ctx, struct http_server_request *r);
         void *ctx;
         void (*closed)(void *ctx);
         void *closed_ctx;
-        struct conn_list conns; /* The connection that has been idle longest comes first. */
+        struct http_server_conn_list conns; /* The connection that has been idle longest comes first. */
         unsigned n_conns;
-        struct tlsctx_source *source; /* NULL for plain HTTP. */
+        struct tlsctx_config *tls_config; /* NULL for plain HTTP. */
         struct tlsctx_stamp stamp; /* Identifies the version of the certificate files in use. */
         SSL_CTX *tls; /* NULL until a usable certificate has been loaded. */
         int64_t not_before, not_after; /* Validity period of the certificate in use, as Unix times. */
         struct err tls_error; /* Why the certificate files cannot be used; "" if the files are in use. */
         const char *name;
-        bool told_expired;
+        bool logged_expired;
         bool checking; /* A worker thread is checking the certificate files. */
-        uint64_t check_ms;
+        uint64_t next_check_ms;
         struct log_limit read_errors;
         struct family *m_responses;
-        struct series *m_drops[N_DROPS], *m_reads, *m_read_errors, *m_expiry, *m_good;
+        struct series *m_drops[HTTP_N_DROPS], *m_reads, *m_read_errors, *m_expiry, *m_good;
 };
 
 /* Creates a connection for @fd and adds it to the server's list. Takes ownership of @fd, even on failure. */
-int conn_new(struct serve *s, int fd) MUST_CHECK;
+int http_server_conn_new(struct http_server *s, int fd) MUST_CHECK;
 /* Closes a connection; idempotent. @drop is the HTTP_DROP_* reason to count, or -1 for none. */
-void conn_close(struct serve_request *c, int drop);
-void conn_expire(struct serve_request *c); /* Handles a connection whose deadline has passed. */
-void serve_released(struct serve *s); /* Decrements n_open, and frees @s when the count reaches zero. */
+void http_server_conn_close(struct http_server_request *c, int drop);
+void http_server_conn_expire(struct http_server_request *c); /* Handles a connection whose deadline has passed. */
+void http_server_release_ref(struct http_server *s); /* Decrements n_open, and frees @s when the count reaches zero. */

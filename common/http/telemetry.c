@@ -17,18 +17,18 @@
  * longer exists. */
 
 #define DEFAULT_CERT_DIR "/tmp/k8s-metrics-server/serving-certs" /* The default of controller-runtime. */
-#define PAGE_MAX         ((size_t)32 * 1024 * 1024)
-#define CONNECTIONS      64 /* Generous, because there are only a few scrapers and probes. */
-#define TEXT             "text/plain; charset=utf-8"
-#define PROMETHEUS       "text/plain; version=0.0.4; charset=utf-8"
+#define METRICS_BODY_MAX         ((size_t)32 * 1024 * 1024)
+#define MAX_CONNECTIONS      64 /* Generous, because there are only a few scrapers and probes. */
+#define CONTENT_TYPE_TEXT             "text/plain; charset=utf-8"
+#define CONTENT_TYPE_PROMETHEUS       "text/plain; version=0.0.4; charset=utf-8"
 
 struct telemetry {
         uv_loop_t *loop;
-        struct serve *health, *metrics;
+        struct http_server *health, *metrics;
         struct authz *authz;
         struct procstat proc;
-        bool (*is_alive)(void *ctx, struct buf *why);
-        bool (*is_ready)(void *ctx, struct buf *why);
+        bool (*is_alive)(void *ctx, struct buf *reason);
+        bool (*is_ready)(void *ctx, struct buf *reason);
         void (*on_scrape)(void *ctx);
         void *ctx;
         int (*send)(void *send_ctx, struct kube_request **ret, const struct kube_call *call);
@@ -43,19 +43,19 @@ struct telemetry {
         void *closed_ctx;
 };
 
-static void reply_text(struct serve_request *r, int status, const char *text)
+static void reply_text(struct http_server_request *r, int status, const char *text)
 {
-        serve_reply(r, status, TEXT, text, strlen(text));
+        http_server_reply(r, status, CONTENT_TYPE_TEXT, text, strlen(text));
 }
 
-static bool is_get(const struct serve_request *r)
+static bool is_get(const struct http_server_request *r)
 {
-        return strcmp(serve_method(r), "GET") == 0 || strcmp(serve_method(r), "HEAD") == 0;
+        return strcmp(http_server_method(r), "GET") == 0 || strcmp(http_server_method(r), "HEAD") == 0;
 }
 
 /* ---- Health probes ---- */
 
-static bool asks_verbose(const char *query)
+static bool has_verbose_param(const char *query)
 {
         while (query) {
                 size_t n = strcspn(query, "&=");
@@ -70,70 +70,70 @@ static bool asks_verbose(const char *query)
 
 /* Replies to a health probe. @detail is the reason for the failure or, if @ok is true, an optional
  * warning. */
-static void reply_check(struct serve_request *r, const char *name, bool ok, const struct buf *why)
+static void reply_check(struct http_server_request *r, const char *name, bool ok, const struct buf *detail)
 {
-        const char *reason = why->len > 0 ? buf_str(why) : ok ? "" : "not yet";
+        const char *reason = detail->len > 0 ? buf_str(detail) : ok ? "" : "not yet";
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
-        if (!asks_verbose(serve_query(r)))
+        if (!has_verbose_param(http_server_query(r)))
                 buf_addf(&text, "%s%s%s", ok ? "ok" : "", ok && *reason ? ", but " : "", reason);
         else if (ok)
                 buf_addf(&text, "[+]%s ok%s%s\n%s check passed\n", name, *reason ? ", but " : "", reason,
                         name);
         else
                 buf_addf(&text, "[-]%s failed: %s\n%s check failed\n", name, reason, name);
-        serve_reply(r, ok ? 200 : 503, TEXT, buf_str(&text), text.len);
+        http_server_reply(r, ok ? 200 : 503, CONTENT_TYPE_TEXT, buf_str(&text), text.len);
 }
 
 /* Readiness fails if no metrics certificate was ever loaded, so a rollout with an unusable certificate stops
  * at its first Pod. Later certificate problems are only reported, because an unready Pod would also stop
  * serving its webhooks. */
-static bool check_ready(struct telemetry *t, struct buf *why)
+static bool check_ready(struct telemetry *t, struct buf *reason)
 {
-        if (t->is_ready && !t->is_ready(t->ctx, why))
+        if (t->is_ready && !t->is_ready(t->ctx, reason))
                 return false;
-        buf_reset(why);
-        return !t->metrics || serve_cert(t->metrics, why) != SERVE_CERT_NONE;
+        buf_reset(reason);
+        return !t->metrics || http_server_cert_state(t->metrics, reason) != HTTP_SERVER_CERT_NONE;
 }
 
-static void on_health(void *ctx, struct serve_request *r)
+static void on_health(void *ctx, struct http_server_request *r)
 {
-        CLEANUP(buf_fini) struct buf why = BUF_INIT;
-        const char *path = serve_path(r);
+        CLEANUP(buf_fini) struct buf reason = BUF_INIT;
+        const char *path = http_server_path(r);
         struct telemetry *t = ctx;
 
         if (!is_get(r))
                 reply_text(r, 405, "only GET\n");
         else if (strcmp(path, "/healthz") == 0 || strcmp(path, "/healthz/healthz") == 0)
-                reply_check(r, "healthz", !t->is_alive || t->is_alive(t->ctx, &why), &why);
+                reply_check(r, "healthz", !t->is_alive || t->is_alive(t->ctx, &reason), &reason);
         else if (strcmp(path, "/readyz") == 0 || strcmp(path, "/readyz/readyz") == 0)
-                reply_check(r, "readyz", check_ready(t, &why), &why);
+                reply_check(r, "readyz", check_ready(t, &reason), &reason);
         else
                 reply_text(r, 404, "404 page not found\n");
 }
 
 /* ---- Metrics ---- */
 
-static void reply_page(struct telemetry *t, struct serve_request *r)
+static void reply_metrics(struct telemetry *t, struct http_server_request *r)
 {
-        CLEANUP(buf_fini) struct buf page = { .max = PAGE_MAX };
+        CLEANUP(buf_fini) struct buf body = { .max = METRICS_BODY_MAX };
 
         procstat_update(&t->proc);
         if (t->on_scrape)
                 t->on_scrape(t->ctx);
-        metrics_print(t->reg, &page);
-        if (buf_ok(&page))
-                serve_reply_take(r, 200, PROMETHEUS, &page);
+        metrics_print(t->reg, &body);
+        if (buf_ok(&body))
+                http_server_reply_take(r, 200, CONTENT_TYPE_PROMETHEUS, &body);
         else
                 reply_text(r, 500, "the page does not fit into memory\n");
 }
 
-static void reply_verdict(struct telemetry *t, struct serve_request *r, enum authz_verdict v)
+static void reply_authz_result(struct telemetry *t, struct http_server_request *r, enum authz_result result)
 {
-        switch (v) {
+        switch (result) {
         case AUTHZ_PENDING: return;
-        case AUTHZ_ALLOWED: reply_page(t, r); return;
-        case AUTHZ_NOBODY: reply_text(r, 401, "Unauthorized\n"); return;
+        case AUTHZ_ALLOWED: reply_metrics(t, r); return;
+        case AUTHZ_UNAUTHENTICATED: reply_text(r, 401, "Unauthorized\n"); return;
         case AUTHZ_DENIED:
                 reply_text(r, 403, "Forbidden: needs get on the non-resource URL /metrics\n");
                 return;
@@ -142,60 +142,60 @@ static void reply_verdict(struct telemetry *t, struct serve_request *r, enum aut
         }
 }
 
-struct pending { /* A /metrics request that is waiting for its authorization result. */
+struct telemetry_scrape { /* A /metrics request that is waiting for its authorization result. */
         struct telemetry *t;
-        struct serve_request *r;
-        struct authz_ask *ask;
+        struct http_server_request *r;
+        struct authz_request *authz_request;
 };
 
-static void on_verdict(void *ctx, enum authz_verdict v)
+static void on_authz_result(void *ctx, enum authz_result result)
 {
-        struct pending *p = ctx;
+        struct telemetry_scrape *p = ctx;
 
-        reply_verdict(p->t, p->r, v);
+        reply_authz_result(p->t, p->r, result);
         free(p);
 }
 
-static void on_metrics_gone(void *ctx UNUSED, struct serve_request *r)
+static void on_metrics_abort(void *ctx UNUSED, struct http_server_request *r)
 {
-        struct pending *p = serve_user(r);
+        struct telemetry_scrape *p = http_server_user_data(r);
 
-        authz_drop(p->ask);
+        authz_cancel(p->authz_request);
         free(p);
 }
 
-static void check_reader(struct telemetry *t, struct serve_request *r)
+static void authorize_scrape(struct telemetry *t, struct http_server_request *r)
 {
-        struct pending *p = calloc(1, sizeof(*p));
-        enum authz_verdict v = AUTHZ_FAILED;
+        struct telemetry_scrape *p = calloc(1, sizeof(*p));
+        enum authz_result result = AUTHZ_FAILED;
 
         if (p) {
-                *p = (struct pending){ .t = t, .r = r };
-                v = authz_check(t->authz, &p->ask, serve_bearer(r),
-                        serve_method(r)[0] == 'G' ? "get" : "head", serve_path(r), on_verdict, p);
+                *p = (struct telemetry_scrape){ .t = t, .r = r };
+                result = authz_check(t->authz, &p->authz_request, http_server_bearer(r),
+                        http_server_method(r)[0] == 'G' ? "get" : "head", http_server_path(r), on_authz_result, p);
         }
-        if (v == AUTHZ_PENDING) {
-                serve_set_user(r, p);
+        if (result == AUTHZ_PENDING) {
+                http_server_set_user_data(r, p);
                 return;
         }
         free(p);
-        reply_verdict(t, r, v);
+        reply_authz_result(t, r, result);
 }
 
-static void on_metrics(void *ctx, struct serve_request *r)
+static void on_metrics(void *ctx, struct http_server_request *r)
 {
         struct telemetry *t = ctx;
 
-        if (strcmp(serve_path(r), "/metrics") != 0)
+        if (strcmp(http_server_path(r), "/metrics") != 0)
                 reply_text(r, 404, "404 page not found\n");
         else if (!is_get(r))
                 reply_text(r, 405, "only GET\n");
         else if (!t->authz)
-                reply_page(t, r);
-        else if (!serve_bearer(r))
+                reply_metrics(t, r);
+        else if (!http_server_bearer(r))
                 reply_text(r, 401, "Unauthorized\n");
         else
-                check_reader(t, r);
+                authorize_scrape(t, r);
 }
 
 static uint64_t loop_now(void *ctx)
@@ -221,7 +221,7 @@ static struct telemetry *telemetry_free(struct telemetry *t)
         return NULL;
 }
 
-static void on_closed(void *ctx)
+static void on_child_closed(void *ctx)
 {
         struct telemetry *t = ctx;
         void (*closed)(void *ctx) = t->closed;
@@ -236,7 +236,7 @@ static void on_closed(void *ctx)
 
 static void on_anchor_closed(uv_handle_t *h)
 {
-        on_closed(h->data);
+        on_child_closed(h->data);
 }
 
 void telemetry_close(struct telemetry *t, void (*closed)(void *ctx), void *ctx)
@@ -247,45 +247,45 @@ void telemetry_close(struct telemetry *t, void (*closed)(void *ctx), void *ctx)
         t->closed = closed;
         t->closed_ctx = ctx;
         if (t->health)
-                serve_close(t->health, on_closed, t);
+                http_server_close(t->health, on_child_closed, t);
         if (t->metrics)
-                serve_close(t->metrics, on_closed, t);
+                http_server_close(t->metrics, on_child_closed, t);
         uv_close((uv_handle_t *)&t->anchor, on_anchor_closed);
 }
 
 static int start_health(struct telemetry *t, const struct telemetry_conf *conf, struct err *e)
 {
-        const struct serve_conf sc = { .address = conf->health_address,
+        const struct http_server_conf sc = { .address = conf->health_address,
                 .port = (uint16_t)MAX(conf->health_port, 0),
-                .max_connections = CONNECTIONS,
+                .max_connections = MAX_CONNECTIONS,
                 .on_request = on_health,
                 .ctx = t,
                 .reg = conf->reg };
-        int r = serve_new(&t->health, t->loop, &sc, e);
+        int r = http_server_new(&t->health, t->loop, &sc, e);
 
         t->n_open += r == 0;
         return r < 0 ? err_wrap(e, r, "health probes") : 0;
 }
 
-static int serve_metrics(
-        struct telemetry *t, const struct telemetry_conf *conf, const struct serve_tls *tls, struct err *e)
+static int start_metrics_server(
+        struct telemetry *t, const struct telemetry_conf *conf, const struct http_server_tls *tls, struct err *e)
 {
-        const struct serve_conf sc = { .port = (uint16_t)MAX(conf->metrics_port, 0),
+        const struct http_server_conf sc = { .port = (uint16_t)MAX(conf->metrics_port, 0),
                 .tls = tls,
                 .name = "metrics",
-                .max_connections = CONNECTIONS,
+                .max_connections = MAX_CONNECTIONS,
                 .on_request = on_metrics,
-                .on_gone = on_metrics_gone,
+                .on_abort = on_metrics_abort,
                 .ctx = t,
                 .reg = conf->reg };
-        int r = serve_new(&t->metrics, t->loop, &sc, e);
+        int r = http_server_new(&t->metrics, t->loop, &sc, e);
 
         t->n_open += r == 0;
         return r < 0 ? err_wrap(e, r, "metrics") : 0;
 }
 
 static int start_metrics_on_files(struct telemetry *t, const struct telemetry_conf *conf,
-        struct serve_tls *tls, const char *dir, struct err *e)
+        struct http_server_tls *tls, const char *dir, struct err *e)
 {
         CLEANUP(buf_fini) struct buf cert = BUF_INIT, key = BUF_INIT;
 
@@ -295,11 +295,11 @@ static int start_metrics_on_files(struct telemetry *t, const struct telemetry_co
                 return err_set(e, -ENOMEM, "no memory");
         tls->cert_file = cert.p;
         tls->key_file = key.p;
-        return serve_metrics(t, conf, tls, e);
+        return start_metrics_server(t, conf, tls, e);
 }
 
 static int start_metrics_self_signed(
-        struct telemetry *t, const struct telemetry_conf *conf, struct serve_tls *tls, struct err *e)
+        struct telemetry *t, const struct telemetry_conf *conf, struct http_server_tls *tls, struct err *e)
 {
         CLEANUP(freep) char *cert = NULL, *key = NULL;
         int r = tlsctx_self_signed(&cert, &key);
@@ -308,7 +308,7 @@ static int start_metrics_self_signed(
                 return err_set(e, r, "metrics: no certificate could be made");
         tls->cert_pem = cert;
         tls->key_pem = key;
-        r = serve_metrics(t, conf, tls, e);
+        r = start_metrics_server(t, conf, tls, e);
         OPENSSL_cleanse(key, strlen(key));
         return r;
 }
@@ -316,13 +316,13 @@ static int start_metrics_self_signed(
 static int start_metrics(struct telemetry *t, const struct telemetry_conf *conf, struct err *e)
 {
         const struct authz_conf ac = { .send = send_review, .now_ms = loop_now, .ctx = t };
-        struct serve_tls tls = { .min_version = conf->tls->min_version,
+        struct http_server_tls tls = { .min_version = conf->tls->min_version,
                 .ciphers = conf->tls->ciphers,
                 .groups = conf->tls->groups };
         int r;
 
         if (conf->metrics_plain)
-                return serve_metrics(t, conf, NULL, e);
+                return start_metrics_server(t, conf, NULL, e);
         r = authz_new(&t->authz, &ac);
         if (r < 0)
                 return err_set(e, r, "no memory");
@@ -366,12 +366,12 @@ int telemetry_new(struct telemetry **ret, uv_loop_t *loop, const struct telemetr
 
 uint16_t telemetry_health_port(const struct telemetry *t)
 {
-        return t->health ? serve_port(t->health) : 0;
+        return t->health ? http_server_port(t->health) : 0;
 }
 
 uint16_t telemetry_metrics_port(const struct telemetry *t)
 {
-        return t->metrics ? serve_port(t->metrics) : 0;
+        return t->metrics ? http_server_port(t->metrics) : 0;
 }
 
 int telemetry_kube_send(void *kube, struct kube_request **ret, const struct kube_call *call)

@@ -32,8 +32,8 @@ struct telemetry_conf {
         const struct tlsopt *tls;
         /* Liveness and readiness checks. A failing check appends an explanation to @reason. A NULL callback
          * always passes. Liveness should fail only if a restart would help. */
-        bool (*is_alive)(void *ctx, struct buf *why);
-        bool (*is_ready)(void *ctx, struct buf *why);
+        bool (*is_alive)(void *ctx, struct buf *reason);
+        bool (*is_ready)(void *ctx, struct buf *reason);
         void (*on_scrape)(void *ctx); /* Optional; called before each scrape to update gauges. */
         void *ctx;
         /* Sends the TokenReviews and SubjectAccessReviews: telemetry_kube_send, with the API client as

@@ -17,43 +17,43 @@
 
 #define PEM_MAX ((size_t)256 * 1024) /* Size limit of a PEM file. Real chains have a few KiB. */
 
-struct tlsctx_source {
+struct tlsctx_config {
         unsigned refs;
         char *cert_file, *key_file, *cert_pem, *key_pem, *ciphers, *groups;
         int min_version;
 };
 
-static bool copy(char **ret, const char *text)
+static bool copy_string(char **ret, const char *text)
 {
         *ret = text ? strdup(text) : NULL;
         return !text || *ret;
 }
 
-int tlsctx_source_new(struct tlsctx_source **ret, const struct serve_tls *tls)
+int tlsctx_config_new(struct tlsctx_config **ret, const struct http_server_tls *tls)
 {
-        struct tlsctx_source *t = calloc(1, sizeof(*t));
+        struct tlsctx_config *t = calloc(1, sizeof(*t));
 
         if (!t)
                 return -ENOMEM;
         t->refs = 1;
         t->min_version = tls->min_version;
-        if (!copy(&t->cert_file, tls->cert_file) || !copy(&t->key_file, tls->key_file) ||
-                !copy(&t->cert_pem, tls->cert_pem) || !copy(&t->key_pem, tls->key_pem) ||
-                !copy(&t->ciphers, tls->ciphers) || !copy(&t->groups, tls->groups)) {
-                tlsctx_source_unref(t);
+        if (!copy_string(&t->cert_file, tls->cert_file) || !copy_string(&t->key_file, tls->key_file) ||
+                !copy_string(&t->cert_pem, tls->cert_pem) || !copy_string(&t->key_pem, tls->key_pem) ||
+                !copy_string(&t->ciphers, tls->ciphers) || !copy_string(&t->groups, tls->groups)) {
+                tlsctx_config_unref(t);
                 return -ENOMEM;
         }
         *ret = t;
         return 0;
 }
 
-struct tlsctx_source *tlsctx_source_ref(struct tlsctx_source *t)
+struct tlsctx_config *tlsctx_config_ref(struct tlsctx_config *t)
 {
         t->refs++;
         return t;
 }
 
-struct tlsctx_source *tlsctx_source_unref(struct tlsctx_source *t)
+struct tlsctx_config *tlsctx_config_unref(struct tlsctx_config *t)
 {
         if (!t || --t->refs > 0)
                 return NULL;
@@ -69,12 +69,12 @@ struct tlsctx_source *tlsctx_source_unref(struct tlsctx_source *t)
         return NULL;
 }
 
-bool tlsctx_source_has_files(const struct tlsctx_source *t)
+bool tlsctx_config_has_files(const struct tlsctx_config *t)
 {
         return t->cert_file && t->key_file;
 }
 
-void tlsctx_source_stamp(const struct tlsctx_source *t, struct tlsctx_stamp *ret)
+void tlsctx_config_stamp(const struct tlsctx_config *t, struct tlsctx_stamp *ret)
 {
         const char *files[] = { t->cert_file, t->key_file };
 
@@ -120,12 +120,12 @@ static int read_file(struct buf *out, const char *path, struct err *e)
 }
 
 /* Stores OpenSSL's most recent error in @e and clears OpenSSL's error queue. Returns @code. */
-static int openssl_error(struct err *e, int code, const char *what)
+static int openssl_error(struct err *e, int code, const char *context)
 {
-        const char *why = ERR_reason_error_string(ERR_peek_last_error());
+        const char *reason = ERR_reason_error_string(ERR_peek_last_error());
 
         ERR_clear_error();
-        return err_set(e, code, "%s: %s", what, why ? why : "no memory");
+        return err_set(e, code, "%s: %s", context, reason ? reason : "no memory");
 }
 
 /* Passphrase callback that rejects encrypted keys. Without the callback, OpenSSL would prompt on the
@@ -164,7 +164,7 @@ static int use_chain(SSL_CTX *ctx, const char *pem, struct err *e)
 {
         CLEANUP(bio_freep) BIO *bio = text_bio(pem);
         CLEANUP(x509_freep) X509 *leaf = NULL;
-        X509 *more;
+        X509 *intermediate;
 
         if (!bio)
                 return -ENOMEM;
@@ -173,9 +173,9 @@ static int use_chain(SSL_CTX *ctx, const char *pem, struct err *e)
                 return openssl_error(e, ERR_MALFORMED, "certificate");
         if (SSL_CTX_use_certificate(ctx, leaf) != 1)
                 return openssl_error(e, ERR_MALFORMED, "certificate");
-        while ((more = PEM_read_bio_X509(bio, NULL, no_passphrase, NULL))) {
-                if (SSL_CTX_add0_chain_cert(ctx, more) != 1) {
-                        X509_free(more);
+        while ((intermediate = PEM_read_bio_X509(bio, NULL, no_passphrase, NULL))) {
+                if (SSL_CTX_add0_chain_cert(ctx, intermediate) != 1) {
+                        X509_free(intermediate);
                         return openssl_error(e, ERR_MALFORMED, "certificate chain");
                 }
         }
@@ -205,17 +205,17 @@ static int use_key(SSL_CTX *ctx, const char *pem, struct err *e)
 static int choose_alpn(SSL *ssl UNUSED, const unsigned char **out, unsigned char *out_len,
         const unsigned char *in, unsigned in_len, void *arg UNUSED)
 {
-        static const unsigned char ours[] = "\x08http/1.1";
+        static const unsigned char supported[] = "\x08http/1.1";
         unsigned char *chosen;
 
-        if (SSL_select_next_proto(&chosen, out_len, ours, sizeof(ours) - 1, in, in_len) !=
+        if (SSL_select_next_proto(&chosen, out_len, supported, sizeof(supported) - 1, in, in_len) !=
                 OPENSSL_NPN_NEGOTIATED)
                 return SSL_TLSEXT_ERR_ALERT_FATAL;
         *out = chosen;
         return SSL_TLSEXT_ERR_OK;
 }
 
-static int configure(SSL_CTX *ctx, const struct tlsctx_source *t, struct err *e)
+static int configure_context(SSL_CTX *ctx, const struct tlsctx_config *t, struct err *e)
 {
         /* Disable session tickets, because a resumed session would outlive the certificate. Release the
          * buffers between records, so that an idle connection uses little memory. */
@@ -237,20 +237,20 @@ static int configure(SSL_CTX *ctx, const struct tlsctx_source *t, struct err *e)
         return 0;
 }
 
-static void wipe(struct buf *b)
+static void buf_wipe(struct buf *b)
 {
         if (b->p)
                 OPENSSL_cleanse(b->p, b->cap);
         buf_fini(b);
 }
 
-int tlsctx_new(SSL_CTX **ret, const struct tlsctx_source *t, struct err *e)
+int tlsctx_new(SSL_CTX **ret, const struct tlsctx_config *t, struct err *e)
 {
-        CLEANUP(wipe) struct buf cert = BUF_INIT, key = BUF_INIT;
+        CLEANUP(buf_wipe) struct buf cert = BUF_INIT, key = BUF_INIT;
         CLEANUP(ctx_freep) SSL_CTX *ctx = NULL;
         int r = 0;
 
-        if (tlsctx_source_has_files(t)) {
+        if (tlsctx_config_has_files(t)) {
                 r = read_file(&cert, t->cert_file, e);
                 if (r == 0)
                         r = read_file(&key, t->key_file, e);
@@ -262,7 +262,7 @@ int tlsctx_new(SSL_CTX **ret, const struct tlsctx_source *t, struct err *e)
         ctx = SSL_CTX_new(TLS_server_method());
         if (!ctx)
                 return openssl_error(e, -ENOMEM, "TLS");
-        r = configure(ctx, t, e);
+        r = configure_context(ctx, t, e);
         if (r == 0)
                 r = use_chain(ctx, cert.p ? cert.p : t->cert_pem ? t->cert_pem : "", e);
         if (r == 0)
@@ -273,7 +273,7 @@ int tlsctx_new(SSL_CTX **ret, const struct tlsctx_source *t, struct err *e)
         return 0;
 }
 
-static int64_t seconds_of(const ASN1_TIME *at)
+static int64_t asn1_to_unix_time(const ASN1_TIME *at)
 {
         struct tm tm;
 
@@ -284,8 +284,8 @@ void tlsctx_validity(SSL_CTX *ctx, int64_t *ret_not_before, int64_t *ret_not_aft
 {
         const X509 *x = SSL_CTX_get0_certificate(ctx);
 
-        *ret_not_before = x ? seconds_of(X509_get0_notBefore(x)) : 0;
-        *ret_not_after = x ? seconds_of(X509_get0_notAfter(x)) : 0;
+        *ret_not_before = x ? asn1_to_unix_time(X509_get0_notBefore(x)) : 0;
+        *ret_not_after = x ? asn1_to_unix_time(X509_get0_notAfter(x)) : 0;
 }
 
 static bool add_extension(X509 *x, int nid, const char *value)
@@ -297,7 +297,7 @@ static bool add_extension(X509 *x, int nid, const char *value)
         return ok;
 }
 
-static bool fill(X509 *x, EVP_PKEY *key)
+static bool fill_self_signed(X509 *x, EVP_PKEY *key)
 {
         static const unsigned char cn[] = "localhost";
         X509_NAME *name = X509_get_subject_name(x);
@@ -332,7 +332,7 @@ int tlsctx_self_signed(char **ret_cert, char **ret_key)
         CLEANUP(freep) char *cert = NULL;
         char *text;
 
-        if (!key || !x || !cert_bio || !key_bio || !fill(x, key) || PEM_write_bio_X509(cert_bio, x) != 1 ||
+        if (!key || !x || !cert_bio || !key_bio || !fill_self_signed(x, key) || PEM_write_bio_X509(cert_bio, x) != 1 ||
                 PEM_write_bio_PrivateKey(key_bio, key, NULL, NULL, 0, NULL, NULL) != 1) {
                 ERR_clear_error();
                 return -ENOMEM;

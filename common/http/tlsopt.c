@@ -61,21 +61,21 @@ static const struct {
 static const struct {
         unsigned id;
         const char *openssl; /* OpenSSL's name; NULL if OpenSSL 3.0 lacks the group. */
-} curves_known[] = {
+} known_curves[] = {
         { 23, "P-256" }, { 24, "P-384" }, { 25, "P-521" }, { 29, "X25519" },
         { 4587, NULL }, /* SecP256r1MLKEM768 */
         { 4588, NULL }, /* X25519MLKEM768 */
         { 4589, NULL }, /* SecP384r1MLKEM1024 */
 };
 
-struct item {
+struct tlsopt_item {
         const char *p;
         size_t len;
 };
 
 /* Consumes the next item of a comma-separated list and strips the spaces around the item. Returns false at
  * the end of the list. */
-static bool next_item(struct item *ret, const char **list)
+static bool next_item(struct tlsopt_item *ret, const char **list)
 {
         const char *p = *list, *end;
 
@@ -87,11 +87,11 @@ static bool next_item(struct item *ret, const char **list)
                 p++;
         while (end > p && end[-1] == ' ')
                 end--;
-        *ret = (struct item){ p, (size_t)(end - p) };
+        *ret = (struct tlsopt_item){ p, (size_t)(end - p) };
         return true;
 }
 
-static void append(struct buf *list, char sep, const char *text, size_t len)
+static void append_item(struct buf *list, char sep, const char *text, size_t len)
 {
         if (list->len > 0)
                 buf_addc(list, sep);
@@ -101,7 +101,7 @@ static void append(struct buf *list, char sep, const char *text, size_t len)
 static int parse_ciphers(
         struct buf *ret, struct buf *skipped, bool *ret_only13, const char *list, struct err *e)
 {
-        struct item it;
+        struct tlsopt_item it;
         bool any13 = false;
 
         while (next_item(&it, &list)) {
@@ -115,9 +115,9 @@ static int parse_ciphers(
                                 (int)MIN(it.len, (size_t)80), it.p);
                 any13 |= suites[i].tls13;
                 if (suites[i].openssl)
-                        append(ret, ':', suites[i].openssl, strlen(suites[i].openssl));
+                        append_item(ret, ':', suites[i].openssl, strlen(suites[i].openssl));
                 else if (!suites[i].tls13)
-                        append(skipped, ',', it.p, it.len);
+                        append_item(skipped, ',', it.p, it.len);
         }
         if (buf_ok(ret) && ret->len == 0 && !any13)
                 return err_set(e, -EINVAL, "none of these cipher suites is available: %s", buf_str(skipped));
@@ -125,7 +125,7 @@ static int parse_ciphers(
         return 0;
 }
 
-static bool number(unsigned *ret, struct item it)
+static bool parse_curve_id(unsigned *ret, struct tlsopt_item it)
 {
         unsigned n = 0;
 
@@ -141,26 +141,26 @@ static bool number(unsigned *ret, struct item it)
 static int parse_curves(struct buf *ret, struct buf *skipped, const char *list, struct err *e)
 {
         uint32_t seen = 0;
-        struct item it;
+        struct tlsopt_item it;
         unsigned id;
 
         while (next_item(&it, &list)) {
                 size_t i = 0;
 
-                if (!number(&id, it))
+                if (!parse_curve_id(&id, it))
                         return err_set(e, -EINVAL, "curve \"%.*s\" is not a number from 1 to 65535",
                                 (int)MIN(it.len, (size_t)80), it.p);
-                while (i < ARRAY_LEN(curves_known) && curves_known[i].id != id)
+                while (i < ARRAY_LEN(known_curves) && known_curves[i].id != id)
                         i++;
-                if (i == ARRAY_LEN(curves_known))
+                if (i == ARRAY_LEN(known_curves))
                         return err_set(e, -EINVAL, "curve %u is unknown", id);
                 if (seen >> i & 1)
                         return err_set(e, -EINVAL, "curve %u is given twice", id);
                 seen |= UINT32_C(1) << i;
-                if (curves_known[i].openssl)
-                        append(ret, ':', curves_known[i].openssl, strlen(curves_known[i].openssl));
+                if (known_curves[i].openssl)
+                        append_item(ret, ':', known_curves[i].openssl, strlen(known_curves[i].openssl));
                 else
-                        append(skipped, ',', it.p, it.len);
+                        append_item(skipped, ',', it.p, it.len);
         }
         if (buf_ok(ret) && ret->len == 0)
                 return err_set(e, -EINVAL, "none of these curves is available: %s", buf_str(skipped));

@@ -41,7 +41,7 @@
 struct question {
         TAILQ_ENTRY(question) next; /* Link in waiting_for_cache or waiting_for_list. */
         struct webhook *w;
-        struct serve_request *r;
+        struct http_server_request *r;
         struct admit *a;
         struct look *look; /* The one-shot list in progress; NULL if none. */
         enum admit_kind looked[LOOK_MAX];
@@ -59,7 +59,7 @@ struct webhook {
         struct webhook_conf conf;
         uv_loop_t *loop;
         uv_timer_t timer; /* Fires for the next attempt to listen and for requests that wait for the cache. */
-        struct serve *serve;
+        struct http_server *serve;
         struct certstore *certs;
         struct informer *pools, *ads;
         bool files; /* The certificate is read from cert_dir, until the rotator delivers one. */
@@ -166,7 +166,7 @@ static void count(struct webhook *w, const char *path, int status, uint64_t sinc
         series_observe(metrics_with(w->m_latency, path), (double)(uv_hrtime() - since_ns) / 1e9);
 }
 
-static void reply_error(struct webhook *w, struct serve_request *r, const char *path, int code,
+static void reply_error(struct webhook *w, struct http_server_request *r, const char *path, int code,
         const char *words, uint64_t since_ns)
 {
         int status = code == ERR_MISSING ? 404 : code == ERR_TOO_BIG ? 413 : code == -ENOMEM ? 503 : 400;
@@ -177,7 +177,7 @@ static void reply_error(struct webhook *w, struct serve_request *r, const char *
                         F_STR("error", words));
         buf_addf(&text, "%s\n", words);
         count(w, path, status, since_ns);
-        serve_reply(r, status, "text/plain; charset=utf-8", buf_str(&text), text.len);
+        http_server_reply(r, status, "text/plain; charset=utf-8", buf_str(&text), text.len);
 }
 
 static void await_pool(struct webhook *w, const char *name)
@@ -222,7 +222,7 @@ static void settle(struct question *q)
                 r = admit_answer(q->a, &world, &out);
         for (size_t k = 0; k < N_ADMIT_KINDS; k++)
                 free(owned[k]);
-        serve_set_user(q->r, NULL);
+        http_server_set_user_data(q->r, NULL);
         if (r < 0) {
                 reply_error(w, q->r, admit_path(q->a), r, "no memory", q->since_ns);
         } else {
@@ -230,7 +230,7 @@ static void settle(struct question *q)
                 if (admit_changes_pools(q->a))
                         await_pool(w, admit_name(q->a));
                 count(w, admit_path(q->a), 200, q->since_ns);
-                serve_reply(q->r, 200, JSON, buf_str(&out), out.len);
+                http_server_reply(q->r, 200, JSON, buf_str(&out), out.len);
         }
         question_free(q);
 }
@@ -323,7 +323,7 @@ static void ask(struct question *q, bool may_wait)
 /* ---- HTTP requests ---- */
 
 static void answer_conversion(
-        struct webhook *w, struct serve_request *r, const char *body, size_t len, uint64_t since_ns)
+        struct webhook *w, struct http_server_request *r, const char *body, size_t len, uint64_t since_ns)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };
@@ -334,34 +334,34 @@ static void answer_conversion(
                 return;
         }
         count(w, CONVERT_PATH, 200, since_ns);
-        serve_reply(r, 200, JSON, buf_str(&out), out.len);
+        http_server_reply(r, 200, JSON, buf_str(&out), out.len);
 }
 
-static void on_request(void *ctx, struct serve_request *r)
+static void on_request(void *ctx, struct http_server_request *r)
 {
         struct webhook *w = ctx;
         uint64_t since_ns = uv_hrtime();
         struct question *q = NULL;
         struct err e = { "" };
         size_t len;
-        const char *body = serve_body(r, &len);
+        const char *body = http_server_body(r, &len);
         int code = -ENOMEM;
 
-        if (strcmp(serve_method(r), "POST") != 0) {
-                serve_reply(r, 405, "text/plain; charset=utf-8", "only POST\n", 10);
+        if (strcmp(http_server_method(r), "POST") != 0) {
+                http_server_reply(r, 405, "text/plain; charset=utf-8", "only POST\n", 10);
                 return;
         }
-        if (strcmp(serve_path(r), CONVERT_PATH) == 0) {
+        if (strcmp(http_server_path(r), CONVERT_PATH) == 0) {
                 answer_conversion(w, r, body, len, since_ns);
                 return;
         }
         q = calloc(1, sizeof(*q));
         if (q)
-                code = admit_new(&q->a, serve_path(r), body, len, &e);
+                code = admit_new(&q->a, http_server_path(r), body, len, &e);
         if (code < 0) {
                 /* Do not use an unknown path as a metric label, because any client could then create
                  * unlimited series. */
-                reply_error(w, r, code == ERR_MISSING ? "unknown" : serve_path(r), code,
+                reply_error(w, r, code == ERR_MISSING ? "unknown" : http_server_path(r), code,
                         e.text[0] != '\0' ? e.text : err_name(code), since_ns);
                 free(q);
                 return;
@@ -369,14 +369,14 @@ static void on_request(void *ctx, struct serve_request *r)
         q->w = w;
         q->r = r;
         q->since_ns = since_ns;
-        serve_set_user(r, q);
+        http_server_set_user_data(r, q);
         ask(q, len <= WAIT_BODY);
 }
 
-static void on_gone(void *ctx, struct serve_request *r)
+static void on_gone(void *ctx, struct http_server_request *r)
 {
         struct webhook *w = ctx;
-        struct question *q = serve_user(r);
+        struct question *q = http_server_user_data(r);
 
         if (!q)
                 return;
@@ -390,9 +390,9 @@ static void on_gone(void *ctx, struct serve_request *r)
 
 /* ---- listener and certificates ---- */
 
-static void fill_tls(const struct webhook *w, struct serve_tls *tls)
+static void fill_tls(const struct webhook *w, struct http_server_tls *tls)
 {
-        *tls = (struct serve_tls){ .min_version = w->conf.tls->min_version,
+        *tls = (struct http_server_tls){ .min_version = w->conf.tls->min_version,
                 .ciphers = w->conf.tls->ciphers,
                 .groups = w->conf.tls->groups };
         if (w->crt) {
@@ -406,15 +406,15 @@ static void fill_tls(const struct webhook *w, struct serve_tls *tls)
 
 static void listen_now(struct webhook *w)
 {
-        struct serve_tls tls;
-        struct serve_conf conf = { .port = (uint16_t)w->conf.port,
+        struct http_server_tls tls;
+        struct http_server_conf conf = { .port = (uint16_t)w->conf.port,
                 .tls = &tls,
                 .name = "webhook",
                 .max_connections = CONNECTIONS,
                 .max_body = ADMIT_BODY_MAX,
-                .max_bodies = BODIES_MAX,
+                .max_total_body = BODIES_MAX,
                 .on_request = on_request,
-                .on_gone = on_gone,
+                .on_abort = on_gone,
                 .ctx = w,
                 .reg = kube_metrics(w->conf.kube) };
         struct err e = { "" };
@@ -424,10 +424,10 @@ static void listen_now(struct webhook *w)
         if (w->serve || w->closing || (!w->files && !w->crt))
                 return;
         fill_tls(w, &tls);
-        r = serve_new(&w->serve, w->loop, &conf, &e);
+        r = http_server_new(&w->serve, w->loop, &conf, &e);
         if (r == 0) {
                 w->n_open++;
-                log_info("webhooks are served", F_UINT("port", serve_port(w->serve)));
+                log_info("webhooks are served", F_UINT("port", http_server_port(w->serve)));
                 return;
         }
         if (log_limit_ok(&w->say, uv_now(w->loop), SAY_MS, NULL))
@@ -447,7 +447,7 @@ static void wipe(char **text)
 static void on_cert(void *ctx, const char *crt, const char *key)
 {
         struct webhook *w = ctx;
-        struct serve_tls tls;
+        struct http_server_tls tls;
         struct err e = { "" };
 
         wipe(&w->crt);
@@ -464,7 +464,7 @@ static void on_cert(void *ctx, const char *crt, const char *key)
         fill_tls(w, &tls);
         if (!w->serve)
                 arm(w, w->listen_ms = uv_now(w->loop));
-        else if (serve_set_tls(w->serve, &tls, &e) < 0)
+        else if (http_server_set_tls(w->serve, &tls, &e) < 0)
                 log_error("the new webhook certificate cannot be used, the old one stays",
                         F_STR("error", e.text));
         else
@@ -568,7 +568,7 @@ void webhook_close(struct webhook *w, void (*closed)(void *ctx), void *ctx)
                 certstore_close(TAKE(w->certs), released, w);
         if (w->serve)
                 /* Frees every waiting request through on_request_aborted(). */
-                serve_close(TAKE(w->serve), released, w);
+                http_server_close(TAKE(w->serve), released, w);
         if (w->pools)
                 informer_close(TAKE(w->pools), released, w);
         if (w->ads)
@@ -661,11 +661,11 @@ bool webhook_is_ready(const struct webhook *w, struct buf *why)
                 buf_adds(why, "webhooks are not served yet");
                 return false;
         }
-        switch (serve_cert(w->serve, why)) {
-        case SERVE_CERT_NONE:
-        case SERVE_CERT_EXPIRED: return false; /* The API server would reject the certificate. */
-        case SERVE_CERT_OLD: buf_reset(why); break;
-        case SERVE_CERT_GOOD: break;
+        switch (http_server_cert_state(w->serve, why)) {
+        case HTTP_SERVER_CERT_NONE:
+        case HTTP_SERVER_CERT_EXPIRED: return false; /* The API server would reject the certificate. */
+        case HTTP_SERVER_CERT_STALE: buf_reset(why); break;
+        case HTTP_SERVER_CERT_GOOD: break;
         }
         if (!informer_is_synced(w->pools) || !informer_is_synced(w->ads)) {
                 buf_adds(why, "webhooks: pools and advertisements are not listed yet");
@@ -676,5 +676,5 @@ bool webhook_is_ready(const struct webhook *w, struct buf *why)
 
 uint16_t webhook_port(const struct webhook *w)
 {
-        return w->serve ? serve_port(w->serve) : 0;
+        return w->serve ? http_server_port(w->serve) : 0;
 }

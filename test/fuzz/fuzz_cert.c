@@ -71,20 +71,20 @@ static void keep(const struct cert_set *s)
 
 static void serve(const char *pem)
 {
-        const struct serve_tls tls = { .cert_pem = pem, .key_pem = pem };
-        struct tlsctx_source *source = NULL;
+        const struct http_server_tls tls = { .cert_pem = pem, .key_pem = pem };
+        struct tlsctx_config *source = NULL;
         int64_t begin_s, end_s;
         SSL_CTX *ctx = NULL;
         struct err e = { "" };
 
-        require(tlsctx_source_new(&source, &tls) == 0);
+        require(tlsctx_config_new(&source, &tls) == 0);
         if (tlsctx_new(&ctx, source, &e) == 0)
                 tlsctx_validity(ctx, &begin_s, &end_s);
         else
                 require(!ctx && e.text[0] != '\0');
         require(ERR_peek_error() == 0);
         SSL_CTX_free(ctx);
-        tlsctx_source_unref(source);
+        tlsctx_config_unref(source);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

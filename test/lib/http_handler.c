@@ -26,7 +26,7 @@ void owner_on_closed(void *ctx)
         o->s = NULL;
 }
 
-static void forget(struct owner *o, struct serve_request *r)
+static void forget(struct owner *o, struct http_server_request *r)
 {
         for (unsigned i = 0; i < o->n_waiting; i++) {
                 if (o->waiting[i] == r) {
@@ -37,7 +37,7 @@ static void forget(struct owner *o, struct serve_request *r)
         require(false); /* on_abort was called for a request that was not pending. */
 }
 
-void owner_on_request(void *ctx, struct serve_request *r)
+void owner_on_request(void *ctx, struct http_server_request *r)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         struct owner *o = ctx;
@@ -45,53 +45,53 @@ void owner_on_request(void *ctx, struct serve_request *r)
         size_t len;
 
         o->n_requests++;
-        require(serve_user(r) == NULL);
-        serve_set_user(r, o);
+        require(http_server_user_data(r) == NULL);
+        http_server_set_user_data(r, o);
         if (o->close_in_request)
-                serve_close(o->s, owner_on_closed, o);
-        if (strcmp(serve_path(r), "/later") == 0 || strcmp(serve_path(r), "/never") == 0) {
+                http_server_close(o->s, owner_on_closed, o);
+        if (strcmp(http_server_path(r), "/later") == 0 || strcmp(http_server_path(r), "/never") == 0) {
                 require(o->n_waiting < ARRAY_LEN(o->waiting));
                 o->waiting[o->n_waiting++] = r;
                 return;
         }
-        if (strcmp(serve_path(r), "/big") == 0) {
-                serve_reply(r, 200, "text/plain", o->big, OWNER_BIG);
+        if (strcmp(http_server_path(r), "/big") == 0) {
+                http_server_reply(r, 200, "text/plain", o->big, OWNER_BIG);
                 return;
         }
-        if (strcmp(serve_path(r), "/taken") == 0) {
+        if (strcmp(http_server_path(r), "/taken") == 0) {
                 buf_add(&text, o->big, OWNER_BIG);
-                serve_reply_take(r, 200, "text/plain", &text);
+                http_server_reply_take(r, 200, "text/plain", &text);
                 require(text.len == 0);
                 return;
         }
-        body = serve_body(r, &len);
-        buf_addf(&text, "%s %s?%s [%s] ", serve_method(r), serve_path(r), serve_query(r),
-                serve_bearer(r) ? serve_bearer(r) : "-");
+        body = http_server_body(r, &len);
+        buf_addf(&text, "%s %s?%s [%s] ", http_server_method(r), http_server_path(r), http_server_query(r),
+                http_server_bearer(r) ? http_server_bearer(r) : "-");
         buf_add(&text, body, len);
-        serve_reply(r, 200, "text/plain", text.p, text.len);
+        http_server_reply(r, 200, "text/plain", text.p, text.len);
 }
 
-static void on_gone(void *ctx, struct serve_request *r)
+static void on_gone(void *ctx, struct http_server_request *r)
 {
         struct owner *o = ctx;
 
-        require(serve_user(r) == o);
+        require(http_server_user_data(r) == o);
         o->n_gone++;
         forget(o, r);
         if (o->close_in_gone)
-                serve_close(o->s, owner_on_closed, o);
+                http_server_close(o->s, owner_on_closed, o);
 }
 
 void owner_answer(struct owner *o)
 {
         while (o->n_waiting > 0) {
-                struct serve_request *r = o->waiting[--o->n_waiting];
+                struct http_server_request *r = o->waiting[--o->n_waiting];
 
-                serve_reply(r, 200, "text/plain", "at last", 7);
+                http_server_reply(r, 200, "text/plain", "at last", 7);
         }
 }
 
-void owner_start(struct owner *o, struct serve_conf conf)
+void owner_start(struct owner *o, struct http_server_conf conf)
 {
         struct err e = { "" };
 
@@ -107,17 +107,17 @@ void owner_start(struct owner *o, struct serve_conf conf)
         if (!conf.address)
                 conf.address = "127.0.0.1";
         conf.on_request = owner_on_request;
-        conf.on_gone = on_gone;
+        conf.on_abort = on_gone;
         conf.ctx = o;
         conf.reg = o->reg;
-        ck_assert_msg(serve_new(&o->s, &o->loop, &conf, &e) == 0, "%s", e.text);
-        ck_assert_uint_gt(serve_port(o->s), 0);
+        ck_assert_msg(http_server_new(&o->s, &o->loop, &conf, &e) == 0, "%s", e.text);
+        ck_assert_uint_gt(http_server_port(o->s), 0);
 }
 
 void owner_stop(struct owner *o)
 {
         if (o->s)
-                serve_close(o->s, owner_on_closed, o);
+                http_server_close(o->s, owner_on_closed, o);
         ck_assert_uint_eq(o->n_closed, 0);
         (void)uv_run(&o->loop, UV_RUN_DEFAULT);
         ck_assert_uint_eq(o->n_closed, 1);
@@ -154,7 +154,7 @@ void pair_free(struct pair *p)
         free(p->key);
 }
 
-void owner_start_tls(struct owner *o, struct serve_conf conf, struct serve_tls tls)
+void owner_start_tls(struct owner *o, struct http_server_conf conf, struct http_server_tls tls)
 {
         struct pair p = pair_new();
 

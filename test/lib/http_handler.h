@@ -15,9 +15,9 @@
 
 struct owner {
         uv_loop_t loop;
-        struct serve *s;
+        struct http_server *s;
         struct metrics *reg;
-        struct serve_request *waiting[64];
+        struct http_server_request *waiting[64];
         unsigned n_waiting, n_requests, n_gone, n_closed;
         bool close_in_request, close_in_gone;
         char *big;
@@ -25,9 +25,9 @@ struct owner {
 
 /* Starts the server, on 127.0.0.1 unless @conf has an address. The fixture replaces the callbacks in
  * @conf. */
-void owner_start(struct owner *o, struct serve_conf conf);
+void owner_start(struct owner *o, struct http_server_conf conf);
 /* Starts the server with a self-signed certificate. */
-void owner_start_tls(struct owner *o, struct serve_conf conf, struct serve_tls tls);
+void owner_start_tls(struct owner *o, struct http_server_conf conf, struct http_server_tls tls);
 /* Closes the server if it is still open, runs the loop until it ends, and asserts that no request or handle
  * remains. */
 void owner_stop(struct owner *o);
@@ -36,7 +36,7 @@ void owner_answer(struct owner *o); /* Replies to all pending requests. */
  * large response and verifies it. */
 void owner_read_big(struct owner *o, struct client *c, const char *before, size_t turns);
 
-void owner_on_request(void *ctx, struct serve_request *r);
+void owner_on_request(void *ctx, struct http_server_request *r);
 void owner_on_closed(void *ctx);
 bool owner_one_waits(void *ctx); /* This function and the next are predicates for tcp_client_run_until(). */
 bool owner_one_is_gone(void *ctx);

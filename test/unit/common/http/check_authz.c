@@ -35,7 +35,7 @@ struct api {
         int send_error;
         uint64_t now_ms;
         struct authz *a;
-        enum authz_verdict verdicts[64];
+        enum authz_result verdicts[64];
         unsigned n_verdicts;
         bool free_in_done;
 };
@@ -62,7 +62,7 @@ static uint64_t fake_now(void *ctx)
         return ((struct api *)ctx)->now_ms;
 }
 
-static void on_verdict(void *ctx, enum authz_verdict v)
+static void on_verdict(void *ctx, enum authz_result v)
 {
         struct api *api = ctx;
 
@@ -95,15 +95,15 @@ static void start(struct api *api)
         ck_assert_int_eq(authz_new(&api->a, &conf), 0);
 }
 
-static enum authz_verdict ask_for(
-        struct api *api, const char *token, const char *verb, struct authz_ask **ret)
+static enum authz_result ask_for(
+        struct api *api, const char *token, const char *verb, struct authz_request **ret)
 {
         return authz_check(api->a, ret, token, verb, "/metrics", on_verdict, api);
 }
 
-static enum authz_verdict ask(struct api *api, const char *token)
+static enum authz_result ask(struct api *api, const char *token)
 {
-        struct authz_ask *q;
+        struct authz_request *q;
 
         return ask_for(api, token, "get", &q);
 }
@@ -139,7 +139,7 @@ static const struct {
         const char *token_body;
         const char *access_body; /* NULL if no SubjectAccessReview is expected. */
         int access_status;
-        enum authz_verdict want;
+        enum authz_result want;
 } reviews[] = {
         { "allowed", 0, 201, KNOWN, MAY, 201, AUTHZ_ALLOWED },
         { "not allowed", 0, 201, KNOWN, MAY_NOT, 201, AUTHZ_DENIED },
@@ -150,14 +150,14 @@ static const struct {
         { "access: no status", 0, 201, KNOWN, "{}", 201, AUTHZ_FAILED },
         { "access: no json", 0, 201, KNOWN, "<html>", 201, AUTHZ_FAILED },
         { "access: forbidden to ask", 0, 201, KNOWN, MAY, 403, AUTHZ_FAILED },
-        { "invalid token", 0, 201, UNKNOWN, NULL, 0, AUTHZ_NOBODY },
+        { "invalid token", 0, 201, UNKNOWN, NULL, 0, AUTHZ_UNAUTHENTICATED },
         { "authenticated without a user", 0, 201, "{\"status\":{\"authenticated\":true}}", NULL, 0,
-                AUTHZ_NOBODY },
+                AUTHZ_UNAUTHENTICATED },
         { "anonymous", 0, 201,
                 "{\"status\":{\"authenticated\":true,\"user\":{\"username\":\"system:anonymous\"}}}", NULL, 0,
-                AUTHZ_NOBODY },
+                AUTHZ_UNAUTHENTICATED },
         { "user but not authenticated", 0, 201, "{\"status\":{\"authenticated\":false,\"user\":" USER "}}",
-                NULL, 0, AUTHZ_NOBODY },
+                NULL, 0, AUTHZ_UNAUTHENTICATED },
         { "token: forbidden to ask", 0, 403, "{\"kind\":\"Status\"}", NULL, 0, AUTHZ_FAILED },
         { "token: server error", 0, 500, "", NULL, 0, AUTHZ_FAILED },
         { "token: no answer", -ETIMEDOUT, 0, "", NULL, 0, AUTHZ_FAILED },
@@ -225,7 +225,7 @@ START_TEST(invalid_tokens_are_remembered)
         ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
         answer(&api, 0, 201, UNKNOWN);
         api.now_ms += 59999;
-        ck_assert_int_eq(ask(&api, "t"), AUTHZ_NOBODY);
+        ck_assert_int_eq(ask(&api, "t"), AUTHZ_UNAUTHENTICATED);
         api.now_ms += 1;
         ck_assert_int_eq(ask(&api, "t"), AUTHZ_PENDING);
         answer(&api, 0, 201, UNKNOWN);
@@ -235,7 +235,7 @@ END_TEST
 
 START_TEST(verbs_and_tokens_differ)
 {
-        struct authz_ask *q;
+        struct authz_request *q;
         struct api api;
 
         start(&api);
@@ -269,7 +269,7 @@ START_TEST(cache_is_bounded)
         }
         for (int i = 199; i >= 199 - 63; i--) { /* The 64 most recent tokens are cached. */
                 (void)snprintf(token, sizeof(token), "%d", i);
-                ck_assert_int_eq(ask(&api, token), AUTHZ_NOBODY);
+                ck_assert_int_eq(ask(&api, token), AUTHZ_UNAUTHENTICATED);
         }
         ck_assert_int_eq(ask(&api, "0"), AUTHZ_PENDING);
         answer(&api, 0, 201, UNKNOWN);
@@ -323,7 +323,7 @@ END_TEST
  * authz is freed at the same two points instead. */
 START_TEST(nobody_waits)
 {
-        struct authz_ask *q;
+        struct authz_request *q;
         struct api api;
 
         start(&api);
@@ -331,7 +331,7 @@ START_TEST(nobody_waits)
         if (_i % 2 == 1)
                 answer(&api, 0, 201, KNOWN);
         if (_i < 2)
-                authz_drop(q);
+                authz_cancel(q);
         else
                 api.a = authz_free(api.a);
         answer(&api, 0, 201, _i % 2 ? MAY : KNOWN);
@@ -367,7 +367,7 @@ END_TEST
 START_TEST(without_memory)
 {
         for (unsigned n = 0;; n++) {
-                enum authz_verdict v;
+                enum authz_result v;
                 struct api api;
                 bool failed;
 

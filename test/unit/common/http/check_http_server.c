@@ -54,8 +54,8 @@ START_TEST(exchanges_requests)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ .max_body = 8 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start(&o, (struct http_server_conf){ .max_body = 8 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_expect(&c, exchanges[_i].text, exchanges[_i].status, exchanges[_i].body);
         if (exchanges[_i].closes)
                 client_wait_closed(&c);
@@ -71,8 +71,8 @@ START_TEST(bytes_may_trickle)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ .max_body = 8 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start(&o, (struct http_server_conf){ .max_body = 8 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         for (const char *p = exchanges[_i].text; *p && !c.eof; p++) {
                 client_send(&c, p, 1);
                 client_pump(&c);
@@ -90,8 +90,8 @@ START_TEST(pipelines)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ 0 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start(&o, (struct http_server_conf){ 0 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         for (int i = 0; i < 500; i++) /* The requests together exceed one input buffer. */
                 buf_addf(&text, "POST /%d HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n%03d", i, i);
         client_send(&c, text.p, text.len);
@@ -112,8 +112,8 @@ START_TEST(waits_for_100_continue)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ 0 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start(&o, (struct http_server_conf){ 0 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_say(&c, "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\nExpect: 100-continue\r\n\r\n");
         go_on = client_response(&c, true);
         ck_assert_pstr_eq(go_on, "HTTP/1.1 100 Continue\r\n\r\n");
@@ -135,8 +135,8 @@ START_TEST(bounds_heads)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ 0 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start(&o, (struct http_server_conf){ 0 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         buf_adds(&text, first);
         while (text.len < head_sizes[_i].len - 4)
                 buf_addc(&text, 'a');
@@ -152,8 +152,8 @@ START_TEST(answers_a_megabyte)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ 0 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start(&o, (struct http_server_conf){ 0 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         owner_read_big(&o, &c, GET("/big"), 50);
         owner_read_big(&o, &c, GET("/taken"), 50);
         client_expect(&c, "HEAD /taken HTTP/1.1\r\nHost: x\r\n\r\n", 200, "");
@@ -171,8 +171,8 @@ START_TEST(answers_later)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ 0 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start(&o, (struct http_server_conf){ 0 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_say(&c, GET("/later") GET("/next"));
         client_run_until(&o.loop, owner_one_waits, &o);
         for (int i = 0; i < 20; i++)
@@ -194,8 +194,8 @@ START_TEST(tells_that_the_client_left)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ 0 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start(&o, (struct http_server_conf){ 0 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_say(&c, GET("/never"));
         client_run_until(&o.loop, owner_one_waits, &o);
         if (_i == 1) { /* Close with a TCP reset instead of a FIN. */
@@ -215,9 +215,9 @@ START_TEST(gives_up_on_its_owner)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ .request_ms = 100 });
+        owner_start(&o, (struct http_server_conf){ .request_timeout_ms = 100 });
         o.close_in_gone = _i == 1;
-        client_open(&c, &o.loop, serve_port(o.s));
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_say(&c, GET("/never"));
         if (_i == 0) {
                 client_expect(&c, "", 503, "no answer in time\n");
@@ -246,14 +246,14 @@ START_TEST(a_thousand_idle_clients)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ .max_connections = 50 });
+        owner_start(&o, (struct http_server_conf){ .max_connections = 50 });
         for (size_t i = 0; i < ARRAY_LEN(idle); i++) {
-                client_open(&idle[i], &o.loop, serve_port(o.s));
+                client_open(&idle[i], &o.loop, http_server_port(o.s));
                 if (i % 2)
                         client_say(&idle[i], "GET / HT");
                 client_pump(&idle[i]);
         }
-        client_open(&c, &o.loop, serve_port(o.s));
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
         ck_assert(owner_dropped(&o, "evicted") >= 1001 - 50);
         ck_assert(owner_dropped(&o, "refused") == 0);
@@ -273,11 +273,11 @@ START_TEST(used_connections_stay)
         struct client used, idle[10];
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ .max_connections = 4 });
-        client_open(&used, &o.loop, serve_port(o.s));
+        owner_start(&o, (struct http_server_conf){ .max_connections = 4 });
+        client_open(&used, &o.loop, http_server_port(o.s));
         for (size_t i = 0; i < ARRAY_LEN(idle); i++) {
                 client_expect(&used, GET("/a"), 200, NULL);
-                client_open(&idle[i], &o.loop, serve_port(o.s));
+                client_open(&idle[i], &o.loop, http_server_port(o.s));
                 client_pump(&idle[i]);
         }
         client_expect(&used, GET("/a"), 200, NULL);
@@ -299,20 +299,20 @@ START_TEST(busy_connections_stay)
         struct client busy[4], c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ .max_connections = 4 });
+        owner_start(&o, (struct http_server_conf){ .max_connections = 4 });
         for (size_t i = 0; i < ARRAY_LEN(busy); i++) {
-                client_open(&busy[i], &o.loop, serve_port(o.s));
+                client_open(&busy[i], &o.loop, http_server_port(o.s));
                 client_say(&busy[i], GET("/later"));
         }
         client_run_until(&o.loop, four_wait, &o);
-        client_open(&c, &o.loop, serve_port(o.s));
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_wait_closed(&c);
         ck_assert(owner_dropped(&o, "refused") == 1);
         client_close(&c);
         owner_answer(&o);
         for (size_t i = 0; i < ARRAY_LEN(busy); i++)
                 client_expect(&busy[i], "", 200, "at last");
-        client_open(&c, &o.loop, serve_port(o.s));
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_expect(&c, GET("/a"), 200, NULL);
         client_close(&c);
         for (size_t i = 0; i < ARRAY_LEN(busy); i++)
@@ -328,12 +328,12 @@ START_TEST(slow_clients_end)
         struct client slow[3], c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ .request_ms = 1000 });
+        owner_start(&o, (struct http_server_conf){ .request_timeout_ms = 1000 });
         for (size_t i = 0; i < ARRAY_LEN(slow); i++)
-                client_open(&slow[i], &o.loop, serve_port(o.s));
+                client_open(&slow[i], &o.loop, http_server_port(o.s));
         client_say(&slow[2],
                 GET("/big") GET("/big") GET("/big") GET("/big") GET("/big") GET("/big") GET("/big"));
-        client_open(&c, &o.loop, serve_port(o.s));
+        client_open(&c, &o.loop, http_server_port(o.s));
         while (!slow[0].eof || !slow[1].eof) {
                 client_say(&slow[0], "G");
                 client_pump(&slow[0]);
@@ -355,17 +355,17 @@ START_TEST(readers_that_do_not_read_are_evicted)
         struct client slow[3], c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ .max_connections = 3 });
+        owner_start(&o, (struct http_server_conf){ .max_connections = 3 });
         for (size_t i = 0; i < ARRAY_LEN(slow); i++) {
                 int size = 4096;
 
-                client_open(&slow[i], &o.loop, serve_port(o.s));
+                client_open(&slow[i], &o.loop, http_server_port(o.s));
                 (void)setsockopt(slow[i].fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
                 client_say(&slow[i], GET("/big") GET("/big") GET("/big") GET("/big") GET("/big") GET("/big"));
         }
         for (int i = 0; i < 200; i++)
                 (void)uv_run(&o.loop, UV_RUN_NOWAIT);
-        client_open(&c, &o.loop, serve_port(o.s));
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
         ck_assert(owner_dropped(&o, "evicted") == 1);
         client_close(&c);
@@ -389,10 +389,10 @@ START_TEST(survives_without_file_descriptors)
         uv_prepare_t turns;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ 0 });
+        owner_start(&o, (struct http_server_conf){ 0 });
         (void)uv_prepare_init(&o.loop, &turns);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
-                client_open(&c[i], &o.loop, serve_port(o.s));
+                client_open(&c[i], &o.loop, http_server_port(o.s));
         ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &old), 0);
         tight = old;
         tight.rlim_cur = (rlim_t)c[7].fd + 3; /* Leaves descriptors for two more connections. */
@@ -434,15 +434,15 @@ static const struct {
 
 START_TEST(listens_on_addresses)
 {
-        struct serve_conf conf = { .address = addresses[_i].address, .on_request = owner_on_request };
-        struct serve *s = NULL;
+        struct http_server_conf conf = { .address = addresses[_i].address, .on_request = owner_on_request };
+        struct http_server *s = NULL;
         struct err e = { "" };
         struct owner o = { 0 };
 
         ck_assert_int_eq(uv_loop_init(&o.loop), 0);
-        ck_assert_int_eq(serve_new(&s, &o.loop, &conf, &e), addresses[_i].want);
+        ck_assert_int_eq(http_server_new(&s, &o.loop, &conf, &e), addresses[_i].want);
         if (s)
-                serve_close(s, owner_on_closed, &o);
+                http_server_close(s, owner_on_closed, &o);
         else
                 ck_assert_str_eq(e.text, addresses[_i].words);
         (void)uv_run(&o.loop, UV_RUN_DEFAULT);
@@ -452,15 +452,15 @@ END_TEST
 
 START_TEST(port_in_use)
 {
-        struct serve_conf conf = { .address = "127.0.0.1", .on_request = owner_on_request };
+        struct http_server_conf conf = { .address = "127.0.0.1", .on_request = owner_on_request };
         struct err e = { "" };
-        struct serve *s = NULL;
+        struct http_server *s = NULL;
         struct owner o;
         char want[80];
 
-        owner_start(&o, (struct serve_conf){ 0 });
-        conf.port = serve_port(o.s);
-        ck_assert_int_eq(serve_new(&s, &o.loop, &conf, &e), -EADDRINUSE);
+        owner_start(&o, (struct http_server_conf){ 0 });
+        conf.port = http_server_port(o.s);
+        ck_assert_int_eq(http_server_new(&s, &o.loop, &conf, &e), -EADDRINUSE);
         (void)snprintf(want, sizeof(want), "listen on 127.0.0.1 port %u: Address already in use", conf.port);
         ck_assert_str_eq(e.text, want);
         owner_stop(&o);
@@ -476,9 +476,9 @@ START_TEST(bounds_all_bodies)
         struct owner o;
 
         memset(part, 'x', sizeof(part));
-        owner_start(&o, (struct serve_conf){ .max_body = 1 << 20, .max_bodies = 300 * 1024 });
+        owner_start(&o, (struct http_server_conf){ .max_body = 1 << 20, .max_total_body = 300 * 1024 });
         for (size_t i = 0; i < ARRAY_LEN(c); i++) {
-                client_open(&c[i], &o.loop, serve_port(o.s));
+                client_open(&c[i], &o.loop, http_server_port(o.s));
                 client_say(&c[i], "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 300000\r\n\r\n");
         }
         client_send(&c[0], part, sizeof(part));
@@ -488,7 +488,7 @@ START_TEST(bounds_all_bodies)
         /* A small partial body is accepted while the large body is still buffered. */
         client_send(&c[2], part, 4 * 1024);
         client_close(&c[1]);
-        client_open(&c[1], &o.loop, serve_port(o.s));
+        client_open(&c[1], &o.loop, http_server_port(o.s));
         client_expect(&c[1], "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200, NULL);
         client_send(&c[0], part, 300000 - sizeof(part)); /* The first body alone stays within the limit. */
         client_expect(&c[0], "", 200, NULL);

@@ -24,8 +24,8 @@ START_TEST(serves_tls)
         struct client c;
         struct owner o;
 
-        owner_start_tls(&o, (struct serve_conf){ 0 }, (struct serve_tls){ 0 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         ck_assert(client_handshake(&c, NULL));
         client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
         client_expect(&c, "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200,
@@ -41,7 +41,7 @@ END_TEST
 
 static const struct {
         const char *name;
-        struct serve_tls server;
+        struct http_server_tls server;
         struct client_tls client;
         bool works;
 } handshakes[] = {
@@ -62,8 +62,8 @@ START_TEST(shakes_hands)
         struct client c;
         struct owner o;
 
-        owner_start_tls(&o, (struct serve_conf){ 0 }, handshakes[_i].server);
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start_tls(&o, (struct http_server_conf){ 0 }, handshakes[_i].server);
+        client_open(&c, &o.loop, http_server_port(o.s));
         ck_assert_msg(client_handshake(&c, &handshakes[_i].client) == handshakes[_i].works, "%s",
                 handshakes[_i].name);
         if (handshakes[_i].works)
@@ -76,7 +76,7 @@ START_TEST(shakes_hands)
 END_TEST
 
 static const struct {
-        struct serve_tls tls;
+        struct http_server_tls tls;
         int want;
 } bad_settings[] = {
         { { .ciphers = "NO-SUCH" }, -EINVAL },
@@ -91,16 +91,16 @@ static const struct {
 START_TEST(refuses_settings)
 {
         struct pair p = pair_new(), other = pair_new();
-        struct serve_tls tls = bad_settings[_i].tls;
-        struct serve_conf conf = { .address = "127.0.0.1", .tls = &tls, .on_request = owner_on_request };
+        struct http_server_tls tls = bad_settings[_i].tls;
+        struct http_server_conf conf = { .address = "127.0.0.1", .tls = &tls, .on_request = owner_on_request };
         struct err e = { "" };
-        struct serve *s;
+        struct http_server *s;
         uv_loop_t loop;
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         tls.cert_pem = tls.cert_pem ? tls.cert_pem : p.cert;
         tls.key_pem = tls.key_pem ? strcmp(tls.key_pem, "other") == 0 ? other.key : tls.key_pem : p.key;
-        ck_assert_int_eq(serve_new(&s, &loop, &conf, &e), bad_settings[_i].want);
+        ck_assert_int_eq(http_server_new(&s, &loop, &conf, &e), bad_settings[_i].want);
         ck_assert_str_ne(e.text, "");
         ck_assert_int_eq(uv_loop_close(&loop), 0);
         pair_free(&p);
@@ -113,13 +113,13 @@ START_TEST(plain_text_on_a_tls_port)
         struct client c;
         struct owner o;
 
-        owner_start_tls(&o, (struct serve_conf){ .request_ms = 1000 }, (struct serve_tls){ 0 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start_tls(&o, (struct http_server_conf){ .request_timeout_ms = 1000 }, (struct http_server_tls){ 0 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_say(&c, GET("/a"));
         client_wait_closed(&c);
         ck_assert_uint_eq(o.n_requests, 0);
         client_close(&c);
-        client_open(&c, &o.loop, serve_port(o.s)); /* A client that sends nothing is closed too. */
+        client_open(&c, &o.loop, http_server_port(o.s)); /* A client that sends nothing is closed too. */
         client_wait_closed(&c);
         client_close(&c);
         ck_assert(owner_dropped(&o, "tls") == 1);
@@ -148,7 +148,7 @@ static bool shows(struct owner *o, const char *cert)
         struct client c;
         bool same = false;
 
-        client_open(&c, &o->loop, serve_port(o->s));
+        client_open(&c, &o->loop, http_server_port(o->s));
         if (client_handshake(&c, NULL)) {
                 X509 *peer = SSL_get1_peer_certificate(c.ssl);
                 BIO *bio = BIO_new(BIO_s_mem());
@@ -178,14 +178,14 @@ START_TEST(reloads_certificates)
 {
         struct pair first = pair_new(), second = pair_new();
         char dir[] = "/tmp/check-serve-XXXXXX", cert[64], key[64];
-        struct serve_tls tls = { .cert_file = cert, .key_file = key };
+        struct http_server_tls tls = { .cert_file = cert, .key_file = key };
         struct client old;
         struct owner o;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(cert, sizeof(cert), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
-        owner_start(&o, (struct serve_conf){ .tls = &tls });
+        owner_start(&o, (struct http_server_conf){ .tls = &tls });
         ck_assert(!shows(&o, first.cert)); /* The files do not exist yet, so the connection is refused. */
         ck_assert(owner_dropped(&o, "refused") == 1);
         write_file(dir, "tls.key", first.key);
@@ -193,7 +193,7 @@ START_TEST(reloads_certificates)
         o.n_gone = 0; /* Reused as the baseline that reload_was_attempted() compares with. */
         client_run_until(&o.loop, reads_changed, &o);
         ck_assert(shows(&o, first.cert));
-        client_open(&old, &o.loop, serve_port(o.s));
+        client_open(&old, &o.loop, http_server_port(o.s));
         ck_assert(client_handshake(&old, NULL));
         client_expect(&old, GET("/a"), 200, NULL);
 
@@ -221,7 +221,7 @@ START_TEST(reloads_certificates)
 END_TEST
 
 struct cert_words {
-        struct serve *s;
+        struct http_server *s;
         const char *want;
 };
 
@@ -230,7 +230,7 @@ static bool says_why(void *ctx)
         CLEANUP(buf_fini) struct buf why = BUF_INIT;
         const struct cert_words *w = ctx;
 
-        ck_assert_int_eq(serve_cert(w->s, &why), SERVE_CERT_NONE);
+        ck_assert_int_eq(http_server_cert_state(w->s, &why), HTTP_SERVER_CERT_NONE);
         ck_assert_str_ne(buf_str(&why), "TLS certificate: ");
         return strstr(buf_str(&why), w->want) != NULL;
 }
@@ -240,14 +240,14 @@ static bool says_why(void *ctx)
 START_TEST(says_why_there_is_no_certificate)
 {
         char dir[] = "/tmp/check-serve-XXXXXX", cert[64], key[64];
-        struct serve_tls tls = { .cert_file = cert, .key_file = key };
+        struct http_server_tls tls = { .cert_file = cert, .key_file = key };
         struct cert_words words = { .want = "No such file" };
         struct owner o;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(cert, sizeof(cert), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
-        owner_start(&o, (struct serve_conf){ .tls = &tls });
+        owner_start(&o, (struct http_server_conf){ .tls = &tls });
         words.s = o.s;
         ck_assert(says_why(&words));
         write_file(dir, "tls.key", "nonsense");
@@ -266,15 +266,15 @@ END_TEST
 START_TEST(takes_other_certificates)
 {
         struct pair second = pair_new();
-        struct serve_tls tls = { .cert_pem = second.cert, .key_pem = "nonsense" };
+        struct http_server_tls tls = { .cert_pem = second.cert, .key_pem = "nonsense" };
         struct err e = { "" };
         struct owner o;
 
-        owner_start_tls(&o, (struct serve_conf){ 0 }, (struct serve_tls){ 0 });
-        ck_assert_int_eq(serve_set_tls(o.s, &tls, &e), ERR_MALFORMED);
+        owner_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+        ck_assert_int_eq(http_server_set_tls(o.s, &tls, &e), ERR_MALFORMED);
         ck_assert(!shows(&o, second.cert));
         tls.key_pem = second.key;
-        ck_assert_int_eq(serve_set_tls(o.s, &tls, &e), 0);
+        ck_assert_int_eq(http_server_set_tls(o.s, &tls, &e), 0);
         ck_assert(shows(&o, second.cert));
         owner_stop(&o);
         pair_free(&second);
@@ -293,11 +293,11 @@ static void close_at_step(unsigned step, bool tls)
         struct owner o;
 
         if (tls)
-                owner_start_tls(&o, (struct serve_conf){ 0 }, (struct serve_tls){ 0 });
+                owner_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
         else
-                owner_start(&o, (struct serve_conf){ 0 });
+                owner_start(&o, (struct http_server_conf){ 0 });
         for (size_t i = 0; i < ARRAY_LEN(c); i++) {
-                client_open(&c[i], &o.loop, serve_port(o.s));
+                client_open(&c[i], &o.loop, http_server_port(o.s));
                 if (tls && step > 8)
                         ck_assert(client_handshake(&c[i], NULL));
                 client_say(&c[i], say[i]);
@@ -322,9 +322,9 @@ START_TEST(closes_inside_a_request)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ 0 });
+        owner_start(&o, (struct http_server_conf){ 0 });
         o.close_in_request = true;
-        client_open(&c, &o.loop, serve_port(o.s));
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_say(&c, paths[_i]);
         client_wait_closed(&c);
         (void)uv_run(&o.loop, UV_RUN_DEFAULT);
@@ -343,12 +343,12 @@ START_TEST(answer_after_close)
         struct client c;
         struct owner o;
 
-        owner_start(&o, (struct serve_conf){ 0 });
-        client_open(&c, &o.loop, serve_port(o.s));
+        owner_start(&o, (struct http_server_conf){ 0 });
+        client_open(&c, &o.loop, http_server_port(o.s));
         client_say(&c, GET("/later"));
         client_run_until(&o.loop, owner_one_waits, &o);
-        serve_close(o.s, owner_on_closed, &o);
-        serve_close(o.s, owner_on_closed, &o); /* A second close does nothing. */
+        http_server_close(o.s, owner_on_closed, &o);
+        http_server_close(o.s, owner_on_closed, &o); /* A second close does nothing. */
         owner_answer(&o); /* Reply before on_abort has been called. */
         (void)uv_run(&o.loop, UV_RUN_DEFAULT);
         ck_assert_uint_eq(o.n_gone, 0);
@@ -363,8 +363,8 @@ END_TEST
 START_TEST(starts_without_memory)
 {
         struct pair p = pair_new();
-        struct serve_tls tls = { .cert_pem = p.cert, .key_pem = p.key };
-        struct serve_conf conf = {
+        struct http_server_tls tls = { .cert_pem = p.cert, .key_pem = p.key };
+        struct http_server_conf conf = {
                 .address = "127.0.0.1", .tls = _i ? &tls : NULL, .on_request = owner_on_request
         };
         struct owner o = { 0 };
@@ -372,15 +372,15 @@ START_TEST(starts_without_memory)
 
         ck_assert_int_eq(uv_loop_init(&o.loop), 0);
         for (n = 0;; n++) {
-                struct serve *s = NULL;
+                struct http_server *s = NULL;
                 struct err e;
                 int r;
 
                 fault_arm(n);
-                r = serve_new(&s, &o.loop, &conf, &e);
+                r = http_server_new(&s, &o.loop, &conf, &e);
                 if (!fault_disarm()) {
                         ck_assert_int_eq(r, 0);
-                        serve_close(s, owner_on_closed, &o);
+                        http_server_close(s, owner_on_closed, &o);
                         break;
                 }
                 ck_assert_int_eq(r, -ENOMEM);
@@ -399,12 +399,12 @@ START_TEST(exchanges_without_memory)
         struct owner o;
         bool failed = true;
 
-        owner_start(&o, (struct serve_conf){ 0 });
+        owner_start(&o, (struct http_server_conf){ 0 });
         for (unsigned n = 0; failed; n++) {
                 CLEANUP(freep) char *got = NULL;
                 struct client c;
 
-                client_open(&c, &o.loop, serve_port(o.s));
+                client_open(&c, &o.loop, http_server_port(o.s));
                 client_say(&c,
                         "POST /v HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nhel\r\n0\r\n\r\n");
                 fault_arm(n);
@@ -504,10 +504,10 @@ START_TEST(curl_agrees)
 
         if (run.tls)
                 owner_start_tls(
-                        &o, (struct serve_conf){ 0 }, (struct serve_tls){ .min_version = TLS1_3_VERSION });
+                        &o, (struct http_server_conf){ 0 }, (struct http_server_tls){ .min_version = TLS1_3_VERSION });
         else
-                owner_start(&o, (struct serve_conf){ 0 });
-        run.port = serve_port(o.s);
+                owner_start(&o, (struct http_server_conf){ 0 });
+        run.port = http_server_port(o.s);
         ck_assert_int_eq(curl_global_init(CURL_GLOBAL_DEFAULT), 0);
         ck_assert_int_eq(uv_async_init(&o.loop, &run.wake, on_wake), 0);
         ck_assert_int_eq(pthread_create(&thread, NULL, curl_thread, &run), 0);
