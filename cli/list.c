@@ -67,7 +67,7 @@ int cli_cmd_pools(struct cli_output *out, struct model *m, struct err *e)
                 cli_table_add_cell(&table,
                         info.counts.available[0] + info.counts.available[1] == 0 ? CLI_COLOR_WARN : CLI_COLOR_NONE,
                         "%s", format_family_counts(m, &info.counts, info.counts.available));
-                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_family_counts(m, &info.counts, info.counts.withheld));
+                cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", format_family_counts(m, &info.counts, info.counts.reserved));
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", info.auto_assign ? "yes" : "no");
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%zu", info.n_services);
                 cli_table_add_cell(&table, CLI_COLOR_NONE, "%s", o ? format_l2advs(m, o) : "-");

@@ -57,10 +57,10 @@ struct cli_plan {
 
 static void read_allocation(struct cli_plan *c, struct cli_plan_allocation *ret, const struct model_service *s)
 {
-        struct ipam_held h;
+        struct ipam_assignment h;
 
         *ret = (struct cli_plan_allocation){ .n = 0 };
-        if (!ipam_get(c->old_model.ipam, s->key, &h))
+        if (!ipam_get_assignment(c->old_model.ipam, s->key, &h))
                 return;
         ret->n = h.n;
         for (size_t i = 0; i < h.n; i++) {
@@ -111,7 +111,7 @@ static int replan_all(struct cli_plan *c)
                 qsort(v, n, sizeof(struct model_service *), by_age);
         for (size_t i = 0; r == 0 && i < n; i++)
                 r = model_replan(&c->old_model, v[i]);
-        while (r == 0 && budget-- > 0 && (key = ipam_woken(c->old_model.ipam))) {
+        while (r == 0 && budget-- > 0 && (key = ipam_next_runnable(c->old_model.ipam))) {
                 struct model_service *s;
 
                 HASH_FIND_STR(c->old_model.services, key, s);
@@ -245,11 +245,11 @@ static struct cli_plan_allocation subtract(const struct cli_plan_allocation *a, 
 
 static const char *describe_release(struct cli_plan *c, const struct model_service *s)
 {
-        char text[IPAM_WHY_TEXT_MAX];
+        char text[IPAM_MESSAGE_MAX];
 
         if (s->message[0] || !s->rejections)
                 return s->message;
-        return arena_dup(c->arena, ipam_why_text(s->rejections, text));
+        return arena_dup(c->arena, ipam_format_rejections(s->rejections, text));
 }
 
 static void compare_addresses(struct cli_plan *c, const struct model_service *s, size_t i)

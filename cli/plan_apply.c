@@ -76,15 +76,15 @@ static int validate_overlap(
         /* Unchanged ranges cannot create a new overlap. */
         if (at != SIZE_MAX && pool_same_ranges(p, pool_of(l->v[at])))
                 return 0;
-        r = overlap_judge(&o, l->v, l->n, p);
-        if (r < 0 || !o.error || o.may_wait)
+        r = overlap_check(&o, l->v, l->n, p);
+        if (r < 0 || !o.error || o.is_tolerable)
                 return r;
-        if (o.hurts)
+        if (o.invalidated_pool)
                 return err_set(e, -EINVAL,
                         "IPAddressPool %s would be refused: \"%s\" could no longer be used: %s%s",
-                        p->meta.name, o.hurts, o.error, ordering_hint(apply, &p->meta, o.hurts));
+                        p->meta.name, o.invalidated_pool, o.error, ordering_hint(apply, &p->meta, o.invalidated_pool));
         return err_set(e, -EINVAL, "IPAddressPool %s would be refused: %s%s", p->meta.name, o.error,
-                ordering_hint(apply, &p->meta, o.other));
+                ordering_hint(apply, &p->meta, o.overlaps_with));
 }
 
 /* Adds a note for each pool in the files that cannot assign IPs because another pool still contains them. */
@@ -101,10 +101,10 @@ static int note_blocked_pools(struct plan_apply *apply, const struct snapshot_li
         if (r == 0)
                 r = ipam_set_pools(m, v, l->n, 0);
         for (size_t i = 0; r >= 0 && ipam_pool_at(m, i, &info); i++)
-                if (info.other && plan_apply_files_contain(apply, SNAP_POOL, info.name))
+                if (info.overlaps_with && plan_apply_files_contain(apply, SNAP_POOL, info.name))
                         plan_apply_add_note(apply,
                                 "IPAddressPool %s gives out nothing until %s no longer has its addresses",
-                                info.name, info.other);
+                                info.name, info.overlaps_with);
         return MIN(r, 0);
 }
 

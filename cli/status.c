@@ -398,7 +398,7 @@ static void encode_pools(struct encode_doc *d, const struct cli_status *s)
                         encode_int(d, "capacity", info.counts.capacity[f]);
                         encode_int(d, "assigned", info.counts.assigned[f]);
                         encode_int(d, "available", info.counts.available[f]);
-                        encode_int(d, "withheld", info.counts.withheld[f]);
+                        encode_int(d, "withheld", info.counts.reserved[f]);
                         encode_close(d, '}');
                 }
                 encode_close(d, '}');

@@ -101,15 +101,15 @@ static bool is_full_by_status(const struct model *m, const struct request *q, co
 }
 
 /* Describes whether the pool could give this Service an IP, by running a trial allocation with a copy of its
- * request. The prefix 'pool "NAME" ' is cut from the text of ipam_why_text() by its length, so rewording that
+ * request. The prefix 'pool "NAME" ' is cut from the text of ipam_format_rejections() by its length, so rewording that
  * text changes this output. */
 static int describe_trial_allocation(struct model *m, const struct request *original, const struct ipam_pool_info *info,
         const struct pool *spec, const char **ret)
 {
         struct request q = *original;
-        struct ipam_why rejections = { 0 };
-        struct ipam_held allocation;
-        char text[IPAM_WHY_TEXT_MAX];
+        struct ipam_rejection_list rejections = { 0 };
+        struct ipam_assignment allocation;
+        char text[IPAM_MESSAGE_MAX];
         int r;
 
         if (!info->auto_assign && original->pool[0] == '\0' && original->n_ips == 0) {
@@ -127,12 +127,12 @@ static int describe_trial_allocation(struct model *m, const struct request *orig
                 *ret = "has no free address";
         else if (r == 0 && m->snap->lists[SNAP_SERVICE].single_service)
                 *ret = "could give one too";
-        else if (r == 0 && ipam_get(m->ipam, q.key, &allocation) && allocation.n > 0)
+        else if (r == 0 && ipam_get_assignment(m->ipam, q.key, &allocation) && allocation.n > 0)
                 *ret = arena_printf(m->arena, "could give %s", ip_format(&allocation.ips[0], text));
         else {
                 size_t skip = strlen(info->name) + strlen("pool \"\" ");
 
-                ipam_why_text(&rejections, text);
+                ipam_format_rejections(&rejections, text);
                 if (rejections.n > 0 && rejections.v[0].ip.family == IP_NONE && strlen(text) > skip)
                         *ret = arena_dup(m->arena, text + skip);
                 else
@@ -295,7 +295,7 @@ static int print_diagnosis(struct cli_output *out, struct model *m, const struct
         print_address(out, result, &q);
         if (snapshot_knows(m->snap, SNAP_SLICE))
                 print_endpoints(out, result);
-        if (q.fault == REQUEST_OK)
+        if (q.error == REQUEST_OK)
                 r = print_pools(out, m, result, &q);
         for (size_t i = 0; i < result->n_addresses && r == 0; i++)
                 r = print_candidates(out, m, &result->addresses[i]);

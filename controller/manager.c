@@ -733,7 +733,7 @@ void reconcile_close(struct reconcile *r, void (*closed)(void *ctx), void *ctx)
 static int make_parts(struct reconcile *r)
 {
         const struct ipam_conf ipam_conf = { .reuse_delay_ms = r->conf.reuse_delay_ms,
-                .orphan_ms = ORPHAN_MS };
+                .orphan_grace_ms = ORPHAN_MS };
         const struct writer_conf writer_conf = {
                 .may_send = may_send, .on_room = on_room, .ctx = r, .seed = r->conf.seed
         };

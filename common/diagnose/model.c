@@ -559,16 +559,16 @@ static int fill_ipam(struct model *m)
 
 /* Records why the Service got no IP by repeating the allocation. The allocation fails again, so it does not
  * change the ipam. */
-static int record_rejections(struct model *m, struct model_service *s, const struct plan_in *in)
+static int record_rejections(struct model *m, struct model_service *s, const struct plan_input *in)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
-        struct ipam_why *rejections = arena_calloc(m->arena, 1, sizeof(*rejections));
+        struct ipam_rejection_list *rejections = arena_calloc(m->arena, 1, sizeof(*rejections));
         struct request q;
         int r;
 
         if (!a || !rejections || request_init(&q, a, in->service, in->ns_labels) < 0)
                 return -ENOMEM;
-        if (q.fault != REQUEST_OK)
+        if (q.error != REQUEST_OK)
                 return 0;
         r = ipam_allocate(m->ipam, &q, 0, rejections);
         for (size_t i = 0; i < rejections->n; i++) {
@@ -595,7 +595,7 @@ int model_replan(struct model *m, struct model_service *s)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", s->object->meta.ns);
-        const struct plan_in in = { .service = s->object, .ns_labels = ns ? &ns->labels : NULL };
+        const struct plan_input in = { .service = s->object, .ns_labels = ns ? &ns->labels : NULL };
         const struct plan_conf conf = { .lb_class = m->snap->lb_class };
         struct plan plan;
         int r = a ? plan_service(&plan, a, m->ipam, &conf, &in, 0) : -ENOMEM;
@@ -606,7 +606,7 @@ int model_replan(struct model *m, struct model_service *s)
         s->message = "";
         s->rejections = NULL;
         s->planned_ips = format_planned_ips(m, &plan);
-        if (plan.state == PLAN_NOT_OURS)
+        if (plan.state == PLAN_UNMANAGED)
                 return 0;
         if (plan.condition && plan.state != PLAN_ASSIGNED)
                 s->message = arena_dup(m->arena, plan.condition->message);
@@ -617,15 +617,15 @@ int model_replan(struct model *m, struct model_service *s)
 }
 
 /* Undoes a trial allocation by restoring the Service's real IPs from @allocation. */
-static int restore_allocation(struct model *m, const struct model_service *s, const struct ipam_held *allocation)
+static int restore_allocation(struct model *m, const struct model_service *s, const struct ipam_assignment *allocation)
 {
         CLEANUP(arena_freep) struct arena *a = NULL;
         const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", s->object->meta.ns);
-        struct ipam_held now;
+        struct ipam_assignment now;
         struct request q;
         int r;
 
-        if (!ipam_get(m->ipam, s->key, &now))
+        if (!ipam_get_assignment(m->ipam, s->key, &now))
                 return 0;
         if (now.n == allocation->n && memcmp(now.ips, allocation->ips, now.n * sizeof(now.ips[0])) == 0)
                 return 0;
@@ -636,11 +636,11 @@ static int restore_allocation(struct model *m, const struct model_service *s, co
 
 static int simulate_service(struct model *m, struct model_service *s)
 {
-        struct ipam_held allocation = { .n = 0 };
+        struct ipam_assignment allocation = { .n = 0 };
         int r;
 
         /* If the ipam does not know the Service, the allocation stays empty. */
-        (void)ipam_get(m->ipam, s->key, &allocation);
+        (void)ipam_get_assignment(m->ipam, s->key, &allocation);
         r = model_replan(m, s);
         return r < 0 ? r : restore_allocation(m, s, &allocation);
 }
@@ -650,11 +650,11 @@ int model_load_ipam(struct model *m)
         const struct ipam_conf none = { .reuse_delay_ms = 0 };
         const struct plan_conf conf = { .lb_class = m->snap->lb_class };
         const struct snapshot_list *l = &m->snap->lists[SNAP_SERVICE];
-        struct plan_in *v = arena_calloc(m->arena, l->n + 1, sizeof(*v));
+        struct plan_input *v = arena_calloc(m->arena, l->n + 1, sizeof(*v));
         int r = v ? 0 : -ENOMEM;
 
         if (r == 0 && m->ipam)
-                ipam_forget(m->ipam);
+                ipam_reset(m->ipam);
         else if (r == 0)
                 r = ipam_new(&m->ipam, &none);
         if (r == 0)
@@ -664,7 +664,7 @@ int model_load_ipam(struct model *m)
         for (size_t i = 0; i < l->n; i++) {
                 const struct object *ns = snapshot_find(m->snap, SNAP_NAMESPACE, "", l->v[i]->ns);
 
-                v[i] = (struct plan_in){ service_of(l->v[i]), ns ? &ns->labels : NULL };
+                v[i] = (struct plan_input){ service_of(l->v[i]), ns ? &ns->labels : NULL };
         }
         return plan_claim_all(m->ipam, &conf, v, l->n, 0);
 }

@@ -50,7 +50,7 @@ struct model_service {
         enum plan_state state;
         const char *message; /* Explains why the Service does not get what it requests; otherwise "". */
         /* Why each pool rejected the request; NULL if there are no rejections. */
-        const struct ipam_why *rejections;
+        const struct ipam_rejection_list *rejections;
         /* The IPs that the controller would assign, as text; NULL if they are the current IPs. */
         const char *planned_ips;
 };

@@ -603,20 +603,20 @@ const char *diagnose_describe_candidate(struct model *m, const struct diagnose_a
 
 /* ---- Diagnosing the allocation ---- */
 
-static const char *describe_rejection(struct diagnose_context *ctx, const struct ipam_refusal *f)
+static const char *describe_rejection(struct diagnose_context *ctx, const struct ipam_rejection *f)
 {
-        struct ipam_why one = { .v = { *f }, .n = 1 };
+        struct ipam_rejection_list one = { .v = { *f }, .n = 1 };
         struct ipam_pool_info info;
-        char text[IPAM_WHY_TEXT_MAX];
+        char text[IPAM_MESSAGE_MAX];
         size_t v6 = f->family == IP_V6;
 
-        if (f->reason == IPAM_BAD_POOL && ipam_pool_get(ctx->model->ipam, f->pool, &info) && info.error)
+        if (f->reason == IPAM_INVALID_POOL && ipam_pool_get(ctx->model->ipam, f->pool, &info) && info.error)
                 return arena_printf(ctx->model->arena, "pool \"%s\" is invalid: %s", f->pool, info.error);
-        if ((f->reason == IPAM_FULL || f->reason == IPAM_WITHHELD) &&
+        if ((f->reason == IPAM_FULL || f->reason == IPAM_REMAINDER_RESERVED) &&
                 ipam_pool_get(ctx->model->ipam, f->pool, &info)) {
                 if (f->family == IP_NONE)
                         v6 = info.counts.capacity[0] == 0;
-                if (info.counts.withheld[v6] == 0)
+                if (info.counts.reserved[v6] == 0)
                         return arena_printf(ctx->model->arena,
                                 "pool \"%s\" is full (%" PRId64 " of %" PRId64 "%s addresses in use)",
                                 f->pool, info.counts.assigned[v6], info.counts.capacity[v6],
@@ -625,28 +625,28 @@ static const char *describe_rejection(struct diagnose_context *ctx, const struct
                         "pool \"%s\" is full (%" PRId64 " of %" PRId64 "%s addresses in use, %" PRId64
                         " withheld)",
                         f->pool, info.counts.assigned[v6], info.counts.capacity[v6], v6 ? " IPv6" : "",
-                        info.counts.withheld[v6]);
+                        info.counts.reserved[v6]);
         }
-        return arena_dup(ctx->model->arena, ipam_why_text(&one, text));
+        return arena_dup(ctx->model->arena, ipam_format_rejections(&one, text));
 }
 
 static const char *describe_rejections(struct diagnose_context *ctx)
 {
-        const struct ipam_why *rejections = ctx->result->service->rejections;
+        const struct ipam_rejection_list *rejections = ctx->result->service->rejections;
         const char *text = "";
         size_t n = 0;
 
         /* List full pools first, because that is the cause that most users can fix. */
         for (int pass = 0; pass < 2; pass++)
                 for (size_t i = 0; i < rejections->n && n < NAMES_MAX; i++) {
-                        bool full = rejections->v[i].reason == IPAM_FULL || rejections->v[i].reason == IPAM_WITHHELD;
+                        bool full = rejections->v[i].reason == IPAM_FULL || rejections->v[i].reason == IPAM_REMAINDER_RESERVED;
 
                         if (full == (pass == 0))
                                 text = arena_printf(ctx->model->arena, "%s%s%s", text, n++ ? "; " : "",
                                         describe_rejection(ctx, &rejections->v[i]));
                 }
-        if (rejections->n + rejections->n_more > NAMES_MAX)
-                text = arena_printf(ctx->model->arena, "%s; and %zu more", text, rejections->n + rejections->n_more - NAMES_MAX);
+        if (rejections->n + rejections->n_omitted > NAMES_MAX)
+                text = arena_printf(ctx->model->arena, "%s; and %zu more", text, rejections->n + rejections->n_omitted - NAMES_MAX);
         return text;
 }
 
@@ -790,7 +790,7 @@ int diagnose_service(struct diagnose_result *ret, struct model *m, struct model_
         else if (s->n_claims > 0 && m->ipam && s->state == PLAN_ASSIGNED)
                 add_finding(&ctx, DIAGNOSE_WARNING, describe_pending_reassignment(&ctx));
         if (s->n_claims > 0 && m->ipam && s->state == PLAN_ASSIGNED)
-                add_finding(&ctx, DIAGNOSE_WARNING, plan_slip(m->arena, s->object));
+                add_finding(&ctx, DIAGNOSE_WARNING, plan_annotation_typo(m->arena, s->object));
         if (s->n_claims == 1 && m->ipam && s->state == PLAN_ASSIGNED && s->rejections)
                 add_finding(&ctx, DIAGNOSE_NOTE, arena_printf(m->arena, "it has no second address: %s", describe_rejections(&ctx)));
         return r == 0 && !arena_ok(m->arena) ? -ENOMEM : r;

@@ -10,74 +10,74 @@
 
 #include "common/ipam/internal.h"
 
-struct span_key {
+struct free_range_key {
         uint32_t order;
         struct u128 at;
 };
 
-static int span_key_cmp(const void *key, struct tree_node *node)
+static int free_range_key_cmp(const void *key, struct tree_node *node)
 {
-        const struct span_key *k = key;
-        const struct ipam_span *s = container_of(node, struct ipam_span, node);
+        const struct free_range_key *k = key;
+        const struct ipam_free_range *s = container_of(node, struct ipam_free_range, node);
 
         if (k->order != s->order)
                 return k->order < s->order ? -1 : 1;
-        return u128_cmp(k->at, s->first);
+        return ipam_u128_cmp(k->at, s->first);
 }
 
-static int span_cmp(struct tree_node *a, struct tree_node *b)
+static int free_range_cmp(struct tree_node *a, struct tree_node *b)
 {
-        const struct ipam_span *s = container_of(a, struct ipam_span, node);
-        const struct span_key k = { s->order, s->first };
+        const struct ipam_free_range *s = container_of(a, struct ipam_free_range, node);
+        const struct free_range_key k = { s->order, s->first };
 
-        return span_key_cmp(&k, b);
+        return free_range_key_cmp(&k, b);
 }
 
-static bool is_buggy(const struct ipam_def *d, enum ip_family family, struct u128 at)
+static bool is_buggy(const struct ipam_pool_spec *d, enum ip_family family, struct u128 at)
 {
         return d->avoid_buggy && family == IP_V4 && ((at.lo & 0xff) == 0 || (at.lo & 0xff) == 0xff);
 }
 
 /* Moves both ends inwards past buggy addresses. Returns false if the interval has no usable address. */
-static bool trim(const struct ipam_def *d, enum ip_family family, struct u128 *first, struct u128 *last)
+static bool trim_buggy_ends(const struct ipam_pool_spec *d, enum ip_family family, struct u128 *first, struct u128 *last)
 {
         while (is_buggy(d, family, *first)) {
-                if (u128_cmp(*first, *last) >= 0)
+                if (ipam_u128_cmp(*first, *last) >= 0)
                         return false;
-                *first = u128_add(*first, u128_of(1));
+                *first = ipam_u128_add(*first, ipam_u128_of(1));
         }
         while (is_buggy(d, family, *last)) /* Ends at @first at the latest, which is usable. */
-                *last = u128_sub(*last, u128_of(1));
+                *last = ipam_u128_sub(*last, ipam_u128_of(1));
         return true;
 }
 
-struct u128 span_usable(const struct ipam_def *d, enum ip_family family, struct u128 first, struct u128 last)
+struct u128 ipam_count_usable(const struct ipam_pool_spec *d, enum ip_family family, struct u128 first, struct u128 last)
 {
-        struct u128 n = u128_add_sat(u128_sub(last, first), u128_of(1));
+        struct u128 n = ipam_u128_add_sat(ipam_u128_sub(last, first), ipam_u128_of(1));
         struct ip_range r = { ip_from_u128(family, first), ip_from_u128(family, last) };
 
-        return d->avoid_buggy ? u128_sub(n, u128_of(ip_range_count_buggy(&r))) : n;
+        return d->avoid_buggy ? ipam_u128_sub(n, ipam_u128_of(ip_range_count_buggy(&r))) : n;
 }
 
-void space_drop(struct tree free_[2])
+void ipam_free_ranges_clear(struct tree free_[2])
 {
         struct tree_node *n;
 
         for (size_t f = 0; f < 2; f++)
                 while ((n = tree_pop_any(&free_[f])))
-                        free(container_of(n, union ipam_cell, span.node));
+                        free(container_of(n, union ipam_cell, free_range.node));
 }
 
 static int ip_key_cmp(const void *key, struct tree_node *node)
 {
-        return ip_order(key, &container_of(node, struct ipam_hold, by_ip)->ip);
+        return ipam_ip_cmp(key, &container_of(node, struct ipam_alloc, by_ip)->ip);
 }
 
 /* Iterator that merges four sorted lists of addresses which cannot be allocated: allocations, reservations by
  * Services, node addresses, and ranges reserved by the pool. */
-struct blockers {
+struct blocked_iter {
         enum ip_family family;
-        struct tree_node *held, *used;
+        struct tree_node *alloc, *reserved_ip;
         const struct ip *nodes;
         size_t i_node, n_nodes;
         const struct ipam_bounds *reserved;
@@ -85,7 +85,7 @@ struct blockers {
 };
 
 /* Returns the index of the first entry of @nodes that is not below @ip. */
-static size_t first_node(const struct ip *nodes, size_t n, const struct ip *ip)
+static size_t search_nodes(const struct ip *nodes, size_t n, const struct ip *ip)
 {
         size_t lo = 0, hi = n;
 
@@ -100,223 +100,223 @@ static size_t first_node(const struct ip *nodes, size_t n, const struct ip *ip)
         return lo;
 }
 
-static struct blockers blockers_from(const struct ipam *m, const struct ipam_def *d,
+static struct blocked_iter blocked_iter_start(const struct ipam *m, const struct ipam_pool_spec *d,
         const struct ipam_range *r, const struct ip *nodes, size_t n_nodes)
 {
-        size_t f = fam_index(r->family);
+        size_t f = ipam_family_index(r->family);
         struct ip first = ip_from_u128(r->family, r->first);
-        struct blockers b = {
+        struct blocked_iter b = {
                 .family = r->family,
-                .held = tree_at_least(&m->held, &first, ip_key_cmp),
-                .used = use_from(m, &first),
+                .alloc = tree_at_least(&m->allocs, &first, ip_key_cmp),
+                .reserved_ip = ipam_reserved_search(m, &first),
                 .nodes = nodes,
-                .i_node = first_node(nodes, n_nodes, &first),
+                .i_node = search_nodes(nodes, n_nodes, &first),
                 .n_nodes = n_nodes,
                 .reserved = d->reserved[f],
                 .n_reserved = d->n_reserved[f],
         };
 
-        b.i_reserved = bounds_from(b.reserved, b.n_reserved, r->first);
+        b.i_reserved = ipam_bounds_search(b.reserved, b.n_reserved, r->first);
         return b;
 }
 
 /* Stores the blocked interval with the lowest start in @ret and advances past it. Returns false if none of
  * this family is left. */
-static bool blockers_next(struct blockers *b, struct ipam_bounds *ret)
+static bool blocked_iter_next(struct blocked_iter *b, struct ipam_bounds *ret)
 {
-        const struct ip *held = b->held ? &container_of(b->held, struct ipam_hold, by_ip)->ip : NULL;
+        const struct ip *allocated = b->alloc ? &container_of(b->alloc, struct ipam_alloc, by_ip)->ip : NULL;
         const struct ip *node = b->i_node < b->n_nodes ? &b->nodes[b->i_node] : NULL;
-        const struct ip *used = b->used ? &container_of(b->used, struct ipam_use, by_ip)->ip : NULL;
-        const struct ip *one = held && held->family == b->family ? held : NULL;
+        const struct ip *reserved_ip = b->reserved_ip ? &container_of(b->reserved_ip, struct ipam_reserved_ip, by_ip)->ip : NULL;
+        const struct ip *lowest = allocated && allocated->family == b->family ? allocated : NULL;
 
-        if (node && node->family == b->family && (!one || ip_cmp(node, one) < 0))
-                one = node;
-        if (used && used->family == b->family && (!one || ip_cmp(used, one) < 0))
-                one = used;
+        if (node && node->family == b->family && (!lowest || ip_cmp(node, lowest) < 0))
+                lowest = node;
+        if (reserved_ip && reserved_ip->family == b->family && (!lowest || ip_cmp(reserved_ip, lowest) < 0))
+                lowest = reserved_ip;
         if (b->i_reserved < b->n_reserved &&
-                (!one || u128_cmp(b->reserved[b->i_reserved].first, ip_u128(one)) < 0)) {
+                (!lowest || ipam_u128_cmp(b->reserved[b->i_reserved].first, ipam_ip_to_u128(lowest)) < 0)) {
                 *ret = b->reserved[b->i_reserved++];
                 return true;
         }
-        if (!one)
+        if (!lowest)
                 return false;
-        ret->first = ret->last = ip_u128(one);
-        if (one == node)
+        ret->first = ret->last = ipam_ip_to_u128(lowest);
+        if (lowest == node)
                 b->i_node++;
-        else if (one == used)
-                b->used = tree_next(b->used);
+        else if (lowest == reserved_ip)
+                b->reserved_ip = tree_next(b->reserved_ip);
         else
-                b->held = tree_next(b->held);
+                b->alloc = tree_next(b->alloc);
         return true;
 }
 
-static int emit(const struct ipam_def *d, const struct ipam_range *r, struct u128 first, struct u128 last,
+static int add_free_range(const struct ipam_pool_spec *d, const struct ipam_range *r, struct u128 first, struct u128 last,
         struct tree *free_, struct u128 *n_free)
 {
         union ipam_cell *c;
 
-        if (!trim(d, r->family, &first, &last))
+        if (!trim_buggy_ends(d, r->family, &first, &last))
                 return 0;
         c = malloc(sizeof(*c));
         if (!c)
                 return -ENOMEM;
-        c->span = (struct ipam_span){ .first = first, .last = last, .order = r->order };
+        c->free_range = (struct ipam_free_range){ .first = first, .last = last, .order = r->order };
         /* Cannot collide, because free ranges are disjoint. */
-        (void)tree_insert(free_, &c->span.node, span_cmp);
-        *n_free = u128_add_sat(*n_free, span_usable(d, r->family, first, last));
+        (void)tree_insert(free_, &c->free_range.node, free_range_cmp);
+        *n_free = ipam_u128_add_sat(*n_free, ipam_count_usable(d, r->family, first, last));
         return 0;
 }
 
-static int build_range(const struct ipam *m, const struct ipam_def *d, const struct ipam_range *r,
+static int build_range(const struct ipam *m, const struct ipam_pool_spec *d, const struct ipam_range *r,
         const struct ip *nodes, size_t n_nodes, struct tree *free_, struct u128 *n_free)
 {
-        struct blockers b = blockers_from(m, d, r, nodes, n_nodes);
+        struct blocked_iter b = blocked_iter_start(m, d, r, nodes, n_nodes);
         struct u128 at = r->first;
         struct ipam_bounds x;
         int e;
 
-        while (blockers_next(&b, &x) && u128_cmp(x.first, r->last) <= 0) {
-                if (u128_cmp(x.first, at) > 0) {
-                        e = emit(d, r, at, u128_sub(x.first, u128_of(1)), free_, n_free);
+        while (blocked_iter_next(&b, &x) && ipam_u128_cmp(x.first, r->last) <= 0) {
+                if (ipam_u128_cmp(x.first, at) > 0) {
+                        e = add_free_range(d, r, at, ipam_u128_sub(x.first, ipam_u128_of(1)), free_, n_free);
                         if (e < 0)
                                 return e;
                 }
-                if (u128_cmp(x.last, r->last) >= 0)
+                if (ipam_u128_cmp(x.last, r->last) >= 0)
                         return 0;
-                if (u128_cmp(x.last, at) >= 0)
-                        at = u128_add(x.last, u128_of(1));
+                if (ipam_u128_cmp(x.last, at) >= 0)
+                        at = ipam_u128_add(x.last, ipam_u128_of(1));
         }
-        return emit(d, r, at, r->last, free_, n_free);
+        return add_free_range(d, r, at, r->last, free_, n_free);
 }
 
-int space_build(const struct ipam *m, const struct ipam_def *d, const struct ip *nodes, size_t n_nodes,
+int ipam_free_ranges_build(const struct ipam *m, const struct ipam_pool_spec *d, const struct ip *nodes, size_t n_nodes,
         struct tree free_[2], struct u128 n_free[2])
 {
         for (size_t i = 0; i < d->n_ranges; i++) {
-                size_t f = fam_index(d->ranges[i].family);
+                size_t f = ipam_family_index(d->ranges[i].family);
                 int e = build_range(m, d, &d->ranges[i], nodes, n_nodes, &free_[f], &n_free[f]);
 
                 if (e < 0) {
-                        space_drop(free_);
+                        ipam_free_ranges_clear(free_);
                         return e;
                 }
         }
         return 0;
 }
 
-bool space_first(const struct ipam_pool *p, size_t f, struct ip *ret)
+bool ipam_free_ranges_first(const struct ipam_pool *p, size_t f, struct ip *ret)
 {
         struct tree_node *n = tree_first(&p->free[f]);
 
         if (!n)
                 return false;
-        *ret = ip_from_u128(fam_of(f), container_of(n, struct ipam_span, node)->first);
+        *ret = ip_from_u128(ipam_family_at(f), container_of(n, struct ipam_free_range, node)->first);
         return true;
 }
 
 /* Returns the free range that contains @ip, or NULL. */
-static struct ipam_span *span_at(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
+static struct ipam_free_range *free_range_at(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
-        const struct ipam_range *r = pool_range_at(m, ip);
-        struct span_key k = { r && r->pool == p ? r->order : UINT32_MAX, ip_u128(ip) };
-        struct tree_node *n = tree_at_most(&p->free[fam_index(ip->family)], &k, span_key_cmp);
-        struct ipam_span *s = n ? container_of(n, struct ipam_span, node) : NULL;
+        const struct ipam_range *r = ipam_range_at(m, ip);
+        struct free_range_key k = { r && r->pool == p ? r->order : UINT32_MAX, ipam_ip_to_u128(ip) };
+        struct tree_node *n = tree_at_most(&p->free[ipam_family_index(ip->family)], &k, free_range_key_cmp);
+        struct ipam_free_range *s = n ? container_of(n, struct ipam_free_range, node) : NULL;
 
-        return s && s->order == k.order && u128_cmp(k.at, s->last) <= 0 ? s : NULL;
+        return s && s->order == k.order && ipam_u128_cmp(k.at, s->last) <= 0 ? s : NULL;
 }
 
-bool space_splits(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
+bool ipam_free_ranges_would_split(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
-        const struct ipam_span *s = span_at(m, p, ip);
-        struct u128 at = ip_u128(ip);
+        const struct ipam_free_range *s = free_range_at(m, p, ip);
+        struct u128 at = ipam_ip_to_u128(ip);
 
-        return s && u128_cmp(s->first, at) < 0 && u128_cmp(at, s->last) < 0;
+        return s && ipam_u128_cmp(s->first, at) < 0 && ipam_u128_cmp(at, s->last) < 0;
 }
 
 /* Removes the first address of @s. The tree order stays valid, because the start only moves within the range.
  * Trimming stops at the last address at the latest, because that address is usable. */
-static void take_first_of(struct ipam_pool *p, size_t f, struct ipam_span *s)
+static void take_first_of(struct ipam_pool *p, size_t f, struct ipam_free_range *s)
 {
-        if (u128_cmp(s->first, s->last) == 0) {
+        if (ipam_u128_cmp(s->first, s->last) == 0) {
                 tree_remove(&p->free[f], &s->node);
-                free(container_of(s, union ipam_cell, span));
+                free(container_of(s, union ipam_cell, free_range));
                 return;
         }
-        s->first = u128_add(s->first, u128_of(1));
-        (void)trim(p->def, fam_of(f), &s->first, &s->last);
+        s->first = ipam_u128_add(s->first, ipam_u128_of(1));
+        (void)trim_buggy_ends(p->spec, ipam_family_at(f), &s->first, &s->last);
 }
 
-void space_take_first(struct ipam_pool *p, size_t f)
+void ipam_free_ranges_take_first(struct ipam_pool *p, size_t f)
 {
-        p->n_free[f] = u128_sub(p->n_free[f], u128_of(1));
-        take_first_of(p, f, container_of(tree_first(&p->free[f]), struct ipam_span, node));
+        p->n_free[f] = ipam_u128_sub(p->n_free[f], ipam_u128_of(1));
+        take_first_of(p, f, container_of(tree_first(&p->free[f]), struct ipam_free_range, node));
 }
 
-void space_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell **spare)
+void ipam_free_ranges_take(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell **spare)
 {
-        struct ipam_span *s = span_at(m, p, ip), *high;
-        struct u128 at = ip_u128(ip), one = u128_of(1), last;
-        size_t f = fam_index(ip->family);
+        struct ipam_free_range *s = free_range_at(m, p, ip), *high;
+        struct u128 at = ipam_ip_to_u128(ip), one = ipam_u128_of(1), last;
+        size_t f = ipam_family_index(ip->family);
 
         if (!s)
                 return;
-        p->n_free[f] = u128_sub(p->n_free[f], one);
+        p->n_free[f] = ipam_u128_sub(p->n_free[f], one);
         last = s->last;
-        if (u128_cmp(s->first, at) == 0) {
+        if (ipam_u128_cmp(s->first, at) == 0) {
                 take_first_of(p, f, s);
                 return;
         }
-        s->last = u128_sub(at, one);
-        (void)trim(p->def, ip->family, &s->first, &s->last);
-        if (u128_cmp(at, last) == 0)
+        s->last = ipam_u128_sub(at, one);
+        (void)trim_buggy_ends(p->spec, ip->family, &s->first, &s->last);
+        if (ipam_u128_cmp(at, last) == 0)
                 return;
-        high = &(*spare)->span;
+        high = &(*spare)->free_range;
         *spare = NULL;
-        *high = (struct ipam_span){ .first = u128_add(at, one), .last = last, .order = s->order };
-        (void)trim(p->def, ip->family, &high->first, &high->last);
+        *high = (struct ipam_free_range){ .first = ipam_u128_add(at, one), .last = last, .order = s->order };
+        (void)trim_buggy_ends(p->spec, ip->family, &high->first, &high->last);
         /* Cannot collide, because free ranges are disjoint. */
-        (void)tree_insert(&p->free[f], &high->node, span_cmp);
+        (void)tree_insert(&p->free[f], &high->node, free_range_cmp);
 }
 
 /* True if there is no usable address between @low and @high. */
-static bool are_neighbours(const struct ipam_def *d, enum ip_family family, struct u128 low, struct u128 high)
+static bool are_adjacent(const struct ipam_pool_spec *d, enum ip_family family, struct u128 low, struct u128 high)
 {
         do
-                low = u128_add(low, u128_of(1));
-        while (u128_cmp(low, high) < 0 && is_buggy(d, family, low));
-        return u128_cmp(low, high) == 0;
+                low = ipam_u128_add(low, ipam_u128_of(1));
+        while (ipam_u128_cmp(low, high) < 0 && is_buggy(d, family, low));
+        return ipam_u128_cmp(low, high) == 0;
 }
 
-void space_give(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell *cell)
+void ipam_free_ranges_put(struct ipam *m, struct ipam_pool *p, const struct ip *ip, union ipam_cell *cell)
 {
-        const struct ipam_range *r = pool_range_at(m, ip);
-        size_t f = fam_index(ip->family);
-        struct u128 at = ip_u128(ip);
-        struct ipam_span *low, *high, *s = &cell->span;
+        const struct ipam_range *r = ipam_range_at(m, ip);
+        size_t f = ipam_family_index(ip->family);
+        struct u128 at = ipam_ip_to_u128(ip);
+        struct ipam_free_range *low, *high, *s = &cell->free_range;
         struct tree_node *n;
 
-        if (p->error || !r || r->pool != p || is_buggy(p->def, ip->family, at) || pool_withholds(m, p, ip) ||
-                uses_sum(m, ip, "") > 0) {
+        if (p->error || !r || r->pool != p || is_buggy(p->spec, ip->family, at) || ipam_pool_check_reserved(m, p, ip) ||
+                ipam_reserved_hash(m, ip, "") > 0) {
                 free(cell);
                 return;
         }
-        p->n_free[f] = u128_add(p->n_free[f], u128_of(1));
-        *s = (struct ipam_span){ .first = at, .last = at, .order = r->order };
+        p->n_free[f] = ipam_u128_add(p->n_free[f], ipam_u128_of(1));
+        *s = (struct ipam_free_range){ .first = at, .last = at, .order = r->order };
         /* Cannot collide, because the address was not free before. */
-        (void)tree_insert(&p->free[f], &s->node, span_cmp);
+        (void)tree_insert(&p->free[f], &s->node, free_range_cmp);
         n = tree_prev(&s->node);
-        low = n ? container_of(n, struct ipam_span, node) : NULL;
-        if (low && low->order == s->order && are_neighbours(p->def, ip->family, low->last, s->first)) {
+        low = n ? container_of(n, struct ipam_free_range, node) : NULL;
+        if (low && low->order == s->order && are_adjacent(p->spec, ip->family, low->last, s->first)) {
                 tree_remove(&p->free[f], &s->node);
                 free(cell);
                 low->last = at;
                 s = low;
         }
         n = tree_next(&s->node);
-        high = n ? container_of(n, struct ipam_span, node) : NULL;
-        if (high && high->order == s->order && are_neighbours(p->def, ip->family, s->last, high->first)) {
+        high = n ? container_of(n, struct ipam_free_range, node) : NULL;
+        if (high && high->order == s->order && are_adjacent(p->spec, ip->family, s->last, high->first)) {
                 tree_remove(&p->free[f], &high->node);
                 s->last = high->last;
-                free(container_of(high, union ipam_cell, span));
+                free(container_of(high, union ipam_cell, free_range));
         }
 }

@@ -19,7 +19,7 @@ int ipam_new(struct ipam **ret, const struct ipam_conf *conf)
         if (!m)
                 return -ENOMEM;
         m->conf = *conf;
-        m->cooling_end = &m->cooling;
+        m->reuse_queue_tail = &m->reuse_queue;
         *ret = m;
         return 0;
 }
@@ -28,10 +28,10 @@ struct ipam *ipam_free(struct ipam *m)
 {
         if (!m)
                 return NULL;
-        ipam_forget(m);
-        pools_drop(m);
+        ipam_reset(m);
+        ipam_pools_clear(m);
         free(m->nodes);
-        free(m->hot_pools);
+        free(m->freed_pools);
         free(m->buckets);
         free(m);
         return NULL;
@@ -47,7 +47,7 @@ static uint32_t hash_key(const char *key)
         return h;
 }
 
-struct ipam_svc *svc_find(const struct ipam *m, const char *key)
+struct ipam_svc *ipam_svc_find(const struct ipam *m, const char *key)
 {
         uint32_t hash = hash_key(key);
         struct ipam_svc *s = m->n_buckets ? m->buckets[hash & (m->n_buckets - 1)] : NULL;
@@ -60,21 +60,21 @@ struct ipam_svc *svc_find(const struct ipam *m, const char *key)
 static void grow_buckets(struct ipam *m)
 {
         size_t n = m->n_buckets ? m->n_buckets * 4 : 64;
-        struct ipam_svc **now = calloc(n, sizeof(struct ipam_svc *));
+        struct ipam_svc **buckets = calloc(n, sizeof(struct ipam_svc *));
 
-        if (!now)
+        if (!buckets)
                 return;
         for (size_t i = 0; i < m->n_buckets; i++) {
                 struct ipam_svc *s = m->buckets[i], *next;
 
                 for (; s; s = next) {
                         next = s->next;
-                        s->next = now[s->hash & (n - 1)];
-                        now[s->hash & (n - 1)] = s;
+                        s->next = buckets[s->hash & (n - 1)];
+                        buckets[s->hash & (n - 1)] = s;
                 }
         }
         free(m->buckets);
-        m->buckets = now;
+        m->buckets = buckets;
         m->n_buckets = n;
 }
 
@@ -97,7 +97,7 @@ static void svc_remove(struct ipam *m, struct ipam_svc *s)
         m->n_svcs--;
 }
 
-int svc_cmp_age(const struct ipam_svc *a, const struct ipam_svc *b)
+int ipam_svc_cmp_age(const struct ipam_svc *a, const struct ipam_svc *b)
 {
         if (a->created_s != b->created_s)
                 return a->created_s < b->created_s ? -1 : 1;
@@ -107,63 +107,63 @@ int svc_cmp_age(const struct ipam_svc *a, const struct ipam_svc *b)
 /* Orders the dirty Services. Services that own an address come first, because their addresses may need to be
  * confirmed before other Services choose. Services whose previous address is available again have the same
  * priority. */
-static int touch_cmp(struct tree_node *a, struct tree_node *b)
+static int dirty_cmp(struct tree_node *a, struct tree_node *b)
 {
-        const struct ipam_svc *x = container_of(a, struct ipam_svc, by_touch);
-        const struct ipam_svc *y = container_of(b, struct ipam_svc, by_touch);
+        const struct ipam_svc *x = container_of(a, struct ipam_svc, by_dirty);
+        const struct ipam_svc *y = container_of(b, struct ipam_svc, by_dirty);
 
-        if (x->touched_first != y->touched_first)
-                return x->touched_first ? -1 : 1;
-        return svc_cmp_age(x, y);
+        if (x->has_priority != y->has_priority)
+                return x->has_priority ? -1 : 1;
+        return ipam_svc_cmp_age(x, y);
 }
 
-bool svc_last(const struct ipam_svc *s, size_t f, struct ip *ret)
+bool ipam_svc_previous_ip(const struct ipam_svc *s, size_t f, struct ip *ret)
 {
         static const struct ip none[2] = { { .family = IP_V4 }, { .family = IP_V6 } };
 
         *ret = none[f];
-        memcpy(ret->b, f ? s->last6 : s->last4, f ? sizeof(s->last6) : sizeof(s->last4));
+        memcpy(ret->b, f ? s->previous6 : s->previous4, f ? sizeof(s->previous6) : sizeof(s->previous4));
         return !ip_equal(ret, &none[f]);
 }
 
-static void remember(struct ipam_svc *s, const struct ip *ip)
+static void set_previous_ip(struct ipam_svc *s, const struct ip *ip)
 {
-        memcpy(ip->family == IP_V6 ? s->last6 : s->last4, ip->b,
-                ip->family == IP_V6 ? sizeof(s->last6) : sizeof(s->last4));
+        memcpy(ip->family == IP_V6 ? s->previous6 : s->previous4, ip->b,
+                ip->family == IP_V6 ? sizeof(s->previous6) : sizeof(s->previous4));
 }
 
-static bool can_return(const struct ipam *m, struct ipam_svc *s)
+static bool previous_ip_available(const struct ipam *m, struct ipam_svc *s)
 {
         struct ip last;
 
         for (size_t f = 0; f < 2; f++)
-                if (svc_last(s, f, &last) && can_have_address(m, s, &last))
+                if (ipam_svc_previous_ip(s, f, &last) && ipam_available_on_request(m, s, &last))
                         return true;
         return false;
 }
 
-void svc_touch(struct ipam *m, struct ipam_svc *s)
+void ipam_svc_mark_dirty(struct ipam *m, struct ipam_svc *s)
 {
-        svc_untouch(m, s);
-        s->is_touched = true;
-        s->touched_first = s->slot[0].hold || can_return(m, s);
+        ipam_svc_clear_dirty(m, s);
+        s->is_dirty = true;
+        s->has_priority = s->slot[0].alloc || previous_ip_available(m, s);
         /* Cannot collide, because keys are unique. */
-        (void)tree_insert(&m->touched, &s->by_touch, touch_cmp);
+        (void)tree_insert(&m->dirty, &s->by_dirty, dirty_cmp);
 }
 
-void svc_untouch(struct ipam *m, struct ipam_svc *s)
+void ipam_svc_clear_dirty(struct ipam *m, struct ipam_svc *s)
 {
-        if (s->is_touched)
-                tree_remove(&m->touched, &s->by_touch);
-        s->is_touched = false;
+        if (s->is_dirty)
+                tree_remove(&m->dirty, &s->by_dirty);
+        s->is_dirty = false;
 }
 
 /* This lookup and alloc_insert() run on every allocation, so both inline the comparison. */
-struct ipam_hold *hold_find(const struct ipam *m, const struct ip *ip)
+struct ipam_alloc *ipam_alloc_find(const struct ipam *m, const struct ip *ip)
 {
-        for (struct tree_node *n = m->held.root; n;) {
-                struct ipam_hold *h = container_of(n, struct ipam_hold, by_ip);
-                int c = ip_order(ip, &h->ip);
+        for (struct tree_node *n = m->allocs.root; n;) {
+                struct ipam_alloc *h = container_of(n, struct ipam_alloc, by_ip);
+                int c = ipam_ip_cmp(ip, &h->ip);
 
                 if (c == 0)
                         return h;
@@ -174,137 +174,137 @@ struct ipam_hold *hold_find(const struct ipam *m, const struct ip *ip)
 
 /* Links @h directly after the last inserted allocation if it belongs there, and returns false otherwise. This
  * usually saves the search, because most addresses are allocated in ascending order. */
-static bool hold_insert_behind(struct ipam *m, struct ipam_hold *h)
+static bool alloc_insert_at_hint(struct ipam *m, struct ipam_alloc *h)
 {
-        struct ipam_hold *last = m->last_hold, *next = m->behind_last;
+        struct ipam_alloc *last = m->last_inserted, *next = m->after_last_inserted;
 
-        if (!last || ip_order(&h->ip, &last->ip) < 0 || (next && ip_order(&h->ip, &next->ip) > 0))
+        if (!last || ipam_ip_cmp(&h->ip, &last->ip) < 0 || (next && ipam_ip_cmp(&h->ip, &next->ip) > 0))
                 return false;
         /* If @last has a right subtree, its successor is in that subtree and has no left child. */
         if (last->by_ip.child[1])
-                tree_link(&m->held, &h->by_ip, &next->by_ip, 0);
+                tree_link(&m->allocs, &h->by_ip, &next->by_ip, 0);
         else
-                tree_link(&m->held, &h->by_ip, &last->by_ip, 1);
-        m->last_hold = h;
+                tree_link(&m->allocs, &h->by_ip, &last->by_ip, 1);
+        m->last_inserted = h;
         return true;
 }
 
 /* The address of @h must not be in the tree yet. */
-static void hold_insert(struct ipam *m, struct ipam_hold *h)
+static void alloc_insert(struct ipam *m, struct ipam_alloc *h)
 {
         struct tree_node *parent = NULL, *next;
-        int side = 0;
+        int child = 0;
 
-        if (hold_insert_behind(m, h))
+        if (alloc_insert_at_hint(m, h))
                 return;
-        for (struct tree_node *n = m->held.root; n; n = n->child[side]) {
+        for (struct tree_node *n = m->allocs.root; n; n = n->child[child]) {
                 parent = n;
-                side = ip_order(&h->ip, &container_of(n, struct ipam_hold, by_ip)->ip) > 0;
+                child = ipam_ip_cmp(&h->ip, &container_of(n, struct ipam_alloc, by_ip)->ip) > 0;
         }
-        tree_link(&m->held, &h->by_ip, parent, side);
+        tree_link(&m->allocs, &h->by_ip, parent, child);
         next = tree_next(&h->by_ip);
-        m->last_hold = h;
-        m->behind_last = next ? container_of(next, struct ipam_hold, by_ip) : NULL;
+        m->last_inserted = h;
+        m->after_last_inserted = next ? container_of(next, struct ipam_alloc, by_ip) : NULL;
 }
 
-static void hold_unlink(struct ipam *m, struct ipam_hold *h)
+static void alloc_unlink(struct ipam *m, struct ipam_alloc *h)
 {
-        if (m->last_hold == h || m->behind_last == h)
-                m->last_hold = NULL;
-        tree_remove(&m->held, &h->by_ip);
+        if (m->last_inserted == h || m->after_last_inserted == h)
+                m->last_inserted = NULL;
+        tree_remove(&m->allocs, &h->by_ip);
 }
 
-struct ipam_slot *svc_slot_on(struct ipam_svc *s, const struct ipam_hold *h)
+struct ipam_slot *ipam_svc_slot_for(struct ipam_svc *s, const struct ipam_alloc *h)
 {
         for (size_t i = 0; s && h && i < ARRAY_LEN(s->slot); i++)
-                if (s->slot[i].hold == h)
+                if (s->slot[i].alloc == h)
                         return &s->slot[i];
         return NULL;
 }
 
 /* Removes @h from the tree and returns its address to the pool's free ranges. */
-static void hold_remove(struct ipam *m, struct ipam_hold *h)
+static void alloc_free(struct ipam *m, struct ipam_alloc *h)
 {
         struct ipam_pool *p = h->pool;
         struct ip ip = h->ip;
 
-        hold_unlink(m, h);
-        space_give(m, p, &ip, container_of(h, union ipam_cell, hold));
-        wait_event(m, p, &ip);
+        alloc_unlink(m, h);
+        ipam_free_ranges_put(m, p, &ip, container_of(h, union ipam_cell, alloc));
+        ipam_wait_notify_ip(m, p, &ip);
 }
 
 /* Releases @h after its last owner @s has been removed. Starts the reuse delay if one applies. */
-static void hold_free_up(struct ipam *m, const struct ipam_svc *s, struct ipam_hold *h, uint64_t now_ms)
+static void alloc_release(struct ipam *m, const struct ipam_svc *s, struct ipam_alloc *h, uint64_t now_ms)
 {
-        group_unlink(h);
-        h->pool->n_assigned[fam_index(h->ip.family)]--;
-        pool_touch_counts(m, h->pool);
+        ipam_group_unlink(h);
+        h->pool->n_assigned[ipam_family_index(h->ip.family)]--;
+        ipam_pool_bump_version(m, h->pool);
         if (m->conf.reuse_delay_ms == 0 || h->pool->error) {
-                hold_remove(m, h);
+                alloc_free(m, h);
                 return;
         }
-        h->until_ms = now_ms + m->conf.reuse_delay_ms;
-        h->last_user = fnv_text(FNV_BASIS, s->key);
+        h->reuse_at_ms = now_ms + m->conf.reuse_delay_ms;
+        h->last_owner_hash = fnv_text(FNV_BASIS, s->key);
         h->next = NULL;
-        h->prev = m->cooling_end;
-        *m->cooling_end = h;
-        m->cooling_end = &h->next;
-        m->n_cooling++;
+        h->prev = m->reuse_queue_tail;
+        *m->reuse_queue_tail = h;
+        m->reuse_queue_tail = &h->next;
+        m->n_reuse_delayed++;
 }
 
-void cooling_unlink(struct ipam *m, struct ipam_hold *h)
+void ipam_reuse_queue_remove(struct ipam *m, struct ipam_alloc *h)
 {
         *h->prev = h->next;
         if (h->next)
                 h->next->prev = h->prev;
         else
-                m->cooling_end = h->prev;
-        m->n_cooling--;
+                m->reuse_queue_tail = h->prev;
+        m->n_reuse_delayed--;
 }
 
 uint64_t ipam_deadline(const struct ipam *m)
 {
-        uint64_t due = m->cooling ? m->cooling->until_ms : UINT64_MAX;
+        uint64_t due = m->reuse_queue ? m->reuse_queue->reuse_at_ms : UINT64_MAX;
 
-        for (const struct ipam_former *f = m->former; f; f = f->next)
+        for (const struct ipam_orphan_pool *f = m->orphan_pools; f; f = f->next)
                 due = MIN(due, f->until_ms);
         return due;
 }
 
 void ipam_tick(struct ipam *m, uint64_t now_ms)
 {
-        while (m->cooling && m->cooling->until_ms <= now_ms) {
-                struct ipam_hold *h = m->cooling;
+        while (m->reuse_queue && m->reuse_queue->reuse_at_ms <= now_ms) {
+                struct ipam_alloc *h = m->reuse_queue;
 
-                cooling_unlink(m, h);
-                pool_touch_counts(m, h->pool);
-                hold_remove(m, h);
+                ipam_reuse_queue_remove(m, h);
+                ipam_pool_bump_version(m, h->pool);
+                alloc_free(m, h);
         }
-        if (m->former)
-                former_tick(m, now_ms);
+        if (m->orphan_pools)
+                ipam_orphan_expire(m, now_ms);
 }
 
 /* Adds @delta to the Service count of the slot's pool. A Service counts once per pool, even if both its
  * addresses are from that pool. */
-static void count_service(struct ipam *m, const struct ipam_slot *u, size_t by)
+static void count_service(struct ipam *m, const struct ipam_slot *u, size_t delta)
 {
         const struct ipam_svc *s = u->svc;
-        const struct ipam_hold *other = s->slot[u == &s->slot[0]].hold;
-        struct ipam_pool *p = u->hold->pool;
+        const struct ipam_alloc *other = s->slot[u == &s->slot[0]].alloc;
+        struct ipam_pool *p = u->alloc->pool;
 
         if (other && other->pool == p)
                 return;
-        p->n_services += by;
-        pool_touch_counts(m, p);
+        p->n_services += delta;
+        ipam_pool_bump_version(m, p);
 }
 
-void svc_recount(struct ipam *m)
+void ipam_recount_services(struct ipam *m)
 {
         for (size_t i = 0; i < m->n_pools; i++)
                 m->by_name[i]->n_services = 0;
         for (size_t i = 0; i < m->n_buckets; i++)
                 for (const struct ipam_svc *s = m->buckets[i]; s; s = s->next) {
-                        const struct ipam_hold *a = s->slot[0].hold, *b = s->slot[1].hold;
+                        const struct ipam_alloc *a = s->slot[0].alloc, *b = s->slot[1].alloc;
 
                         if (a)
                                 a->pool->n_services++;
@@ -319,62 +319,62 @@ static void slot_detach(struct ipam *m, struct ipam_slot *u)
         *u->prev = u->next;
         if (u->next)
                 u->next->prev = u->prev;
-        u->hold = NULL;
+        u->alloc = NULL;
 }
 
-static void slot_attach(struct ipam *m, struct ipam_slot *u, struct ipam_hold *h)
+static void slot_attach(struct ipam *m, struct ipam_slot *u, struct ipam_alloc *h)
 {
-        u->hold = h;
-        u->next = h->users;
-        u->prev = &h->users;
+        u->alloc = h;
+        u->next = h->owners;
+        u->prev = &h->owners;
         if (u->next)
                 u->next->prev = &u->next;
-        h->users = u;
-        remember(u->svc, &(struct ip){ .family = h->ip.family });
+        h->owners = u;
+        set_previous_ip(u->svc, &(struct ip){ .family = h->ip.family });
         count_service(m, u, 1);
 }
 
-void hold_drop(struct ipam *m, struct ipam_hold *h)
+void ipam_alloc_revoke(struct ipam *m, struct ipam_alloc *h)
 {
-        if (h->until_ms > 0)
-                cooling_unlink(m, h);
-        while (h->users) {
-                struct ipam_slot *u = h->users;
+        if (h->reuse_at_ms > 0)
+                ipam_reuse_queue_remove(m, h);
+        while (h->owners) {
+                struct ipam_slot *u = h->owners;
                 struct ipam_svc *s = u->svc;
 
-                svc_touch(m, s);
+                ipam_svc_mark_dirty(m, s);
                 slot_detach(m, u);
-                remember(s, &h->ip);
-                if (u == &s->slot[0] && s->slot[1].hold) {
+                set_previous_ip(s, &h->ip);
+                if (u == &s->slot[0] && s->slot[1].alloc) {
                         /* Move the remaining address to slot[0], which must be filled first. */
-                        struct ipam_hold *other = s->slot[1].hold;
+                        struct ipam_alloc *other = s->slot[1].alloc;
 
                         slot_detach(m, &s->slot[1]);
                         slot_attach(m, &s->slot[0], other);
                 }
         }
-        group_unlink(h);
-        hold_unlink(m, h);
-        free(container_of(h, union ipam_cell, hold));
+        ipam_group_unlink(h);
+        alloc_unlink(m, h);
+        free(container_of(h, union ipam_cell, alloc));
 }
 
 /* ---- ipam_svc_assign(): allocate all memory first, then apply changes that cannot fail ---- */
 
-struct change {
+struct svc_update {
         struct ipam_svc *svc, *new_svc;
-        struct ipam_group *group;
+        struct ipam_share_group *group;
         bool has_group; /* This struct owns a reference to @group. */
         uint32_t *ports;
         bool same_sharing; /* The share group and the ports do not change. */
         /* Existing allocations of the new addresses; NULL where one must be created. */
-        struct ipam_hold *hold[2];
+        struct ipam_alloc *alloc[2];
         union ipam_cell *cell[2], *spare[2];
 };
 
-static void change_fini(struct ipam *m, struct change *c)
+static void update_fini(struct ipam *m, struct svc_update *c)
 {
         if (c->has_group)
-                group_put(m, c->group);
+                ipam_group_put(m, c->group);
         free(c->new_svc);
         free(c->ports);
         for (size_t i = 0; i < 2; i++) {
@@ -383,7 +383,7 @@ static void change_fini(struct ipam *m, struct change *c)
         }
 }
 
-static int change_svc(struct ipam *m, struct change *c, const struct request *q)
+static int prepare_service(struct ipam *m, struct svc_update *c, const struct request *q)
 {
         size_t len = strlen(q->key) + 1;
         struct ipam_svc *s;
@@ -404,19 +404,19 @@ static int change_svc(struct ipam *m, struct change *c, const struct request *q)
         return 0;
 }
 
-static int change_sharing(struct ipam *m, struct change *c, const struct request *q)
+static int prepare_sharing(struct ipam *m, struct svc_update *c, const struct request *q)
 {
         const struct ipam_svc *s = c->svc;
         int r;
 
-        c->same_sharing = !c->new_svc && s->group == group_find(m, q) && !s->group == !*q->share_key &&
+        c->same_sharing = !c->new_svc && s->group == ipam_group_find(m, q) && !s->group == !*q->share_key &&
                 (!s->group ||
                         (s->n_ports == q->n_ports &&
                                 (q->n_ports == 0 ||
                                         memcmp(s->ports, q->ports, q->n_ports * sizeof(*q->ports)) == 0)));
         if (c->same_sharing)
                 return 0;
-        r = group_get(&c->group, m, q);
+        r = ipam_group_get(&c->group, m, q);
         if (r < 0)
                 return r;
         c->has_group = true;
@@ -429,16 +429,16 @@ static int change_sharing(struct ipam *m, struct change *c, const struct request
         return 0;
 }
 
-static int change_cells(struct ipam *m, struct change *c, const struct ipam_place *to, size_t n)
+static int prepare_cells(struct ipam *m, struct svc_update *c, const struct ipam_target *to, size_t n)
 {
         for (size_t i = 0; i < n; i++) {
-                c->hold[i] = to[i].is_first ? NULL : hold_find(m, &to[i].ip);
-                if (c->hold[i])
+                c->alloc[i] = to[i].is_first_free ? NULL : ipam_alloc_find(m, &to[i].ip);
+                if (c->alloc[i])
                         continue;
                 c->cell[i] = malloc(sizeof(*c->cell[i]));
                 if (!c->cell[i])
                         return -ENOMEM;
-                if (to[i].is_first || !space_splits(m, to[i].pool, &to[i].ip))
+                if (to[i].is_first_free || !ipam_free_ranges_would_split(m, to[i].pool, &to[i].ip))
                         continue;
                 c->spare[i] = malloc(sizeof(*c->spare[i]));
                 if (!c->spare[i])
@@ -447,38 +447,38 @@ static int change_cells(struct ipam *m, struct change *c, const struct ipam_plac
         return 0;
 }
 
-static struct ipam_hold *hold_new(
-        struct ipam *m, const struct ipam_place *to, union ipam_cell **cell, union ipam_cell **spare)
+static struct ipam_alloc *alloc_new(
+        struct ipam *m, const struct ipam_target *to, union ipam_cell **cell, union ipam_cell **spare)
 {
-        struct ipam_hold *h = &(*cell)->hold;
+        struct ipam_alloc *h = &(*cell)->alloc;
 
         *cell = NULL;
-        *h = (struct ipam_hold){ .pool = to->pool, .ip = to->ip };
-        if (to->is_first)
-                space_take_first(to->pool, fam_index(to->ip.family));
+        *h = (struct ipam_alloc){ .pool = to->pool, .ip = to->ip };
+        if (to->is_first_free)
+                ipam_free_ranges_take_first(to->pool, ipam_family_index(to->ip.family));
         else
-                space_take(m, to->pool, &to->ip, spare);
-        hold_insert(m, h);
-        to->pool->n_assigned[fam_index(to->ip.family)]++;
-        pool_touch_counts(m, to->pool);
+                ipam_free_ranges_take(m, to->pool, &to->ip, spare);
+        alloc_insert(m, h);
+        to->pool->n_assigned[ipam_family_index(to->ip.family)]++;
+        ipam_pool_bump_version(m, to->pool);
         return h;
 }
 
 /* Moves @h to the share group @g, which all its owners have in common, after one of the owners changed. */
-static void hold_regroup(struct ipam *m, struct ipam_hold *h, struct ipam_group *g)
+static void alloc_set_group(struct ipam *m, struct ipam_alloc *h, struct ipam_share_group *g)
 {
         if (h->group == g)
                 return;
-        group_unlink(h);
+        ipam_group_unlink(h);
         if (g)
-                group_link(g, h);
-        wait_event(m, h->pool, &h->ip);
+                ipam_group_link(g, h);
+        ipam_wait_notify_ip(m, h->pool, &h->ip);
 }
 
-static void slots_clear(struct ipam *m, struct ipam_svc *s, struct ipam_hold *old[static 2])
+static void slots_clear(struct ipam *m, struct ipam_svc *s, struct ipam_alloc *old[static 2])
 {
         for (size_t i = 0; i < 2; i++) {
-                old[i] = s->slot[i].hold;
+                old[i] = s->slot[i].alloc;
                 if (old[i])
                         slot_detach(m, &s->slot[i]);
         }
@@ -486,67 +486,67 @@ static void slots_clear(struct ipam *m, struct ipam_svc *s, struct ipam_hold *ol
 
 /* Moves @h from an orphan placeholder to the real pool @p. The first Service to claim the address did not
  * know its pool (see claim_orphan()), but a later Service does, and the pool then applies to both. */
-static void hold_settle(struct ipam *m, struct ipam_hold *h, struct ipam_pool *p)
+static void alloc_adopt_pool(struct ipam *m, struct ipam_alloc *h, struct ipam_pool *p)
 {
-        size_t f = fam_index(h->ip.family);
+        size_t f = ipam_family_index(h->ip.family);
 
-        if (!former_is(h->pool) || former_is(p))
+        if (!ipam_orphan_is_placeholder(h->pool) || ipam_orphan_is_placeholder(p))
                 return;
-        for (const struct ipam_slot *u = h->users; u; u = u->next)
+        for (const struct ipam_slot *u = h->owners; u; u = u->next)
                 count_service(m, u, (size_t)-1);
         h->pool->n_assigned[f]--;
         h->pool = p;
         p->n_assigned[f]++;
-        for (const struct ipam_slot *u = h->users; u; u = u->next)
+        for (const struct ipam_slot *u = h->owners; u; u = u->next)
                 count_service(m, u, 1);
-        pool_touch_counts(m, p);
+        ipam_pool_bump_version(m, p);
 }
 
-static void slots_fill(struct ipam *m, struct change *c, const struct ipam_place *to, size_t n)
+static void slots_fill(struct ipam *m, struct svc_update *c, const struct ipam_target *to, size_t n)
 {
         struct ipam_svc *s = c->svc;
 
         for (size_t i = 0; i < n; i++) {
-                struct ipam_hold *h = c->hold[i];
+                struct ipam_alloc *h = c->alloc[i];
 
                 if (!h) {
-                        h = hold_new(m, &to[i], &c->cell[i], &c->spare[i]);
-                } else if (h->until_ms > 0) {
+                        h = alloc_new(m, &to[i], &c->cell[i], &c->spare[i]);
+                } else if (h->reuse_at_ms > 0) {
                         /* The last owner takes the address back during its reuse delay. */
-                        cooling_unlink(m, h);
-                        h->until_ms = 0;
-                        h->pool->n_assigned[fam_index(h->ip.family)]++;
-                        pool_touch_counts(m, h->pool);
+                        ipam_reuse_queue_remove(m, h);
+                        h->reuse_at_ms = 0;
+                        h->pool->n_assigned[ipam_family_index(h->ip.family)]++;
+                        ipam_pool_bump_version(m, h->pool);
                 } else {
-                        hold_settle(m, h, to[i].pool);
+                        alloc_adopt_pool(m, h, to[i].pool);
                 }
                 slot_attach(m, &s->slot[i], h);
-                hold_regroup(m, h, s->group);
+                alloc_set_group(m, h, s->group);
         }
 }
 
 /* Call after @s was detached from @h. Releases @h if it has no owner left. */
-static void hold_left(struct ipam *m, struct ipam_svc *s, struct ipam_hold *h, uint64_t now_ms)
+static void alloc_owner_removed(struct ipam *m, struct ipam_svc *s, struct ipam_alloc *h, uint64_t now_ms)
 {
-        if (!h->users)
-                hold_free_up(m, s, h, now_ms);
+        if (!h->owners)
+                alloc_release(m, s, h, now_ms);
         /* The ports of @s on this address are free now. */
-        else if (!svc_slot_on(s, h))
-                wait_event(m, h->pool, &h->ip);
+        else if (!ipam_svc_slot_for(s, h))
+                ipam_wait_notify_ip(m, h->pool, &h->ip);
 }
 
 static bool has_family(const struct ipam_svc *s, uint8_t family)
 {
-        return (s->slot[0].hold && s->slot[0].hold->ip.family == family) ||
-                (s->slot[1].hold && s->slot[1].hold->ip.family == family);
+        return (s->slot[0].alloc && s->slot[0].alloc->ip.family == family) ||
+                (s->slot[1].alloc && s->slot[1].alloc->ip.family == family);
 }
 
 /* Takes the new addresses before releasing the old ones. Releasing first could merge free ranges, and taking
  * an address might then need a spare cell that was not prepared. */
-static void change_slots(
-        struct ipam *m, struct change *c, const struct ipam_place *to, size_t n, uint64_t now_ms)
+static void commit_slots(
+        struct ipam *m, struct svc_update *c, const struct ipam_target *to, size_t n, uint64_t now_ms)
 {
-        struct ipam_hold *old[2];
+        struct ipam_alloc *old[2];
 
         slots_clear(m, c->svc, old);
         slots_fill(m, c, to, n);
@@ -554,15 +554,15 @@ static void change_slots(
                 if (!old[i])
                         continue;
                 if (!has_family(c->svc, old[i]->ip.family))
-                        remember(c->svc, &old[i]->ip);
-                hold_left(m, c->svc, old[i], now_ms);
+                        set_previous_ip(c->svc, &old[i]->ip);
+                alloc_owner_removed(m, c->svc, old[i], now_ms);
         }
 }
 
-static bool holds_exactly(const struct ipam_svc *s, const struct ipam_place *to, size_t n)
+static bool has_exactly(const struct ipam_svc *s, const struct ipam_target *to, size_t n)
 {
         for (size_t i = 0; i < 2; i++) {
-                const struct ipam_hold *h = s->slot[i].hold;
+                const struct ipam_alloc *h = s->slot[i].alloc;
 
                 if ((h != NULL) != (i < n) || (h && !ip_equal(&h->ip, &to[i].ip)))
                         return false;
@@ -570,100 +570,100 @@ static bool holds_exactly(const struct ipam_svc *s, const struct ipam_place *to,
         return true;
 }
 
-static void change_keys(struct ipam *m, struct change *c, const struct request *q)
+static void commit_sharing(struct ipam *m, struct svc_update *c, const struct request *q)
 {
         struct ipam_svc *s = c->svc;
 
-        wait_remove(m, s); /* All Services in a wait queue must have the same keys. */
+        ipam_wait_remove(m, s); /* All Services in a wait queue must have the same keys. */
         free(s->ports);
         s->group = c->group;
         s->ports = TAKE(c->ports);
         s->n_ports = s->group ? (uint32_t)q->n_ports : 0;
         c->has_group = false;
-        for (size_t i = 0; i < 2 && s->slot[i].hold; i++)
-                wait_event(m, s->slot[i].hold->pool, &s->slot[i].hold->ip); /* A port may have become free. */
+        for (size_t i = 0; i < 2 && s->slot[i].alloc; i++)
+                ipam_wait_notify_ip(m, s->slot[i].alloc->pool, &s->slot[i].alloc->ip); /* A port may have become free. */
 }
 
-static void change_commit(struct ipam *m, struct change *c, const struct request *q,
-        const struct ipam_place *to, size_t n, uint64_t now_ms)
+static void commit_update(struct ipam *m, struct svc_update *c, const struct request *q,
+        const struct ipam_target *to, size_t n, uint64_t now_ms)
 {
         struct ipam_svc *s = c->svc;
-        struct ipam_group *old = c->same_sharing ? NULL : s->group;
-        bool same = c->same_sharing && holds_exactly(s, to, n);
+        struct ipam_share_group *old = c->same_sharing ? NULL : s->group;
+        bool same = c->same_sharing && has_exactly(s, to, n);
 
         if (c->new_svc)
                 svc_insert(m, s);
         c->new_svc = NULL;
         if (s->created_s != q->created_s) { /* The Service is new, or was recreated under the same name. */
-                svc_untouch(m, s);
-                wait_remove(m, s);
+                ipam_svc_clear_dirty(m, s);
+                ipam_wait_remove(m, s);
                 s->created_s = q->created_s;
         }
         if (!c->same_sharing)
-                change_keys(m, c, q);
+                commit_sharing(m, c, q);
         if (!same)
-                change_slots(m, c, to, n, now_ms);
-        group_put(m, old);
+                commit_slots(m, c, to, n, now_ms);
+        ipam_group_put(m, old);
 }
 
-int svc_set(struct ipam_svc **s, struct ipam *m, const struct request *q, const struct ipam_place *to,
+int ipam_svc_assign(struct ipam_svc **s, struct ipam *m, const struct request *q, const struct ipam_target *to,
         size_t n, uint64_t now_ms)
 {
-        struct change c = { .svc = *s };
-        int r = change_svc(m, &c, q);
+        struct svc_update c = { .svc = *s };
+        int r = prepare_service(m, &c, q);
 
         if (r == 0)
-                r = change_sharing(m, &c, q);
+                r = prepare_sharing(m, &c, q);
         if (r == 0)
-                r = change_cells(m, &c, to, n);
+                r = prepare_cells(m, &c, to, n);
         if (r == 0) {
-                change_commit(m, &c, q, to, n, now_ms);
+                commit_update(m, &c, q, to, n, now_ms);
                 *s = c.svc;
         }
-        change_fini(m, &c);
+        update_fini(m, &c);
         return r;
 }
 
-struct exchange { /* The prepared update for one member of a swap. */
-        struct change change;
-        struct ipam_place to[2];
-        struct ipam_hold *old[2];
+struct swap_update { /* The prepared update for one member of a swap. */
+        struct svc_update update;
+        struct ipam_target to[2];
+        struct ipam_alloc *old[2];
 };
 
-static int exchange_prepare(struct ipam *m, struct exchange *x, const struct ring_member *v)
+static int swap_prepare(struct ipam *m, struct swap_update *x, const struct ipam_swap_member *v)
 {
-        x->change.svc = v->svc;
+        x->update.svc = v->svc;
         for (size_t i = 0; i < v->need->n_ips; i++) {
                 const struct ip *ip = &v->need->ips[i];
-                const struct ipam_hold *h = hold_find(m, ip);
+                const struct ipam_alloc *h = ipam_alloc_find(m, ip);
 
-                x->to[i] = (struct ipam_place){ .ip = *ip, .pool = h ? h->pool : pool_range_at(m, ip)->pool };
+                x->to[i] = (struct ipam_target){ .ip = *ip, .pool = h ? h->pool : ipam_range_at(m, ip)->pool };
         }
-        return change_cells(m, &x->change, x->to, v->need->n_ips);
+        return prepare_cells(m, &x->update, x->to, v->need->n_ips);
 }
 
 /* Releases the previous addresses that have no new owner. An address that several members shared is released
  * only once. */
-static void exchange_settle(struct ipam *m, struct exchange *x, size_t n, uint64_t now_ms)
+static void swap_release_old(struct ipam *m, struct swap_update *x, size_t n, uint64_t now_ms)
 {
         for (size_t i = 0; i < 2 * n; i++) {
-                struct ipam_hold *h = x[i / 2].old[i % 2];
+                struct ipam_alloc *h = x[i / 2].old[i % 2];
 
-                for (size_t j = i + 1; h && !h->users && j < 2 * n; j++)
+                for (size_t j = i + 1; h && !h->owners && j < 2 * n; j++)
                         if (x[j / 2].old[j % 2] == h)
                                 x[j / 2].old[j % 2] = NULL;
                 if (h)
-                        hold_left(m, x[i / 2].change.svc, h, now_ms);
+                        alloc_owner_removed(m, x[i / 2].update.svc, h, now_ms);
         }
 }
 
-int svc_exchange(struct ipam *m, const struct ring_member *v, size_t n, uint64_t now_ms)
+int ipam_svc_swap(struct ipam *m, const struct ipam_swap_member *v, size_t n, uint64_t now_ms)
 {
-        CLEANUP(freep) struct exchange *x = calloc(n, sizeof(*x));
+        CLEANUP(freep) struct swap_update *x = calloc(n, sizeof(*x));
         int r = x ? 0 : -ENOMEM;
 
         for (size_t i = 0; r == 0 && i < n; i++)
-                r = exchange_prepare(m, &x[i], &v[i]);
+                r = swap_prepare(m, &x[i], &v[i]);
         for (size_t i = 0; r == 0 && i < n; i++)
                 slots_clear(m, v[i].svc, x[i].old);
         for (size_t i = 0; r == 0 && i < n; i++) {
@@ -671,13 +671,13 @@ int svc_exchange(struct ipam *m, const struct ring_member *v, size_t n, uint64_t
                         /* Look the address up again: an earlier member that shares it may have allocated it
                          * by now. */
                         k++)
-                        x[i].change.hold[k] = hold_find(m, &x[i].to[k].ip);
-                slots_fill(m, &x[i].change, x[i].to, v[i].need->n_ips);
+                        x[i].update.alloc[k] = ipam_alloc_find(m, &x[i].to[k].ip);
+                slots_fill(m, &x[i].update, x[i].to, v[i].need->n_ips);
         }
         if (r == 0)
-                exchange_settle(m, x, n, now_ms);
+                swap_release_old(m, x, n, now_ms);
         for (size_t i = 0; x && i < n; i++)
-                change_fini(m, &x[i].change);
+                update_fini(m, &x[i].update);
         return r;
 }
 
@@ -685,10 +685,10 @@ int svc_exchange(struct ipam *m, const struct ring_member *v, size_t n, uint64_t
 
 /* Returns the invalid pool under which the Service may keep @ip, or NULL. The Service's annotation names only
  * the pool of its first address. */
-static struct ipam_pool *bad_pool_for(
+static struct ipam_pool *invalid_pool_for(
         const struct ipam *m, const struct ipam_svc *s, const struct request *q, const struct ip *ip)
 {
-        struct ipam_pool *named = *q->current_pool ? pool_find(m, q->current_pool) : NULL, *any = NULL;
+        struct ipam_pool *named = *q->current_pool ? ipam_pool_find(m, q->current_pool) : NULL, *any = NULL;
 
         if (named && !named->error)
                 named = NULL;
@@ -697,7 +697,7 @@ static struct ipam_pool *bad_pool_for(
         for (size_t i = 0; i < m->n_pools; i++) {
                 struct ipam_pool *p = m->by_name[i];
 
-                if (p->error && ((p->last && def_covers(p->last, ip)) || def_covers(p->def, ip)))
+                if (p->error && ((p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip)) || ipam_spec_covers(p->spec, ip)))
                         return p;
                 if (p->error && !any)
                         any = p;
@@ -710,112 +710,112 @@ static struct ipam_pool *bad_pool_for(
 }
 
 /* Checks whether the Service may keep @ip. Returns 0 with @to filled in, or the reason for the rejection. */
-static enum ipam_reason keep(struct ipam *m, struct ipam_svc *s, const struct request *q, const struct ip *ip,
-        struct ipam_place *to, struct ipam_refusal *why)
+static enum ipam_reason check_claim(struct ipam *m, struct ipam_svc *s, const struct request *q, const struct ip *ip,
+        struct ipam_target *to, struct ipam_rejection *rejection)
 {
-        const struct ipam_range *r = pool_range_at(m, ip);
-        struct ipam_hold *h = hold_find(m, ip);
-        const struct ipam_svc *who = NULL;
+        const struct ipam_range *r = ipam_range_at(m, ip);
+        struct ipam_alloc *h = ipam_alloc_find(m, ip);
+        const struct ipam_svc *blocker = NULL;
         enum ipam_reason reason = 0;
 
-        *to = (struct ipam_place){ .ip = *ip };
-        to->pool = r ? r->pool : svc_slot_on(s, h) ? h->pool : bad_pool_for(m, s, q, ip);
-        *why = (struct ipam_refusal){ .ip = *ip };
+        *to = (struct ipam_target){ .ip = *ip };
+        to->pool = r ? r->pool : ipam_svc_slot_for(s, h) ? h->pool : invalid_pool_for(m, s, q, ip);
+        *rejection = (struct ipam_rejection){ .ip = *ip };
         if (!to->pool) {
-                why->pool = pool_nearest(m, ip);
+                rejection->pool = ipam_pool_nearest(m, ip);
                 return IPAM_NOT_COVERED;
         }
-        why->pool = to->pool->def->name;
-        if (!*q->current_pool && !q->current_is_ours && !svc_slot_on(s, h) && ipam_is_node(m, ip))
-                return IPAM_IS_NODE;
-        if (r && r->pool->def->avoid_buggy && ip_is_buggy(ip))
-                return IPAM_BUGGY;
+        rejection->pool = to->pool->spec->name;
+        if (!*q->current_pool && !q->current_is_confirmed && !ipam_svc_slot_for(s, h) && ipam_is_node_ip(m, ip))
+                return IPAM_NODE_IP;
+        if (r && r->pool->spec->avoid_buggy && ip_is_buggy(ip))
+                return IPAM_BUGGY_IP;
         if (r)
-                reason = pool_refuses(r->pool, q);
+                reason = ipam_pool_check_allowed(r->pool, q);
         if (!reason && h)
-                reason = share_refuses_request(m, h, s, q, &who, &why->port);
-        if (who)
-                why->other = who->key;
+                reason = ipam_share_check_request(m, h, s, q, &blocker, &rejection->port);
+        if (blocker)
+                rejection->other = blocker->key;
         return reason;
 }
 
 /* After a restart it is unknown whether the pool of @ip was deleted permanently or is being replaced. Returns
  * 1 if the Service may keep @ip for the grace period, 0 if not, or -ENOMEM. */
-static int keep_orphan(
-        struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_place *to, uint64_t now_ms)
+static int claim_orphan(
+        struct ipam *m, const struct request *q, const struct ip *ip, struct ipam_target *to, uint64_t now_ms)
 {
-        const struct ipam_hold *h = hold_find(m, ip);
-        const struct ipam_svc *who;
-        struct ipam_former *f;
+        const struct ipam_alloc *h = ipam_alloc_find(m, ip);
+        const struct ipam_svc *blocker;
+        struct ipam_orphan_pool *f;
         uint32_t port;
 
-        if (m->conf.orphan_ms == 0 || !*q->current_pool ||
-                (h && share_refuses_request(m, h, NULL, q, &who, &port)))
+        if (m->conf.orphan_grace_ms == 0 || !*q->current_pool ||
+                (h && ipam_share_check_request(m, h, NULL, q, &blocker, &port)))
                 return 0;
-        f = former_find(m, q->current_pool);
+        f = ipam_orphan_find(m, q->current_pool);
         if (!f) {
-                f = former_new(q->current_pool, now_ms + m->conf.orphan_ms);
+                f = ipam_orphan_new(q->current_pool, now_ms + m->conf.orphan_grace_ms);
                 if (!f)
                         return -ENOMEM;
-                former_add(m, f);
+                ipam_orphan_add(m, f);
         }
         to->pool = h ? h->pool : &f->pool;
         return 1;
 }
 
 int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
-        struct ipam_why *why)
+        struct ipam_rejection_list *rejections)
 {
-        struct ipam_svc *s = svc_find(m, q->key);
-        struct ipam_place to[2];
-        struct ipam_refusal refusal;
-        size_t kept = 0;
+        struct ipam_svc *s = ipam_svc_find(m, q->key);
+        struct ipam_target to[2];
+        struct ipam_rejection rejection;
+        size_t n_kept = 0;
         int r;
 
         for (size_t i = 0; i < MIN(n, ARRAY_LEN(to)); i++) {
-                assert(kept == 0 || to[0].ip.family != ips[i].family);
-                refusal.reason = keep(m, s, q, &ips[i], &to[kept], &refusal);
-                r = !s && refusal.reason == IPAM_NOT_COVERED ? keep_orphan(m, q, &ips[i], &to[kept], now_ms)
+                assert(n_kept == 0 || to[0].ip.family != ips[i].family);
+                rejection.reason = check_claim(m, s, q, &ips[i], &to[n_kept], &rejection);
+                r = !s && rejection.reason == IPAM_NOT_COVERED ? claim_orphan(m, q, &ips[i], &to[n_kept], now_ms)
                                                              : 0;
                 if (r < 0)
                         return r;
-                if (r > 0 || !refusal.reason)
-                        kept++;
+                if (r > 0 || !rejection.reason)
+                        n_kept++;
                 else
-                        why_add(why, &refusal);
+                        ipam_rejections_add(rejections, &rejection);
         }
-        r = svc_set(&s, m, q, to, kept, now_ms);
-        return r < 0 ? r : (int)kept;
+        r = ipam_svc_assign(&s, m, q, to, n_kept, now_ms);
+        return r < 0 ? r : (int)n_kept;
 }
 
 /* ---- querying and removing Services ---- */
 
-bool ipam_get(const struct ipam *m, const char *key, struct ipam_held *ret)
+bool ipam_get_assignment(const struct ipam *m, const char *key, struct ipam_assignment *ret)
 {
-        const struct ipam_svc *s = svc_find(m, key);
+        const struct ipam_svc *s = ipam_svc_find(m, key);
 
-        *ret = (struct ipam_held){ 0 };
-        for (size_t i = 0; s && i < 2 && s->slot[i].hold; i++) {
-                ret->ips[i] = s->slot[i].hold->ip;
-                ret->pools[i] = s->slot[i].hold->pool->def->name;
+        *ret = (struct ipam_assignment){ 0 };
+        for (size_t i = 0; s && i < 2 && s->slot[i].alloc; i++) {
+                ret->ips[i] = s->slot[i].alloc->ip;
+                ret->pools[i] = s->slot[i].alloc->pool->spec->name;
                 ret->n++;
         }
         return s != NULL;
 }
 
-bool ipam_holds(const struct ipam *m, const char *key, const struct ip *ip)
+bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip)
 {
-        struct ipam_held held;
+        struct ipam_assignment assigned;
 
-        (void)ipam_get(m, key, &held); /* An unknown Service has no addresses. */
-        return (held.n > 0 && ip_equal(ip, &held.ips[0])) || (held.n > 1 && ip_equal(ip, &held.ips[1]));
+        (void)ipam_get_assignment(m, key, &assigned); /* An unknown Service has no addresses. */
+        return (assigned.n > 0 && ip_equal(ip, &assigned.ips[0])) || (assigned.n > 1 && ip_equal(ip, &assigned.ips[1]));
 }
 
-const char *ipam_holder(const struct ipam *m, const struct ip *ip, const char *self)
+const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const char *self)
 {
-        const struct ipam_hold *h = hold_find(m, ip);
+        const struct ipam_alloc *h = ipam_alloc_find(m, ip);
 
-        for (const struct ipam_slot *u = h ? h->users : NULL; u; u = u->next)
+        for (const struct ipam_slot *u = h ? h->owners : NULL; u; u = u->next)
                 if (strcmp(u->svc->key, self) != 0)
                         return u->svc->key;
         return NULL;
@@ -823,21 +823,21 @@ const char *ipam_holder(const struct ipam *m, const struct ip *ip, const char *s
 
 static void svc_free(struct ipam *m, struct ipam_svc *s, uint64_t now_ms)
 {
-        wait_remove(m, s);
-        svc_untouch(m, s);
-        ring_forget(m, s);
+        ipam_wait_remove(m, s);
+        ipam_svc_clear_dirty(m, s);
+        ipam_swap_forget(m, s);
         for (size_t i = 0; i < 2; i++) {
-                struct ipam_hold *h = s->slot[i].hold;
+                struct ipam_alloc *h = s->slot[i].alloc;
 
                 if (!h)
                         continue;
                 slot_detach(m, &s->slot[i]);
-                if (h->users)
-                        wait_event(m, h->pool, &h->ip);
+                if (h->owners)
+                        ipam_wait_notify_ip(m, h->pool, &h->ip);
                 else
-                        hold_free_up(m, s, h, now_ms);
+                        alloc_release(m, s, h, now_ms);
         }
-        group_put(m, s->group);
+        ipam_group_put(m, s->group);
         free(s->ports);
         svc_remove(m, s);
         free(s);
@@ -845,14 +845,14 @@ static void svc_free(struct ipam *m, struct ipam_svc *s, uint64_t now_ms)
 
 bool ipam_release(struct ipam *m, const char *key, uint64_t now_ms)
 {
-        struct ipam_svc *s = svc_find(m, key);
+        struct ipam_svc *s = ipam_svc_find(m, key);
 
         if (s)
                 svc_free(m, s, now_ms);
         return s != NULL;
 }
 
-void ipam_forget(struct ipam *m)
+void ipam_reset(struct ipam *m)
 {
         uint64_t delay = m->conf.reuse_delay_ms;
 
@@ -862,32 +862,32 @@ void ipam_forget(struct ipam *m)
         for (size_t i = 0; i < m->n_buckets; i++)
                 while (m->buckets[i])
                         svc_free(m, m->buckets[i], 0);
-        uses_drop(m);
-        former_sweep(m);
+        ipam_reservations_clear(m);
+        ipam_orphan_free_unused(m);
         m->conf.reuse_delay_ms = delay;
 }
 
-uint64_t ipam_mark(const struct ipam *m, const char *key)
+uint64_t ipam_get_user_data(const struct ipam *m, const char *key)
 {
-        const struct ipam_svc *s = svc_find(m, key);
+        const struct ipam_svc *s = ipam_svc_find(m, key);
 
-        return s ? s->mark : 0;
+        return s ? s->user_data : 0;
 }
 
-void ipam_set_mark(struct ipam *m, const char *key, uint64_t mark)
+void ipam_set_user_data(struct ipam *m, const char *key, uint64_t value)
 {
-        struct ipam_svc *s = svc_find(m, key);
+        struct ipam_svc *s = ipam_svc_find(m, key);
 
         if (s)
-                s->mark = mark;
+                s->user_data = value;
 }
 
 void ipam_get_stats(const struct ipam *m, struct ipam_stats *ret)
 {
         *ret = (struct ipam_stats){
                 .n_services = m->n_svcs,
-                .n_waiting = m->n_waits,
-                .n_held = m->held.n - m->n_cooling,
-                .n_cooling = m->n_cooling,
+                .n_waiting = m->n_waiters,
+                .n_allocated = m->allocs.n - m->n_reuse_delayed,
+                .n_reuse_delayed = m->n_reuse_delayed,
         };
 }

@@ -62,7 +62,7 @@ struct ipam_conf {
         uint64_t reuse_delay_ms; /* Time before a released address can be allocated again; 0: no delay. */
         /* Time for which a Service keeps an address that is no longer in any pool; 0: the address is released
          * at once. */
-        uint64_t orphan_ms;
+        uint64_t orphan_grace_ms;
 };
 
 int ipam_new(struct ipam **ret, const struct ipam_conf *conf) MUST_CHECK;
@@ -89,7 +89,7 @@ struct ipam_counts {
         int64_t available[2]; /* Addresses that can be allocated now; 0 while the pool is invalid. */
         /* Addresses without an owner that cannot be allocated, for example node addresses, addresses reserved
          * by the pool, and addresses in their reuse delay. */
-        int64_t withheld[2];
+        int64_t reserved[2];
 };
 
 struct ipam_pool_info {
@@ -97,16 +97,16 @@ struct ipam_pool_info {
         /* Why the pool is invalid (for an overlap, the message names the other pool); NULL if the pool is
          * valid. */
         const char *error;
-        const char *other; /* Name of the pool that this pool overlaps, or NULL. */
+        const char *overlaps_with; /* Name of the pool that this pool overlaps, or NULL. */
         bool auto_assign;
         struct ipam_counts counts;
         size_t n_services; /* Number of Services with an address from this pool. */
-        uint64_t stamp; /* Changes whenever the counters or the error may have changed. */
+        uint64_t version; /* Changes whenever the counters or the error may have changed. */
 };
 
 size_t ipam_n_pools(const struct ipam *m);
 /* True if any pool selects namespaces by label. */
-bool ipam_asks_labels(const struct ipam *m);
+bool ipam_uses_namespace_selectors(const struct ipam *m);
 /* Look up a pool by its position in name order, or by its name. Both return false if there is no such
  * pool. */
 bool ipam_pool_at(const struct ipam *m, size_t i, struct ipam_pool_info *ret);
@@ -115,33 +115,33 @@ bool ipam_pool_get(const struct ipam *m, const char *name, struct ipam_pool_info
 /* True if any pool contains @ip, including invalid pools. */
 bool ipam_covers(const struct ipam *m, const struct ip *ip);
 /* True if @ip was passed to ipam_set_nodes(). */
-bool ipam_is_node(const struct ipam *m, const struct ip *ip);
+bool ipam_is_node_ip(const struct ipam *m, const struct ip *ip);
 
 /* ---- reasons for rejecting a pool or an address ---- */
 
 enum ipam_reason {
         IPAM_FULL = 1, /* The pool has no free address of the family. */
         IPAM_NO_FAMILY, /* The pool has no range of the family. */
-        IPAM_NOT_AUTO, /* The pool has autoAssign set to false. */
-        IPAM_NOT_NAMESPACE, /* The pool does not allow the Service's namespace. */
-        IPAM_NOT_SERVICE, /* The pool's service selectors do not match the Service. */
-        IPAM_BAD_POOL, /* The pool's configuration is invalid. */
+        IPAM_NO_AUTO_ASSIGN, /* The pool has autoAssign set to false. */
+        IPAM_NAMESPACE_NOT_ALLOWED, /* The pool does not allow the Service's namespace. */
+        IPAM_SERVICE_NOT_SELECTED, /* The pool's service selectors do not match the Service. */
+        IPAM_INVALID_POOL, /* The pool's configuration is invalid. */
         IPAM_NO_SUCH_POOL, /* The requested pool does not exist. */
         IPAM_OTHER_POOL, /* The address belongs to @pool, but the Service requests the pool @other. */
         IPAM_NOT_COVERED, /* The address is in no pool. @pool is the nearest pool, or "" if there is none. */
-        IPAM_BUGGY, /* The address ends in .0 or .255, and its pool has avoidBuggyIPs. */
-        IPAM_IS_NODE, /* The address belongs to a node. */
-        IPAM_IS_RESERVED, /* The pool lists the address as reserved. */
-        IPAM_IS_COOLING, /* The address was released recently and is in its reuse delay. */
-        IPAM_IS_EXTERNAL, /* The address is in spec.externalIPs of the Service @other. */
+        IPAM_BUGGY_IP, /* The address ends in .0 or .255, and its pool has avoidBuggyIPs. */
+        IPAM_NODE_IP, /* The address belongs to a node. */
+        IPAM_RESERVED_BY_POOL, /* The pool lists the address as reserved. */
+        IPAM_IN_REUSE_DELAY, /* The address was released recently and is in its reuse delay. */
+        IPAM_EXTERNAL_IP, /* The address is in spec.externalIPs of the Service @other. */
         /* The Service @other has given up the address, and its status is about to be updated. */
-        IPAM_IS_LEAVING,
+        IPAM_PENDING_RELEASE,
         /* The address is in the status of the Service @other, and that status cannot be updated or belongs to
          * another load balancer. */
-        IPAM_IS_SHOWN,
+        IPAM_IN_OTHER_STATUS,
         /* All unallocated addresses of the pool are reserved, possibly for different reasons. */
-        IPAM_WITHHELD,
-        IPAM_HELD, /* The Service @other owns the address, and one of the two Services has no sharing key. */
+        IPAM_REMAINDER_RESERVED,
+        IPAM_IN_USE, /* The Service @other owns the address, and one of the two Services has no sharing key. */
         IPAM_KEY_DIFFERS, /* The Service @other owns the address under a different sharing key. */
         /* The Service @other owns the address and has a different traffic policy or selector. */
         IPAM_BACKEND_DIFFERS,
@@ -149,11 +149,11 @@ enum ipam_reason {
         IPAM_PORT_TAKEN,
         /* The Service has two cluster IPs but ipFamilyPolicy SingleStack, so no address is selected for
          * it. */
-        IPAM_SINGLE_POLICY,
+        IPAM_SINGLE_STACK_POLICY,
         IPAM_NO_POOLS, /* No pool exists. */
 };
 
-struct ipam_refusal {
+struct ipam_rejection {
         enum ipam_reason reason;
         enum ip_family family; /* The affected family; IP_NONE: both families, or not specific to a family. */
         struct ip ip; /* The rejected address; its family is IP_NONE if a whole pool was rejected. */
@@ -164,27 +164,27 @@ struct ipam_refusal {
         size_t n_pools;
 };
 
-#define IPAM_WHY_MAX 24
+#define IPAM_REJECTIONS_MAX 24
 /* The rejections of one request, ordered so that the candidate closest to success comes first. */
-struct ipam_why {
-        struct ipam_refusal v[IPAM_WHY_MAX];
+struct ipam_rejection_list {
+        struct ipam_rejection v[IPAM_REJECTIONS_MAX];
         size_t n;
-        size_t n_more; /* Rejections that did not fit into @v. */
+        size_t n_omitted; /* Rejections that did not fit into @v. */
 };
 
-#define IPAM_WHY_TEXT_MAX 1024
+#define IPAM_MESSAGE_MAX 1024
 /* Formats the rejections as a one-line message for users, of at most IPAM_MESSAGE_MAX bytes including the
  * terminator. A longer list is truncated between two items and ends like "and 7 more". */
-const char *ipam_why_text(const struct ipam_why *w, char out[static IPAM_WHY_TEXT_MAX]);
+const char *ipam_format_rejections(const struct ipam_rejection_list *w, char out[static IPAM_MESSAGE_MAX]);
 /* Returns a metric label for the rejection that the user can most likely fix: "full", "conflict",
  * "notAllowed", "notAuto", "noFamily", "notCovered", "badPool", "noPool", "withheld", "invalid" or
  * "other". */
-const char *ipam_why_word(const struct ipam_why *w);
+const char *ipam_rejection_label(const struct ipam_rejection_list *w);
 
 /* ---- Services ---- */
 
 /* The addresses that are allocated to one Service. */
-struct ipam_held {
+struct ipam_assignment {
         struct ip ips[2];
         const char *pools[2]; /* Pool of each address. The names are valid until the next ipam_set_pools(). */
         size_t n; /* Number of addresses. Their order is the one set by ipam_claim() or ipam_allocate(). */
@@ -192,8 +192,8 @@ struct ipam_held {
 
 /* Stores the addresses of the Service @key in @ret. Returns false if the allocator does not know the
  * Service. */
-bool ipam_get(const struct ipam *m, const char *key, struct ipam_held *ret);
-bool ipam_holds(const struct ipam *m, const char *key, const struct ip *ip);
+bool ipam_get_assignment(const struct ipam *m, const char *key, struct ipam_assignment *ret);
+bool ipam_is_assigned(const struct ipam *m, const char *key, const struct ip *ip);
 
 /* Registers the Service with its current request (pool, sharing keys, ports) and sets its addresses to
  * exactly those of @ips that it may keep. @ips has 0 to 2 addresses of different families. Special cases:
@@ -208,7 +208,7 @@ bool ipam_holds(const struct ipam *m, const char *key, const struct ip *ip);
  * @rejections (may be NULL) receives one entry per lost address. Returns the number of addresses kept, or
  * -ENOMEM. */
 int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, size_t n, uint64_t now_ms,
-        struct ipam_why *why) MUST_CHECK;
+        struct ipam_rejection_list *rejections) MUST_CHECK;
 
 /* Allocates the requested addresses to a claimed Service, starting from its current addresses. Addresses that
  * satisfy the request stay, missing families are added, and a requested address or pool replaces the current
@@ -218,31 +218,31 @@ int ipam_claim(struct ipam *m, const struct request *q, const struct ip *ips, si
  * ERR_CONFLICT (another Service owns the address), ERR_MISSING (no such pool, or the address is in no pool),
  * ERR_REJECTED (not allowed) or -ENOMEM. A Service that did not get everything it requested is put into a
  * wait queue for the missing part. */
-int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_why *why) MUST_CHECK;
+int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections) MUST_CHECK;
 
 /* If ipam_allocate() finds that Services request each other's addresses, it swaps the addresses in one step.
  * Call this function until NULL directly afterwards to get the keys of these Services: the addresses in their
  * statuses no longer belong to them. ipam_next_runnable() also returns the other members of the swap. The key
  * is valid until the allocator next changes. */
-const char *ipam_moved(struct ipam *m);
+const char *ipam_next_swapped(struct ipam *m);
 /* After a swap the statuses must be written one at a time, because no address may appear in two statuses.
  * Every member except the oldest therefore clears its status first. Returns true if the Service @key is such
  * a member and @status_has_old_ips is set; the Service is then planned again. */
-bool ipam_pauses(struct ipam *m, const char *key, bool shows_old);
+bool ipam_must_clear_status(struct ipam *m, const char *key, bool status_has_old_ips);
 /* Makes the Service clear its status first, like a member of a swap. Used when Services wait for each other's
  * status updates in a cycle. */
-void ipam_pause(struct ipam *m, const char *key);
+void ipam_require_status_clear(struct ipam *m, const char *key);
 
 /* Notes that the request of the Service may have changed. The Service takes part in no swap until it has been
  * planned again. */
-void ipam_asks_anew(struct ipam *m, const char *key);
+void ipam_invalidate_request(struct ipam *m, const char *key);
 
 /* Removes the Service and releases its addresses. Returns false if the Service was not registered. */
 bool ipam_release(struct ipam *m, const char *key, uint64_t now_ms);
 /* Removes the Service from its wait queue. Used when no released address could satisfy its request. */
 void ipam_stop_waiting(struct ipam *m, const char *key);
 /* Removes all Services, as after a restart of the process. Pools and node addresses stay. */
-void ipam_forget(struct ipam *m);
+void ipam_reset(struct ipam *m);
 
 /* ---- reservations: addresses that a Service uses although they are not allocated to it ---- */
 
@@ -253,23 +253,23 @@ void ipam_forget(struct ipam *m);
 
 /* Reserves addresses that are still in the status of the Service @key because the update that removes them
  * has not completed. */
-int ipam_set_shown(struct ipam *m, const char *key, const struct ip *ips, size_t n) MUST_CHECK;
+int ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *ips, size_t n) MUST_CHECK;
 /* Notes that the status update which removes the addresses of @key was rejected. Services that wait for these
  * addresses are planned again, so that they can report the reason. */
-void ipam_set_stuck(struct ipam *m, const char *key);
+void ipam_set_release_stuck(struct ipam *m, const char *key);
 /* Returns the key of a Service other than @self whose status still contains @ip, or NULL. */
-const char *ipam_shown_by(const struct ipam *m, const struct ip *ip, const char *self);
+const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip, const char *self);
 
 /* Reserves the spec.externalIPs of a Service of any type, because every node intercepts traffic to the
  * Service's ports on these addresses. Another Service may still request such an address explicitly if it uses
  * different ports. */
-int ipam_set_external(struct ipam *m, const struct request *q, const struct ip *ips, size_t n) MUST_CHECK;
+int ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n) MUST_CHECK;
 /* True once after each change of the external IPs of @key. */
-bool ipam_external_is_new(struct ipam *m, const char *key);
+bool ipam_take_external_ips_changed(struct ipam *m, const char *key);
 /* Reserves the addresses in the status of a Service that another load balancer handles. */
-int ipam_set_theirs(struct ipam *m, const char *key, const struct ip *ips, size_t n) MUST_CHECK;
+int ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n) MUST_CHECK;
 /* Returns the key of a Service other than @self that owns @ip, or NULL. */
-const char *ipam_holder(const struct ipam *m, const struct ip *ip, const char *self);
+const char *ipam_other_owner(const struct ipam *m, const struct ip *ip, const char *self);
 
 /* Returns the key of the next Service that must be planned again, or NULL if there is none. Services whose
  * addresses were affected by a pool change come first. They are followed by waiting Services whose request
@@ -277,7 +277,7 @@ const char *ipam_holder(const struct ipam *m, const struct ip *ip, const char *s
  * per change). Within each group the oldest Service comes first (by creation time, then key).
  * Each Service is returned once per change. Plan it before calling this function again. The key is valid
  * until the allocator next changes. */
-const char *ipam_woken(struct ipam *m);
+const char *ipam_next_runnable(struct ipam *m);
 
 /* ipam_deadline() returns the time at which the next reuse delay or orphan grace period ends, or UINT64_MAX
  * if none is running. ipam_tick() releases the addresses that are due; call ipam_next_runnable() afterwards,
@@ -287,13 +287,13 @@ void ipam_tick(struct ipam *m, uint64_t now_ms);
 
 /* The caller can store one number (initially 0) with each registered Service, such as a hash of the last
  * events recorded for it. */
-uint64_t ipam_mark(const struct ipam *m, const char *key);
-void ipam_set_mark(struct ipam *m, const char *key, uint64_t mark);
+uint64_t ipam_get_user_data(const struct ipam *m, const char *key);
+void ipam_set_user_data(struct ipam *m, const char *key, uint64_t value);
 
 struct ipam_stats {
         size_t n_services; /* Registered Services. */
         size_t n_waiting;
-        size_t n_held; /* Distinct addresses that have an owner. */
-        size_t n_cooling;
+        size_t n_allocated; /* Distinct addresses that have an owner. */
+        size_t n_reuse_delayed;
 };
 void ipam_get_stats(const struct ipam *m, struct ipam_stats *ret);

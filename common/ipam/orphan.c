@@ -9,53 +9,53 @@
 
 #include "common/ipam/internal.h"
 
-struct ipam_former *former_new(const char *name, uint64_t until_ms)
+struct ipam_orphan_pool *ipam_orphan_new(const char *name, uint64_t until_ms)
 {
         size_t len = strlen(name) + 1;
-        struct ipam_former *f = calloc(1, sizeof(*f) + len);
+        struct ipam_orphan_pool *f = calloc(1, sizeof(*f) + len);
 
         if (!f)
                 return NULL;
         memcpy(f->name, name, len);
-        f->def.name = f->name;
-        f->pool.def = &f->def;
+        f->spec.name = f->name;
+        f->pool.spec = &f->spec;
         f->pool.error = "no longer has this address";
-        f->pool.bit = SIZE_MAX; /* Placeholders have no index, because no queue waits for them. */
+        f->pool.index = SIZE_MAX; /* Placeholders have no index, because no queue waits for them. */
         f->until_ms = until_ms;
         return f;
 }
 
-void former_add(struct ipam *m, struct ipam_former *f)
+void ipam_orphan_add(struct ipam *m, struct ipam_orphan_pool *f)
 {
-        f->next = m->former;
-        m->former = f;
+        f->next = m->orphan_pools;
+        m->orphan_pools = f;
 }
 
-bool former_is(const struct ipam_pool *p)
+bool ipam_orphan_is_placeholder(const struct ipam_pool *p)
 {
-        return p->bit == SIZE_MAX;
+        return p->index == SIZE_MAX;
 }
 
-struct ipam_former *former_find(const struct ipam *m, const char *name)
+struct ipam_orphan_pool *ipam_orphan_find(const struct ipam *m, const char *name)
 {
-        struct ipam_former *f = m->former;
+        struct ipam_orphan_pool *f = m->orphan_pools;
 
         while (f && strcmp(f->name, name) != 0)
                 f = f->next;
         return f;
 }
 
-void former_count_anew(struct ipam *m)
+void ipam_orphan_reset_counts(struct ipam *m)
 {
-        for (struct ipam_former *f = m->former; f; f = f->next) {
+        for (struct ipam_orphan_pool *f = m->orphan_pools; f; f = f->next) {
                 f->pool.n_assigned[0] = f->pool.n_assigned[1] = 0;
                 f->pool.n_services = 0;
         }
 }
 
-void former_sweep(struct ipam *m)
+void ipam_orphan_free_unused(struct ipam *m)
 {
-        for (struct ipam_former **at = &m->former, *f; (f = *at) != NULL;) {
+        for (struct ipam_orphan_pool **at = &m->orphan_pools, *f; (f = *at) != NULL;) {
                 if (f->pool.n_assigned[0] > 0 || f->pool.n_assigned[1] > 0) {
                         at = &f->next;
                         continue;
@@ -65,42 +65,42 @@ void former_sweep(struct ipam *m)
         }
 }
 
-uint64_t former_n_held(const struct ipam *m, size_t f)
+uint64_t ipam_orphan_count(const struct ipam *m, size_t f)
 {
         uint64_t n = 0;
 
-        for (const struct ipam_former *x = m->former; x; x = x->next)
+        for (const struct ipam_orphan_pool *x = m->orphan_pools; x; x = x->next)
                 n += x->pool.n_assigned[f];
         return n;
 }
 
-static void drop_holds(struct ipam *m, struct ipam_pool *p)
+static void revoke_allocs(struct ipam *m, struct ipam_pool *p)
 {
         struct tree_node *next;
 
-        for (struct tree_node *n = tree_first(&m->held); n; n = next) {
-                struct ipam_hold *h = container_of(n, struct ipam_hold, by_ip);
+        for (struct tree_node *n = tree_first(&m->allocs); n; n = next) {
+                struct ipam_alloc *h = container_of(n, struct ipam_alloc, by_ip);
 
                 next = tree_next(n);
                 if (h->pool != p)
                         continue;
-                p->n_assigned[fam_index(h->ip.family)]--;
-                hold_drop(m, h);
+                p->n_assigned[ipam_family_index(h->ip.family)]--;
+                ipam_alloc_revoke(m, h);
         }
 }
 
-void former_tick(struct ipam *m, uint64_t now_ms)
+void ipam_orphan_expire(struct ipam *m, uint64_t now_ms)
 {
         bool any = false;
 
-        for (struct ipam_former *f = m->former; f; f = f->next) {
+        for (struct ipam_orphan_pool *f = m->orphan_pools; f; f = f->next) {
                 any |= f->until_ms <= now_ms || (f->pool.n_assigned[0] == 0 && f->pool.n_assigned[1] == 0);
                 if (f->until_ms <= now_ms)
-                        drop_holds(m, &f->pool);
+                        revoke_allocs(m, &f->pool);
         }
-        former_sweep(m);
+        ipam_orphan_free_unused(m);
         /* Free addresses no longer need to be kept for the owners of these orphans, so retry the waiting
          * Services. */
         if (any)
-                wait_touch_all(m);
+                ipam_wait_mark_all_dirty(m);
 }

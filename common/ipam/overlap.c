@@ -7,74 +7,74 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct span {
+struct pool_range_ref {
         const struct ip_range *range;
-        size_t of; /* 0 for the checked pool; otherwise 1 + the pool's index among the stored pools. */
+        size_t pool_index; /* 0 for the checked pool; otherwise 1 + the pool's index among the stored pools. */
 };
 
-static int by_first(const void *a, const void *b)
+static int range_ref_cmp(const void *a, const void *b)
 {
-        return ip_cmp(&((const struct span *)a)->range->first, &((const struct span *)b)->range->first);
+        return ip_cmp(&((const struct pool_range_ref *)a)->range->first, &((const struct pool_range_ref *)b)->range->first);
 }
 
-static void add_spans(struct span *v, size_t *n, const struct pool *p, size_t of)
+static void add_range_refs(struct pool_range_ref *v, size_t *n, const struct pool *p, size_t pool_index)
 {
         for (size_t i = 0; i < p->n_ranges; i++)
-                v[(*n)++] = (struct span){ &p->ranges[i], of };
+                v[(*n)++] = (struct pool_range_ref){ &p->ranges[i], pool_index };
 }
 
 /* Union-find lookup: returns the root of the set that contains @i, and shortens the path to it. */
-static size_t first_of(size_t *chain, size_t i)
+static size_t find_root(size_t *parent, size_t i)
 {
-        while (chain[i] != i)
-                i = chain[i] = chain[chain[i]];
+        while (parent[i] != i)
+                i = parent[i] = parent[parent[i]];
         return i;
 }
 
 /* Merges the sets of pools whose ranges overlap. With the ranges sorted by first address, a range that
  * overlaps any earlier range also overlaps the earlier range that ends last. Ten thousand ranges therefore
  * need one pass instead of a hundred million comparisons. */
-static void join(size_t *chain, struct span *v, size_t n)
+static void union_overlapping(size_t *parent, struct pool_range_ref *v, size_t n)
 {
-        size_t far = 0;
+        size_t farthest = 0;
 
         if (n > 1)
-                qsort(v, n, sizeof(*v), by_first);
+                qsort(v, n, sizeof(*v), range_ref_cmp);
         for (size_t i = 1; i < n; i++) {
-                if (ip_range_overlaps(v[far].range, v[i].range))
-                        chain[first_of(chain, v[i].of)] = first_of(chain, v[far].of);
-                if (ip_cmp(&v[i].range->last, &v[far].range->last) > 0)
-                        far = i;
+                if (ip_range_overlaps(v[farthest].range, v[i].range))
+                        parent[find_root(parent, v[i].pool_index)] = find_root(parent, v[farthest].pool_index);
+                if (ip_cmp(&v[i].range->last, &v[farthest].range->last) > 0)
+                        farthest = i;
         }
 }
 
 /* Collects in @v the stored pools that overlap one of the (one or two) pools in @p, directly or transitively.
  * The validity of no other pool can depend on @p. @v must have room for all stored pools. The result may
  * include a stored pool with the same name as @p. */
-static int related(const struct pool **v, size_t *ret_n, const struct object *const *stored, size_t n,
+static int collect_related_pools(const struct pool **v, size_t *ret_n, const struct object *const *stored, size_t n,
         const struct pool *const p[static 2])
 {
-        CLEANUP(freep) size_t *chain = calloc(n + 1, sizeof(*chain));
-        CLEANUP(freep) struct span *spans = NULL;
-        size_t room = (p[0] ? p[0]->n_ranges : 0) + (p[1] ? p[1]->n_ranges : 0), n_spans = 0;
+        CLEANUP(freep) size_t *parent = calloc(n + 1, sizeof(*parent));
+        CLEANUP(freep) struct pool_range_ref *refs = NULL;
+        size_t capacity = (p[0] ? p[0]->n_ranges : 0) + (p[1] ? p[1]->n_ranges : 0), n_refs = 0;
 
         for (size_t i = 0; i < n; i++)
-                room += pool_of(stored[i])->n_ranges;
-        spans = calloc(room + 1, sizeof(*spans));
-        if (!chain || !spans)
+                capacity += pool_of(stored[i])->n_ranges;
+        refs = calloc(capacity + 1, sizeof(*refs));
+        if (!parent || !refs)
                 return -ENOMEM;
         for (size_t i = 0; i < 2; i++)
                 if (p[i])
-                        add_spans(spans, &n_spans, p[i], 0);
+                        add_range_refs(refs, &n_refs, p[i], 0);
         for (size_t i = 0; i < n; i++) {
-                chain[i + 1] = i + 1;
+                parent[i + 1] = i + 1;
                 if (!pool_of(stored[i])->error)
-                        add_spans(spans, &n_spans, pool_of(stored[i]), i + 1);
+                        add_range_refs(refs, &n_refs, pool_of(stored[i]), i + 1);
         }
-        join(chain, spans, n_spans);
+        union_overlapping(parent, refs, n_refs);
         *ret_n = 0;
         for (size_t i = 0; i < n; i++)
-                if (first_of(chain, i + 1) == first_of(chain, 0))
+                if (find_root(parent, i + 1) == find_root(parent, 0))
                         v[(*ret_n)++] = pool_of(stored[i]);
         return 0;
 }
@@ -105,25 +105,25 @@ static int make_ipam(
         return 0;
 }
 
-int overlap_ipam(struct ipam **ret, const struct object *const *stored, size_t n, const struct pool *old,
+int overlap_build_ipam(struct ipam **ret, const struct object *const *stored, size_t n, const struct pool *old,
         const struct pool *p)
 {
         CLEANUP(freep) const struct pool **v = calloc(n + 1, sizeof(const struct pool *));
         size_t n_related = 0;
-        int r = v ? related(v, &n_related, stored, n, (const struct pool *const[2]){ old, p }) : -ENOMEM;
+        int r = v ? collect_related_pools(v, &n_related, stored, n, (const struct pool *const[2]){ old, p }) : -ENOMEM;
 
         return r < 0 ? r : make_ipam(ret, v, n_related, (p ? p : old)->meta.name, p);
 }
 
 /* ---- overlaps that are tolerated until the other pool is updated ---- */
 
-static int by_range(const void *a, const void *b)
+static int range_cmp(const void *a, const void *b)
 {
         return ip_cmp(&((const struct ip_range *)a)->first, &((const struct ip_range *)b)->first);
 }
 
 /* Returns the index of the first range in @v (ascending, disjoint) that does not end before @ip. */
-static size_t first_from(const struct ip_range *v, size_t n, const struct ip *ip)
+static size_t search_ranges(const struct ip_range *v, size_t n, const struct ip *ip)
 {
         size_t lo = 0, hi = n;
 
@@ -140,7 +140,7 @@ static size_t first_from(const struct ip_range *v, size_t n, const struct ip *ip
 
 /* True if every entry of @ranges that overlaps @other is a single address, and @other has further
  * addresses. */
-static bool leaves_some(const struct ip_range *mine, size_t n, const struct pool *other)
+static bool overlaps_only_single_ips(const struct ip_range *ranges, size_t n, const struct pool *other)
 {
         size_t n_taken = 0;
         bool more = false;
@@ -149,9 +149,9 @@ static bool leaves_some(const struct ip_range *mine, size_t n, const struct pool
                 const struct ip_range *r = &other->ranges[i];
                 size_t before = n_taken;
 
-                for (size_t k = first_from(mine, n, &r->first); k < n && ip_range_overlaps(&mine[k], r);
+                for (size_t k = search_ranges(ranges, n, &r->first); k < n && ip_range_overlaps(&ranges[k], r);
                         k++) {
-                        if (!ip_equal(&mine[k].first, &mine[k].last))
+                        if (!ip_equal(&ranges[k].first, &ranges[k].last))
                                 return false;
                         n_taken++;
                 }
@@ -160,16 +160,16 @@ static bool leaves_some(const struct ip_range *mine, size_t n, const struct pool
         return more;
 }
 
-static int takes_singles(const struct pool *const *v, size_t n, const struct pool *p)
+static int carves_out_single_ips(const struct pool *const *v, size_t n, const struct pool *p)
 {
-        CLEANUP(freep) struct ip_range *mine = calloc(p->n_ranges + 1, sizeof(*mine));
+        CLEANUP(freep) struct ip_range *ranges = calloc(p->n_ranges + 1, sizeof(*ranges));
 
-        if (!mine)
+        if (!ranges)
                 return -ENOMEM;
-        memcpy(mine, p->ranges, p->n_ranges * sizeof(*mine));
-        qsort(mine, p->n_ranges, sizeof(*mine), by_range);
+        memcpy(ranges, p->ranges, p->n_ranges * sizeof(*ranges));
+        qsort(ranges, p->n_ranges, sizeof(*ranges), range_cmp);
         for (size_t i = 0; i < n; i++)
-                if (strcmp(v[i]->meta.name, p->meta.name) != 0 && !leaves_some(mine, p->n_ranges, v[i]))
+                if (strcmp(v[i]->meta.name, p->meta.name) != 0 && !overlaps_only_single_ips(ranges, p->n_ranges, v[i]))
                         return 0;
         return 1;
 }
@@ -186,7 +186,7 @@ static bool is_renamed(const struct pool *const *v, size_t n, const char *other,
 /* ---- the check ---- */
 
 /* Finds a pool other than @except that was valid before the change and is invalid after it. */
-static bool find_hurt(struct overlap *o, const char *except)
+static bool find_invalidated_pool(struct overlap *o, const char *except)
 {
         struct ipam_pool_info was, is;
 
@@ -194,15 +194,15 @@ static bool find_hurt(struct overlap *o, const char *except)
                 if (!is.error || strcmp(is.name, except) == 0 || !ipam_pool_get(o->before, is.name, &was) ||
                         was.error)
                         continue;
-                o->hurts = is.name;
+                o->invalidated_pool = is.name;
                 o->error = is.error;
-                o->other = is.other;
+                o->overlaps_with = is.overlaps_with;
                 return true;
         }
         return false;
 }
 
-int overlap_judge(struct overlap *ret, const struct object *const *stored, size_t n, const struct pool *p)
+int overlap_check(struct overlap *ret, const struct object *const *stored, size_t n, const struct pool *p)
 {
         CLEANUP(freep) const struct pool **v = calloc(n + 1, sizeof(const struct pool *));
         const struct pool *old = NULL;
@@ -214,7 +214,7 @@ int overlap_judge(struct overlap *ret, const struct object *const *stored, size_
         for (size_t i = 0; i < n; i++)
                 if (strcmp(stored[i]->name, p->meta.name) == 0)
                         old = pool_of(stored[i]);
-        r = v ? related(v, &n_v, stored, n, (const struct pool *const[2]){ p, old }) : -ENOMEM;
+        r = v ? collect_related_pools(v, &n_v, stored, n, (const struct pool *const[2]){ p, old }) : -ENOMEM;
         if (r < 0 || n_v == 0)
                 return r;
         r = make_ipam(&ret->before, v, n_v, "", NULL);
@@ -223,18 +223,18 @@ int overlap_judge(struct overlap *ret, const struct object *const *stored, size_
         if (r < 0)
                 return r;
         if (!ipam_pool_get(ret->after, p->meta.name, &info) || !info.error) {
-                (void)find_hurt(ret, p->meta.name); /* If there is no such pool, the change is fine. */
+                (void)find_invalidated_pool(ret, p->meta.name); /* If there is no such pool, the change is fine. */
                 return 0;
         }
         ret->error = info.error;
-        ret->other = info.other;
+        ret->overlaps_with = info.overlaps_with;
         /* An edit that makes a valid pool invalid is never tolerated. */
         if (ipam_pool_get(ret->before, p->meta.name, &was) && !was.error)
                 return 0;
-        if (!info.other || p->error)
+        if (!info.overlaps_with || p->error)
                 return 0;
-        r = is_renamed(v, n_v, info.other, p) ? 1 : takes_singles(v, n_v, p);
-        ret->may_wait = r > 0;
+        r = is_renamed(v, n_v, info.overlaps_with, p) ? 1 : carves_out_single_ips(v, n_v, p);
+        ret->is_tolerable = r > 0;
         return MIN(r, 0);
 }
 

@@ -22,13 +22,13 @@
 /* Returns a message about a misspelled annotation, allocated in @a, or NULL. Example: "annotation
  * loadBalancerIP is not read: did you mean metallb.io/loadBalancerIPs?". Such a typo would otherwise go
  * unnoticed, because the Service simply gets another address. */
-const char *plan_slip(struct arena *a, const struct service *s);
+const char *plan_annotation_typo(struct arena *a, const struct service *s);
 
 struct plan_conf {
         const char *lb_class; /* Value of --lb-class, or "". */
 };
 
-struct plan_in {
+struct plan_input {
         const struct service *service;
         const struct kv_list *ns_labels; /* Labels of the Service's namespace; NULL if unknown. */
 };
@@ -66,22 +66,22 @@ struct plan_log { /* The fields of one log entry. Unused fields are "". */
 #define PLAN_LOGS_MAX   12
 
 enum plan_state {
-        PLAN_NOT_OURS, /* The Service is not of type LoadBalancer, or has a different loadBalancerClass. */
+        PLAN_UNMANAGED, /* The Service is not of type LoadBalancer, or has a different loadBalancerClass. */
         PLAN_ASSIGNED, /* The request is fully satisfied. */
         PLAN_DEGRADED, /* The Service has addresses, but not all the requested ones. */
         PLAN_PENDING, /* The Service has no address. */
         /* The Service has an address from another load balancer and no pool can serve it, so it is left
          * unchanged. */
-        PLAN_LEFT,
+        PLAN_FOREIGN,
 };
 
 struct plan {
         enum plan_state state;
         /* For PLAN_DEGRADED and PLAN_PENDING, a metric label: the result of ipam_rejection_label(), or
          * "invalid". Otherwise "". */
-        const char *pending;
+        const char *pending_reason;
 
-        bool write; /* At least one of the three flags below is set. */
+        bool needs_write; /* At least one of the three flags below is set. */
         bool ingress_differs, pool_differs, condition_differs;
         /* The complete desired ingress list; see service.h for the fields. */
         const struct service_ingress *ingress;
@@ -91,7 +91,7 @@ struct plan {
         /* Key of a Service whose status is about to lose an address that this Service needs, or NULL. The
          * request may succeed after that update, so the plan reports no failure yet. If the update takes too
          * long, call ipam_set_release_stuck() and plan again. */
-        const char *awaits;
+        const char *blocked_by;
 
         /* Record these after the status update, if any, has been sent. */
         struct plan_event events[PLAN_EVENTS_MAX];
@@ -106,25 +106,25 @@ struct plan {
  * This produces no status updates. Call plan_service() afterwards for each Service in the resulting order of
  * @v, in which Services with another load balancer's address come last. Returns 0, or -ENOMEM, in which case
  * the call must be repeated. */
-int plan_claim_all(struct ipam *m, const struct plan_conf *conf, struct plan_in *v, size_t n,
+int plan_claim_all(struct ipam *m, const struct plan_conf *conf, struct plan_input *v, size_t n,
         uint64_t now_ms) MUST_CHECK;
 
 /* Plans one Service. All strings in @ret are allocated in @a or borrowed from @in, and are valid while both
  * exist. Returns 0 or -ENOMEM. After -ENOMEM the caller has nothing to undo and should retry. */
 int plan_service(struct plan *ret, struct arena *a, struct ipam *m, const struct plan_conf *conf,
-        const struct plan_in *in, uint64_t now_ms) MUST_CHECK;
+        const struct plan_input *in, uint64_t now_ms) MUST_CHECK;
 
 /* Performs only the allocation step of plan_service(). Use it when ipam_next_runnable() returns a Service
  * whose status update is still in flight: the Service then secures the released address, even if a newer
  * Service could be written sooner. A later plan_service() reports the result. */
-int plan_reserve(
-        struct ipam *m, const struct plan_conf *conf, const struct plan_in *in, uint64_t now_ms) MUST_CHECK;
+int plan_allocate_only(
+        struct ipam *m, const struct plan_conf *conf, const struct plan_input *in, uint64_t now_ms) MUST_CHECK;
 
 /* Describes the ingress entries of @s that this allocator did not assign, and their writer as far as it can
  * be identified: "10.0.0.5 was written by kube-vip". Returns "" if there are no such entries. The string is
  * allocated in @a. */
-const char *plan_theirs(struct arena *a, const struct ipam *m, const char *key, const struct service *s);
+const char *plan_describe_foreign_ips(struct arena *a, const struct ipam *m, const char *key, const struct service *s);
 
 /* Plans the deletion of the Service @key ("namespace/name"). The rules of plan_service() apply; the plan
  * never needs a write. */
-int plan_gone(struct plan *ret, struct arena *a, struct ipam *m, const char *key, uint64_t now_ms) MUST_CHECK;
+int plan_deleted(struct plan *ret, struct arena *a, struct ipam *m, const char *key, uint64_t now_ms) MUST_CHECK;

@@ -5,28 +5,28 @@
 
 #include "common/ipam/plan.h"
 
-const char *plan_theirs(struct arena *a, const struct ipam *m, const char *key, const struct service *s)
+const char *plan_describe_foreign_ips(struct arena *a, const struct ipam *m, const char *key, const struct service *s)
 {
-        const char *list = "", *by = kv_get(&s->meta.labels, "implementation");
-        bool nodes = true;
+        const char *list = "", *implementation = kv_get(&s->meta.labels, "implementation");
+        bool all_node_ips = true;
         struct ip ip;
 
         for (size_t i = 0; i < s->n_ingress; i++) {
                 const struct service_ingress *in = &s->ingress[i];
                 bool is_ip = ip_parse(&ip, in->ip) == 0;
 
-                if (is_ip && ipam_holds(m, key, &ip))
+                if (is_ip && ipam_is_assigned(m, key, &ip))
                         continue;
-                nodes &= is_ip && ipam_is_node(m, &ip);
+                all_node_ips &= is_ip && ipam_is_node_ip(m, &ip);
                 list = arena_printf(
                         a, "%s%s%.253s", list, *list ? ", " : "", *in->ip ? in->ip : in->hostname);
         }
         if (*list == '\0')
                 return "";
         /* The kube-vip cloud provider labels the Services that it serves. */
-        if (by && strcmp(by, "kube-vip") == 0)
+        if (implementation && strcmp(implementation, "kube-vip") == 0)
                 return arena_printf(a, "%s was written by kube-vip", list);
         return arena_printf(a, "%s was written by %.128s%s", list,
                 s->ingress_manager ? s->ingress_manager : "somebody else",
-                nodes ? ", as ServiceLB of k3s writes addresses of nodes" : "");
+                all_node_ips ? ", as ServiceLB of k3s writes addresses of nodes" : "");
 }

@@ -8,40 +8,40 @@
 
 static int range_key_cmp(const void *key, struct tree_node *node)
 {
-        return u128_cmp(*(const struct u128 *)key, container_of(node, struct ipam_range, by_addr)->first);
+        return ipam_u128_cmp(*(const struct u128 *)key, container_of(node, struct ipam_range, by_addr)->first);
 }
 
-struct ipam_range *pool_range_at(const struct ipam *m, const struct ip *ip)
+struct ipam_range *ipam_range_at(const struct ipam *m, const struct ip *ip)
 {
-        struct u128 at = ip_u128(ip);
-        struct tree_node *n = tree_at_most(&m->ranges[fam_index(ip->family)], &at, range_key_cmp);
+        struct u128 at = ipam_ip_to_u128(ip);
+        struct tree_node *n = tree_at_most(&m->ranges[ipam_family_index(ip->family)], &at, range_key_cmp);
         struct ipam_range *r = n ? container_of(n, struct ipam_range, by_addr) : NULL;
 
-        return r && u128_cmp(at, r->last) <= 0 ? r : NULL;
+        return r && ipam_u128_cmp(at, r->last) <= 0 ? r : NULL;
 }
 
-const char *pool_nearest(const struct ipam *m, const struct ip *ip)
+const char *ipam_pool_nearest(const struct ipam *m, const struct ip *ip)
 {
-        const struct tree *t = &m->ranges[fam_index(ip->family)];
-        struct u128 at = ip_u128(ip);
+        const struct tree *t = &m->ranges[ipam_family_index(ip->family)];
+        struct u128 at = ipam_ip_to_u128(ip);
         struct tree_node *low = tree_at_most(t, &at, range_key_cmp),
                          *high = tree_at_least(t, &at, range_key_cmp);
         const struct ipam_range *below = low ? container_of(low, struct ipam_range, by_addr) : NULL;
         const struct ipam_range *above = high ? container_of(high, struct ipam_range, by_addr) : NULL;
 
-        if (below && above && u128_cmp(u128_sub(above->first, at), u128_sub(at, below->last)) < 0)
+        if (below && above && ipam_u128_cmp(ipam_u128_sub(above->first, at), ipam_u128_sub(at, below->last)) < 0)
                 below = NULL;
         if (!below)
                 below = above;
-        return below ? below->pool->def->name : "";
+        return below ? below->pool->spec->name : "";
 }
 
 static int name_cmp(const void *key, const void *p)
 {
-        return strcmp(key, (*(struct ipam_pool *const *)p)->def->name);
+        return strcmp(key, (*(struct ipam_pool *const *)p)->spec->name);
 }
 
-struct ipam_pool *pool_find(const struct ipam *m, const char *name)
+struct ipam_pool *ipam_pool_find(const struct ipam *m, const char *name)
 {
         struct ipam_pool **p =
                 m->n_pools ? bsearch(name, m->by_name, m->n_pools, sizeof(*m->by_name), name_cmp) : NULL;
@@ -49,42 +49,42 @@ struct ipam_pool *pool_find(const struct ipam *m, const char *name)
         return p ? *p : NULL;
 }
 
-enum ipam_reason pool_refuses(const struct ipam_pool *p, const struct request *q)
+enum ipam_reason ipam_pool_check_allowed(const struct ipam_pool *p, const struct request *q)
 {
-        const struct ipam_def *d = p->def;
+        const struct ipam_pool_spec *d = p->spec;
         bool by_name = str_list_has(&d->namespaces, q->ns);
         /* An empty selector list normally matches everything, but here it selects no namespace. */
         bool by_label = d->ns_selectors.n > 0 && q->ns_labels &&
                 selector_list_matches(&d->ns_selectors, q->ns_labels);
 
         if ((d->namespaces.n > 0 || d->ns_selectors.n > 0) && !by_name && !by_label)
-                return IPAM_NOT_NAMESPACE;
-        return selector_list_matches(&d->service_selectors, q->labels) ? 0 : IPAM_NOT_SERVICE;
+                return IPAM_NAMESPACE_NOT_ALLOWED;
+        return selector_list_matches(&d->service_selectors, q->labels) ? 0 : IPAM_SERVICE_NOT_SELECTED;
 }
 
-bool ipam_is_node(const struct ipam *m, const struct ip *ip)
+bool ipam_is_node_ip(const struct ipam *m, const struct ip *ip)
 {
         return m->n_nodes > 0 && bsearch(ip, m->nodes, m->n_nodes, sizeof(*ip), ip_cmp_v);
 }
 
-enum ipam_reason pool_withholds(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
+enum ipam_reason ipam_pool_check_reserved(const struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
-        const struct ipam_def *d = p->def;
-        size_t f = fam_index(ip->family);
+        const struct ipam_pool_spec *d = p->spec;
+        size_t f = ipam_family_index(ip->family);
 
-        if (ipam_is_node(m, ip))
-                return IPAM_IS_NODE;
-        return bounds_have(d->reserved[f], d->n_reserved[f], ip_u128(ip)) ? IPAM_IS_RESERVED : 0;
+        if (ipam_is_node_ip(m, ip))
+                return IPAM_NODE_IP;
+        return ipam_bounds_contain(d->reserved[f], d->n_reserved[f], ipam_ip_to_u128(ip)) ? IPAM_RESERVED_BY_POOL : 0;
 }
 
-void pool_touch_counts(struct ipam *m, struct ipam_pool *p)
+void ipam_pool_bump_version(struct ipam *m, struct ipam_pool *p)
 {
-        p->stamp = ++m->stamp;
+        p->version = ++m->version;
 }
 
 /* ---- public queries ---- */
 
-static int64_t for_json(struct u128 n)
+static int64_t clamp_count(struct u128 n)
 {
         return n.hi > 0 || n.lo > (uint64_t)IPAM_COUNT_MAX ? IPAM_COUNT_MAX : (int64_t)n.lo;
 }
@@ -92,24 +92,24 @@ static int64_t for_json(struct u128 n)
 static void pool_info(const struct ipam_pool *p, struct ipam_pool_info *ret)
 {
         *ret = (struct ipam_pool_info){
-                .name = p->def->name,
+                .name = p->spec->name,
                 .error = p->error,
-                .other = p->other,
-                .auto_assign = p->def->auto_assign,
+                .overlaps_with = p->overlaps_with,
+                .auto_assign = p->spec->auto_assign,
                 .n_services = p->n_services,
-                .stamp = p->stamp,
+                .version = p->version,
         };
         for (size_t f = 0; f < 2; f++) {
-                struct u128 all = (p->error && p->last ? p->last : p->def)->capacity[f];
-                struct u128 used = u128_add_sat(p->n_free[f], u128_of(p->n_assigned[f]));
+                struct u128 all = (p->error && p->last_valid_spec ? p->last_valid_spec : p->spec)->capacity[f];
+                struct u128 used = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(p->n_assigned[f]));
 
-                ret->counts.capacity[f] = for_json(all);
-                ret->counts.assigned[f] = for_json(u128_of(p->n_assigned[f]));
+                ret->counts.capacity[f] = clamp_count(all);
+                ret->counts.assigned[f] = clamp_count(ipam_u128_of(p->n_assigned[f]));
                 if (p->error)
                         continue;
-                ret->counts.available[f] = for_json(p->n_free[f]);
-                if (u128_cmp(used, all) < 0)
-                        ret->counts.withheld[f] = for_json(u128_sub(all, used));
+                ret->counts.available[f] = clamp_count(p->n_free[f]);
+                if (ipam_u128_cmp(used, all) < 0)
+                        ret->counts.reserved[f] = clamp_count(ipam_u128_sub(all, used));
         }
 }
 
@@ -123,16 +123,16 @@ bool ipam_covers(const struct ipam *m, const struct ip *ip)
         for (size_t i = 0; i < m->n_pools; i++) {
                 const struct ipam_pool *p = m->by_name[i];
 
-                if (def_covers(p->def, ip) || (p->last && def_covers(p->last, ip)))
+                if (ipam_spec_covers(p->spec, ip) || (p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip)))
                         return true;
         }
         return false;
 }
 
-bool ipam_asks_labels(const struct ipam *m)
+bool ipam_uses_namespace_selectors(const struct ipam *m)
 {
         for (size_t i = 0; i < m->n_pools; i++)
-                if (m->by_name[i]->def->ns_selectors.n > 0)
+                if (m->by_name[i]->spec->ns_selectors.n > 0)
                         return true;
         return false;
 }
@@ -147,7 +147,7 @@ bool ipam_pool_at(const struct ipam *m, size_t i, struct ipam_pool_info *ret)
 
 bool ipam_pool_get(const struct ipam *m, const char *name, struct ipam_pool_info *ret)
 {
-        const struct ipam_pool *p = pool_find(m, name);
+        const struct ipam_pool *p = ipam_pool_find(m, name);
 
         if (p)
                 pool_info(p, ret);

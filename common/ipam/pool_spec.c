@@ -24,7 +24,7 @@ static void add_selectors(struct buf *b, const struct selector_list *l)
         buf_addc(b, ';');
 }
 
-char *def_content(const struct pool *in)
+char *ipam_spec_fingerprint(const struct pool *in)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -46,7 +46,7 @@ static int bounds_cmp(const void *a, const void *b)
 {
         const struct ipam_bounds *x = a, *y = b;
 
-        return u128_cmp(x->first, y->first);
+        return ipam_u128_cmp(x->first, y->first);
 }
 
 /* Copies the ranges of the family with index @f as ascending, disjoint intervals. Overlapping ranges are
@@ -58,13 +58,13 @@ static struct ipam_bounds *copy_bounds(
         size_t n = 0, kept = 0;
 
         for (size_t i = 0; v && i < n_in; i++)
-                if (in[i].first.family == fam_of(f))
-                        v[n++] = (struct ipam_bounds){ ip_u128(&in[i].first), ip_u128(&in[i].last) };
+                if (in[i].first.family == ipam_family_at(f))
+                        v[n++] = (struct ipam_bounds){ ipam_ip_to_u128(&in[i].first), ipam_ip_to_u128(&in[i].last) };
         if (n > 1)
                 qsort(v, n, sizeof(*v), bounds_cmp);
         for (size_t i = 0; i < n; i++) {
-                if (kept > 0 && u128_cmp(v[i].first, v[kept - 1].last) <= 0) {
-                        if (u128_cmp(v[i].last, v[kept - 1].last) > 0)
+                if (kept > 0 && ipam_u128_cmp(v[i].first, v[kept - 1].last) <= 0) {
+                        if (ipam_u128_cmp(v[i].last, v[kept - 1].last) > 0)
                                 v[kept - 1].last = v[i].last;
                         continue;
                 }
@@ -74,14 +74,14 @@ static struct ipam_bounds *copy_bounds(
         return v;
 }
 
-size_t bounds_from(const struct ipam_bounds *v, size_t n, struct u128 at)
+size_t ipam_bounds_search(const struct ipam_bounds *v, size_t n, struct u128 at)
 {
         size_t lo = 0, hi = n;
 
         while (lo < hi) {
                 size_t mid = lo + (hi - lo) / 2;
 
-                if (u128_cmp(v[mid].last, at) < 0)
+                if (ipam_u128_cmp(v[mid].last, at) < 0)
                         lo = mid + 1;
                 else
                         hi = mid;
@@ -89,40 +89,40 @@ size_t bounds_from(const struct ipam_bounds *v, size_t n, struct u128 at)
         return lo;
 }
 
-bool bounds_have(const struct ipam_bounds *v, size_t n, struct u128 at)
+bool ipam_bounds_contain(const struct ipam_bounds *v, size_t n, struct u128 at)
 {
-        size_t i = bounds_from(v, n, at);
+        size_t i = ipam_bounds_search(v, n, at);
 
-        return i < n && u128_cmp(v[i].first, at) <= 0;
+        return i < n && ipam_u128_cmp(v[i].first, at) <= 0;
 }
 
-static void copy_ranges(struct ipam_def *d, const struct pool *in)
+static void copy_ranges(struct ipam_pool_spec *d, const struct pool *in)
 {
         d->ranges = arena_calloc(d->arena, in->n_ranges, sizeof(*d->ranges));
         for (size_t i = 0; d->ranges && i < in->n_ranges; i++) {
                 struct ipam_range *r = &d->ranges[i];
-                size_t f = fam_index(in->ranges[i].first.family);
+                size_t f = ipam_family_index(in->ranges[i].first.family);
 
-                r->first = ip_u128(&in->ranges[i].first);
-                r->last = ip_u128(&in->ranges[i].last);
+                r->first = ipam_ip_to_u128(&in->ranges[i].first);
+                r->last = ipam_ip_to_u128(&in->ranges[i].last);
                 r->family = in->ranges[i].first.family;
                 r->order = (uint32_t)i;
                 d->n_ranges++;
                 d->has_family[f] = true;
-                d->capacity[f] = u128_add_sat(d->capacity[f], span_usable(d, fam_of(f), r->first, r->last));
+                d->capacity[f] = ipam_u128_add_sat(d->capacity[f], ipam_count_usable(d, ipam_family_at(f), r->first, r->last));
         }
 }
 
-int def_new(struct ipam_def **ret, const struct pool *in, const char *content)
+int ipam_spec_new(struct ipam_pool_spec **ret, const struct pool *in, const char *fingerprint)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512 + in->n_ranges * sizeof(struct ipam_range));
-        struct ipam_def *d = a ? arena_calloc(a, 1, sizeof(*d)) : NULL;
+        struct ipam_pool_spec *d = a ? arena_calloc(a, 1, sizeof(*d)) : NULL;
 
         if (!d)
                 return -ENOMEM;
         d->arena = a;
         d->name = arena_dup(a, in->meta.name);
-        d->content = arena_dup(a, content);
+        d->fingerprint = arena_dup(a, fingerprint);
         d->created_s = in->meta.created_s;
         d->error = arena_dup(a, in->error);
         d->auto_assign = in->auto_assign;
@@ -145,15 +145,15 @@ int def_new(struct ipam_def **ret, const struct pool *in, const char *content)
         return 0;
 }
 
-void def_free(struct ipam_def *d)
+void ipam_spec_free(struct ipam_pool_spec *d)
 {
         if (d)
                 arena_free(d->arena);
 }
 
-bool def_covers(const struct ipam_def *d, const struct ip *ip)
+bool ipam_spec_covers(const struct ipam_pool_spec *d, const struct ip *ip)
 {
-        size_t f = fam_index(ip->family);
+        size_t f = ipam_family_index(ip->family);
 
-        return bounds_have(d->covered[f], d->n_covered[f], ip_u128(ip));
+        return ipam_bounds_contain(d->covered[f], d->n_covered[f], ipam_ip_to_u128(ip));
 }

@@ -11,66 +11,66 @@
 #include "common/base/buf.h"
 #include "common/ipam/internal.h"
 
-struct next { /* One pool of the new state. */
+struct staged_pool { /* One pool of the new state. */
         const struct pool *in;
         struct ipam_pool *pool; /* The existing pool with this name, or a new pool. */
-        struct ipam_def *def; /* The existing spec if the configuration is unchanged, or a new spec. */
+        struct ipam_pool_spec *spec; /* The existing spec if the configuration is unchanged, or a new spec. */
         /* The previous spec. It is freed at the end of the update, because names that are in use still point
          * into it. */
-        struct ipam_def *garbage;
-        bool is_new, def_is_new, is_good, is_rebuilt;
+        struct ipam_pool_spec *replaced_spec;
+        bool is_new, spec_is_new, is_valid, is_rebuilt;
         char *error_text;
-        const char *other;
+        const char *overlaps_with;
         struct tree free[2];
         struct u128 n_free[2];
 };
 
-struct taken { /* A range of a pool that has passed the overlap check. */
+struct accepted_range { /* A range of a pool that has passed the overlap check. */
         struct tree_node node;
         struct u128 first, last;
         uint8_t family;
-        size_t i; /* Index into pool_update.v. */
+        size_t pool_index; /* Index into pool_update.v. */
 };
 
-struct edit {
+struct pool_update {
         struct ipam *m;
-        struct next *v; /* The new pools, oldest first. */
+        struct staged_pool *v; /* The new pools, oldest first. */
         size_t n, n_old;
         bool is_changed;
-        struct taken *taken;
-        size_t n_taken;
+        struct accepted_range *accepted;
+        size_t n_accepted;
         struct tree tree[2];
         struct ipam_pool **by_name, **by_order;
-        struct ipam_former **rest; /* One placeholder per old pool; NULL where none is needed. */
-        uint64_t *hot;
+        struct ipam_orphan_pool **orphan_pools; /* One placeholder per old pool; NULL where none is needed. */
+        uint64_t *freed_pools;
 };
 
-static void edit_fini(struct edit *e)
+static void pool_update_fini(struct pool_update *e)
 {
         for (size_t i = 0; e->v && i < e->n; i++) {
-                struct next *x = &e->v[i];
+                struct staged_pool *x = &e->v[i];
 
-                if (x->def_is_new)
-                        def_free(x->def);
-                def_free(x->garbage);
+                if (x->spec_is_new)
+                        ipam_spec_free(x->spec);
+                ipam_spec_free(x->replaced_spec);
                 if (x->is_new)
                         free(x->pool);
                 free(x->error_text);
-                space_drop(x->free);
+                ipam_free_ranges_clear(x->free);
         }
-        for (size_t i = 0; e->rest && i < e->n_old; i++)
-                free(e->rest[i]);
-        free(e->rest);
+        for (size_t i = 0; e->orphan_pools && i < e->n_old; i++)
+                free(e->orphan_pools[i]);
+        free(e->orphan_pools);
         free(e->v);
-        free(e->taken);
+        free(e->accepted);
         free(e->by_name);
         free(e->by_order);
-        free(e->hot);
+        free(e->freed_pools);
 }
 
 static int age_cmp(const void *a, const void *b)
 {
-        const struct pool *x = ((const struct next *)a)->in, *y = ((const struct next *)b)->in;
+        const struct pool *x = ((const struct staged_pool *)a)->in, *y = ((const struct staged_pool *)b)->in;
 
         if (x->meta.created_s != y->meta.created_s)
                 return x->meta.created_s < y->meta.created_s ? -1 : 1;
@@ -79,35 +79,35 @@ static int age_cmp(const void *a, const void *b)
 
 static int name_cmp(const void *a, const void *b)
 {
-        int c = strcmp(((const struct next *)a)->in->meta.name, ((const struct next *)b)->in->meta.name);
+        int c = strcmp(((const struct staged_pool *)a)->in->meta.name, ((const struct staged_pool *)b)->in->meta.name);
 
         return c ? c : age_cmp(a, b);
 }
 
-static int load_one(struct edit *e, struct next *x)
+static int stage_pool(struct pool_update *e, struct staged_pool *x)
 {
-        CLEANUP(freep) char *content = def_content(x->in);
-        struct ipam_pool *old = pool_find(e->m, x->in->meta.name);
+        CLEANUP(freep) char *fingerprint = ipam_spec_fingerprint(x->in);
+        struct ipam_pool *old = ipam_pool_find(e->m, x->in->meta.name);
         int r;
 
-        if (!content)
+        if (!fingerprint)
                 return -ENOMEM;
-        if (old && strcmp(old->def->content, content) == 0) {
+        if (old && strcmp(old->spec->fingerprint, fingerprint) == 0) {
                 x->pool = old;
-                x->def = old->def;
+                x->spec = old->spec;
                 return 0;
         }
-        r = def_new(&x->def, x->in, content);
+        r = ipam_spec_new(&x->spec, x->in, fingerprint);
         if (r < 0)
                 return r;
-        x->def_is_new = true;
+        x->spec_is_new = true;
         e->is_changed = true;
         x->pool = old ? old : calloc(1, sizeof(*x->pool));
         x->is_new = !old;
         return x->pool ? 0 : -ENOMEM;
 }
 
-static int load(struct edit *e, const struct pool *const *pools, size_t n)
+static int stage_pools(struct pool_update *e, const struct pool *const *pools, size_t n)
 {
         e->v = calloc(n ? n : 1, sizeof(*e->v));
         if (!e->v)
@@ -124,7 +124,7 @@ static int load(struct edit *e, const struct pool *const *pools, size_t n)
                 qsort(e->v, e->n, sizeof(*e->v), age_cmp);
         e->is_changed = e->n != e->m->n_pools;
         for (size_t i = 0; i < e->n; i++) {
-                int r = load_one(e, &e->v[i]);
+                int r = stage_pool(e, &e->v[i]);
 
                 if (r < 0)
                         return r;
@@ -134,14 +134,14 @@ static int load(struct edit *e, const struct pool *const *pools, size_t n)
 
 /* ---- overlap detection: the older pool keeps its ranges ---- */
 
-static int taken_key_cmp(const void *key, struct tree_node *node)
+static int accepted_key_cmp(const void *key, struct tree_node *node)
 {
-        return u128_cmp(*(const struct u128 *)key, container_of(node, struct taken, node)->first);
+        return ipam_u128_cmp(*(const struct u128 *)key, container_of(node, struct accepted_range, node)->first);
 }
 
-static int taken_cmp(struct tree_node *a, struct tree_node *b)
+static int accepted_cmp(struct tree_node *a, struct tree_node *b)
 {
-        return taken_key_cmp(&container_of(a, struct taken, node)->first, b);
+        return accepted_key_cmp(&container_of(a, struct accepted_range, node)->first, b);
 }
 
 static void add_range(struct buf *b, uint8_t family, struct u128 first, struct u128 last)
@@ -154,72 +154,72 @@ static void add_range(struct buf *b, uint8_t family, struct u128 first, struct u
                 buf_addf(b, "-%s", ip_format(&y, text));
 }
 
-static int say_overlap(struct edit *e, size_t i, const struct ipam_range *r, const struct taken *t)
+static int set_overlap_error(struct pool_update *e, size_t i, const struct ipam_range *r, const struct accepted_range *t)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct next *x = &e->v[i];
+        struct staged_pool *x = &e->v[i];
 
         buf_adds(&b, "CIDR ");
         add_range(&b, r->family, r->first, r->last);
         buf_adds(&b, " overlaps with already defined CIDR ");
         add_range(&b, r->family, t->first, t->last);
-        if (t->i == i) {
+        if (t->pool_index == i) {
                 buf_adds(&b, " of the same pool");
         } else {
-                x->other = e->v[t->i].def->name;
-                buf_addf(&b, " of the older pool \"%s\"", x->other);
+                x->overlaps_with = e->v[t->pool_index].spec->name;
+                buf_addf(&b, " of the older pool \"%s\"", x->overlaps_with);
         }
         x->error_text = buf_take(&b);
         return x->error_text ? 0 : -ENOMEM;
 }
 
 /* Returns the accepted range that overlaps @r, or NULL. */
-static struct taken *overlap(const struct edit *e, const struct ipam_range *r)
+static struct accepted_range *find_overlap(const struct pool_update *e, const struct ipam_range *r)
 {
-        struct tree_node *n = tree_at_most(&e->tree[fam_index(r->family)], &r->last, taken_key_cmp);
-        struct taken *t = n ? container_of(n, struct taken, node) : NULL;
+        struct tree_node *n = tree_at_most(&e->tree[ipam_family_index(r->family)], &r->last, accepted_key_cmp);
+        struct accepted_range *t = n ? container_of(n, struct accepted_range, node) : NULL;
 
-        return t && u128_cmp(t->last, r->first) >= 0 ? t : NULL;
+        return t && ipam_u128_cmp(t->last, r->first) >= 0 ? t : NULL;
 }
 
-static int accept_one(struct edit *e, size_t i)
+static int accept_ranges(struct pool_update *e, size_t i)
 {
-        const struct ipam_def *d = e->v[i].def;
-        size_t before = e->n_taken;
+        const struct ipam_pool_spec *d = e->v[i].spec;
+        size_t before = e->n_accepted;
 
         for (size_t j = 0; j < d->n_ranges; j++) {
                 const struct ipam_range *r = &d->ranges[j];
-                struct taken *t = overlap(e, r);
+                struct accepted_range *t = find_overlap(e, r);
 
                 if (t) {
-                        int err = say_overlap(e, i, r, t);
+                        int err = set_overlap_error(e, i, r, t);
 
-                        while (e->n_taken > before) {
-                                e->n_taken--;
-                                t = &e->taken[e->n_taken];
-                                tree_remove(&e->tree[fam_index(t->family)], &t->node);
+                        while (e->n_accepted > before) {
+                                e->n_accepted--;
+                                t = &e->accepted[e->n_accepted];
+                                tree_remove(&e->tree[ipam_family_index(t->family)], &t->node);
                         }
                         return err;
                 }
-                t = &e->taken[e->n_taken++];
-                *t = (struct taken){ .first = r->first, .last = r->last, .family = r->family, .i = i };
-                (void)tree_insert(&e->tree[fam_index(r->family)], &t->node, taken_cmp);
+                t = &e->accepted[e->n_accepted++];
+                *t = (struct accepted_range){ .first = r->first, .last = r->last, .family = r->family, .pool_index = i };
+                (void)tree_insert(&e->tree[ipam_family_index(r->family)], &t->node, accepted_cmp);
         }
-        e->v[i].is_good = true;
+        e->v[i].is_valid = true;
         return 0;
 }
 
-static int accept_all(struct edit *e)
+static int accept_all(struct pool_update *e)
 {
         size_t n = 0;
 
         for (size_t i = 0; i < e->n; i++)
-                n += e->v[i].def->n_ranges;
-        e->taken = calloc(n ? n : 1, sizeof(*e->taken));
-        if (!e->taken)
+                n += e->v[i].spec->n_ranges;
+        e->accepted = calloc(n ? n : 1, sizeof(*e->accepted));
+        if (!e->accepted)
                 return -ENOMEM;
         for (size_t i = 0; i < e->n; i++) {
-                int r = e->v[i].def->error ? 0 : accept_one(e, i);
+                int r = e->v[i].spec->error ? 0 : accept_ranges(e, i);
 
                 if (r < 0)
                         return r;
@@ -231,25 +231,25 @@ static int accept_all(struct edit *e)
 
 static int by_name_cmp(const void *a, const void *b)
 {
-        const struct next *x = *(const struct next *const *)a, *y = *(const struct next *const *)b;
+        const struct staged_pool *x = *(const struct staged_pool *const *)a, *y = *(const struct staged_pool *const *)b;
 
-        return strcmp(x->def->name, y->def->name);
+        return strcmp(x->spec->name, y->spec->name);
 }
 
 static int by_order_cmp(const void *a, const void *b)
 {
-        const struct next *x = *(const struct next *const *)a, *y = *(const struct next *const *)b;
+        const struct staged_pool *x = *(const struct staged_pool *const *)a, *y = *(const struct staged_pool *const *)b;
 
-        if (x->def->pinned != y->def->pinned)
-                return x->def->pinned ? -1 : 1;
-        if (x->def->pinned && x->def->priority != y->def->priority)
-                return x->def->priority < y->def->priority ? -1 : 1;
+        if (x->spec->pinned != y->spec->pinned)
+                return x->spec->pinned ? -1 : 1;
+        if (x->spec->pinned && x->spec->priority != y->spec->priority)
+                return x->spec->priority < y->spec->priority ? -1 : 1;
         return by_name_cmp(a, b);
 }
 
-static int sorted(struct ipam_pool ***ret, const struct edit *e, int (*cmp)(const void *, const void *))
+static int sort_pools(struct ipam_pool ***ret, const struct pool_update *e, int (*cmp)(const void *, const void *))
 {
-        CLEANUP(freep) const struct next **v = calloc(e->n ? e->n : 1, sizeof(*v));
+        CLEANUP(freep) const struct staged_pool **v = calloc(e->n ? e->n : 1, sizeof(*v));
         struct ipam_pool **out = calloc(e->n ? e->n : 1, sizeof(*out));
 
         if (!v || !out) {
@@ -268,39 +268,39 @@ static int sorted(struct ipam_pool ***ret, const struct edit *e, int (*cmp)(cons
 
 /* Allocates an orphan placeholder for every pool that has allocations, because the update may orphan any of
  * them. */
-static int prepare_rest(struct edit *e, uint64_t now_ms)
+static int prepare_orphan_pools(struct pool_update *e, uint64_t now_ms)
 {
         const struct ipam *m = e->m;
 
-        e->rest = calloc(m->n_pools + 1, sizeof(struct ipam_former *));
-        if (!e->rest)
+        e->orphan_pools = calloc(m->n_pools + 1, sizeof(struct ipam_orphan_pool *));
+        if (!e->orphan_pools)
                 return -ENOMEM;
         e->n_old = m->n_pools;
-        for (size_t i = 0; m->conf.orphan_ms > 0 && i < e->n_old; i++) {
+        for (size_t i = 0; m->conf.orphan_grace_ms > 0 && i < e->n_old; i++) {
                 if (m->by_name[i]->n_services == 0)
                         continue;
-                e->rest[i] = former_new(m->by_name[i]->def->name, now_ms + m->conf.orphan_ms);
-                if (!e->rest[i])
+                e->orphan_pools[i] = ipam_orphan_new(m->by_name[i]->spec->name, now_ms + m->conf.orphan_grace_ms);
+                if (!e->orphan_pools[i])
                         return -ENOMEM;
         }
         return 0;
 }
 
-static int prepare(struct edit *e)
+static int prepare(struct pool_update *e)
 {
-        int r = sorted(&e->by_name, e, by_name_cmp);
+        int r = sort_pools(&e->by_name, e, by_name_cmp);
 
         if (r == 0)
-                r = sorted(&e->by_order, e, by_order_cmp);
-        e->hot = calloc(e->n / 64 + 1, sizeof(*e->hot));
-        if (!e->hot)
+                r = sort_pools(&e->by_order, e, by_order_cmp);
+        e->freed_pools = calloc(e->n / 64 + 1, sizeof(*e->freed_pools));
+        if (!e->freed_pools)
                 r = -ENOMEM;
         for (size_t i = 0; r == 0 && i < e->n; i++) {
-                struct next *x = &e->v[i];
+                struct staged_pool *x = &e->v[i];
 
-                x->is_rebuilt = x->is_good && (x->def_is_new || x->pool->error);
+                x->is_rebuilt = x->is_valid && (x->spec_is_new || x->pool->error);
                 if (x->is_rebuilt)
-                        r = space_build(e->m, x->def, e->m->nodes, e->m->n_nodes, x->free, x->n_free);
+                        r = ipam_free_ranges_build(e->m, x->spec, e->m->nodes, e->m->n_nodes, x->free, x->n_free);
         }
         return r;
 }
@@ -309,151 +309,151 @@ static int prepare(struct edit *e)
 
 static int range_cmp(struct tree_node *a, struct tree_node *b)
 {
-        return u128_cmp(container_of(a, struct ipam_range, by_addr)->first,
+        return ipam_u128_cmp(container_of(a, struct ipam_range, by_addr)->first,
                 container_of(b, struct ipam_range, by_addr)->first);
 }
 
-static void unlink_ranges(struct ipam *m, struct ipam_def *d)
+static void unlink_ranges(struct ipam *m, struct ipam_pool_spec *d)
 {
         for (size_t i = 0; i < d->n_ranges; i++)
-                tree_remove(&m->ranges[fam_index(d->ranges[i].family)], &d->ranges[i].by_addr);
+                tree_remove(&m->ranges[ipam_family_index(d->ranges[i].family)], &d->ranges[i].by_addr);
 }
 
 static void link_ranges(struct ipam *m, struct ipam_pool *p)
 {
-        for (size_t i = 0; i < p->def->n_ranges; i++) {
-                struct ipam_range *r = &p->def->ranges[i];
+        for (size_t i = 0; i < p->spec->n_ranges; i++) {
+                struct ipam_range *r = &p->spec->ranges[i];
 
                 r->pool = p;
                 /* Cannot collide, because the ranges are disjoint. */
-                (void)tree_insert(&m->ranges[fam_index(r->family)], &r->by_addr, range_cmp);
+                (void)tree_insert(&m->ranges[ipam_family_index(r->family)], &r->by_addr, range_cmp);
         }
 }
 
-static void install_def(struct next *x)
+static void install_spec(struct staged_pool *x)
 {
         struct ipam_pool *p = x->pool;
 
-        if (x->def_is_new) {
-                if (p->def && !x->is_good && !p->last)
-                        p->last = p->def;
+        if (x->spec_is_new) {
+                if (p->spec && !x->is_valid && !p->last_valid_spec)
+                        p->last_valid_spec = p->spec;
                 else
-                        x->garbage = p->def;
-                p->def = x->def;
-                x->def_is_new = false;
+                        x->replaced_spec = p->spec;
+                p->spec = x->spec;
+                x->spec_is_new = false;
         }
-        if (x->is_good && p->last) {
-                def_free(p->last);
-                p->last = NULL;
+        if (x->is_valid && p->last_valid_spec) {
+                ipam_spec_free(p->last_valid_spec);
+                p->last_valid_spec = NULL;
         }
 }
 
 /* Moves each allocation to the pool that now contains its address. An allocation outside all valid pools is
  * released, unless its pool is merely invalid or the orphan grace period applies. */
-static void rehome(struct ipam *m)
+static void reassign_allocs(struct ipam *m)
 {
         struct tree_node *next;
 
-        for (struct tree_node *n = tree_first(&m->held); n; n = next) {
-                struct ipam_hold *h = container_of(n, struct ipam_hold, by_ip);
-                const struct ipam_range *r = pool_range_at(m, &h->ip);
+        for (struct tree_node *n = tree_first(&m->allocs); n; n = next) {
+                struct ipam_alloc *h = container_of(n, struct ipam_alloc, by_ip);
+                const struct ipam_range *r = ipam_range_at(m, &h->ip);
                 struct ipam_pool *old = h->pool, *to = r ? r->pool : NULL;
 
                 next = tree_next(n);
-                if (to && to->def->avoid_buggy && ip_is_buggy(&h->ip))
+                if (to && to->spec->avoid_buggy && ip_is_buggy(&h->ip))
                         to = NULL;
-                else if (!to && h->users)
-                        to = !old->flag && old->error ? old : old->rest;
+                else if (!to && h->owners)
+                        to = !old->marked && old->error ? old : old->orphan_pool;
                 if (!to) {
-                        hold_drop(m, h);
+                        ipam_alloc_revoke(m, h);
                         continue;
                 }
                 h->pool = to;
-                if (!h->users)
+                if (!h->owners)
                         continue;
-                to->n_assigned[fam_index(h->ip.family)]++;
-                if ((to != old && to != old->rest) || to->changed)
-                        for (struct ipam_slot *u = h->users; u; u = u->next)
-                                svc_touch(m, u->svc);
+                to->n_assigned[ipam_family_index(h->ip.family)]++;
+                if ((to != old && to != old->orphan_pool) || to->changed)
+                        for (struct ipam_slot *u = h->owners; u; u = u->next)
+                                ipam_svc_mark_dirty(m, u->svc);
         }
-        svc_recount(m);
+        ipam_recount_services(m);
 }
 
 static void pool_free(struct ipam_pool *p)
 {
-        space_drop(p->free);
-        def_free(p->def);
-        def_free(p->last);
+        ipam_free_ranges_clear(p->free);
+        ipam_spec_free(p->spec);
+        ipam_spec_free(p->last_valid_spec);
         free(p->error_text);
         free(p);
 }
 
 /* Hands the placeholders that received allocations over to the allocator, and frees the others. */
-static void keep_rest(struct edit *e, struct ipam_pool **old)
+static void install_orphan_pools(struct pool_update *e, struct ipam_pool **old)
 {
         for (size_t i = 0; i < e->n_old; i++) {
-                old[i]->rest = NULL;
-                if (e->rest[i])
-                        former_add(e->m, TAKE(e->rest[i]));
+                old[i]->orphan_pool = NULL;
+                if (e->orphan_pools[i])
+                        ipam_orphan_add(e->m, TAKE(e->orphan_pools[i]));
         }
-        former_sweep(e->m);
+        ipam_orphan_free_unused(e->m);
 }
 
-static void commit(struct edit *e)
+static void commit(struct pool_update *e)
 {
         struct ipam *m = e->m;
         struct ipam_pool **old = m->by_name;
         size_t n_old = m->n_pools;
 
         for (size_t i = 0; i < n_old; i++) {
-                old[i]->flag = true; /* Assume that the pool was removed, until it is found in the new set. */
-                old[i]->rest = e->rest[i] ? &e->rest[i]->pool : NULL;
+                old[i]->marked = true; /* Assume that the pool was removed, until it is found in the new set. */
+                old[i]->orphan_pool = e->orphan_pools[i] ? &e->orphan_pools[i]->pool : NULL;
                 if (!old[i]->error)
-                        unlink_ranges(m, old[i]->def);
+                        unlink_ranges(m, old[i]->spec);
         }
         for (size_t i = 0; i < e->n; i++) {
-                struct next *x = &e->v[i];
+                struct staged_pool *x = &e->v[i];
                 struct ipam_pool *p = x->pool;
 
-                p->flag = false;
-                p->changed = x->def_is_new || !p->error != x->is_good;
-                install_def(x);
+                p->marked = false;
+                p->changed = x->spec_is_new || !p->error != x->is_valid;
+                install_spec(x);
                 free(p->error_text);
                 p->error_text = TAKE(x->error_text);
-                p->error = x->is_good ? NULL : p->error_text ? p->error_text : p->def->error;
-                p->other = x->other;
+                p->error = x->is_valid ? NULL : p->error_text ? p->error_text : p->spec->error;
+                p->overlaps_with = x->overlaps_with;
                 p->n_assigned[0] = p->n_assigned[1] = 0;
                 if (x->is_rebuilt || p->error) {
-                        space_drop(p->free);
+                        ipam_free_ranges_clear(p->free);
                         memcpy(p->free, x->free, sizeof(p->free));
                         memcpy(p->n_free, x->n_free, sizeof(p->n_free));
                         memset(x->free, 0, sizeof(x->free));
                 }
                 x->is_new = false;
-                if (x->is_good)
+                if (x->is_valid)
                         link_ranges(m, p);
-                pool_touch_counts(m, p);
+                ipam_pool_bump_version(m, p);
         }
         m->by_name = TAKE(e->by_name);
         free(m->by_order);
         m->by_order = TAKE(e->by_order);
         m->n_pools = e->n;
         for (size_t i = 0; i < m->n_pools; i++)
-                m->by_order[i]->bit = i;
-        former_count_anew(m);
-        rehome(m);
-        keep_rest(e, old);
-        wait_reset(m, TAKE(e->hot), (e->n + 63) / 64);
+                m->by_order[i]->index = i;
+        ipam_orphan_reset_counts(m);
+        reassign_allocs(m);
+        install_orphan_pools(e, old);
+        ipam_wait_pools_changed(m, TAKE(e->freed_pools), (e->n + 63) / 64);
         for (size_t i = 0; i < n_old; i++)
-                if (old[i]->flag)
+                if (old[i]->marked)
                         pool_free(old[i]);
         free(old);
 }
 
 int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, uint64_t now_ms)
 {
-        struct edit e = { .m = m };
-        int r = load(&e, pools, n);
+        struct pool_update e = { .m = m };
+        int r = stage_pools(&e, pools, n);
 
         ipam_tick(m, now_ms);
         if (r == 0 && e.is_changed)
@@ -461,16 +461,16 @@ int ipam_set_pools(struct ipam *m, const struct pool *const *pools, size_t n, ui
         if (r == 0 && e.is_changed)
                 r = prepare(&e);
         if (r == 0 && e.is_changed)
-                r = prepare_rest(&e, now_ms);
+                r = prepare_orphan_pools(&e, now_ms);
         if (r == 0 && e.is_changed) {
                 commit(&e);
                 r = 1;
         }
-        edit_fini(&e);
+        pool_update_fini(&e);
         return r;
 }
 
-void pools_drop(struct ipam *m)
+void ipam_pools_clear(struct ipam *m)
 {
         for (size_t i = 0; i < m->n_pools; i++)
                 pool_free(m->by_name[i]);
@@ -484,38 +484,38 @@ void pools_drop(struct ipam *m)
 
 /* Marks the valid pools that contain an address which is in only one of the old and new node address lists.
  * Returns the number of marked pools. */
-static size_t flag_affected(struct ipam *m, const struct ip *now, size_t n_now)
+static size_t mark_affected_pools(struct ipam *m, const struct ip *new_ips, size_t n_new)
 {
         size_t i = 0, j = 0, n = 0;
 
-        while (i < m->n_nodes || j < n_now) {
-                int c = i == m->n_nodes ? 1 : j == n_now ? -1 : ip_cmp(&m->nodes[i], &now[j]);
+        while (i < m->n_nodes || j < n_new) {
+                int c = i == m->n_nodes ? 1 : j == n_new ? -1 : ip_cmp(&m->nodes[i], &new_ips[j]);
                 const struct ipam_range *r = NULL;
 
                 if (c != 0)
-                        r = pool_range_at(m, c < 0 ? &m->nodes[i] : &now[j]);
+                        r = ipam_range_at(m, c < 0 ? &m->nodes[i] : &new_ips[j]);
                 i += c <= 0;
                 j += c >= 0;
-                if (r && !r->pool->flag) {
-                        r->pool->flag = true;
+                if (r && !r->pool->marked) {
+                        r->pool->marked = true;
                         n++;
                 }
         }
         return n;
 }
 
-struct space {
+struct staged_free_ranges {
         struct tree free[2];
         struct u128 n_free[2];
 };
 
-static int build_flagged(const struct ipam *m, const struct ip *ips, size_t n, struct space *v)
+static int build_marked_pools(const struct ipam *m, const struct ip *ips, size_t n, struct staged_free_ranges *v)
 {
         for (size_t i = 0, k = 0; i < m->n_pools; i++) {
                 int r = 0;
 
-                if (m->by_name[i]->flag) {
-                        r = space_build(m, m->by_name[i]->def, ips, n, v[k].free, v[k].n_free);
+                if (m->by_name[i]->marked) {
+                        r = ipam_free_ranges_build(m, m->by_name[i]->spec, ips, n, v[k].free, v[k].n_free);
                         k++;
                 }
                 if (r < 0)
@@ -527,7 +527,7 @@ static int build_flagged(const struct ipam *m, const struct ip *ips, size_t n, s
 int ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n)
 {
         CLEANUP(freep) struct ip *sorted_ips = calloc(n ? n : 1, sizeof(*sorted_ips));
-        CLEANUP(freep) struct space *v = calloc(m->n_pools ? m->n_pools : 1, sizeof(*v));
+        CLEANUP(freep) struct staged_free_ranges *v = calloc(m->n_pools ? m->n_pools : 1, sizeof(*v));
         size_t kept = 0, n_affected;
         int r;
 
@@ -541,21 +541,21 @@ int ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n)
                 if (i == 0 || !ip_equal(&sorted_ips[i], &sorted_ips[kept - 1]))
                         sorted_ips[kept++] = sorted_ips[i];
         for (size_t i = 0; i < m->n_pools; i++)
-                m->by_name[i]->flag = false;
-        n_affected = flag_affected(m, sorted_ips, kept);
-        r = build_flagged(m, sorted_ips, kept, v);
+                m->by_name[i]->marked = false;
+        n_affected = mark_affected_pools(m, sorted_ips, kept);
+        r = build_marked_pools(m, sorted_ips, kept, v);
         for (size_t i = 0, k = 0; i < m->n_pools; i++) {
                 struct ipam_pool *p = m->by_name[i];
 
-                if (!p->flag)
+                if (!p->marked)
                         continue;
                 if (r == 0) {
-                        space_drop(p->free);
+                        ipam_free_ranges_clear(p->free);
                         memcpy(p->free, v[k].free, sizeof(p->free));
                         memcpy(p->n_free, v[k].n_free, sizeof(p->n_free));
-                        pool_touch_counts(m, p);
+                        ipam_pool_bump_version(m, p);
                 } else {
-                        space_drop(v[k].free);
+                        ipam_free_ranges_clear(v[k].free);
                 }
                 k++;
         }
@@ -565,7 +565,7 @@ int ipam_set_nodes(struct ipam *m, const struct ip *ips, size_t n)
         m->nodes = TAKE(sorted_ips);
         m->n_nodes = kept;
         for (size_t i = 0; i < m->n_pools; i++)
-                if (m->by_name[i]->flag)
-                        wait_event_any(m, m->by_name[i]);
+                if (m->by_name[i]->marked)
+                        ipam_wait_notify_pool(m, m->by_name[i]);
         return n_affected > 0;
 }

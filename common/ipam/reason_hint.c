@@ -7,19 +7,19 @@
 
 /* Limits the search for the address that the user may have meant to this many addresses with the same sharing
  * key, and as many with other keys. */
-#define LOOK_MAX 1000
+#define SCAN_MAX 1000
 
-struct near {
+struct hint_search {
         const struct ipam *m;
         const struct request *q;
         const struct ipam_svc *self;
         const bool *missing;
-        size_t left; /* Number of addresses that may still be examined. */
-        size_t fit; /* Score of @best; 0 if nothing was found. */
-        struct ipam_refusal *found;
+        size_t n_remaining; /* Number of addresses that may still be examined. */
+        size_t best_score; /* Score of @best; 0 if nothing was found. */
+        struct ipam_rejection *best;
 };
 
-static size_t common_start(const char *a, const char *b)
+static size_t common_prefix_len(const char *a, const char *b)
 {
         size_t n = 0;
 
@@ -30,65 +30,65 @@ static size_t common_start(const char *a, const char *b)
 
 /* Scores a candidate address. The same sharing key and traffic policy scores highest, then the same sharing
  * key alone, then the key with the longest common prefix. */
-static size_t fit_of(const struct near *k, const struct ipam_hold *h, enum ipam_reason r)
+static size_t match_score(const struct hint_search *k, const struct ipam_alloc *h, enum ipam_reason r)
 {
         if (r == IPAM_PORT_TAKEN)
                 return SIZE_MAX;
-        return r == IPAM_BACKEND_DIFFERS ? SIZE_MAX - 1 : 1 + common_start(k->q->share_key, h->group->share);
+        return r == IPAM_BACKEND_DIFFERS ? SIZE_MAX - 1 : 1 + common_prefix_len(k->q->share_key, h->group->share_key);
 }
 
-static void look_at(struct near *k, const struct ipam_group *g)
+static void scan_group(struct hint_search *k, const struct ipam_share_group *g)
 {
-        for (const struct ipam_hold *h = g->holds; h && k->left > 0; h = h->next, k->left--) {
-                struct ipam_refusal r = { .ip = h->ip };
-                const struct ipam_svc *who;
-                size_t fit;
+        for (const struct ipam_alloc *h = g->allocs; h && k->n_remaining > 0; h = h->next, k->n_remaining--) {
+                struct ipam_rejection r = { .ip = h->ip };
+                const struct ipam_svc *blocker;
+                size_t score;
 
-                if (!h->pool->flag || !k->missing[fam_index(h->ip.family)] ||
-                        pool_withholds(k->m, h->pool, &h->ip) || used_by(k->m, &h->ip, k->q->key))
+                if (!h->pool->marked || !k->missing[ipam_family_index(h->ip.family)] ||
+                        ipam_pool_check_reserved(k->m, h->pool, &h->ip) || ipam_reserved_by_other(k->m, &h->ip, k->q->key))
                         continue;
-                r.reason = share_refuses_request(k->m, h, k->self, k->q, &who, &r.port);
+                r.reason = ipam_share_check_request(k->m, h, k->self, k->q, &blocker, &r.port);
                 if (!r.reason)
                         continue;
-                fit = fit_of(k, h, r.reason);
-                if (fit < k->fit || (fit == k->fit && ip_order(&h->ip, &k->found->ip) > 0))
+                score = match_score(k, h, r.reason);
+                if (score < k->best_score || (score == k->best_score && ipam_ip_cmp(&h->ip, &k->best->ip) > 0))
                         continue;
-                r.pool = h->pool->def->name;
-                r.other = who->key;
-                k->fit = fit;
-                *k->found = r;
+                r.pool = h->pool->spec->name;
+                r.other = blocker->key;
+                k->best_score = score;
+                *k->best = r;
         }
 }
 
-bool near_miss(const struct ipam *m, const struct request *q, const struct ipam_svc *self,
-        const bool missing[2], struct ipam_refusal *ret)
+bool ipam_hint_shared_ip(const struct ipam *m, const struct request *q, const struct ipam_svc *self,
+        const bool missing[2], struct ipam_rejection *ret)
 {
-        struct near k = { .m = m, .q = q, .self = self, .missing = missing, .left = LOOK_MAX, .found = ret };
+        struct hint_search k = { .m = m, .q = q, .self = self, .missing = missing, .n_remaining = SCAN_MAX, .best = ret };
 
         if (!*q->share_key)
                 return false;
-        for (struct tree_node *n = group_first(m, q->share_key); n; n = tree_next(n)) {
-                const struct ipam_group *g = container_of(n, struct ipam_group, by_key);
+        for (struct tree_node *n = ipam_group_first(m, q->share_key); n; n = tree_next(n)) {
+                const struct ipam_share_group *g = container_of(n, struct ipam_share_group, by_key);
 
-                if (strcmp(g->share, q->share_key) != 0)
+                if (strcmp(g->share_key, q->share_key) != 0)
                         break;
-                look_at(&k, g);
+                scan_group(&k, g);
         }
-        k.left = k.fit > 0 ? 0 : LOOK_MAX;
-        for (struct tree_node *n = tree_first(&m->groups); n && k.left > 0; n = tree_next(n))
-                look_at(&k, container_of(n, struct ipam_group, by_key));
-        return k.fit > 0;
+        k.n_remaining = k.best_score > 0 ? 0 : SCAN_MAX;
+        for (struct tree_node *n = tree_first(&m->groups); n && k.n_remaining > 0; n = tree_next(n))
+                scan_group(&k, container_of(n, struct ipam_share_group, by_key));
+        return k.best_score > 0;
 }
 
-bool near_node(const struct ipam *m, const struct request *q, const bool missing[2], struct ipam_refusal *ret)
+bool ipam_hint_node_ip(const struct ipam *m, const struct request *q, const bool missing[2], struct ipam_rejection *ret)
 {
-        for (size_t i = 0; i < MIN(m->n_nodes, (size_t)LOOK_MAX); i++) {
+        for (size_t i = 0; i < MIN(m->n_nodes, (size_t)SCAN_MAX); i++) {
                 const struct ip *ip = &m->nodes[i];
-                const struct ipam_range *r = missing[fam_index(ip->family)] ? pool_range_at(m, ip) : NULL;
+                const struct ipam_range *r = missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : NULL;
 
-                if (!r || !r->pool->flag || (!*q->share_key && hold_find(m, ip)))
+                if (!r || !r->pool->marked || (!*q->share_key && ipam_alloc_find(m, ip)))
                         continue;
-                *ret = (struct ipam_refusal){ .reason = IPAM_IS_NODE, .ip = *ip, .pool = r->pool->def->name };
+                *ret = (struct ipam_rejection){ .reason = IPAM_NODE_IP, .ip = *ip, .pool = r->pool->spec->name };
                 return true;
         }
         return false;

@@ -10,10 +10,10 @@
 #include "common/base/buf.h"
 
 #define FROM_POOL_SUFFIX "ip-allocated-from-pool"
-#define SHOWN_MAX        64 /* Maximum bytes of user input that an error message quotes. */
+#define QUOTED_MAX        64 /* Maximum bytes of user input that an error message quotes. */
 
 /* Converts @text to lower case and removes hyphens, underscores and a final "s". */
-static void squeeze(char out[static 20], const char *text)
+static void normalize_name(char out[static 20], const char *text)
 {
         size_t n = 0;
 
@@ -24,14 +24,14 @@ static void squeeze(char out[static 20], const char *text)
         out[n] = '\0';
 }
 
-const char *request_meant(const char *suffix)
+const char *request_suggest_annotation(const char *suffix)
 {
         static const char *const known[] = { REQUEST_IPS_SUFFIX, REQUEST_POOL_SUFFIX, REQUEST_SHARE_SUFFIX };
         char have[20], want[20];
 
-        squeeze(have, suffix);
+        normalize_name(have, suffix);
         for (size_t i = 0; i < ARRAY_LEN(known); i++) {
-                squeeze(want, known[i]);
+                normalize_name(want, known[i]);
                 if (strcmp(have, want) == 0)
                         return strcmp(suffix, known[i]) == 0 ? NULL : known[i];
         }
@@ -50,12 +50,12 @@ uint32_t request_port(const char *protocol, uint16_t port)
 }
 
 /* Records an error, unless an earlier error is already recorded. */
-static void set_fault(struct request *q, enum request_fault fault, const char *words)
+static void set_error(struct request *q, enum request_error error, const char *message)
 {
-        if (q->fault != REQUEST_OK)
+        if (q->error != REQUEST_OK)
                 return;
-        q->fault = fault;
-        q->fault_text = words;
+        q->error = error;
+        q->error_message = message;
 }
 
 static void read_families(struct request *q, struct arena *a, const struct service *s)
@@ -63,13 +63,13 @@ static void read_families(struct request *q, struct arena *a, const struct servi
         struct ip ip[2] = { 0 };
 
         if (s->cluster_ips.n == 0) {
-                set_fault(q, REQUEST_NO_CLUSTER_IPS, "the Service has no cluster IP");
+                set_error(q, REQUEST_NO_CLUSTER_IPS, "the Service has no cluster IP");
                 return;
         }
         for (size_t i = 0; i < MIN(s->cluster_ips.n, ARRAY_LEN(ip)); i++) {
                 if (ip_parse(&ip[i], s->cluster_ips.v[i]) < 0) {
-                        set_fault(q, REQUEST_BAD_CLUSTER_IPS,
-                                arena_printf(a, "cluster IP \"%.*s\" is not an IP address", SHOWN_MAX,
+                        set_error(q, REQUEST_BAD_CLUSTER_IPS,
+                                arena_printf(a, "cluster IP \"%.*s\" is not an IP address", QUOTED_MAX,
                                         s->cluster_ips.v[i]));
                         return;
                 }
@@ -79,14 +79,14 @@ static void read_families(struct request *q, struct arena *a, const struct servi
         q->primary = ip[0].family;
         if (s->cluster_ips.n > 2 || (s->cluster_ips.n == 2 && ip[0].family == ip[1].family)) {
                 q->want4 = q->want6 = false;
-                set_fault(q, REQUEST_BAD_CLUSTER_IPS, "the cluster IPs are not one of each family");
+                set_error(q, REQUEST_BAD_CLUSTER_IPS, "the cluster IPs are not one of each family");
         } else if (s->ip_policy == SERVICE_REQUIRE_DUAL_STACK && s->cluster_ips.n < 2) {
-                set_fault(q, REQUEST_NOT_ENOUGH_CLUSTER_IPS,
+                set_error(q, REQUEST_NOT_ENOUGH_CLUSTER_IPS,
                         "ipFamilyPolicy RequireDualStack needs two cluster IPs, the Service has one");
         }
 }
 
-static bool is_blank(char c)
+static bool is_space(char c)
 {
         return c == ' ' || (c >= '\t' && c <= '\r');
 }
@@ -101,24 +101,24 @@ static void read_ip_list(struct request *q, struct arena *a, const char *text)
                 size_t len;
 
                 end = strchrnul(p, ',');
-                while (p < end && is_blank(*p))
+                while (p < end && is_space(*p))
                         p++;
-                for (len = (size_t)(end - p); len > 0 && is_blank(p[len - 1]);)
+                for (len = (size_t)(end - p); len > 0 && is_space(p[len - 1]);)
                         len--;
                 if (len == 0) {
-                        set_fault(q, REQUEST_BAD_IPS,
+                        set_error(q, REQUEST_BAD_IPS,
                                 arena_printf(a, "the list of requested addresses \"%.*s\" has an empty entry",
-                                        SHOWN_MAX, text));
+                                        QUOTED_MAX, text));
                         return;
                 }
                 if (q->n_ips == ARRAY_LEN(q->ips)) {
-                        set_fault(q, REQUEST_BAD_IPS, "more than two addresses are requested");
+                        set_error(q, REQUEST_BAD_IPS, "more than two addresses are requested");
                         return;
                 }
                 if (ip_parse_n(&q->ips[q->n_ips], p, len) < 0) {
-                        set_fault(q, REQUEST_BAD_IPS,
+                        set_error(q, REQUEST_BAD_IPS,
                                 arena_printf(a, "requested address \"%.*s\" is not an IP address",
-                                        (int)MIN(len, (size_t)SHOWN_MAX), p));
+                                        (int)MIN(len, (size_t)QUOTED_MAX), p));
                         return;
                 }
                 q->n_ips++;
@@ -133,7 +133,7 @@ static void read_ips(struct request *q, struct arena *a, const struct service *s
         bool has4 = false, has6 = false;
 
         if (list && *list && *s->lb_ip) {
-                set_fault(q, REQUEST_BAD_IPS,
+                set_error(q, REQUEST_BAD_IPS,
                         "addresses are requested by both spec.loadBalancerIP and annotation loadBalancerIPs");
                 return;
         }
@@ -143,18 +143,18 @@ static void read_ips(struct request *q, struct arena *a, const struct service *s
                 if (ip_parse(&q->ips[0], s->lb_ip) == 0)
                         q->n_ips = 1;
                 else
-                        set_fault(q, REQUEST_BAD_IPS,
+                        set_error(q, REQUEST_BAD_IPS,
                                 arena_printf(a, "spec.loadBalancerIP \"%.*s\" is not an IP address",
-                                        SHOWN_MAX, s->lb_ip));
+                                        QUOTED_MAX, s->lb_ip));
         }
         if (q->n_ips == 2 && q->ips[0].family == q->ips[1].family)
-                set_fault(q, REQUEST_BAD_IPS, "the two requested addresses are of the same family");
+                set_error(q, REQUEST_BAD_IPS, "the two requested addresses are of the same family");
         for (size_t i = 0; i < q->n_ips; i++) {
                 has4 |= q->ips[i].family == IP_V4;
                 has6 |= q->ips[i].family == IP_V6;
         }
         if (q->n_ips > 0 && (has4 != q->want4 || has6 != q->want6))
-                set_fault(q, REQUEST_BAD_FAMILY,
+                set_error(q, REQUEST_BAD_FAMILY,
                         arena_printf(a, "requested is %s, but the Service is %s",
                                 has4 && has6   ? "one address of each family"
                                         : has4 ? "an IPv4 address"
@@ -162,7 +162,7 @@ static void read_ips(struct request *q, struct arena *a, const struct service *s
                                 q->want4 && q->want6 ? "dual-stack"
                                         : q->want4   ? "IPv4"
                                                      : "IPv6"));
-        if (q->fault != REQUEST_OK)
+        if (q->error != REQUEST_OK)
                 q->n_ips = 0;
 }
 
@@ -176,7 +176,7 @@ static void read_current(struct request *q, const struct service *s)
                 if (!*s->ingress[i].ip)
                         continue;
                 if (ip_parse(&ip, s->ingress[i].ip) < 0 || seen[ip.family == IP_V6]) {
-                        q->current_is_odd = true;
+                        q->current_is_malformed = true;
                         continue;
                 }
                 seen[ip.family == IP_V6] = true;
@@ -241,11 +241,11 @@ int request_init(
                 .share_key = share ? share : "",
                 .backend_key = backend_key(a, s),
                 .current_pool = from ? from : "",
-                .fault_text = "",
+                .error_message = "",
         };
 
         read_families(&q, a, s);
-        if (q.fault == REQUEST_OK)
+        if (q.error == REQUEST_OK)
                 read_ips(&q, a, s);
         read_current(&q, s);
         read_ports(&q, a, s);

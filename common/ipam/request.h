@@ -9,7 +9,7 @@
 #define REQUEST_IPS_SUFFIX   "loadBalancerIPs"
 #define REQUEST_SHARE_SUFFIX "allow-shared-ip"
 
-enum request_fault {
+enum request_error {
         REQUEST_OK,
         REQUEST_NO_CLUSTER_IPS, /* The Service has no cluster IP (yet). It loses its addresses. */
         /* The Service has RequireDualStack but only one cluster IP. It loses its addresses. */
@@ -46,19 +46,19 @@ struct request {
         struct ip current[2];
         size_t n_current;
         /* The status also has an entry that is not an IP address, or two addresses of one family. */
-        bool current_is_odd;
+        bool current_is_malformed;
         /* Value of the ip-allocated-from-pool annotation (with either prefix), or "" if it is absent. */
         const char *current_pool;
         /* Other evidence shows that this controller assigned the addresses in the status. The annotation
          * alone is not enough, because it can be lost when the object is replaced. */
-        bool current_is_ours;
-        enum request_fault fault;
-        const char *fault_text; /* At most 256 bytes, without a final period; "" for REQUEST_OK. */
+        bool current_is_confirmed;
+        enum request_error error;
+        const char *error_message; /* At most 256 bytes, without a final period; "" for REQUEST_OK. */
 };
 
 /* If @suffix is a misspelling of a supported annotation (wrong case, hyphens or final "s"), returns the
  * correct name, and otherwise NULL. Both names are without the annotation prefix. */
-const char *request_meant(const char *suffix);
+const char *request_suggest_annotation(const char *suffix);
 
 /* Encodes a protocol and a port as one number. All unknown protocols have the same code. */
 uint32_t request_port(const char *protocol, uint16_t port);

@@ -11,59 +11,59 @@
 
 #include "common/ipam/internal.h"
 
-#define LOOK_MAX 1000 /* Maximum number of reserved addresses examined for a hint. */
+#define SCAN_MAX 1000 /* Maximum number of reserved addresses examined for a hint. */
 
-struct user_key {
-        enum ipam_way way;
+struct reservation_key {
+        enum ipam_reservation_kind kind;
         const char *key;
 };
 
-static int user_key_cmp(const void *key, struct tree_node *node)
+static int reservation_key_cmp(const void *key, struct tree_node *node)
 {
-        const struct ipam_user *u = container_of(node, struct ipam_user, by_key);
-        const struct user_key *k = key;
+        const struct ipam_reservation *u = container_of(node, struct ipam_reservation, by_key);
+        const struct reservation_key *k = key;
 
-        return k->way != u->way ? (k->way > u->way) - (k->way < u->way) : strcmp(k->key, u->key);
+        return k->kind != u->kind ? (k->kind > u->kind) - (k->kind < u->kind) : strcmp(k->key, u->key);
 }
 
-static int user_cmp(struct tree_node *a, struct tree_node *b)
+static int reservation_cmp(struct tree_node *a, struct tree_node *b)
 {
-        const struct ipam_user *u = container_of(a, struct ipam_user, by_key);
-        const struct user_key k = { u->way, u->key };
+        const struct ipam_reservation *u = container_of(a, struct ipam_reservation, by_key);
+        const struct reservation_key k = { u->kind, u->key };
 
-        return user_key_cmp(&k, b);
+        return reservation_key_cmp(&k, b);
 }
 
-static struct ipam_use *use_of(struct tree_node *n)
+static struct ipam_reserved_ip *reserved_ip_of(struct tree_node *n)
 {
-        return n ? container_of(n, struct ipam_use, by_ip) : NULL;
+        return n ? container_of(n, struct ipam_reserved_ip, by_ip) : NULL;
 }
 
-static int use_key_cmp(const void *key, struct tree_node *node)
+static int reserved_ip_key_cmp(const void *key, struct tree_node *node)
 {
-        return ip_order(key, &use_of(node)->ip);
+        return ipam_ip_cmp(key, &reserved_ip_of(node)->ip);
 }
 
-static int use_cmp(struct tree_node *a, struct tree_node *b)
+static int reserved_ip_cmp(struct tree_node *a, struct tree_node *b)
 {
-        const struct ipam_use *x = use_of(a), *y = use_of(b);
-        int c = ip_order(&x->ip, &y->ip);
+        const struct ipam_reserved_ip *x = reserved_ip_of(a), *y = reserved_ip_of(b);
+        int c = ipam_ip_cmp(&x->ip, &y->ip);
 
-        return c ? c : ((uintptr_t)x->user > (uintptr_t)y->user) - ((uintptr_t)x->user < (uintptr_t)y->user);
+        return c ? c : ((uintptr_t)x->reservation > (uintptr_t)y->reservation) - ((uintptr_t)x->reservation < (uintptr_t)y->reservation);
 }
 
-struct tree_node *use_from(const struct ipam *m, const struct ip *ip)
+struct tree_node *ipam_reserved_search(const struct ipam *m, const struct ip *ip)
 {
-        return tree_at_least(&m->uses, ip, use_key_cmp);
+        return tree_at_least(&m->reserved_ips, ip, reserved_ip_key_cmp);
 }
 
-uint64_t uses_sum(const struct ipam *m, const struct ip *ip, const char *but)
+uint64_t ipam_reserved_hash(const struct ipam *m, const struct ip *ip, const char *except)
 {
         uint64_t sum = 0;
 
-        for (struct tree_node *n = use_from(m, ip); n && ip_equal(&use_of(n)->ip, ip); n = tree_next(n))
-                if (strcmp(use_of(n)->user->key, but) != 0)
-                        sum += use_of(n)->user->serial;
+        for (struct tree_node *n = ipam_reserved_search(m, ip); n && ip_equal(&reserved_ip_of(n)->ip, ip); n = tree_next(n))
+                if (strcmp(reserved_ip_of(n)->reservation->key, except) != 0)
+                        sum += reserved_ip_of(n)->reservation->serial;
         return sum;
 }
 
@@ -71,85 +71,85 @@ uint64_t uses_sum(const struct ipam *m, const struct ip *ip, const char *but)
  * past it. Two kinds of reservation are skipped because the sharing rules already cover them: one whose
  * Service also owns the address, and a pending release of an address that has other owners. In the second
  * case, the status of the joining Service is simply written later. */
-static const struct ipam_user *next_user(
+static const struct ipam_reservation *next_blocking_reservation(
         const struct ipam *m, struct tree_node **at, const struct ip *ip, const char *self)
 {
-        while (*at && ip_equal(&use_of(*at)->ip, ip)) {
-                const struct ipam_user *u = use_of(*at)->user;
-                const struct ipam_hold *h = hold_find(m, ip);
+        while (*at && ip_equal(&reserved_ip_of(*at)->ip, ip)) {
+                const struct ipam_reservation *u = reserved_ip_of(*at)->reservation;
+                const struct ipam_alloc *h = ipam_alloc_find(m, ip);
 
                 *at = tree_next(*at);
-                if (strcmp(u->key, self) != 0 && !svc_slot_on(svc_find(m, u->key), h) &&
-                        !(u->way == IPAM_SHOWN && h && h->users))
+                if (strcmp(u->key, self) != 0 && !ipam_svc_slot_for(ipam_svc_find(m, u->key), h) &&
+                        !(u->kind == IPAM_KIND_PENDING_RELEASE && h && h->owners))
                         return u;
         }
         return NULL;
 }
 
-const struct ipam_user *used_by(const struct ipam *m, const struct ip *ip, const char *self)
+const struct ipam_reservation *ipam_reserved_by_other(const struct ipam *m, const struct ip *ip, const char *self)
 {
-        struct tree_node *at = use_from(m, ip);
+        struct tree_node *at = ipam_reserved_search(m, ip);
 
-        return next_user(m, &at, ip, self);
+        return next_blocking_reservation(m, &at, ip, self);
 }
 
-const struct ipam_user *used_by_port(
+const struct ipam_reservation *ipam_reserved_for_ports(
         const struct ipam *m, const struct ip *ip, const char *self, const uint32_t *ports, size_t n_ports)
 {
-        struct tree_node *at = use_from(m, ip);
-        const struct ipam_user *u;
+        struct tree_node *at = ipam_reserved_search(m, ip);
+        const struct ipam_reservation *u;
 
-        while ((u = next_user(m, &at, ip, self)))
-                if (u->way != IPAM_EXTERNAL || common_port(u->ports, u->n_ports, ports, n_ports))
+        while ((u = next_blocking_reservation(m, &at, ip, self)))
+                if (u->kind != IPAM_KIND_EXTERNAL_IP || ipam_common_port(u->ports, u->n_ports, ports, n_ports))
                         return u;
         return NULL;
 }
 
-enum ipam_reason used_reason(const struct ipam_user *u)
+enum ipam_reason ipam_reservation_reason(const struct ipam_reservation *u)
 {
-        if (u->way == IPAM_EXTERNAL)
-                return IPAM_IS_EXTERNAL;
-        return u->way == IPAM_SHOWN && !u->is_stuck ? IPAM_IS_LEAVING : IPAM_IS_SHOWN;
+        if (u->kind == IPAM_KIND_EXTERNAL_IP)
+                return IPAM_EXTERNAL_IP;
+        return u->kind == IPAM_KIND_PENDING_RELEASE && !u->is_stuck ? IPAM_PENDING_RELEASE : IPAM_IN_OTHER_STATUS;
 }
 
-bool used_near(const struct ipam *m, const char *self, const bool missing[2], struct ipam_refusal *ret)
+bool ipam_hint_reserved_ip(const struct ipam *m, const char *self, const bool missing[2], struct ipam_rejection *ret)
 {
-        size_t left = LOOK_MAX;
+        size_t n_remaining = SCAN_MAX;
 
-        for (struct tree_node *n = tree_first(&m->uses); n && left > 0; n = tree_next(n), left--) {
-                const struct ip *ip = &use_of(n)->ip;
-                const struct ipam_range *r = missing[fam_index(ip->family)] ? pool_range_at(m, ip) : NULL;
-                const struct ipam_user *u =
-                        r && r->pool->flag && !hold_find(m, ip) ? used_by(m, ip, self) : NULL;
+        for (struct tree_node *n = tree_first(&m->reserved_ips); n && n_remaining > 0; n = tree_next(n), n_remaining--) {
+                const struct ip *ip = &reserved_ip_of(n)->ip;
+                const struct ipam_range *r = missing[ipam_family_index(ip->family)] ? ipam_range_at(m, ip) : NULL;
+                const struct ipam_reservation *u =
+                        r && r->pool->marked && !ipam_alloc_find(m, ip) ? ipam_reserved_by_other(m, ip, self) : NULL;
 
-                if (!u || pool_withholds(m, r->pool, ip))
+                if (!u || ipam_pool_check_reserved(m, r->pool, ip))
                         continue;
-                *ret = (struct ipam_refusal){
-                        .reason = used_reason(u), .ip = *ip, .pool = r->pool->def->name, .other = u->key
+                *ret = (struct ipam_rejection){
+                        .reason = ipam_reservation_reason(u), .ip = *ip, .pool = r->pool->spec->name, .other = u->key
                 };
                 return true;
         }
         return false;
 }
 
-static struct ipam_user *user_find(const struct ipam *m, enum ipam_way way, const char *key)
+static struct ipam_reservation *reservation_find(const struct ipam *m, enum ipam_reservation_kind kind, const char *key)
 {
-        struct tree_node *n = tree_find(&m->users, &(struct user_key){ way, key }, user_key_cmp);
+        struct tree_node *n = tree_find(&m->reservations, &(struct reservation_key){ kind, key }, reservation_key_cmp);
 
-        return n ? container_of(n, struct ipam_user, by_key) : NULL;
+        return n ? container_of(n, struct ipam_reservation, by_key) : NULL;
 }
 
-bool has_external(const struct ipam *m, const char *key)
+bool ipam_has_external_ips(const struct ipam *m, const char *key)
 {
-        return user_find(m, IPAM_EXTERNAL, key) != NULL;
+        return reservation_find(m, IPAM_KIND_EXTERNAL_IP, key) != NULL;
 }
 
-bool used_own(const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret)
+bool ipam_own_external_ip(const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, size_t f, struct ip *ret)
 {
-        const struct ipam_user *u = user_find(m, IPAM_EXTERNAL, s->key);
+        const struct ipam_reservation *u = reservation_find(m, IPAM_KIND_EXTERNAL_IP, s->key);
 
-        for (const struct ipam_use *x = u ? u->uses : NULL; x; x = x->next)
-                if (fam_index(x->ip.family) == f && can_be_given(m, s, p, &x->ip)) {
+        for (const struct ipam_reserved_ip *x = u ? u->ips : NULL; x; x = x->next)
+                if (ipam_family_index(x->ip.family) == f && ipam_available_from_pool(m, s, p, &x->ip)) {
                         *ret = x->ip;
                         return true;
                 }
@@ -158,30 +158,30 @@ bool used_own(const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *
 
 /* ---- adding and removing reservations ---- */
 
-static void user_free(struct ipam_user *u)
+static void reservation_free(struct ipam_reservation *u)
 {
-        struct ipam_use *x = u ? u->uses : NULL, *next;
+        struct ipam_reserved_ip *x = u ? u->ips : NULL, *next;
 
         for (; x; x = next) {
                 next = x->next;
                 free(x->spare);
-                free(container_of(x, union ipam_cell, use));
+                free(container_of(x, union ipam_cell, reserved_ip));
         }
         free(u);
 }
 
-static int user_new(struct ipam_user **ret, const struct user_key *k, const struct ip *ips, size_t n,
+static int reservation_new(struct ipam_reservation **ret, const struct reservation_key *k, const struct ip *ips, size_t n,
         const struct request *q)
 {
         size_t len = strlen(k->key) + 1, n_ports = q ? q->n_ports : 0;
         CLEANUP(freep) struct ip *sorted = calloc(n, sizeof(*sorted));
-        struct ipam_user *u = sorted ? calloc(1, sizeof(*u) + n_ports * sizeof(*u->ports) + len) : NULL;
+        struct ipam_reservation *u = sorted ? calloc(1, sizeof(*u) + n_ports * sizeof(*u->ports) + len) : NULL;
 
         if (!u)
                 return -ENOMEM;
         memcpy(sorted, ips, n * sizeof(*sorted));
         qsort(sorted, n, sizeof(*sorted), ip_cmp_v);
-        u->way = k->way;
+        u->kind = k->kind;
         u->n_ports = n_ports;
         if (n_ports > 0)
                 memcpy(u->ports, q->ports, n_ports * sizeof(*u->ports));
@@ -196,19 +196,19 @@ static int user_new(struct ipam_user **ret, const struct user_key *k, const stru
                 if (!c || !spare) {
                         free(c);
                         free(spare);
-                        user_free(u);
+                        reservation_free(u);
                         return -ENOMEM;
                 }
-                c->use = (struct ipam_use){ .ip = sorted[i], .user = u, .next = u->uses, .spare = spare };
-                u->uses = &c->use;
+                c->reserved_ip = (struct ipam_reserved_ip){ .ip = sorted[i], .reservation = u, .next = u->ips, .spare = spare };
+                u->ips = &c->reserved_ip;
         }
         *ret = u;
         return 0;
 }
 
-static bool is_same(const struct ipam_user *a, const struct ipam_user *b)
+static bool reservation_equal(const struct ipam_reservation *a, const struct ipam_reservation *b)
 {
-        const struct ipam_use *x = a->uses, *y = b->uses;
+        const struct ipam_reserved_ip *x = a->ips, *y = b->ips;
 
         while (x && y && ip_equal(&x->ip, &y->ip)) {
                 x = x->next;
@@ -218,127 +218,127 @@ static bool is_same(const struct ipam_user *a, const struct ipam_user *b)
                 memcmp(a->ports, b->ports, a->n_ports * sizeof(*a->ports)) == 0;
 }
 
-static void link_user(struct ipam *m, struct ipam_user *u)
+static void reservation_link(struct ipam *m, struct ipam_reservation *u)
 {
         /* Cannot collide: the caller has removed the previous reservation with this key. */
-        (void)tree_insert(&m->users, &u->by_key, user_cmp);
-        u->serial = ++m->stamp;
-        for (struct ipam_use *x = u->uses; x; x = x->next) {
-                const struct ipam_range *r = pool_range_at(m, &x->ip);
+        (void)tree_insert(&m->reservations, &u->by_key, reservation_cmp);
+        u->serial = ++m->version;
+        for (struct ipam_reserved_ip *x = u->ips; x; x = x->next) {
+                const struct ipam_range *r = ipam_range_at(m, &x->ip);
 
-                if (r && !(r->pool->def->avoid_buggy && ip_is_buggy(&x->ip))) {
-                        space_take(m, r->pool, &x->ip, &x->spare);
-                        pool_touch_counts(m, r->pool);
+                if (r && !(r->pool->spec->avoid_buggy && ip_is_buggy(&x->ip))) {
+                        ipam_free_ranges_take(m, r->pool, &x->ip, &x->spare);
+                        ipam_pool_bump_version(m, r->pool);
                 }
                 free(TAKE(x->spare));
-                (void)tree_insert(&m->uses, &x->by_ip, use_cmp);
+                (void)tree_insert(&m->reserved_ips, &x->by_ip, reserved_ip_cmp);
         }
 }
 
-static void unlink_user(struct ipam *m, struct ipam_user *u)
+static void reservation_unlink(struct ipam *m, struct ipam_reservation *u)
 {
-        struct ipam_use *x = TAKE(u->uses), *next;
+        struct ipam_reserved_ip *x = TAKE(u->ips), *next;
 
         for (; x; x = next) {
-                const struct ipam_range *r = pool_range_at(m, &x->ip);
-                union ipam_cell *cell = container_of(x, union ipam_cell, use);
+                const struct ipam_range *r = ipam_range_at(m, &x->ip);
+                union ipam_cell *cell = container_of(x, union ipam_cell, reserved_ip);
                 struct ip ip = x->ip;
 
                 next = x->next;
-                tree_remove(&m->uses, &x->by_ip);
-                if (!r || hold_find(m, &ip))
+                tree_remove(&m->reserved_ips, &x->by_ip);
+                if (!r || ipam_alloc_find(m, &ip))
                         free(cell);
                 else
-                        space_give(m, r->pool, &ip, cell);
+                        ipam_free_ranges_put(m, r->pool, &ip, cell);
                 if (!r)
                         continue;
-                pool_touch_counts(m, r->pool);
-                wait_event(m, r->pool, &ip);
+                ipam_pool_bump_version(m, r->pool);
+                ipam_wait_notify_ip(m, r->pool, &ip);
         }
         free(u);
 }
 
 /* Replaces a reservation. Like ipam_svc_assign(), it takes the new addresses before releasing the old
  * ones. */
-static int set_used(
-        struct ipam *m, const struct user_key *k, const struct ip *ips, size_t n, const struct request *q)
+static int set_reservation(
+        struct ipam *m, const struct reservation_key *k, const struct ip *ips, size_t n, const struct request *q)
 {
-        struct ipam_user *old = user_find(m, k->way, k->key), *new = NULL;
+        struct ipam_reservation *old = reservation_find(m, k->kind, k->key), *new = NULL;
 
         if (n == 0 && !old)
                 return 0;
-        if (n > 0 && user_new(&new, k, ips, n, q) < 0)
+        if (n > 0 && reservation_new(&new, k, ips, n, q) < 0)
                 return -ENOMEM;
-        if (old && new &&is_same(old, new)) {
-                user_free(new);
+        if (old && new &&reservation_equal(old, new)) {
+                reservation_free(new);
                 return 0;
         }
         if (old)
-                tree_remove(&m->users, &old->by_key);
+                tree_remove(&m->reservations, &old->by_key);
         if (new)
-                link_user(m, new);
+                reservation_link(m, new);
         if (!old)
                 return 0;
-        unlink_user(m, old);
+        reservation_unlink(m, old);
         return 1;
 }
 
-int ipam_set_shown(struct ipam *m, const char *key, const struct ip *ips, size_t n)
+int ipam_set_pending_release(struct ipam *m, const char *key, const struct ip *ips, size_t n)
 {
-        return set_used(m, &(struct user_key){ IPAM_SHOWN, key }, ips, n, NULL);
+        return set_reservation(m, &(struct reservation_key){ IPAM_KIND_PENDING_RELEASE, key }, ips, n, NULL);
 }
 
-int ipam_set_external(struct ipam *m, const struct request *q, const struct ip *ips, size_t n)
+int ipam_set_external_ips(struct ipam *m, const struct request *q, const struct ip *ips, size_t n)
 {
-        return set_used(m, &(struct user_key){ IPAM_EXTERNAL, q->key }, ips, n, q);
+        return set_reservation(m, &(struct reservation_key){ IPAM_KIND_EXTERNAL_IP, q->key }, ips, n, q);
 }
 
-int ipam_set_theirs(struct ipam *m, const char *key, const struct ip *ips, size_t n)
+int ipam_set_foreign_ips(struct ipam *m, const char *key, const struct ip *ips, size_t n)
 {
-        return set_used(m, &(struct user_key){ IPAM_THEIRS, key }, ips, n, NULL);
+        return set_reservation(m, &(struct reservation_key){ IPAM_KIND_FOREIGN, key }, ips, n, NULL);
 }
 
-bool ipam_external_is_new(struct ipam *m, const char *key)
+bool ipam_take_external_ips_changed(struct ipam *m, const char *key)
 {
-        struct ipam_user *u = user_find(m, IPAM_EXTERNAL, key);
-        bool is_new = u && !u->is_old;
+        struct ipam_reservation *u = reservation_find(m, IPAM_KIND_EXTERNAL_IP, key);
+        bool is_new = u && !u->change_reported;
 
         if (u)
-                u->is_old = true;
+                u->change_reported = true;
         return is_new;
 }
 
-void uses_drop(struct ipam *m)
+void ipam_reservations_clear(struct ipam *m)
 {
         struct tree_node *n;
 
-        while ((n = tree_pop_any(&m->users)))
-                unlink_user(m, container_of(n, struct ipam_user, by_key));
+        while ((n = tree_pop_any(&m->reservations)))
+                reservation_unlink(m, container_of(n, struct ipam_reservation, by_key));
 }
 
-void ipam_set_stuck(struct ipam *m, const char *key)
+void ipam_set_release_stuck(struct ipam *m, const char *key)
 {
-        struct ipam_user *u = user_find(m, IPAM_SHOWN, key);
+        struct ipam_reservation *u = reservation_find(m, IPAM_KIND_PENDING_RELEASE, key);
 
         if (!u || u->is_stuck)
                 return;
         u->is_stuck = true;
-        for (const struct ipam_use *x = u->uses; x; x = x->next) {
-                const struct ipam_range *r = pool_range_at(m, &x->ip);
+        for (const struct ipam_reserved_ip *x = u->ips; x; x = x->next) {
+                const struct ipam_range *r = ipam_range_at(m, &x->ip);
 
                 if (!r)
                         continue;
-                wait_event(m, r->pool, &x->ip);
-                wait_touch_first(m, r->pool);
+                ipam_wait_notify_ip(m, r->pool, &x->ip);
+                ipam_wait_mark_oldest_dirty(m, r->pool);
         }
 }
 
-const char *ipam_shown_by(const struct ipam *m, const struct ip *ip, const char *self)
+const char *ipam_pending_release_owner(const struct ipam *m, const struct ip *ip, const char *self)
 {
-        for (struct tree_node *n = use_from(m, ip); n && ip_equal(&use_of(n)->ip, ip); n = tree_next(n)) {
-                const struct ipam_user *u = use_of(n)->user;
+        for (struct tree_node *n = ipam_reserved_search(m, ip); n && ip_equal(&reserved_ip_of(n)->ip, ip); n = tree_next(n)) {
+                const struct ipam_reservation *u = reserved_ip_of(n)->reservation;
 
-                if (u->way == IPAM_SHOWN && strcmp(u->key, self) != 0)
+                if (u->kind == IPAM_KIND_PENDING_RELEASE && strcmp(u->key, self) != 0)
                         return u->key;
         }
         return NULL;

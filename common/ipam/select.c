@@ -10,116 +10,116 @@
 #include "common/base/fnv.h"
 #include "common/ipam/internal.h"
 
-struct pick {
+struct selection {
         struct ipam *m;
         const struct request *q;
         struct ipam_svc *svc; /* NULL if the Service is not registered yet. */
         /* Share group of the request; NULL if it has no sharing key or no Service has the same keys. */
-        struct ipam_group *group;
-        struct ipam_why *why;
+        struct ipam_share_group *group;
+        struct ipam_rejection_list *rejections;
         bool missing[2]; /* Families that still need an address. */
         /* The allocation that the Service keeps, if it already has one of its families. */
-        struct ipam_hold *have;
+        struct ipam_alloc *kept;
         /* Allocation is postponed, because the owners of orphaned addresses may need the free addresses. */
-        bool too_soon[2];
+        bool deferred[2];
 };
 
-enum tier { PINNED = 1, UNPINNED = 2, ANY = PINNED | UNPINNED };
+enum pool_tier { TIER_PINNED = 1, TIER_UNPINNED = 2, TIER_ANY = TIER_PINNED | TIER_UNPINNED };
 
-static enum ipam_reason pool_reason(const struct pick *k, const struct ipam_pool *p)
+static enum ipam_reason pool_reason(const struct selection *k, const struct ipam_pool *p)
 {
         enum ipam_reason r;
 
         if (p->error)
-                return IPAM_BAD_POOL;
-        r = pool_refuses(p, k->q);
-        if (!r && !*k->q->pool && !p->def->auto_assign)
-                r = IPAM_NOT_AUTO;
+                return IPAM_INVALID_POOL;
+        r = ipam_pool_check_allowed(p, k->q);
+        if (!r && !*k->q->pool && !p->spec->auto_assign)
+                r = IPAM_NO_AUTO_ASSIGN;
         return r;
 }
 
-static void flag_pools(struct pick *k)
+static void mark_candidate_pools(struct selection *k)
 {
         for (size_t i = 0; i < k->m->n_pools; i++) {
                 struct ipam_pool *p = k->m->by_order[i];
 
-                p->flag = (!*k->q->pool || strcmp(p->def->name, k->q->pool) == 0) && !pool_reason(k, p);
+                p->marked = (!*k->q->pool || strcmp(p->spec->name, k->q->pool) == 0) && !pool_reason(k, p);
         }
 }
 
 /* ---- candidate addresses from one pool ---- */
 
-struct offer {
-        struct ipam_place place;
-        bool joined; /* The address is already allocated to Services with the same sharing key. */
+struct candidate {
+        struct ipam_target target;
+        bool is_shared; /* The address is already allocated to Services with the same sharing key. */
 };
 
 /* Finds the lowest address of @p that is allocated under the Service's sharing key and has no conflicting
  * port. */
-static bool offer_joined(const struct pick *k, struct ipam_pool *p, size_t f, struct offer *o)
+static bool find_shared_candidate(const struct selection *k, struct ipam_pool *p, size_t f, struct candidate *o)
 {
-        const struct ipam_hold *best = NULL;
-        const struct ipam_svc *who;
+        const struct ipam_alloc *best = NULL;
+        const struct ipam_svc *blocker;
         uint32_t port;
 
-        for (struct ipam_hold *h = k->group ? k->group->holds : NULL; h; h = h->next)
-                if (h->pool == p && fam_index(h->ip.family) == f &&
-                        (!best || ip_order(&h->ip, &best->ip) < 0) && !svc_slot_on(k->svc, h) &&
-                        !pool_withholds(k->m, p, &h->ip) && !used_by(k->m, &h->ip, k->q->key) &&
-                        !share_refuses(h, k->svc, k->group, k->q->ports, k->q->n_ports, &who, &port))
+        for (struct ipam_alloc *h = k->group ? k->group->allocs : NULL; h; h = h->next)
+                if (h->pool == p && ipam_family_index(h->ip.family) == f &&
+                        (!best || ipam_ip_cmp(&h->ip, &best->ip) < 0) && !ipam_svc_slot_for(k->svc, h) &&
+                        !ipam_pool_check_reserved(k->m, p, &h->ip) && !ipam_reserved_by_other(k->m, &h->ip, k->q->key) &&
+                        !ipam_share_check(h, k->svc, k->group, k->q->ports, k->q->n_ports, &blocker, &port))
                         best = h;
         if (!best)
                 return false;
-        *o = (struct offer){ { .ip = best->ip, .pool = p }, true };
+        *o = (struct candidate){ { .ip = best->ip, .pool = p }, true };
         return true;
 }
 
-static bool holds_orphan(const struct ipam_svc *s)
+static bool owns_orphan(const struct ipam_svc *s)
 {
-        for (size_t i = 0; s && i < 2 && s->slot[i].hold; i++)
-                if (pool_is_former(s->slot[i].hold->pool))
+        for (size_t i = 0; s && i < 2 && s->slot[i].alloc; i++)
+                if (ipam_pool_is_orphan(s->slot[i].alloc->pool))
                         return true;
         return false;
 }
 
-static bool offer(const struct pick *k, struct ipam_pool *p, size_t f, struct offer *o)
+static bool find_candidate(const struct selection *k, struct ipam_pool *p, size_t f, struct candidate *o)
 {
-        struct ip last;
+        struct ip previous;
 
-        if (k->svc && svc_last(k->svc, f, &last) && can_be_given(k->m, k->svc, p, &last)) {
-                *o = (struct offer){ { .ip = last, .pool = p }, hold_find(k->m, &last) != NULL };
+        if (k->svc && ipam_svc_previous_ip(k->svc, f, &previous) && ipam_available_from_pool(k->m, k->svc, p, &previous)) {
+                *o = (struct candidate){ { .ip = previous, .pool = p }, ipam_alloc_find(k->m, &previous) != NULL };
                 return true;
         }
-        if (offer_joined(k, p, f, o))
+        if (find_shared_candidate(k, p, f, o))
                 return true;
-        *o = (struct offer){ .place = { .pool = p } };
+        *o = (struct candidate){ .target = { .pool = p } };
         /* Prefer the Service's own external IP, which its clients already use. */
-        if (k->svc && used_own(k->m, k->svc, p, f, &o->place.ip))
+        if (k->svc && ipam_own_external_ip(k->m, k->svc, p, f, &o->target.ip))
                 return true;
-        o->place.is_first = true;
-        return space_first(p, f, &o->place.ip);
+        o->target.is_first_free = true;
+        return ipam_free_ranges_first(p, f, &o->target.ip);
 }
 
-static bool is_in_tier(const struct ipam_pool *p, enum tier tier)
+static bool is_in_tier(const struct ipam_pool *p, enum pool_tier tier)
 {
-        return p->flag && (tier & (p->def->pinned ? PINNED : UNPINNED));
+        return p->marked && (tier & (p->spec->pinned ? TIER_PINNED : TIER_UNPINNED));
 }
 
 /* Returns the first shareable address in any pool of @tier, or else the first free address. */
-static bool best_one(const struct pick *k, size_t f, enum tier tier, bool joined_only, struct offer *ret)
+static bool best_single(const struct selection *k, size_t f, enum pool_tier tier, bool shared_only, struct candidate *ret)
 {
-        struct offer o;
+        struct candidate o;
         bool found = false;
 
         for (size_t i = 0; i < k->m->n_pools; i++) {
                 struct ipam_pool *p = k->m->by_order[i];
 
-                if (!is_in_tier(p, tier) || !offer(k, p, f, &o) || (found && !o.joined) ||
-                        (joined_only && !o.joined))
+                if (!is_in_tier(p, tier) || !find_candidate(k, p, f, &o) || (found && !o.is_shared) ||
+                        (shared_only && !o.is_shared))
                         continue;
                 *ret = o;
                 found = true;
-                if (o.joined || !k->group)
+                if (o.is_shared || !k->group)
                         break;
         }
         return found;
@@ -127,155 +127,155 @@ static bool best_one(const struct pick *k, size_t f, enum tier tier, bool joined
 
 /* Selects both families from a single pool. Picks the first pool with the most shareable addresses, and
  * requires at least @min_shared of them. */
-static bool best_pair(const struct pick *k, enum tier tier, int n_joined, struct offer ret[2])
+static bool best_pair(const struct selection *k, enum pool_tier tier, int min_shared, struct candidate ret[2])
 {
-        struct offer o[2];
-        int best = n_joined - 1;
+        struct candidate o[2];
+        int best = min_shared - 1;
 
         for (size_t i = 0; i < k->m->n_pools; i++) {
                 struct ipam_pool *p = k->m->by_order[i];
 
-                if (!is_in_tier(p, tier) || !offer(k, p, 0, &o[0]) || !offer(k, p, 1, &o[1]) ||
-                        o[0].joined + o[1].joined <= best)
+                if (!is_in_tier(p, tier) || !find_candidate(k, p, 0, &o[0]) || !find_candidate(k, p, 1, &o[1]) ||
+                        o[0].is_shared + o[1].is_shared <= best)
                         continue;
                 memcpy(ret, o, sizeof(o));
-                best = o[0].joined + o[1].joined;
+                best = o[0].is_shared + o[1].is_shared;
                 if (best == 2 || !k->group)
                         break;
         }
-        return best >= n_joined;
+        return best >= min_shared;
 }
 
 /* ---- dual-stack selection ---- */
 
 /* Selects an address of each family. @has says which entries of @o were filled. */
-static void choose_both(const struct pick *k, struct offer o[2], bool has[2])
+static void choose_both(const struct selection *k, struct candidate o[2], bool has[2])
 {
-        static const enum tier prefer[] = { PINNED, UNPINNED };
+        static const enum pool_tier prefer[] = { TIER_PINNED, TIER_UNPINNED };
         bool require = k->q->policy == SERVICE_REQUIRE_DUAL_STACK;
 
         has[0] = has[1] = true;
         if (k->group) {
                 /* Prefer addresses of Services with the same sharing key, provided that both families are
                  * served. */
-                if (best_pair(k, ANY, 2, o))
+                if (best_pair(k, TIER_ANY, 2, o))
                         return;
-                if (best_one(k, 0, ANY, true, &o[0]) && best_one(k, 1, ANY, true, &o[1]))
+                if (best_single(k, 0, TIER_ANY, true, &o[0]) && best_single(k, 1, TIER_ANY, true, &o[1]))
                         return;
-                if (best_pair(k, ANY, 1, o))
+                if (best_pair(k, TIER_ANY, 1, o))
                         return;
         }
         if (require) {
-                if (best_pair(k, ANY, 0, o))
+                if (best_pair(k, TIER_ANY, 0, o))
                         return;
-                has[0] = best_one(k, 0, ANY, false, &o[0]);
-                has[1] = best_one(k, 1, ANY, false, &o[1]);
+                has[0] = best_single(k, 0, TIER_ANY, false, &o[0]);
+                has[1] = best_single(k, 1, TIER_ANY, false, &o[1]);
                 return;
         }
         for (size_t i = 0; i < ARRAY_LEN(prefer); i++) {
                 has[0] = has[1] = true;
                 if (best_pair(k, prefer[i], 0, o))
                         return;
-                has[0] = best_one(k, 0, prefer[i], false, &o[0]);
-                has[1] = best_one(k, 1, prefer[i], false, &o[1]);
+                has[0] = best_single(k, 0, prefer[i], false, &o[0]);
+                has[1] = best_single(k, 1, prefer[i], false, &o[1]);
                 if (!has[0] && !has[1])
                         continue;
                 for (size_t f = 0; f < 2; f++)
                         if (!has[f])
-                                has[f] = best_one(k, f, ANY, false, &o[f]);
+                                has[f] = best_single(k, f, TIER_ANY, false, &o[f]);
                 return;
         }
 }
 
 /* Selects the address of one family, preferably from the pool of the address that the Service keeps. */
-static bool choose_one(const struct pick *k, size_t f, struct offer *o)
+static bool choose_one(const struct selection *k, size_t f, struct candidate *o)
 {
-        struct ipam_pool *p = k->have ? k->have->pool : NULL;
+        struct ipam_pool *p = k->kept ? k->kept->pool : NULL;
 
-        if (p && !p->error && offer(k, p, f, o))
+        if (p && !p->error && find_candidate(k, p, f, o))
                 return true;
-        return best_one(k, f, ANY, false, o);
+        return best_single(k, f, TIER_ANY, false, o);
 }
 
 /* ---- collecting rejections ---- */
 
-static enum ipam_reason family_reason(const struct pick *k, const struct ipam_pool *p, size_t f)
+static enum ipam_reason family_reason(const struct selection *k, const struct ipam_pool *p, size_t f)
 {
-        struct u128 used = u128_add_sat(p->n_free[f], u128_of(p->n_assigned[f]));
+        struct u128 used = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(p->n_assigned[f]));
 
         if (p->free[f].root)
-                return k->too_soon[f] ? IPAM_WITHHELD : 0;
-        if (!p->def->has_family[f])
+                return k->deferred[f] ? IPAM_REMAINDER_RESERVED : 0;
+        if (!p->spec->has_family[f])
                 return IPAM_NO_FAMILY;
-        if (u128_cmp(p->def->capacity[f], u128_of(0)) == 0)
-                return IPAM_BUGGY;
-        return u128_cmp(used, p->def->capacity[f]) < 0 ? IPAM_WITHHELD : IPAM_FULL;
+        if (ipam_u128_cmp(p->spec->capacity[f], ipam_u128_of(0)) == 0)
+                return IPAM_BUGGY_IP;
+        return ipam_u128_cmp(used, p->spec->capacity[f]) < 0 ? IPAM_REMAINDER_RESERVED : IPAM_FULL;
 }
 
-static void explain_pool(const struct pick *k, const struct ipam_pool *p)
+static void add_pool_rejections(const struct selection *k, const struct ipam_pool *p)
 {
-        struct ipam_refusal r = { .pool = p->def->name, .reason = pool_reason(k, p) };
+        struct ipam_rejection r = { .pool = p->spec->name, .reason = pool_reason(k, p) };
         enum ipam_reason by_family[2] = { 0, 0 };
 
-        if (k->have && k->have->pool == p && r.reason == IPAM_NOT_AUTO)
+        if (k->kept && k->kept->pool == p && r.reason == IPAM_NO_AUTO_ASSIGN)
                 r.reason = 0; /* The pool of the kept address is tried even without autoAssign. */
         if (r.reason) {
-                why_add(k->why, &r);
+                ipam_rejections_add(k->rejections, &r);
                 return;
         }
         for (size_t f = 0; f < 2; f++)
                 by_family[f] = k->missing[f] ? family_reason(k, p, f) : 0;
         if (by_family[0] && by_family[0] == by_family[1]) {
                 r.reason = by_family[0];
-                why_add(k->why, &r);
+                ipam_rejections_add(k->rejections, &r);
                 return;
         }
         for (size_t f = 0; f < 2; f++) {
                 r.reason = by_family[f];
-                r.family = fam_of(f);
+                r.family = ipam_family_at(f);
                 if (r.reason)
-                        why_add(k->why, &r);
+                        ipam_rejections_add(k->rejections, &r);
         }
 }
 
 /* True if it is worth searching for a node address to mention. The search is slow in clusters with many
  * nodes. */
-static bool may_be_nodes(const struct pick *k)
+static bool node_hint_may_apply(const struct selection *k)
 {
         bool may = *k->q->share_key;
 
-        for (size_t i = 0; k->why && i < k->why->n; i++)
-                may |= k->why->v[i].reason == IPAM_WITHHELD;
+        for (size_t i = 0; k->rejections && i < k->rejections->n; i++)
+                may |= k->rejections->v[i].reason == IPAM_REMAINDER_RESERVED;
         return may;
 }
 
-static void explain(const struct pick *k, struct ipam_need *need)
+static void add_rejections(const struct selection *k, struct ipam_need *need)
 {
-        struct ipam_refusal near;
+        struct ipam_rejection hint;
 
         if (k->m->n_pools == 0) {
-                why_add(k->why, &(struct ipam_refusal){ .reason = IPAM_NO_POOLS });
+                ipam_rejections_add(k->rejections, &(struct ipam_rejection){ .reason = IPAM_NO_POOLS });
         } else if (*k->q->pool) {
-                const struct ipam_pool *p = pool_find(k->m, k->q->pool);
+                const struct ipam_pool *p = ipam_pool_find(k->m, k->q->pool);
 
                 if (p)
-                        explain_pool(k, p);
+                        add_pool_rejections(k, p);
                 else
-                        why_add(k->why,
-                                &(struct ipam_refusal){ .reason = IPAM_NO_SUCH_POOL, .pool = k->q->pool });
+                        ipam_rejections_add(k->rejections,
+                                &(struct ipam_rejection){ .reason = IPAM_NO_SUCH_POOL, .pool = k->q->pool });
         } else {
                 for (size_t i = 0; i < k->m->n_pools; i++)
-                        explain_pool(k, k->m->by_order[i]);
+                        add_pool_rejections(k, k->m->by_order[i]);
         }
-        if (near_miss(k->m, k->q, k->svc, k->missing, &near) ||
-                used_near(k->m, k->q->key, k->missing, &near) ||
-                (may_be_nodes(k) && near_node(k->m, k->q, k->missing, &near))) {
-                why_add_second(k->why, &near);
-                need->near = near.ip;
+        if (ipam_hint_shared_ip(k->m, k->q, k->svc, k->missing, &hint) ||
+                ipam_hint_reserved_ip(k->m, k->q->key, k->missing, &hint) ||
+                (node_hint_may_apply(k) && ipam_hint_node_ip(k->m, k->q, k->missing, &hint))) {
+                ipam_rejections_add_hint(k->rejections, &hint);
+                need->hint_ip = hint.ip;
         }
 }
 
-static int code_of(const struct ipam_why *w)
+static int error_code_of(const struct ipam_rejection_list *w)
 {
         static const struct {
                 enum ipam_reason from, to;
@@ -283,10 +283,10 @@ static int code_of(const struct ipam_why *w)
         } codes[] = {
                 /* The first matching row wins. */
                 { IPAM_FULL, IPAM_NO_FAMILY, ERR_FULL },
-                { IPAM_WITHHELD, IPAM_WITHHELD, ERR_FULL },
-                { IPAM_HELD, IPAM_PORT_TAKEN, ERR_CONFLICT },
+                { IPAM_REMAINDER_RESERVED, IPAM_REMAINDER_RESERVED, ERR_FULL },
+                { IPAM_IN_USE, IPAM_PORT_TAKEN, ERR_CONFLICT },
                 { IPAM_NO_SUCH_POOL, IPAM_NOT_COVERED, ERR_MISSING },
-                { IPAM_BUGGY, IPAM_IS_SHOWN, ERR_FULL },
+                { IPAM_BUGGY_IP, IPAM_IN_OTHER_STATUS, ERR_FULL },
                 { IPAM_NO_POOLS, IPAM_NO_POOLS, ERR_MISSING },
         };
 
@@ -299,98 +299,98 @@ static int code_of(const struct ipam_why *w)
 
 /* ---- requests for specific addresses ---- */
 
-static struct ipam_pool *bad_pool_at(const struct ipam *m, const struct ip *ip)
+static struct ipam_pool *invalid_pool_at(const struct ipam *m, const struct ip *ip)
 {
         for (size_t i = 0; i < m->n_pools; i++) {
                 struct ipam_pool *p = m->by_name[i];
 
-                if (p->error && (def_covers(p->def, ip) || (p->last && def_covers(p->last, ip))))
+                if (p->error && (ipam_spec_covers(p->spec, ip) || (p->last_valid_spec && ipam_spec_covers(p->last_valid_spec, ip))))
                         return p;
         }
         return NULL;
 }
 
 static enum ipam_reason check_address(
-        struct pick *k, const struct ip *ip, struct ipam_place *to, struct ipam_refusal *why)
+        struct selection *k, const struct ip *ip, struct ipam_target *to, struct ipam_rejection *rejection)
 {
-        const struct ipam_range *r = pool_range_at(k->m, ip);
-        struct ipam_hold *h = hold_find(k->m, ip);
+        const struct ipam_range *r = ipam_range_at(k->m, ip);
+        struct ipam_alloc *h = ipam_alloc_find(k->m, ip);
         struct ipam_svc *s = k->svc;
-        const struct ipam_svc *who = NULL;
-        const struct ipam_user *user = used_by_port(k->m, ip, k->q->key, k->q->ports, k->q->n_ports);
+        const struct ipam_svc *blocker = NULL;
+        const struct ipam_reservation *reservation = ipam_reserved_for_ports(k->m, ip, k->q->key, k->q->ports, k->q->n_ports);
         enum ipam_reason reason;
-        bool mine = svc_slot_on(s, h) != NULL;
+        bool is_owner = ipam_svc_slot_for(s, h) != NULL;
 
-        *why = (struct ipam_refusal){ .ip = *ip };
-        *to = (struct ipam_place){ .ip = *ip, .pool = mine ? h->pool : r ? r->pool : bad_pool_at(k->m, ip) };
+        *rejection = (struct ipam_rejection){ .ip = *ip };
+        *to = (struct ipam_target){ .ip = *ip, .pool = is_owner ? h->pool : r ? r->pool : invalid_pool_at(k->m, ip) };
         if (!to->pool) {
-                why->pool = pool_nearest(k->m, ip);
+                rejection->pool = ipam_pool_nearest(k->m, ip);
                 return IPAM_NOT_COVERED;
         }
-        why->pool = to->pool->def->name;
-        if (*k->q->pool && strcmp(why->pool, k->q->pool) != 0) {
-                why->other = k->q->pool;
+        rejection->pool = to->pool->spec->name;
+        if (*k->q->pool && strcmp(rejection->pool, k->q->pool) != 0) {
+                rejection->other = k->q->pool;
                 return IPAM_OTHER_POOL;
         }
-        if (mine)
+        if (is_owner)
                 return 0;
         if (to->pool->error)
-                return IPAM_BAD_POOL;
-        if (to->pool->def->avoid_buggy && ip_is_buggy(ip))
-                return IPAM_BUGGY;
-        reason = pool_refuses(to->pool, k->q);
+                return IPAM_INVALID_POOL;
+        if (to->pool->spec->avoid_buggy && ip_is_buggy(ip))
+                return IPAM_BUGGY_IP;
+        reason = ipam_pool_check_allowed(to->pool, k->q);
         if (!reason)
-                reason = pool_withholds(k->m, to->pool, ip);
-        if (!reason && h && h->until_ms > 0 && h->last_user != fnv_text(FNV_BASIS, k->q->key))
-                reason = IPAM_IS_COOLING;
+                reason = ipam_pool_check_reserved(k->m, to->pool, ip);
+        if (!reason && h && h->reuse_at_ms > 0 && h->last_owner_hash != fnv_text(FNV_BASIS, k->q->key))
+                reason = IPAM_IN_REUSE_DELAY;
         if (!reason && h)
-                reason = share_refuses_request(k->m, h, s, k->q, &who, &why->port);
-        if (who)
-                why->other = who->key;
-        if (reason || !user)
+                reason = ipam_share_check_request(k->m, h, s, k->q, &blocker, &rejection->port);
+        if (blocker)
+                rejection->other = blocker->key;
+        if (reason || !reservation)
                 return reason;
-        why->other = user->key;
-        return used_reason(user);
+        rejection->other = reservation->key;
+        return ipam_reservation_reason(reservation);
 }
 
 /* True if the rejection can end when another Service releases something. All other rejections end only with a
  * configuration change. */
-static bool is_freeable(enum ipam_reason r)
+static bool may_clear_on_release(enum ipam_reason r)
 {
-        return r == IPAM_HELD || r == IPAM_KEY_DIFFERS || r == IPAM_BACKEND_DIFFERS || r == IPAM_PORT_TAKEN ||
-                (r >= IPAM_IS_NODE && r <= IPAM_IS_SHOWN);
+        return r == IPAM_IN_USE || r == IPAM_KEY_DIFFERS || r == IPAM_BACKEND_DIFFERS || r == IPAM_PORT_TAKEN ||
+                (r >= IPAM_NODE_IP && r <= IPAM_IN_OTHER_STATUS);
 }
 
-static int allocate_addresses(struct pick *k, struct ipam_need *need, struct ipam_place *to, size_t *n)
+static int allocate_addresses(struct selection *k, struct ipam_need *need, struct ipam_target *to, size_t *n)
 {
-        struct ip freeable = { .family = IP_NONE };
-        bool waits = true;
-        struct ipam_refusal refusal;
+        struct ip blocked_ip = { .family = IP_NONE };
+        bool can_wait = true;
+        struct ipam_rejection rejection;
 
-        if (*k->q->pool && !pool_find(k->m, k->q->pool)) {
-                why_add(k->why, &(struct ipam_refusal){ .reason = IPAM_NO_SUCH_POOL, .pool = k->q->pool });
+        if (*k->q->pool && !ipam_pool_find(k->m, k->q->pool)) {
+                ipam_rejections_add(k->rejections, &(struct ipam_rejection){ .reason = IPAM_NO_SUCH_POOL, .pool = k->q->pool });
                 return ERR_MISSING;
         }
         for (size_t i = 0; i < k->q->n_ips; i++) {
-                refusal.reason = check_address(k, &k->q->ips[i], &to[i], &refusal);
-                if (!refusal.reason)
+                rejection.reason = check_address(k, &k->q->ips[i], &to[i], &rejection);
+                if (!rejection.reason)
                         continue;
-                why_add(k->why, &refusal);
-                if (is_freeable(refusal.reason))
-                        freeable = refusal.ip;
+                ipam_rejections_add(k->rejections, &rejection);
+                if (may_clear_on_release(rejection.reason))
+                        blocked_ip = rejection.ip;
                 else
-                        waits = false;
+                        can_wait = false;
         }
         *n = k->q->n_ips;
-        if (k->why->n == 0)
+        if (k->rejections->n == 0)
                 return 0;
-        if (waits) {
+        if (can_wait) {
                 memcpy(need->ips, k->q->ips, sizeof(need->ips));
                 need->n_ips = (uint8_t)k->q->n_ips;
         } else {
-                need->near = freeable;
+                need->hint_ip = blocked_ip;
         }
-        return code_of(k->why);
+        return error_code_of(k->rejections);
 }
 
 /* ---- requests for any address, optionally from a specific pool ---- */
@@ -398,67 +398,67 @@ static int allocate_addresses(struct pick *k, struct ipam_need *need, struct ipa
 /* Stores in @to, in their current order, the Service's addresses that satisfy the request, and marks the
  * other families as missing. While the Service owns an orphaned address, its pool may be about to return, so
  * a requested pool does not make the Service give up any address. */
-static size_t find_missing(struct pick *k, struct ipam_place *to)
+static size_t find_missing(struct selection *k, struct ipam_target *to)
 {
-        bool any_pool = !*k->q->pool || holds_orphan(k->svc);
+        bool any_pool = !*k->q->pool || owns_orphan(k->svc);
         size_t n = 0;
 
         k->missing[0] = k->q->want4;
         k->missing[1] = k->q->want6;
         for (size_t i = 0; i < 2; i++) {
-                struct ipam_hold *h = k->svc ? k->svc->slot[i].hold : NULL;
+                struct ipam_alloc *h = k->svc ? k->svc->slot[i].alloc : NULL;
 
-                if (!h || !k->missing[fam_index(h->ip.family)])
+                if (!h || !k->missing[ipam_family_index(h->ip.family)])
                         continue;
-                if (!any_pool && strcmp(h->pool->def->name, k->q->pool) != 0)
+                if (!any_pool && strcmp(h->pool->spec->name, k->q->pool) != 0)
                         continue;
-                to[n++] = (struct ipam_place){ .ip = h->ip, .pool = h->pool };
-                k->missing[fam_index(h->ip.family)] = false;
-                k->have = h;
+                to[n++] = (struct ipam_target){ .ip = h->ip, .pool = h->pool };
+                k->missing[ipam_family_index(h->ip.family)] = false;
+                k->kept = h;
         }
         return n;
 }
 
 /* Fills in @need, and leaves only those pools marked in which a released address would help. */
-static void wait_for_pools(const struct pick *k, struct ipam_need *need)
+static void wait_for_pools(const struct selection *k, struct ipam_need *need)
 {
         for (size_t i = 0; i < k->m->n_pools; i++) {
                 struct ipam_pool *p = k->m->by_order[i];
-                bool is_asked = p->flag || (k->have && k->have->pool == p && !p->error && !*k->q->pool);
+                bool is_candidate = p->marked || (k->kept && k->kept->pool == p && !p->error && !*k->q->pool);
 
-                p->flag = is_asked &&
-                        ((k->missing[0] && p->def->has_family[0]) ||
-                                (k->missing[1] && p->def->has_family[1]));
+                p->marked = is_candidate &&
+                        ((k->missing[0] && p->spec->has_family[0]) ||
+                                (k->missing[1] && p->spec->has_family[1]));
         }
         need->family[0] = k->missing[0];
         need->family[1] = k->missing[1];
-        need->all = k->q->policy == SERVICE_REQUIRE_DUAL_STACK;
+        need->all_families = k->q->policy == SERVICE_REQUIRE_DUAL_STACK;
 }
 
 /* While addresses are orphaned, a Service without an address may have to wait briefly. It waits if the owners
  * of the orphans may soon need the last free addresses of a pool, or if it would share an orphaned address.
  * It does not fall back to another pool, because that choice would be permanent. */
-static bool is_too_soon(const struct pick *k, size_t f)
+static bool must_defer(const struct selection *k, size_t f)
 {
-        struct u128 n = u128_of(k->m->former ? former_n_held(k->m, f) : 0);
+        struct u128 n = ipam_u128_of(k->m->orphan_pools ? ipam_orphan_count(k->m, f) : 0);
 
-        if (!k->missing[f] || !k->m->former || k->q->n_current > 0 || holds_orphan(k->svc))
+        if (!k->missing[f] || !k->m->orphan_pools || k->q->n_current > 0 || owns_orphan(k->svc))
                 return false;
-        for (const struct ipam_hold *h = k->group ? k->group->holds : NULL; h; h = h->next)
-                if (fam_index(h->ip.family) == f && pool_is_former(h->pool))
+        for (const struct ipam_alloc *h = k->group ? k->group->allocs : NULL; h; h = h->next)
+                if (ipam_family_index(h->ip.family) == f && ipam_pool_is_orphan(h->pool))
                         return true;
         for (size_t i = 0; i < k->m->n_pools; i++) {
                 const struct ipam_pool *p = k->m->by_order[i];
 
-                if (p->flag && p->free[f].root && u128_cmp(p->n_free[f], n) <= 0)
+                if (p->marked && p->free[f].root && ipam_u128_cmp(p->n_free[f], n) <= 0)
                         return true;
         }
         return false;
 }
 
-static int allocate_any(struct pick *k, struct ipam_need *need, struct ipam_place *to, size_t *n)
+static int allocate_any(struct selection *k, struct ipam_need *need, struct ipam_target *to, size_t *n)
 {
-        struct offer o[2];
+        struct candidate o[2];
         bool has[2] = { false, false }, enough;
         size_t first = k->q->primary == IP_V6;
 
@@ -466,16 +466,16 @@ static int allocate_any(struct pick *k, struct ipam_need *need, struct ipam_plac
         if (!k->missing[0] && !k->missing[1])
                 return 0;
         if (k->q->want4 && k->q->want6 && k->q->policy == SERVICE_SINGLE_STACK) {
-                why_add(k->why, &(struct ipam_refusal){ .reason = IPAM_SINGLE_POLICY });
+                ipam_rejections_add(k->rejections, &(struct ipam_rejection){ .reason = IPAM_SINGLE_STACK_POLICY });
                 return ERR_REJECTED;
         }
-        flag_pools(k);
+        mark_candidate_pools(k);
         for (size_t f = 0; f < 2; f++)
-                k->too_soon[f] = is_too_soon(k, f);
-        if (k->too_soon[0] || k->too_soon[1]) {
+                k->deferred[f] = must_defer(k, f);
+        if (k->deferred[0] || k->deferred[1]) {
                 /* All waiting Services are retried when the grace period ends. */
-                explain(k, &(struct ipam_need){ .n_ips = 0 });
-                return code_of(k->why);
+                add_rejections(k, &(struct ipam_need){ .n_ips = 0 });
+                return error_code_of(k->rejections);
         }
         if (k->missing[0] && k->missing[1])
                 choose_both(k, o, has);
@@ -485,12 +485,12 @@ static int allocate_any(struct pick *k, struct ipam_need *need, struct ipam_plac
                 size_t f = i ? !first : first;
 
                 if (has[f])
-                        to[(*n)++] = o[f].place;
+                        to[(*n)++] = o[f].target;
                 k->missing[f] &= !has[f];
         }
         if (*n == 2 && has[first] && !has[!first]) {
                 /* The new address is of the primary family, so move it to the front. */
-                struct ipam_place kept = to[0];
+                struct ipam_target kept = to[0];
 
                 to[0] = to[1];
                 to[1] = kept;
@@ -498,49 +498,49 @@ static int allocate_any(struct pick *k, struct ipam_need *need, struct ipam_plac
         if (!k->missing[0] && !k->missing[1])
                 return 0;
         enough = k->q->policy == SERVICE_PREFER_DUAL_STACK && *n > 0;
-        explain(k, need);
+        add_rejections(k, need);
         if (!enough) /* Nothing is allocated, so recompute the missing families from the current addresses. */
-                (void)find_missing(k, (struct ipam_place[2]){ 0 });
+                (void)find_missing(k, (struct ipam_target[2]){ 0 });
         wait_for_pools(k, need);
-        return enough ? 0 : code_of(k->why);
+        return enough ? 0 : error_code_of(k->rejections);
 }
 
-int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_why *why)
+int ipam_allocate(struct ipam *m, const struct request *q, uint64_t now_ms, struct ipam_rejection_list *rejections)
 {
-        CLEANUP(wait_freep) struct ipam_wait *wait = NULL;
-        struct ipam_why own;
+        CLEANUP(ipam_waiter_freep) struct ipam_waiter *waiter = NULL;
+        struct ipam_rejection_list local;
         struct ipam_need need = { .n_ips = 0 };
-        struct pick k = {
-                .m = m, .q = q, .svc = svc_find(m, q->key), .group = group_find(m, q), .why = &own
+        struct selection k = {
+                .m = m, .q = q, .svc = ipam_svc_find(m, q->key), .group = ipam_group_find(m, q), .rejections = &local
         };
-        struct ipam_place to[2];
+        struct ipam_target to[2];
         size_t n = 0;
         int r, set = 0;
 
-        assert(q->fault == REQUEST_OK);
-        own.n = own.n_more = 0; /* Leave the array uninitialized: it is large and usually not needed. */
+        assert(q->error == REQUEST_OK);
+        local.n = local.n_omitted = 0; /* Leave the array uninitialized: it is large and usually not needed. */
         r = q->n_ips > 0 ? allocate_addresses(&k, &need, to, &n) : allocate_any(&k, &need, to, &n);
-        if (own.n > 0)
-                set = wait_new(&wait, m, &need);
+        if (local.n > 0)
+                set = ipam_waiter_new(&waiter, m, &need);
         if (set == 0 && (r == 0 || !k.svc))
-                set = svc_set(&k.svc, m, q, to, r == 0 ? n : 0, now_ms);
+                set = ipam_svc_assign(&k.svc, m, q, to, r == 0 ? n : 0, now_ms);
         if (set == 0 && r == ERR_CONFLICT)
-                set = ring_exchange(m, k.svc, &need, now_ms);
+                set = ipam_swap_try(m, k.svc, &need, now_ms);
         if (set < 0)
                 return set;
-        svc_untouch(m, k.svc);
+        ipam_svc_clear_dirty(m, k.svc);
         if (set > 0) { /* A swap has satisfied the whole request. */
-                own.n = own.n_more = 0;
+                local.n = local.n_omitted = 0;
                 r = 0;
         }
-        if (wait && set == 0)
-                wait_add(m, k.svc, TAKE(wait));
+        if (waiter && set == 0)
+                ipam_wait_add(m, k.svc, TAKE(waiter));
         else
-                wait_remove(m, k.svc);
-        if (why) {
-                memcpy(why->v, own.v, own.n * sizeof(own.v[0]));
-                why->n = own.n;
-                why->n_more = own.n_more;
+                ipam_wait_remove(m, k.svc);
+        if (rejections) {
+                memcpy(rejections->v, local.v, local.n * sizeof(local.v[0]));
+                rejections->n = local.n;
+                rejections->n_omitted = local.n_omitted;
         }
         return r;
 }

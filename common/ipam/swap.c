@@ -9,13 +9,13 @@
 
 #include "common/ipam/internal.h"
 
-struct ring {
+struct swap_cycle {
         struct ipam *m;
-        struct ring_member v[IPAM_RING_MAX];
+        struct ipam_swap_member v[IPAM_SWAP_MAX];
         size_t n;
 };
 
-static bool asks_for(const struct ipam_need *need, const struct ip *ip)
+static bool requests_ip(const struct ipam_need *need, const struct ip *ip)
 {
         for (size_t i = 0; i < need->n_ips; i++)
                 if (ip_equal(&need->ips[i], ip))
@@ -25,13 +25,13 @@ static bool asks_for(const struct ipam_need *need, const struct ip *ip)
 
 /* True if @s waits for other addresses and would then release @ip. A dirty Service does not qualify: its
  * request may have changed, and it will be planned soon anyway. */
-static bool would_leave(const struct ipam_svc *s, const struct ip *ip)
+static bool would_release(const struct ipam_svc *s, const struct ip *ip)
 {
-        return s->wait && s->wait->line->need.n_ips > 0 && !s->wait->is_past && !s->is_touched &&
-                !asks_for(&s->wait->line->need, ip);
+        return s->waiter && s->waiter->queue->need.n_ips > 0 && !s->waiter->request_is_stale && !s->is_dirty &&
+                !requests_ip(&s->waiter->queue->need, ip);
 }
 
-static bool is_in(const struct ring *r, const struct ipam_svc *s)
+static bool is_member(const struct swap_cycle *r, const struct ipam_svc *s)
 {
         for (size_t i = 0; i < r->n; i++)
                 if (r->v[i].svc == s)
@@ -41,34 +41,34 @@ static bool is_in(const struct ring *r, const struct ipam_svc *s)
 
 /* Adds all Services that block @s at @ip to the cycle. Returns false if one of them would keep the address,
  * or if the address cannot be allocated at all. */
-static bool clear_address(struct ring *r, struct ipam_svc *s, const struct ip *ip)
+static bool add_blockers(struct swap_cycle *r, struct ipam_svc *s, const struct ip *ip)
 {
-        const struct ipam_hold *h = hold_find(r->m, ip);
-        const struct ipam_range *range = pool_range_at(r->m, ip);
+        const struct ipam_alloc *h = ipam_alloc_find(r->m, ip);
+        const struct ipam_range *range = ipam_range_at(r->m, ip);
 
-        if (svc_slot_on(s, h))
+        if (ipam_svc_slot_for(s, h))
                 return true;
-        if (!range || pool_withholds(r->m, range->pool, ip) || (h && !h->users) ||
-                uses_sum(r->m, ip, s->key) > 0)
+        if (!range || ipam_pool_check_reserved(r->m, range->pool, ip) || (h && !h->owners) ||
+                ipam_reserved_hash(r->m, ip, s->key) > 0)
                 return false;
-        for (const struct ipam_slot *u = h ? h->users : NULL; u; u = u->next) {
-                if (share_fits(s, u->svc) || is_in(r, u->svc))
+        for (const struct ipam_slot *u = h ? h->owners : NULL; u; u = u->next) {
+                if (ipam_can_share(s, u->svc) || is_member(r, u->svc))
                         continue;
-                if (!would_leave(u->svc, ip) || r->n == IPAM_RING_MAX)
+                if (!would_release(u->svc, ip) || r->n == IPAM_SWAP_MAX)
                         return false;
-                r->v[r->n++] = (struct ring_member){ u->svc, &u->svc->wait->line->need };
+                r->v[r->n++] = (struct ipam_swap_member){ u->svc, &u->svc->waiter->queue->need };
         }
         return true;
 }
 
 /* Checks that any two members that request the same address can share it. */
-static bool fits_together(const struct ring *r)
+static bool requests_are_compatible(const struct swap_cycle *r)
 {
         for (size_t i = 0; i < r->n; i++)
                 for (size_t j = 0; j < i; j++)
                         for (size_t k = 0; k < r->v[i].need->n_ips; k++)
-                                if (asks_for(r->v[j].need, &r->v[i].need->ips[k]) &&
-                                        !share_fits(r->v[i].svc, r->v[j].svc))
+                                if (requests_ip(r->v[j].need, &r->v[i].need->ips[k]) &&
+                                        !ipam_can_share(r->v[i].svc, r->v[j].svc))
                                         return false;
         return true;
 }
@@ -76,82 +76,82 @@ static bool fits_together(const struct ring *r)
 /* Makes all members except the oldest clear their status first. Otherwise each member would wait for its new
  * address to disappear from another member's status. Clearing all statuses but one breaks every circular
  * wait, whatever the shape of the cycle. */
-static void choose_who_pauses(struct ring *r)
+static void choose_status_clears(struct swap_cycle *r)
 {
         const struct ipam_svc *oldest = r->v[0].svc;
 
         for (size_t i = 1; i < r->n; i++)
-                if (svc_cmp_age(r->v[i].svc, oldest) < 0)
+                if (ipam_svc_cmp_age(r->v[i].svc, oldest) < 0)
                         oldest = r->v[i].svc;
         for (size_t i = 0; i < r->n; i++)
-                r->v[i].svc->pauses = r->v[i].svc != oldest;
+                r->v[i].svc->must_clear_status = r->v[i].svc != oldest;
 }
 
-static bool find_ring(struct ring *r)
+static bool find_cycle(struct swap_cycle *r)
 {
         for (size_t i = 0; i < r->n; i++) /* r->n grows as blockers are added. */
                 for (size_t k = 0; k < r->v[i].need->n_ips; k++)
-                        if (!clear_address(r, r->v[i].svc, &r->v[i].need->ips[k]))
+                        if (!add_blockers(r, r->v[i].svc, &r->v[i].need->ips[k]))
                                 return false;
-        return r->n > 1 && fits_together(r);
+        return r->n > 1 && requests_are_compatible(r);
 }
 
-int ring_exchange(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need, uint64_t now_ms)
+int ipam_swap_try(struct ipam *m, struct ipam_svc *s, const struct ipam_need *need, uint64_t now_ms)
 {
-        struct ring r = { .m = m, .v = { { s, need } }, .n = 1 };
+        struct swap_cycle r = { .m = m, .v = { { s, need } }, .n = 1 };
         int e;
 
-        if (need->n_ips == 0 || !find_ring(&r))
+        if (need->n_ips == 0 || !find_cycle(&r))
                 return 0;
-        e = svc_exchange(m, r.v, r.n, now_ms);
+        e = ipam_svc_swap(m, r.v, r.n, now_ms);
         if (e < 0)
                 return e;
-        choose_who_pauses(&r);
-        m->n_moved = 0;
+        choose_status_clears(&r);
+        m->n_swapped = 0;
         for (size_t i = 0; i < r.n; i++) {
-                m->moved[m->n_moved++] = r.v[i].svc;
-                wait_remove(m, r.v[i].svc);
-                svc_touch(m, r.v[i].svc); /* ipam_allocate() clears the flag again for @s. */
+                m->swapped[m->n_swapped++] = r.v[i].svc;
+                ipam_wait_remove(m, r.v[i].svc);
+                ipam_svc_mark_dirty(m, r.v[i].svc); /* ipam_allocate() clears the flag again for @s. */
         }
         return 1;
 }
 
-void ring_forget(struct ipam *m, const struct ipam_svc *s)
+void ipam_swap_forget(struct ipam *m, const struct ipam_svc *s)
 {
-        for (size_t i = 0; i < m->n_moved; i++)
-                if (m->moved[i] == s)
-                        m->moved[i--] = m->moved[--m->n_moved];
+        for (size_t i = 0; i < m->n_swapped; i++)
+                if (m->swapped[i] == s)
+                        m->swapped[i--] = m->swapped[--m->n_swapped];
 }
 
-const char *ipam_moved(struct ipam *m)
+const char *ipam_next_swapped(struct ipam *m)
 {
-        return m->n_moved > 0 ? m->moved[--m->n_moved]->key : NULL;
+        return m->n_swapped > 0 ? m->swapped[--m->n_swapped]->key : NULL;
 }
 
-bool ipam_pauses(struct ipam *m, const char *key, bool shows_old)
+bool ipam_must_clear_status(struct ipam *m, const char *key, bool status_has_old_ips)
 {
-        struct ipam_svc *s = svc_find(m, key);
+        struct ipam_svc *s = ipam_svc_find(m, key);
 
-        if (!s || !s->pauses)
+        if (!s || !s->must_clear_status)
                 return false;
-        s->pauses = shows_old;
-        if (shows_old)
-                svc_touch(m, s);
-        return shows_old;
+        s->must_clear_status = status_has_old_ips;
+        if (status_has_old_ips)
+                ipam_svc_mark_dirty(m, s);
+        return status_has_old_ips;
 }
 
-void ipam_pause(struct ipam *m, const char *key)
+void ipam_require_status_clear(struct ipam *m, const char *key)
 {
-        struct ipam_svc *s = svc_find(m, key);
+        struct ipam_svc *s = ipam_svc_find(m, key);
 
         if (s)
-                s->pauses = true;
+                s->must_clear_status = true;
 }
 
-void ipam_asks_anew(struct ipam *m, const char *key)
+void ipam_invalidate_request(struct ipam *m, const char *key)
 {
-        struct ipam_svc *s = svc_find(m, key);
+        struct ipam_svc *s = ipam_svc_find(m, key);
 
-        if (s && s->wait)
-                s->wait->is_past = true;
+        if (s && s->waiter)
+                s->waiter->request_is_stale = true;
 }

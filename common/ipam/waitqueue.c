@@ -19,21 +19,21 @@
 
 /* Maximum number of Services planned after one event only to update the blocker named in their message. The
  * others are updated after later events. */
-#define TELL_MAX 16
+#define BLOCKER_UPDATES_MAX 16
 
-static struct ipam_wait *wait_of(struct tree_node *n)
+static struct ipam_waiter *waiter_of(struct tree_node *n)
 {
-        return container_of(n, struct ipam_wait, by_age);
+        return container_of(n, struct ipam_waiter, by_age);
 }
 
-static struct ipam_line *line_of(struct tree_node *n)
+static struct ipam_waitqueue *queue_of(struct tree_node *n)
 {
-        return container_of(n, struct ipam_line, by_age);
+        return container_of(n, struct ipam_waitqueue, by_age);
 }
 
-static int wait_cmp(struct tree_node *a, struct tree_node *b)
+static int waiter_cmp(struct tree_node *a, struct tree_node *b)
 {
-        return svc_cmp_age(wait_of(a)->svc, wait_of(b)->svc);
+        return ipam_svc_cmp_age(waiter_of(a)->svc, waiter_of(b)->svc);
 }
 
 static int bytes_cmp(const void *a, size_t n_a, const void *b, size_t n_b)
@@ -43,484 +43,484 @@ static int bytes_cmp(const void *a, size_t n_a, const void *b, size_t n_b)
         return n_a > 0 ? memcmp(a, b, n_a) : 0;
 }
 
-static int takes_cmp(const struct ipam_line *a, const struct ipam_line *b)
+static int acceptable_pools_cmp(const struct ipam_waitqueue *a, const struct ipam_waitqueue *b)
 {
         int c = bytes_cmp(&a->epoch, sizeof(a->epoch), &b->epoch, sizeof(b->epoch));
 
         if (c == 0)
                 c = bytes_cmp(a->need.family, sizeof(a->need.family), b->need.family, sizeof(b->need.family));
         if (c == 0)
-                c = a->need.all - b->need.all;
+                c = a->need.all_families - b->need.all_families;
         return c ? c
-                 : bytes_cmp(a->pools, a->n_words * sizeof(*a->pools), b->pools,
-                           b->n_words * sizeof(*b->pools));
+                 : bytes_cmp(a->pools, a->bitmap_len * sizeof(*a->pools), b->pools,
+                           b->bitmap_len * sizeof(*b->pools));
 }
 
-static int line_cmp(struct tree_node *a, struct tree_node *b)
+static int queue_age_cmp(struct tree_node *a, struct tree_node *b)
 {
-        int c = takes_cmp(line_of(a), line_of(b));
+        int c = acceptable_pools_cmp(queue_of(a), queue_of(b));
 
-        return c ? c : svc_cmp_age(line_of(a)->first, line_of(b)->first);
+        return c ? c : ipam_svc_cmp_age(queue_of(a)->oldest, queue_of(b)->oldest);
 }
 
 /* Search function that finds the first queue after all queues that accept the same pools and families as the
  * queue @key. */
-static int behind_cmp(const void *key, struct tree_node *node)
+static int next_pool_set_cmp(const void *key, struct tree_node *node)
 {
-        int c = takes_cmp(key, line_of(node));
+        int c = acceptable_pools_cmp(key, queue_of(node));
 
         return c ? c : 1;
 }
 
-static struct ipam_line *hot_of(struct tree_node *n)
+static struct ipam_waitqueue *awake_queue_of(struct tree_node *n)
 {
-        return container_of(n, struct ipam_line, by_heat);
+        return container_of(n, struct ipam_waitqueue, by_wake_state);
 }
 
-static int hot_cmp(struct tree_node *a, struct tree_node *b)
+static int awake_cmp(struct tree_node *a, struct tree_node *b)
 {
-        const struct ipam_line *x = hot_of(a), *y = hot_of(b);
+        const struct ipam_waitqueue *x = awake_queue_of(a), *y = awake_queue_of(b);
 
-        return x->heat != y->heat ? (int)y->heat - (int)x->heat : svc_cmp_age(x->first, y->first);
+        return x->wake_state != y->wake_state ? (int)y->wake_state - (int)x->wake_state : ipam_svc_cmp_age(x->oldest, y->oldest);
 }
 
 static int watch_key_cmp(const void *key, struct tree_node *node)
 {
-        return ip_order(key, container_of(node, struct ipam_watch, by_ip)->ip);
+        return ipam_ip_cmp(key, container_of(node, struct ipam_ip_watch, by_ip)->ip);
 }
 
 static int watch_cmp(struct tree_node *a, struct tree_node *b)
 {
-        int c = watch_key_cmp(container_of(a, struct ipam_watch, by_ip)->ip, b);
+        int c = watch_key_cmp(container_of(a, struct ipam_ip_watch, by_ip)->ip, b);
 
         return c ? c : ((uintptr_t)a > (uintptr_t)b) - ((uintptr_t)a < (uintptr_t)b);
 }
 
 static int group_key_cmp(const void *key, struct tree_node *node)
 {
-        const struct ipam_group *g = container_of(node, struct ipam_line, by_want)->first->group;
+        const struct ipam_share_group *g = container_of(node, struct ipam_waitqueue, by_need)->oldest->group;
 
         return ((uintptr_t)key > (uintptr_t)g) - ((uintptr_t)key < (uintptr_t)g);
 }
 
-static int want_cmp(struct tree_node *x, struct tree_node *y)
+static int need_cmp(struct tree_node *x, struct tree_node *y)
 {
-        const struct ipam_line *a = container_of(x, struct ipam_line, by_want);
-        const struct ipam_line *b = container_of(y, struct ipam_line, by_want);
-        const struct ipam_svc *s = a->first, *t = b->first;
+        const struct ipam_waitqueue *a = container_of(x, struct ipam_waitqueue, by_need);
+        const struct ipam_waitqueue *b = container_of(y, struct ipam_waitqueue, by_need);
+        const struct ipam_svc *s = a->oldest, *t = b->oldest;
         int c = group_key_cmp(s->group, y);
 
         if (c == 0)
-                c = bytes_cmp(&a->told, sizeof(a->told), &b->told, sizeof(b->told));
+                c = bytes_cmp(&a->blockers_hash, sizeof(a->blockers_hash), &b->blockers_hash, sizeof(b->blockers_hash));
         if (c == 0)
-                c = bytes_cmp(&a->alone, sizeof(a->alone), &b->alone, sizeof(b->alone));
+                c = bytes_cmp(&a->private_to, sizeof(a->private_to), &b->private_to, sizeof(b->private_to));
         if (c == 0)
                 c = bytes_cmp(&a->need, sizeof(a->need), &b->need, sizeof(b->need));
         if (c == 0)
                 c = bytes_cmp(
                         s->ports, s->n_ports * sizeof(*s->ports), t->ports, t->n_ports * sizeof(*t->ports));
-        return c ? c : takes_cmp(a, b);
+        return c ? c : acceptable_pools_cmp(a, b);
 }
 
-static bool has_bit(const uint64_t *words, size_t n_words, size_t bit)
+static bool has_bit(const uint64_t *bitmap, size_t bitmap_len, size_t bit)
 {
-        return bit / 64 < n_words && (words[bit / 64] >> bit % 64 & 1);
+        return bit / 64 < bitmap_len && (bitmap[bit / 64] >> bit % 64 & 1);
 }
 
-static bool waits_for(const struct ipam *m, const struct ipam_line *l, const struct ipam_pool *p)
+static bool waits_for(const struct ipam *m, const struct ipam_waitqueue *l, const struct ipam_pool *p)
 {
-        return l->epoch == m->epoch && has_bit(l->pools, l->n_words, p->bit);
+        return l->epoch == m->epoch && has_bit(l->pools, l->bitmap_len, p->index);
 }
 
 /* Returns a hash of the Services that block @s at @ip. It covers the blocker that the rejection message
  * names, and the number of blockers. */
-static uint64_t in_the_way_at(const struct ipam *m, const struct ipam_svc *s, const struct ip *ip)
+static uint64_t blockers_hash_at(const struct ipam *m, const struct ipam_svc *s, const struct ip *ip)
 {
-        const struct ipam_hold *h = hold_find(m, ip);
-        const struct ipam_range *r = pool_range_at(m, ip);
-        const struct ipam_svc *who;
-        uint64_t sum = uses_sum(m, ip, s->key);
+        const struct ipam_alloc *h = ipam_alloc_find(m, ip);
+        const struct ipam_range *r = ipam_range_at(m, ip);
+        const struct ipam_svc *blocker;
+        uint64_t sum = ipam_reserved_hash(m, ip, s->key);
         uint32_t port;
 
-        if ((h && !h->users) || (r && pool_withholds(m, r->pool, ip)))
+        if ((h && !h->owners) || (r && ipam_pool_check_reserved(m, r->pool, ip)))
                 return 1; /* No Service owns the address, but it is reserved. */
-        if (!h || !share_refuses(h, s, s->group, s->ports, s->n_ports, &who, &port))
+        if (!h || !ipam_share_check(h, s, s->group, s->ports, s->n_ports, &blocker, &port))
                 return sum;
-        sum += ((uint64_t)who->hash << 32 | port) + 1;
-        for (const struct ipam_slot *u = h->users; u; u = u->next)
-                sum += !share_fits(s, u->svc);
+        sum += ((uint64_t)blocker->hash << 32 | port) + 1;
+        for (const struct ipam_slot *u = h->owners; u; u = u->next)
+                sum += !ipam_can_share(s, u->svc);
         return sum;
 }
 
-static uint64_t in_the_way(const struct ipam *m, const struct ipam_line *l)
+static uint64_t blockers_hash(const struct ipam *m, const struct ipam_waitqueue *l)
 {
-        uint64_t sum = l->need.near.family ? in_the_way_at(m, l->first, &l->need.near) : 0;
+        uint64_t sum = l->need.hint_ip.family ? blockers_hash_at(m, l->oldest, &l->need.hint_ip) : 0;
 
         for (size_t i = 0; i < l->need.n_ips; i++)
-                sum = sum * 31 + in_the_way_at(m, l->first, &l->need.ips[i]);
+                sum = sum * 31 + blockers_hash_at(m, l->oldest, &l->need.ips[i]);
         return sum;
 }
 
-static void set_heat(struct ipam *m, struct ipam_line *l, enum ipam_heat heat)
+static void set_wake_state(struct ipam *m, struct ipam_waitqueue *l, enum ipam_wake_state state)
 {
-        if (l->heat != IPAM_COLD)
-                tree_remove(&m->hot, &l->by_heat);
-        l->heat = heat;
-        if (heat != IPAM_COLD)
+        if (l->wake_state != IPAM_QUEUE_IDLE)
+                tree_remove(&m->awake_queues, &l->by_wake_state);
+        l->wake_state = state;
+        if (state != IPAM_QUEUE_IDLE)
                 /* Cannot collide: a Service is in only one queue. */
-                (void)tree_insert(&m->hot, &l->by_heat, hot_cmp);
+                (void)tree_insert(&m->awake_queues, &l->by_wake_state, awake_cmp);
 }
 
-static void warm(struct ipam *m, struct ipam_line *l, enum ipam_heat heat)
+static void wake_queue(struct ipam *m, struct ipam_waitqueue *l, enum ipam_wake_state state)
 {
-        if (l->epoch == m->epoch && l->heat < heat)
-                set_heat(m, l, heat);
+        if (l->epoch == m->epoch && l->wake_state < state)
+                set_wake_state(m, l, state);
 }
 
-int wait_new(struct ipam_wait **ret, const struct ipam *m, const struct ipam_need *need)
+int ipam_waiter_new(struct ipam_waiter **ret, const struct ipam *m, const struct ipam_need *need)
 {
-        CLEANUP(wait_freep) struct ipam_wait *w = calloc(1, sizeof(*w));
-        struct ipam_line *l = calloc(1, sizeof(*l) + m->n_words * sizeof(*l->pools));
+        CLEANUP(ipam_waiter_freep) struct ipam_waiter *w = calloc(1, sizeof(*w));
+        struct ipam_waitqueue *l = calloc(1, sizeof(*l) + m->bitmap_len * sizeof(*l->pools));
 
         if (!w || !l) {
                 free(l);
                 return -ENOMEM;
         }
-        w->line = l;
+        w->queue = l;
         l->need = *need;
         l->epoch = m->epoch;
-        l->n_words = need->family[0] || need->family[1] ? m->n_words : 0;
-        for (size_t i = 0; l->n_words > 0 && i < m->n_pools; i++)
-                if (m->by_order[i]->flag)
+        l->bitmap_len = need->family[0] || need->family[1] ? m->bitmap_len : 0;
+        for (size_t i = 0; l->bitmap_len > 0 && i < m->n_pools; i++)
+                if (m->by_order[i]->marked)
                         l->pools[i / 64] |= (uint64_t)1 << i % 64;
         *ret = TAKE(w);
         return 0;
 }
 
-struct ipam_wait *wait_free(struct ipam_wait *w)
+struct ipam_waiter *ipam_waiter_free(struct ipam_waiter *w)
 {
         if (w)
-                free(w->line);
+                free(w->queue);
         free(w);
         return NULL;
 }
 
 /* Repositions @l in the indexes that are sorted by oldest waiter, if its oldest waiter has changed. */
-static void line_place(struct ipam *m, struct ipam_line *l)
+static void queue_update_oldest(struct ipam *m, struct ipam_waitqueue *l)
 {
-        struct ipam_svc *first = wait_of(tree_first(&l->waits))->svc;
-        enum ipam_heat heat = l->heat;
+        struct ipam_svc *first = waiter_of(tree_first(&l->waiters))->svc;
+        enum ipam_wake_state state = l->wake_state;
 
-        if (first == l->first)
+        if (first == l->oldest)
                 return;
-        set_heat(m, l, IPAM_COLD);
-        tree_remove(&m->waiting, &l->by_age);
-        l->first = first;
+        set_wake_state(m, l, IPAM_QUEUE_IDLE);
+        tree_remove(&m->queues_by_age, &l->by_age);
+        l->oldest = first;
         /* Cannot collide: a Service is in only one queue. */
-        (void)tree_insert(&m->waiting, &l->by_age, line_cmp);
-        set_heat(m, l, heat);
+        (void)tree_insert(&m->queues_by_age, &l->by_age, queue_age_cmp);
+        set_wake_state(m, l, state);
 }
 
-static void line_open(struct ipam *m, struct ipam_line *l)
+static void queue_link(struct ipam *m, struct ipam_waitqueue *l)
 {
-        const struct ip *ips[] = { &l->need.ips[0], &l->need.ips[1], &l->need.near };
+        const struct ip *ips[] = { &l->need.ips[0], &l->need.ips[1], &l->need.hint_ip };
 
         /* Cannot collide: a Service is in only one queue. */
-        (void)tree_insert(&m->waiting, &l->by_age, line_cmp);
+        (void)tree_insert(&m->queues_by_age, &l->by_age, queue_age_cmp);
         for (size_t i = 0; i < ARRAY_LEN(ips); i++) {
-                l->watches[i] = (struct ipam_watch){ .line = l, .ip = ips[i] };
+                l->watches[i] = (struct ipam_ip_watch){ .queue = l, .ip = ips[i] };
                 if (ips[i]->family != IP_NONE)
                         /* Cannot collide: watches of the same IP are ordered by memory address. */
                         (void)tree_insert(&m->watches, &l->watches[i].by_ip, watch_cmp);
         }
 }
 
-static void line_close(struct ipam *m, struct ipam_line *l)
+static void queue_free(struct ipam *m, struct ipam_waitqueue *l)
 {
-        set_heat(m, l, IPAM_COLD);
-        tree_remove(&m->waiting, &l->by_age);
-        tree_remove(&m->wants, &l->by_want);
+        set_wake_state(m, l, IPAM_QUEUE_IDLE);
+        tree_remove(&m->queues_by_age, &l->by_age);
+        tree_remove(&m->queues_by_need, &l->by_need);
         for (size_t i = 0; i < ARRAY_LEN(l->watches); i++)
                 if (l->watches[i].ip->family != IP_NONE)
                         tree_remove(&m->watches, &l->watches[i].by_ip);
         free(l);
 }
 
-void wait_remove(struct ipam *m, struct ipam_svc *s)
+void ipam_wait_remove(struct ipam *m, struct ipam_svc *s)
 {
-        struct ipam_wait *w = TAKE(s->wait);
-        struct ipam_line *l = w ? w->line : NULL;
+        struct ipam_waiter *w = TAKE(s->waiter);
+        struct ipam_waitqueue *l = w ? w->queue : NULL;
 
         if (!w)
                 return;
-        tree_remove(&l->waits, &w->by_age);
-        m->n_waits--;
+        tree_remove(&l->waiters, &w->by_age);
+        m->n_waiters--;
         free(w);
-        if (l->waits.n > 0)
-                line_place(m, l);
+        if (l->waiters.n > 0)
+                queue_update_oldest(m, l);
         else
-                line_close(m, l);
+                queue_free(m, l);
 }
 
-void wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_wait *w)
+void ipam_wait_add(struct ipam *m, struct ipam_svc *s, struct ipam_waiter *w)
 {
         /* The Service may get one of its own external IPs, which no other Service can. */
-        bool has_own = has_external(m, s->key);
-        struct ipam_line *l = w->line;
+        bool has_external_ips = ipam_has_external_ips(m, s->key);
+        struct ipam_waitqueue *l = w->queue;
         struct tree_node *same;
 
-        wait_remove(m, s);
-        l->first = s;
-        l->alone = has_own || (l->need.n_ips > 0 && s->slot[0].hold) ? s : NULL;
-        l->told = in_the_way(m, l);
-        same = tree_insert(&m->wants, &l->by_want, want_cmp);
+        ipam_wait_remove(m, s);
+        l->oldest = s;
+        l->private_to = has_external_ips || (l->need.n_ips > 0 && s->slot[0].alloc) ? s : NULL;
+        l->blockers_hash = blockers_hash(m, l);
+        same = tree_insert(&m->queues_by_need, &l->by_need, need_cmp);
         if (same) {
                 free(l);
-                l = container_of(same, struct ipam_line, by_want);
+                l = container_of(same, struct ipam_waitqueue, by_need);
         } else {
-                line_open(m, l);
+                queue_link(m, l);
         }
         w->svc = s;
-        w->line = l;
-        s->wait = w;
-        (void)tree_insert(&l->waits, &w->by_age, wait_cmp);
-        m->n_waits++;
-        line_place(m, l);
-        l->tried = m->change; /* The request was just rejected in the current state. */
-        set_heat(m, l, IPAM_COLD);
+        w->queue = l;
+        s->waiter = w;
+        (void)tree_insert(&l->waiters, &w->by_age, waiter_cmp);
+        m->n_waiters++;
+        queue_update_oldest(m, l);
+        l->checked_seq = m->event_seq; /* The request was just rejected in the current state. */
+        set_wake_state(m, l, IPAM_QUEUE_IDLE);
 }
 
 void ipam_stop_waiting(struct ipam *m, const char *key)
 {
-        struct ipam_svc *s = svc_find(m, key);
+        struct ipam_svc *s = ipam_svc_find(m, key);
 
         if (!s)
                 return;
-        svc_untouch(m, s);
-        wait_remove(m, s);
+        ipam_svc_clear_dirty(m, s);
+        ipam_wait_remove(m, s);
 }
 
-static bool event_in(struct ipam *m, const struct ipam_pool *p)
+static bool begin_event(struct ipam *m, const struct ipam_pool *p)
 {
-        m->change++;
-        m->n_told = 0;
-        if (m->n_waits == 0 || pool_is_former(p))
+        m->event_seq++;
+        m->n_blocker_updates = 0;
+        if (m->n_waiters == 0 || ipam_pool_is_orphan(p))
                 return false;
-        m->hot_pools[p->bit / 64] |= (uint64_t)1 << p->bit % 64;
-        m->is_hot = true;
+        m->freed_pools[p->index / 64] |= (uint64_t)1 << p->index % 64;
+        m->any_pool_freed = true;
         return true;
 }
 
-static void warm_key(struct ipam *m, const struct ipam_group *g)
+static void wake_share_group(struct ipam *m, const struct ipam_share_group *g)
 {
-        for (struct tree_node *n = tree_at_least(&m->wants, g, group_key_cmp); n; n = tree_next(n)) {
-                struct ipam_line *l = container_of(n, struct ipam_line, by_want);
+        for (struct tree_node *n = tree_at_least(&m->queues_by_need, g, group_key_cmp); n; n = tree_next(n)) {
+                struct ipam_waitqueue *l = container_of(n, struct ipam_waitqueue, by_need);
 
-                if (l->first->group != g)
+                if (l->oldest->group != g)
                         return;
-                warm(m, l, IPAM_HOT);
+                wake_queue(m, l, IPAM_QUEUE_RUNNABLE);
         }
 }
 
 /* Wakes the waiting Services that have reserved @ip, because they may get an address that no other Service
  * can. */
-static void warm_external(struct ipam *m, const struct ip *ip)
+static void wake_reserving_services(struct ipam *m, const struct ip *ip)
 {
-        for (struct tree_node *n = use_from(m, ip); n; n = tree_next(n)) {
-                const struct ipam_use *x = container_of(n, struct ipam_use, by_ip);
+        for (struct tree_node *n = ipam_reserved_search(m, ip); n; n = tree_next(n)) {
+                const struct ipam_reserved_ip *x = container_of(n, struct ipam_reserved_ip, by_ip);
                 const struct ipam_svc *s;
 
                 if (!ip_equal(&x->ip, ip))
                         return;
-                s = svc_find(m, x->user->key);
-                if (s && s->wait)
-                        warm(m, s->wait->line, IPAM_HOT);
+                s = ipam_svc_find(m, x->reservation->key);
+                if (s && s->waiter)
+                        wake_queue(m, s->waiter->queue, IPAM_QUEUE_RUNNABLE);
         }
 }
 
-void wait_event(struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
+void ipam_wait_notify_ip(struct ipam *m, const struct ipam_pool *p, const struct ip *ip)
 {
-        const struct ipam_hold *h;
+        const struct ipam_alloc *h;
 
-        if (!event_in(m, p))
+        if (!begin_event(m, p))
                 return;
         for (struct tree_node *n = tree_at_least(&m->watches, ip, watch_key_cmp); n; n = tree_next(n)) {
-                const struct ipam_watch *w = container_of(n, struct ipam_watch, by_ip);
+                const struct ipam_ip_watch *w = container_of(n, struct ipam_ip_watch, by_ip);
 
                 if (!ip_equal(w->ip, ip))
                         break;
-                warm(m, w->line, w->ip == &w->line->need.near ? IPAM_NEWS : IPAM_HOT);
+                wake_queue(m, w->queue, w->ip == &w->queue->need.hint_ip ? IPAM_QUEUE_BLOCKER_CHANGED : IPAM_QUEUE_RUNNABLE);
         }
-        h = hold_find(m, ip);
+        h = ipam_alloc_find(m, ip);
         if (h && h->group)
-                warm_key(m, h->group);
-        warm_external(m, ip);
+                wake_share_group(m, h->group);
+        wake_reserving_services(m, ip);
 }
 
-void wait_event_any(struct ipam *m, const struct ipam_pool *p)
+void ipam_wait_notify_pool(struct ipam *m, const struct ipam_pool *p)
 {
-        if (event_in(m, p))
-                TREE_FOREACH (n, &m->waiting)
-                        warm(m, line_of(n), IPAM_HOT);
+        if (begin_event(m, p))
+                TREE_FOREACH (n, &m->queues_by_age)
+                        wake_queue(m, queue_of(n), IPAM_QUEUE_RUNNABLE);
 }
 
-void wait_touch_all(struct ipam *m)
+void ipam_wait_mark_all_dirty(struct ipam *m)
 {
-        TREE_FOREACH (n, &m->waiting)
-                TREE_FOREACH (w, &line_of(n)->waits)
-                        svc_touch(m, wait_of(w)->svc);
+        TREE_FOREACH (n, &m->queues_by_age)
+                TREE_FOREACH (w, &queue_of(n)->waiters)
+                        ipam_svc_mark_dirty(m, waiter_of(w)->svc);
 }
 
-void wait_touch_first(struct ipam *m, const struct ipam_pool *p)
+void ipam_wait_mark_oldest_dirty(struct ipam *m, const struct ipam_pool *p)
 {
-        TREE_FOREACH (n, &m->waiting)
-                if (waits_for(m, line_of(n), p))
-                        svc_touch(m, line_of(n)->first);
+        TREE_FOREACH (n, &m->queues_by_age)
+                if (waits_for(m, queue_of(n), p))
+                        ipam_svc_mark_dirty(m, queue_of(n)->oldest);
 }
 
-void wait_reset(struct ipam *m, uint64_t *hot, size_t n_words)
+void ipam_wait_pools_changed(struct ipam *m, uint64_t *freed_pools, size_t bitmap_len)
 {
-        free(m->hot_pools);
-        m->hot_pools = hot;
-        m->n_words = n_words;
-        m->is_hot = false;
-        m->change++;
+        free(m->freed_pools);
+        m->freed_pools = freed_pools;
+        m->bitmap_len = bitmap_len;
+        m->any_pool_freed = false;
+        m->event_seq++;
         m->epoch++;
-        wait_touch_all(m);
+        ipam_wait_mark_all_dirty(m);
 }
 
-static bool may_stand(const struct ipam *m, const struct ipam_svc *s, const struct ipam_hold *h)
+static bool can_join(const struct ipam *m, const struct ipam_svc *s, const struct ipam_alloc *h)
 {
-        const struct ipam_svc *who;
+        const struct ipam_svc *blocker;
         uint32_t port;
 
-        return h->users && !h->pool->error && !pool_withholds(m, h->pool, &h->ip) &&
-                !share_refuses(h, s, s->group, s->ports, s->n_ports, &who, &port);
+        return h->owners && !h->pool->error && !ipam_pool_check_reserved(m, h->pool, &h->ip) &&
+                !ipam_share_check(h, s, s->group, s->ports, s->n_ports, &blocker, &port);
 }
 
 /* The allocator knows the ports of a Service only if it has a sharing key. For other Services the result may
  * be too optimistic, and the next plan decides. */
-bool can_have_address(const struct ipam *m, struct ipam_svc *s, const struct ip *ip)
+bool ipam_available_on_request(const struct ipam *m, struct ipam_svc *s, const struct ip *ip)
 {
-        const struct ipam_hold *h = hold_find(m, ip);
-        const struct ipam_range *r = pool_range_at(m, ip);
+        const struct ipam_alloc *h = ipam_alloc_find(m, ip);
+        const struct ipam_range *r = ipam_range_at(m, ip);
 
-        if (svc_slot_on(s, h))
+        if (ipam_svc_slot_for(s, h))
                 return true;
-        if (used_by_port(m, ip, s->key, s->ports, s->n_ports))
+        if (ipam_reserved_for_ports(m, ip, s->key, s->ports, s->n_ports))
                 return false;
-        return h ? may_stand(m, s, h) : r && !pool_withholds(m, r->pool, ip);
+        return h ? can_join(m, s, h) : r && !ipam_pool_check_reserved(m, r->pool, ip);
 }
 
-bool can_be_given(const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, const struct ip *ip)
+bool ipam_available_from_pool(const struct ipam *m, struct ipam_svc *s, const struct ipam_pool *p, const struct ip *ip)
 {
-        const struct ipam_range *r = pool_range_at(m, ip);
+        const struct ipam_range *r = ipam_range_at(m, ip);
 
-        return r && r->pool == p && !(p->def->avoid_buggy && ip_is_buggy(ip)) && !used_by(m, ip, s->key) &&
-                can_have_address(m, s, ip);
+        return r && r->pool == p && !(p->spec->avoid_buggy && ip_is_buggy(ip)) && !ipam_reserved_by_other(m, ip, s->key) &&
+                ipam_available_on_request(m, s, ip);
 }
 
-static bool can_have_family(const struct ipam *m, const struct ipam_line *l, size_t f)
+static bool family_available(const struct ipam *m, const struct ipam_waitqueue *l, size_t f)
 {
         struct ip own;
 
         for (size_t i = 0; i < m->n_pools; i++) {
                 const struct ipam_pool *p = m->by_order[i];
 
-                if (waits_for(m, l, p) && (p->free[f].root || used_own(m, l->first, p, f, &own)))
+                if (waits_for(m, l, p) && (p->free[f].root || ipam_own_external_ip(m, l->oldest, p, f, &own)))
                         return true;
         }
-        for (const struct ipam_hold *h = l->first->group ? l->first->group->holds : NULL; h; h = h->next)
-                if (fam_index(h->ip.family) == f && waits_for(m, l, h->pool) && !svc_slot_on(l->first, h) &&
-                        !used_by(m, &h->ip, l->first->key) && may_stand(m, l->first, h))
+        for (const struct ipam_alloc *h = l->oldest->group ? l->oldest->group->allocs : NULL; h; h = h->next)
+                if (ipam_family_index(h->ip.family) == f && waits_for(m, l, h->pool) && !ipam_svc_slot_for(l->oldest, h) &&
+                        !ipam_reserved_by_other(m, &h->ip, l->oldest->key) && can_join(m, l->oldest, h))
                         return true;
         return false;
 }
 
-static bool may_succeed(const struct ipam *m, const struct ipam_line *l)
+static bool may_succeed(const struct ipam *m, const struct ipam_waitqueue *l)
 {
         bool all = true, any = false;
 
         for (size_t i = 0; i < l->need.n_ips; i++)
-                if (!can_have_address(m, l->first, &l->need.ips[i]))
+                if (!ipam_available_on_request(m, l->oldest, &l->need.ips[i]))
                         return false;
         if (l->need.n_ips > 0)
                 return true;
         for (size_t f = 0; f < 2; f++) {
-                bool can = l->need.family[f] && can_have_family(m, l, f);
+                bool can = l->need.family[f] && family_available(m, l, f);
 
                 any |= can;
                 all &= can || !l->need.family[f];
         }
-        return l->need.all ? any && all : any;
+        return l->need.all_families ? any && all : any;
 }
 
 /* True if another Service is about to release @ip. That needs no new rejection message unless the release
  * fails. */
-static bool is_leaving(const struct ipam *m, const struct ipam_line *l, const struct ip *ip)
+static bool is_pending_release(const struct ipam *m, const struct ipam_waitqueue *l, const struct ip *ip)
 {
-        const struct ipam_user *u = used_by(m, ip, l->first->key);
+        const struct ipam_reservation *u = ipam_reserved_by_other(m, ip, l->oldest->key);
 
-        return u && used_reason(u) == IPAM_IS_LEAVING;
+        return u && ipam_reservation_reason(u) == IPAM_PENDING_RELEASE;
 }
 
 /* True if the Services that block @l differ from those that its rejection message was based on. */
-static bool is_news(struct ipam *m, const struct ipam_line *l)
+static bool blockers_changed(struct ipam *m, const struct ipam_waitqueue *l)
 {
         for (size_t i = 0; i < l->need.n_ips; i++)
-                if (is_leaving(m, l, &l->need.ips[i]))
+                if (is_pending_release(m, l, &l->need.ips[i]))
                         return false;
-        return l->told != in_the_way(m, l) && !is_leaving(m, l, &l->need.near);
+        return l->blockers_hash != blockers_hash(m, l) && !is_pending_release(m, l, &l->need.hint_ip);
 }
 
 /* Returns the oldest waiter that has not been returned since the last event. Older waiters were returned
  * already, and were either not planned or rejected again. */
-static struct ipam_wait *next_of(const struct ipam *m, const struct ipam_line *l)
+static struct ipam_waiter *next_waiter(const struct ipam *m, const struct ipam_waitqueue *l)
 {
-        TREE_FOREACH (n, &l->waits)
-                if (wait_of(n)->reported != m->change)
-                        return wait_of(n);
+        TREE_FOREACH (n, &l->waiters)
+                if (waiter_of(n)->returned_seq != m->event_seq)
+                        return waiter_of(n);
         return NULL;
 }
 
 /* Returns the next waiter of @l if its request may succeed now. A queue that was found unsatisfiable since
  * the last event is not checked again. */
-static struct ipam_wait *ask(struct ipam *m, struct ipam_line *l)
+static struct ipam_waiter *check_queue(struct ipam *m, struct ipam_waitqueue *l)
 {
-        struct ipam_wait *w = l->tried != m->change && may_succeed(m, l) ? next_of(m, l) : NULL;
+        struct ipam_waiter *w = l->checked_seq != m->event_seq && may_succeed(m, l) ? next_waiter(m, l) : NULL;
 
         if (!w)
-                l->tried = m->change;
+                l->checked_seq = m->event_seq;
         return w;
 }
 
 /* Returns the next waiter from the queues that request an affected address or have its sharing key. After
  * those come the waiters whose rejection message must name a different blocker. */
-static struct ipam_wait *first_hot(struct ipam *m)
+static struct ipam_waiter *next_from_awake_queues(struct ipam *m)
 {
         struct tree_node *n;
 
-        while ((n = tree_first(&m->hot))) {
-                struct ipam_line *l = hot_of(n);
-                bool is_hot = l->heat == IPAM_HOT;
-                struct ipam_wait *w = NULL;
+        while ((n = tree_first(&m->awake_queues))) {
+                struct ipam_waitqueue *l = awake_queue_of(n);
+                bool is_runnable = l->wake_state == IPAM_QUEUE_RUNNABLE;
+                struct ipam_waiter *w = NULL;
 
-                if (!is_hot && m->n_told >= TELL_MAX)
+                if (!is_runnable && m->n_blocker_updates >= BLOCKER_UPDATES_MAX)
                         return NULL;
                 if (l->epoch == m->epoch)
-                        w = is_hot ? ask(m, l) : is_news(m, l) ? next_of(m, l) : NULL;
+                        w = is_runnable ? check_queue(m, l) : blockers_changed(m, l) ? next_waiter(m, l) : NULL;
                 if (w)
                         return w;
-                set_heat(m, l, is_hot ? IPAM_NEWS : IPAM_COLD);
+                set_wake_state(m, l, is_runnable ? IPAM_QUEUE_BLOCKER_CHANGED : IPAM_QUEUE_IDLE);
         }
         return NULL;
 }
 
 /* True if a pool that @l accepts is flagged in ipam.freed_pools and has a free address of a needed family. */
-static bool is_served(const struct ipam *m, const struct ipam_line *l)
+static bool has_freed_pool(const struct ipam *m, const struct ipam_waitqueue *l)
 {
-        for (size_t i = 0; l->epoch == m->epoch && i < l->n_words; i++)
-                for (uint64_t both = l->pools[i] & m->hot_pools[i]; both; both &= both - 1) {
+        for (size_t i = 0; l->epoch == m->epoch && i < l->bitmap_len; i++)
+                for (uint64_t both = l->pools[i] & m->freed_pools[i]; both; both &= both - 1) {
                         const struct ipam_pool *p = m->by_order[64 * i + (size_t)__builtin_ctzll(both)];
 
                         if ((l->need.family[0] && p->free[0].root) || (l->need.family[1] && p->free[1].root))
@@ -531,56 +531,56 @@ static bool is_served(const struct ipam *m, const struct ipam_line *l)
 
 /* Returns the oldest runnable waiter among the queues that accept any address. Of the queues that accept the
  * same pools, a newer queue is checked only if the older one yields no waiter. */
-static struct ipam_wait *first_served(struct ipam *m)
+static struct ipam_waiter *next_from_freed_pools(struct ipam *m)
 {
-        struct tree_node *n = m->is_hot ? tree_first(&m->waiting) : NULL;
-        struct ipam_wait *best = NULL;
+        struct tree_node *n = m->any_pool_freed ? tree_first(&m->queues_by_age) : NULL;
+        struct ipam_waiter *best = NULL;
 
         while (n) {
-                struct ipam_line *l = line_of(n);
-                bool served = is_served(m, l);
-                struct ipam_wait *w = served ? ask(m, l) : NULL;
+                struct ipam_waitqueue *l = queue_of(n);
+                bool has_free = has_freed_pool(m, l);
+                struct ipam_waiter *w = has_free ? check_queue(m, l) : NULL;
 
-                if (w && (!best || svc_cmp_age(w->svc, best->svc) < 0))
+                if (w && (!best || ipam_svc_cmp_age(w->svc, best->svc) < 0))
                         best = w;
-                n = served && !w ? tree_next(n) : tree_at_least(&m->waiting, l, behind_cmp);
+                n = has_free && !w ? tree_next(n) : tree_at_least(&m->queues_by_age, l, next_pool_set_cmp);
         }
-        if (!best && m->is_hot)
-                memset(m->hot_pools, 0, m->n_words * sizeof(*m->hot_pools));
-        m->is_hot = best != NULL;
+        if (!best && m->any_pool_freed)
+                memset(m->freed_pools, 0, m->bitmap_len * sizeof(*m->freed_pools));
+        m->any_pool_freed = best != NULL;
         return best;
 }
 
 /* Returns the key of the oldest waiting Service that should be planned now, or NULL. If @before is set, only
  * a Service older than @before qualifies. */
-static const char *woken_waiting(struct ipam *m, const struct ipam_svc *before)
+static const char *next_runnable_waiter(struct ipam *m, const struct ipam_svc *before)
 {
-        struct ipam_wait *w = first_hot(m), *any = first_served(m);
-        bool is_told = w && w->line->heat == IPAM_NEWS;
+        struct ipam_waiter *w = next_from_awake_queues(m), *any = next_from_freed_pools(m);
+        bool is_blocker_update = w && w->queue->wake_state == IPAM_QUEUE_BLOCKER_CHANGED;
 
-        if (any && (!w || is_told || svc_cmp_age(any->svc, w->svc) < 0)) {
+        if (any && (!w || is_blocker_update || ipam_svc_cmp_age(any->svc, w->svc) < 0)) {
                 w = any;
-                is_told = false;
+                is_blocker_update = false;
         }
-        if (!w || (before && svc_cmp_age(w->svc, before) >= 0))
+        if (!w || (before && ipam_svc_cmp_age(w->svc, before) >= 0))
                 return NULL;
-        m->n_told += is_told;
-        w->reported = m->change;
+        m->n_blocker_updates += is_blocker_update;
+        w->returned_seq = m->event_seq;
         return w->svc->key;
 }
 
 /* Waiting Services that a pool change marked dirty, and waiting Services for which an address was released,
  * are merged in order of age. */
-const char *ipam_woken(struct ipam *m)
+const char *ipam_next_runnable(struct ipam *m)
 {
-        struct tree_node *n = tree_first(&m->touched);
-        struct ipam_svc *s = n ? container_of(n, struct ipam_svc, by_touch) : NULL;
+        struct tree_node *n = tree_first(&m->dirty);
+        struct ipam_svc *s = n ? container_of(n, struct ipam_svc, by_dirty) : NULL;
         const char *older = NULL;
 
-        if ((m->is_hot || m->hot.root) && !(s && s->touched_first))
-                older = woken_waiting(m, s);
+        if ((m->any_pool_freed || m->awake_queues.root) && !(s && s->has_priority))
+                older = next_runnable_waiter(m, s);
         if (older || !s)
                 return older;
-        svc_untouch(m, s);
+        ipam_svc_clear_dirty(m, s);
         return s->key;
 }

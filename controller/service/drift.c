@@ -69,8 +69,8 @@ bool content_is_given(const struct service *v, uint64_t saw, const struct ipam *
         if (saw == 0 || saw == content_of_addresses(v->ingress, v->n_ingress))
                 return false;
         for (size_t i = 0; i < v->n_ingress; i++)
-                if (ip_parse(&ip, v->ingress[i].ip) == 0 && !ipam_holds(m, key, &ip) && ipam_covers(m, &ip) &&
-                        !ipam_is_node(m, &ip))
+                if (ip_parse(&ip, v->ingress[i].ip) == 0 && !ipam_is_assigned(m, key, &ip) && ipam_covers(m, &ip) &&
+                        !ipam_is_node_ip(m, &ip))
                         return true;
         return false;
 }

@@ -176,7 +176,7 @@ static bool awaits_namespace(struct record *r, const struct service *now_service
 {
         if ((r->wait == FOR_NAMESPACE && now(r->s) >= r->due_ms) || !now_service ||
                 !now_service->is_load_balancer || informer_get(r->s->conf.namespaces, "", r->ns) ||
-                !ipam_asks_labels(r->s->conf.ipam))
+                !ipam_uses_namespace_selectors(r->s->conf.ipam))
                 return false;
         record_wait(r, FOR_NAMESPACE, NAMESPACE_MS);
         return true;
@@ -189,7 +189,7 @@ static void plan_one(struct record *r)
         const struct plan_conf conf = { .lb_class = s->conf.lb_class };
         const struct service *now_service = record_cached(r);
         const struct object *ns = informer_get(s->conf.namespaces, "", r->ns);
-        const struct plan_in in = { .service = now_service, .ns_labels = ns ? &ns->labels : NULL };
+        const struct plan_input in = { .service = now_service, .ns_labels = ns ? &ns->labels : NULL };
         struct plan p;
         int code = -ENOMEM;
 
@@ -202,7 +202,7 @@ static void plan_one(struct record *r)
         if (a && now_service)
                 code = plan_service(&p, a, s->conf.ipam, &conf, &in, now(s));
         else if (a)
-                code = plan_gone(&p, a, s->conf.ipam, r->key, now(s));
+                code = plan_deleted(&p, a, s->conf.ipam, r->key, now(s));
         s->woken = true;
         if (leaving_note_moved(s) < 0) /* A swap may have happened even if planning failed afterwards. */
                 code = -ENOMEM;
@@ -212,7 +212,7 @@ static void plan_one(struct record *r)
                 log_error("no memory for a service, retrying", F_STR("service", r->key), F_ERR(code));
                 tally_ended(&s->tally, TALLY_ERROR, 0);
                 record_wait(r, FOR_TIME, NO_MEMORY_MS);
-        } else if (r->state == IDLE && (!now_service || p.state == PLAN_NOT_OURS)) {
+        } else if (r->state == IDLE && (!now_service || p.state == PLAN_UNMANAGED)) {
                 tree_remove(&s->all, &r->node);
                 record_free(r);
         }
@@ -225,11 +225,11 @@ static void reserve(struct record *r)
         struct services *s = r->s;
         const struct plan_conf conf = { .lb_class = s->conf.lb_class };
         const struct object *ns = informer_get(s->conf.namespaces, "", r->ns);
-        const struct plan_in in = { .service = record_cached(r), .ns_labels = ns ? &ns->labels : NULL };
+        const struct plan_input in = { .service = record_cached(r), .ns_labels = ns ? &ns->labels : NULL };
 
         /* Out of memory: the Service has to wait for the next released address. */
         if (in.service &&
-                (plan_reserve(s->conf.ipam, &conf, &in, now(s)) < 0 || leaving_note_moved(s) < 0 ||
+                (plan_allocate_only(s->conf.ipam, &conf, &in, now(s)) < 0 || leaving_note_moved(s) < 0 ||
                         leaving_note(r, in.service, NULL) < 0))
                 series_add(s->tally.plan_errors, 1);
 }
@@ -239,7 +239,7 @@ static void reserve(struct record *r)
 static struct record *pick(struct services *s)
 {
         while (s->woken) {
-                const char *key = ipam_woken(s->conf.ipam);
+                const char *key = ipam_next_runnable(s->conf.ipam);
                 struct record *r = key ? record_find(s, key) : NULL;
 
                 if (!key)
@@ -327,7 +327,7 @@ void services_touch(struct services *s, const char *ns, const char *name)
                         F_STR("service", name));
                 return;
         }
-        ipam_asks_anew(s->conf.ipam, r->key);
+        ipam_invalidate_request(s->conf.ipam, r->key);
         if (r->state == IDLE || (r->state == WAITING && is_wait_over(r)) ||
                 (r->state == WRITING && record_is_newer(r) && writer_drop(s->conf.writer, r->job)))
                 record_move(r, QUEUED);
@@ -366,7 +366,7 @@ void services_woken(struct services *s)
 
 struct gather {
         struct services *s;
-        struct plan_in *v;
+        struct plan_input *v;
         size_t n;
 };
 
@@ -375,7 +375,7 @@ static int gather_one(void *ctx, const struct object *o)
         struct gather *g = ctx;
         const struct object *ns = informer_get(g->s->conf.namespaces, "", o->ns);
 
-        g->v[g->n++] = (struct plan_in){ .service = service_of(o), .ns_labels = ns ? &ns->labels : NULL };
+        g->v[g->n++] = (struct plan_input){ .service = service_of(o), .ns_labels = ns ? &ns->labels : NULL };
         return 0;
 }
 
@@ -383,7 +383,7 @@ int services_start(struct services *s)
 {
         const struct plan_conf conf = { .lb_class = s->conf.lb_class };
         size_t n = informer_count(s->conf.services);
-        CLEANUP(freep) struct plan_in *v = calloc(n + 1, sizeof(*v));
+        CLEANUP(freep) struct plan_input *v = calloc(n + 1, sizeof(*v));
         struct gather g = { .s = s, .v = v };
         int r;
 

@@ -14,7 +14,7 @@
 /* Sets the addresses that the Service has lost but that are still in its status. */
 int leaving_set(struct record *r, const struct ip *ips, size_t n)
 {
-        int code = ipam_set_shown(r->s->conf.ipam, r->key, ips, n);
+        int code = ipam_set_pending_release(r->s->conf.ipam, r->key, ips, n);
 
         if (code > 0)
                 services_wake_awaiting(r->s);
@@ -24,7 +24,7 @@ int leaving_set(struct record *r, const struct ip *ips, size_t n)
 static bool will_show(const struct record *r, const struct plan *p, const struct ip *ip)
 {
         return p ? service_find_ingress(p->ingress, p->n_ingress, ip) != NULL
-                 : ipam_holds(r->s->conf.ipam, r->key, ip);
+                 : ipam_is_assigned(r->s->conf.ipam, r->key, ip);
 }
 
 /* Marks as pending release the addresses that are in the Service's status but will not stay there. With a
@@ -54,7 +54,7 @@ int leaving_note_moved(struct services *s)
         const char *key;
         int code = 0;
 
-        while ((key = ipam_moved(s->conf.ipam))) {
+        while ((key = ipam_next_swapped(s->conf.ipam))) {
                 struct record *r = record_find(s, key);
 
                 if (r && leaving_note(r, record_cached(r), NULL) < 0)
@@ -111,20 +111,20 @@ bool leaving_awaits(struct record *r, const struct service *now_service, const s
         struct services *s = r->s;
         uint64_t now_ms = now(s), due_ms = r->wait == FOR_STATUS ? r->due_ms : now_ms + LEAVING_MS;
         uint64_t left_ms = due_ms - MIN(due_ms, now_ms);
-        struct record *asked = p->awaits ? record_find(s, p->awaits) : NULL;
+        struct record *asked = p->blocked_by ? record_find(s, p->blocked_by) : NULL;
         struct ip ip;
 
         r->wait = FOR_TIME;
         if (asked && left_ms > 0)
                 await_status(r, asked, left_ms);
         else if (asked) /* The wait has expired. The next plan runs immediately and reports the rejection. */
-                ipam_set_stuck(s->conf.ipam, asked->key);
+                ipam_set_release_stuck(s->conf.ipam, asked->key);
         if (asked)
                 return true;
         for (size_t i = 0; p->ingress_differs && i < p->n_ingress; i++) {
                 const char *who = ip_parse(&ip, p->ingress[i].ip) == 0 &&
                                 !service_find_ingress(now_service->ingress, now_service->n_ingress, &ip)
-                        ? ipam_shown_by(s->conf.ipam, &ip, r->key)
+                        ? ipam_pending_release_owner(s->conf.ipam, &ip, r->key)
                         : NULL;
                 struct record *other = who ? record_find(s, who) : NULL;
 
@@ -132,7 +132,7 @@ bool leaving_awaits(struct record *r, const struct service *now_service, const s
                         continue;
                 if (is_round(r, other)) {
                         /* Break the deadlock: the next plan clears this Service's status temporarily. */
-                        ipam_pause(s->conf.ipam, r->key);
+                        ipam_require_status_clear(s->conf.ipam, r->key);
                         return true;
                 }
                 if (left_ms == 0)

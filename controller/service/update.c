@@ -89,7 +89,7 @@ static void on_refused(struct record *r, int status, const char *words)
         slow_down(r, FOR_CHANGE, 1000, r->tries, 300000);
         if (r->tries < UINT16_MAX)
                 r->tries++;
-        ipam_set_stuck(r->s->conf.ipam, r->key);
+        ipam_set_release_stuck(r->s->conf.ipam, r->key);
         services_wake_awaiting(r->s);
 }
 
@@ -161,7 +161,7 @@ static bool is_fought_over(
                 CLEANUP(arena_freep) struct arena *a = arena_new(256);
                 /* Without a write conflict, the status may just be the controller's own earlier write. */
                 bool is_theirs = a && content_fight_is_on(&r->fight);
-                const char *theirs = is_theirs ? plan_theirs(a, s->conf.ipam, r->key, now_service) : "";
+                const char *theirs = is_theirs ? plan_describe_foreign_ips(a, s->conf.ipam, r->key, now_service) : "";
 
                 log_warn("somebody else keeps changing a service or its status back, writing it less often",
                         F_STR("service", r->key));
@@ -222,11 +222,11 @@ static struct patch_announced announced(
         struct services *s = r->s;
         struct patch_announced w = { .wish = PATCH_KEEP };
         bool is_gone =
-                !now_service || p->state == PLAN_NOT_OURS || p->state == PLAN_LEFT || p->n_ingress == 0;
+                !now_service || p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || p->n_ingress == 0;
 
         if (s->conf.announced && (is_gone || !p->ingress_differs))
                 w = s->conf.announced(s->conf.ctx, r->ns, r->name, is_gone ? NULL : now_service);
-        if (now_service && now_service->is_load_balancer && p->state == PLAN_NOT_OURS)
+        if (now_service && now_service->is_load_balancer && p->state == PLAN_UNMANAGED)
                 w.wish = PATCH_KEEP;
         return w;
 }
@@ -241,10 +241,10 @@ int record_act(struct record *r, const struct service *now_service, const struct
 
         if (code < 0)
                 return code;
-        tally_pending(&s->tally, &r->word, p->pending);
+        tally_pending(&s->tally, &r->word, p->pending_reason);
         said_log(r->key, p);
         /* The pending events describe a write that will never happen. */
-        if (p->state == PLAN_NOT_OURS || p->state == PLAN_LEFT || (p->n_events == 0 && r->gives != gives))
+        if (p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || (p->n_events == 0 && r->gives != gives))
                 r->said = said_free(r->said);
         r->saw = now_service && p->ingress_differs && (r->saw != 0 || r->gives != gives)
                 ? content_of_addresses(now_service->ingress, now_service->n_ingress)
@@ -259,7 +259,7 @@ int record_act(struct record *r, const struct service *now_service, const struct
         }
         if (now_service && leaving_awaits(r, now_service, p))
                 return 0;
-        if (!now_service || (!p->write && !patch_announced_differs(now_service, &w))) {
+        if (!now_service || (!p->needs_write && !patch_announced_differs(now_service, &w))) {
                 come_true(r);
                 record_move(r, IDLE);
                 return 0;

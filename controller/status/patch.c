@@ -161,7 +161,7 @@ bool pool_status_differs(const struct pool *p, const struct pool_status *want)
                 return true;
         if (!want->extended)
                 return false;
-        return p->reserved4 != c->withheld[0] || p->reserved6 != c->withheld[1] ||
+        return p->reserved4 != c->reserved[0] || p->reserved6 != c->reserved[1] ||
                 patch_conditions_differ(
                         &p->conditions, p->meta.generation, want->conditions, want->n_conditions);
 }
@@ -220,8 +220,8 @@ void patch_pool(struct buf *out, const struct pool *p, const struct pool_status 
                 ",\"availableIPv6\":%" PRId64,
                 c->assigned[0], c->assigned[1], c->available[0], c->available[1]);
         if (want->extended) {
-                buf_addf(out, ",\"withheldIPv4\":%" PRId64 ",\"withheldIPv6\":%" PRId64 ",", c->withheld[0],
-                        c->withheld[1]);
+                buf_addf(out, ",\"withheldIPv4\":%" PRId64 ",\"withheldIPv6\":%" PRId64 ",", c->reserved[0],
+                        c->reserved[1]);
                 add_conditions(out, &p->conditions, p->meta.generation, want->conditions, want->n_conditions,
                         wall_s);
         }

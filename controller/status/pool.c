@@ -91,7 +91,7 @@ static const struct object *cached(void *ctx, const char *name)
 
 static const char *reason_of(const struct ipam_pool_info *i)
 {
-        return i->other ? "Overlap" : "InvalidSpec";
+        return i->overlaps_with ? "Overlap" : "InvalidSpec";
 }
 
 static int find_namespace(void *ctx, const struct object *o)
@@ -162,7 +162,7 @@ static void on_round(void *ctx)
  * subtracting the reserved count. */
 static int64_t total_of(const struct ipam_counts *c, int family)
 {
-        return c->withheld[family] > 0 ? MIN(c->capacity[family], c->assigned[family] + c->available[family])
+        return c->reserved[family] > 0 ? MIN(c->capacity[family], c->assigned[family] + c->available[family])
                                        : c->capacity[family];
 }
 
@@ -177,7 +177,7 @@ static void set_gauges(struct record *r, const struct ipam_pool_info *info)
                 [USED4] = c->assigned[0],
                 [USED6] = c->assigned[1],
                 [SERVICES] = (int64_t)info->n_services,
-                [WITHHELD] = c->withheld[0] + c->withheld[1] };
+                [WITHHELD] = c->reserved[0] + c->reserved[1] };
 
         for (size_t i = 0; i < N_GAUGES; i++)
                 series_set(r->gauges[i], (double)v[i]);
@@ -255,10 +255,10 @@ void poolstatus_update(struct poolstatus *p)
                         continue; /* Out of memory. The next update tries again. */
                 r->seen = true;
                 bad = bad || info.error;
-                if (r->stamp == info.stamp)
+                if (r->stamp == info.version)
                         continue;
                 verdict = verdict || r->stamp == UINT64_MAX || r->error || info.error;
-                r->stamp = info.stamp;
+                r->stamp = info.version;
                 r->bad = info.error != NULL;
                 set_gauges(r, &info);
                 say_error(r, &info);

@@ -182,9 +182,9 @@ int admit_lost(struct admit *a, const struct admit_world *w, const struct pool *
                 r = gather(&l);
         if (r < 0 || l.n == 0)
                 return r;
-        r = overlap_ipam(&l.before, pools->v, pools->known ? pools->n : 0, NULL, old);
+        r = overlap_build_ipam(&l.before, pools->v, pools->known ? pools->n : 0, NULL, old);
         if (r >= 0)
-                r = overlap_ipam(&l.after, pools->v, pools->known ? pools->n : 0, old, now);
+                r = overlap_build_ipam(&l.after, pools->v, pools->known ? pools->n : 0, old, now);
         for (size_t i = 0; i < l.n && r >= 0; i++) {
                 r = loses(&l, l.v[i]);
                 if (r > 0 && n++ < NAMES_MAX)

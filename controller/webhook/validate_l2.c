@@ -25,15 +25,15 @@ static int judge_overlap(struct admit *a, struct pool *p, const struct admit_vie
         if (a->op == ADMIT_CREATE)
                 /* A new pool counts as the youngest, whatever its timestamp says. */
                 p->meta.created_s = INT64_MAX;
-        r = overlap_judge(&o, pools->v, pools->n, p);
+        r = overlap_check(&o, pools->v, pools->n, p);
         if (r < 0 || !o.error)
                 return r;
-        if (o.hurts)
-                return admit_deny(a, "pool \"%s\" could no longer be used: %s", o.hurts, o.error);
-        if (!o.may_wait)
+        if (o.invalidated_pool)
+                return admit_deny(a, "pool \"%s\" could no longer be used: %s", o.invalidated_pool, o.error);
+        if (!o.is_tolerable)
                 return admit_deny(a, "%s", o.error);
         admit_warn(a, "IPAddressPool %.60s gives out nothing until %.60s no longer has its addresses",
-                p->meta.name, o.other);
+                p->meta.name, o.overlaps_with);
         return 0;
 }
 

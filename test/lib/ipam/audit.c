@@ -5,19 +5,19 @@
 
 #include "common/ipam/internal.h"
 
-static void audit_hold(const struct ipam *m, const struct ipam_hold *h)
+static void audit_hold(const struct ipam *m, const struct ipam_alloc *h)
 {
-        const struct ipam_range *r = pool_range_at(m, &h->ip);
+        const struct ipam_range *r = ipam_range_at(m, &h->ip);
         char ip[IP_TEXT_MAX];
 
         ip_format(&h->ip, ip);
-        MUST_MSG(h->users || h->until_ms > 0, "%s has no users and does not cool", ip);
-        MUST_MSG(!h->users || h->until_ms == 0, "%s has users and cools", ip);
+        MUST_MSG(h->owners || h->reuse_at_ms > 0, "%s has no users and does not cool", ip);
+        MUST_MSG(!h->owners || h->reuse_at_ms == 0, "%s has users and cools", ip);
         MUST_MSG(r ? r->pool == h->pool : h->pool->error != NULL, "%s is held from the wrong pool", ip);
-        for (const struct ipam_slot *u = h->users; u; u = u->next) {
-                MUST(u->hold == h);
+        for (const struct ipam_slot *u = h->owners; u; u = u->next) {
+                MUST(u->alloc == h);
                 MUST(*u->prev == u);
-                if (u->next || u != h->users)
+                if (u->next || u != h->owners)
                         MUST_MSG(h->group && u->svc->group == h->group, "%s: users without a common key", ip);
                 MUST(u->svc->group == h->group);
                 for (const struct ipam_slot *v = u->next; v; v = v->next) {
@@ -26,7 +26,7 @@ static void audit_hold(const struct ipam *m, const struct ipam_hold *h)
 
                         MUST(u->svc != v->svc);
                         if (v->next == NULL)
-                                MUST_MSG(!share_refuses(h, u->svc, u->svc->group, u->svc->ports,
+                                MUST_MSG(!ipam_share_check(h, u->svc, u->svc->group, u->svc->ports,
                                                  u->svc->n_ports, &who, &port),
                                         "%s: %s and %s collide", ip, u->svc->key, who->key);
                 }
@@ -36,36 +36,36 @@ static void audit_hold(const struct ipam *m, const struct ipam_hold *h)
 static void audit_spans(const struct ipam *m, const struct ipam_pool *p, size_t f)
 {
         struct u128 sum = { 0, 0 };
-        const struct ipam_span *last = NULL;
+        const struct ipam_free_range *last = NULL;
 
         TREE_FOREACH (n, &p->free[f]) {
-                const struct ipam_span *s = container_of(n, struct ipam_span, node);
-                struct ip first = ip_from_u128(fam_of(f), s->first), end = ip_from_u128(fam_of(f), s->last);
-                const struct ipam_range *r = pool_range_at(m, &first);
+                const struct ipam_free_range *s = container_of(n, struct ipam_free_range, node);
+                struct ip first = ip_from_u128(ipam_family_at(f), s->first), end = ip_from_u128(ipam_family_at(f), s->last);
+                const struct ipam_range *r = ipam_range_at(m, &first);
 
-                MUST(u128_cmp(s->first, s->last) <= 0);
-                MUST_MSG(r && r->pool == p && r->order == s->order && pool_range_at(m, &end) == r,
+                MUST(ipam_u128_cmp(s->first, s->last) <= 0);
+                MUST_MSG(r && r->pool == p && r->order == s->order && ipam_range_at(m, &end) == r,
                         "span outside its range");
-                MUST_MSG(!p->def->avoid_buggy || (!ip_is_buggy(&first) && !ip_is_buggy(&end)),
+                MUST_MSG(!p->spec->avoid_buggy || (!ip_is_buggy(&first) && !ip_is_buggy(&end)),
                         "span ends buggy");
-                MUST_MSG(!pool_withholds(m, p, &first) && !pool_withholds(m, p, &end), "span ends withheld");
-                for (struct tree_node *u = use_from(m, &first); u; u = tree_next(u)) {
-                        const struct ip *ip = &container_of(u, struct ipam_use, by_ip)->ip;
+                MUST_MSG(!ipam_pool_check_reserved(m, p, &first) && !ipam_pool_check_reserved(m, p, &end), "span ends withheld");
+                for (struct tree_node *u = ipam_reserved_search(m, &first); u; u = tree_next(u)) {
+                        const struct ip *ip = &container_of(u, struct ipam_reserved_ip, by_ip)->ip;
 
                         if (ip_cmp(ip, &end) > 0)
                                 break;
-                        MUST_MSG(p->def->avoid_buggy && ip_is_buggy(ip), "free and used");
+                        MUST_MSG(p->spec->avoid_buggy && ip_is_buggy(ip), "free and used");
                 }
                 if (last && last->order == s->order)
                         MUST_MSG(
-                                u128_cmp(u128_add(last->last, u128_of(1)), s->first) < 0, "spans not joined");
-                sum = u128_add_sat(sum, span_usable(p->def, fam_of(f), s->first, s->last));
+                                ipam_u128_cmp(ipam_u128_add(last->last, ipam_u128_of(1)), s->first) < 0, "spans not joined");
+                sum = ipam_u128_add_sat(sum, ipam_count_usable(p->spec, ipam_family_at(f), s->first, s->last));
                 last = s;
         }
         /* The size of ::/0 does not fit into 128 bits, so its count is not checked. */
-        if (p->def->capacity[f].hi == UINT64_MAX)
+        if (p->spec->capacity[f].hi == UINT64_MAX)
                 return;
-        MUST_MSG(u128_cmp(sum, p->n_free[f]) == 0, "pool %s: free count is wrong", p->def->name);
+        MUST_MSG(ipam_u128_cmp(sum, p->n_free[f]) == 0, "pool %s: free count is wrong", p->spec->name);
 }
 
 static size_t count_services(const struct ipam *m, const struct ipam_pool *p)
@@ -74,8 +74,8 @@ static size_t count_services(const struct ipam *m, const struct ipam_pool *p)
 
         for (size_t i = 0; i < m->n_buckets; i++)
                 for (const struct ipam_svc *s = m->buckets[i]; s; s = s->next)
-                        n += (s->slot[0].hold && s->slot[0].hold->pool == p) ||
-                                (s->slot[1].hold && s->slot[1].hold->pool == p);
+                        n += (s->slot[0].alloc && s->slot[0].alloc->pool == p) ||
+                                (s->slot[1].alloc && s->slot[1].alloc->pool == p);
         return n;
 }
 
@@ -83,40 +83,40 @@ static void audit_pool(const struct ipam *m, const struct ipam_pool *p)
 {
         uint64_t assigned[2] = { 0, 0 };
 
-        TREE_FOREACH (n, &m->held) {
-                const struct ipam_hold *h = container_of(n, struct ipam_hold, by_ip);
+        TREE_FOREACH (n, &m->allocs) {
+                const struct ipam_alloc *h = container_of(n, struct ipam_alloc, by_ip);
                 struct u128 at = ip_to_u128(&h->ip);
-                size_t f = fam_index(h->ip.family);
+                size_t f = ipam_family_index(h->ip.family);
 
                 if (h->pool != p)
                         continue;
-                assigned[f] += h->users != NULL;
+                assigned[f] += h->owners != NULL;
                 TREE_FOREACH (k, &p->free[f]) {
-                        const struct ipam_span *s = container_of(k, struct ipam_span, node);
+                        const struct ipam_free_range *s = container_of(k, struct ipam_free_range, node);
 
-                        MUST_MSG(u128_cmp(at, s->first) < 0 || u128_cmp(at, s->last) > 0, "held and free");
+                        MUST_MSG(ipam_u128_cmp(at, s->first) < 0 || ipam_u128_cmp(at, s->last) > 0, "held and free");
                 }
         }
         MUST(count_services(m, p) == p->n_services);
         for (size_t f = 0; f < 2; f++) {
-                struct u128 used = u128_add_sat(p->n_free[f], u128_of(p->n_assigned[f]));
+                struct u128 used = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(p->n_assigned[f]));
 
                 MUST(assigned[f] == p->n_assigned[f]);
                 audit_spans(m, p, f);
                 if (p->error)
                         MUST(p->free[f].root == NULL);
                 else
-                        MUST(u128_cmp(used, p->def->capacity[f]) <= 0);
+                        MUST(ipam_u128_cmp(used, p->spec->capacity[f]) <= 0);
         }
 }
 
 static bool audit_svc(const struct ipam_svc *s)
 {
-        MUST_MSG(s->slot[0].hold || !s->slot[1].hold, "%s: second slot without the first", s->key);
-        if (s->slot[1].hold)
-                MUST(s->slot[0].hold->ip.family != s->slot[1].hold->ip.family);
-        if (s->wait)
-                MUST(s->wait->svc == s);
+        MUST_MSG(s->slot[0].alloc || !s->slot[1].alloc, "%s: second slot without the first", s->key);
+        if (s->slot[1].alloc)
+                MUST(s->slot[0].alloc->ip.family != s->slot[1].alloc->ip.family);
+        if (s->waiter)
+                MUST(s->waiter->svc == s);
         return s->group != NULL;
 }
 
@@ -124,50 +124,50 @@ void ipam_audit(const struct ipam *m)
 {
         size_t n_cooling = 0, n_hot = 0, n_watches = 0, n_groups = 0, n_svcs = 0, n_waits = 0;
 
-        TREE_FOREACH (n, &m->held) {
-                audit_hold(m, container_of(n, struct ipam_hold, by_ip));
-                n_cooling += container_of(n, struct ipam_hold, by_ip)->users == NULL;
+        TREE_FOREACH (n, &m->allocs) {
+                audit_hold(m, container_of(n, struct ipam_alloc, by_ip));
+                n_cooling += container_of(n, struct ipam_alloc, by_ip)->owners == NULL;
         }
-        MUST(n_cooling == m->n_cooling);
+        MUST(n_cooling == m->n_reuse_delayed);
         for (size_t i = 0; i < m->n_pools; i++)
                 audit_pool(m, m->by_name[i]);
         for (size_t i = 0; i < m->n_buckets; i++) {
                 for (const struct ipam_svc *s = m->buckets[i]; s; s = s->next) {
-                        MUST(svc_find(m, s->key) == s);
+                        MUST(ipam_svc_find(m, s->key) == s);
                         n_groups += audit_svc(s);
                         n_svcs++;
                 }
         }
         MUST(n_svcs == m->n_svcs);
         TREE_FOREACH (n, &m->groups)
-                n_groups -= container_of(n, struct ipam_group, by_key)->n_refs;
+                n_groups -= container_of(n, struct ipam_share_group, by_key)->n_refs;
         MUST(n_groups == 0);
-        TREE_FOREACH (n, &m->waiting) {
-                const struct ipam_line *l = container_of(n, struct ipam_line, by_age);
+        TREE_FOREACH (n, &m->queues_by_age) {
+                const struct ipam_waitqueue *l = container_of(n, struct ipam_waitqueue, by_age);
 
-                MUST(tree_first(&l->waits) == &l->first->wait->by_age);
-                TREE_FOREACH (k, &l->waits) {
-                        const struct ipam_wait *w = container_of(k, struct ipam_wait, by_age);
+                MUST(tree_first(&l->waiters) == &l->oldest->waiter->by_age);
+                TREE_FOREACH (k, &l->waiters) {
+                        const struct ipam_waiter *w = container_of(k, struct ipam_waiter, by_age);
 
-                        MUST(w->svc->wait == w && w->line == l);
-                        MUST(w->svc->group == l->first->group && w->svc->n_ports == l->first->n_ports);
+                        MUST(w->svc->waiter == w && w->queue == l);
+                        MUST(w->svc->group == l->oldest->group && w->svc->n_ports == l->oldest->n_ports);
                         n_waits++;
                 }
-                n_hot += l->heat != IPAM_COLD;
+                n_hot += l->wake_state != IPAM_QUEUE_IDLE;
                 for (size_t i = 0; i < ARRAY_LEN(l->watches); i++)
                         n_watches += l->watches[i].ip->family != IP_NONE;
         }
-        MUST(n_waits == m->n_waits);
-        MUST(n_hot == m->hot.n);
+        MUST(n_waits == m->n_waiters);
+        MUST(n_hot == m->awake_queues.n);
         MUST(n_watches == m->watches.n);
-        MUST(m->waiting.n == m->wants.n);
+        MUST(m->queues_by_age.n == m->queues_by_need.n);
 }
 
 size_t ipam_n_asked(const struct ipam *m)
 {
         size_t n = 0;
 
-        TREE_FOREACH (l, &m->waiting)
-                n += container_of(l, struct ipam_line, by_age)->tried == m->change;
+        TREE_FOREACH (l, &m->queues_by_age)
+                n += container_of(l, struct ipam_waitqueue, by_age)->checked_seq == m->event_seq;
         return n;
 }

@@ -351,7 +351,7 @@ static void line_svc(struct world *w, const char *key, char *rest)
         s->o = object_free(s->o);
         buf_fini(&t.spec);
         buf_fini(&t.labels);
-        ipam_asks_anew(w->m, key);
+        ipam_invalidate_request(w->m, key);
 }
 
 struct world_svc *world_svc(struct world *w, const char *key)
@@ -423,7 +423,7 @@ bool world_line(struct world *w, const char *line)
         } else if (strcmp(verb, "tick") == 0) {
                 ipam_tick(w->m, w->now_ms += strtoull(name, NULL, 10));
         } else if (strcmp(verb, "orphans") == 0) {
-                w->ipam_conf.orphan_ms = strtoull(name, NULL, 10);
+                w->ipam_conf.orphan_grace_ms = strtoull(name, NULL, 10);
                 world_restart(w);
         } else {
                 return false;
@@ -435,11 +435,11 @@ bool world_line(struct world *w, const char *line)
 
 void world_show_held(struct world *w, const char *key)
 {
-        struct ipam_held held;
+        struct ipam_assignment held;
         char ip[IP_TEXT_MAX];
 
         buf_adds(&w->out, strncmp(key, "d/", 2) == 0 ? key + 2 : key);
-        if (!ipam_get(w->m, key, &held) || held.n == 0)
+        if (!ipam_get_assignment(w->m, key, &held) || held.n == 0)
                 buf_adds(&w->out, " -");
         for (size_t i = 0; i < held.n; i++)
                 buf_addf(&w->out, "%s%s@%s", i ? "," : " ", ip_format(&held.ips[i], ip), held.pools[i]);
@@ -458,8 +458,8 @@ void world_show_pools(struct world *w)
                                 continue;
                         buf_addf(
                                 &w->out, " %lld/%lld", (long long)c->assigned[f], (long long)c->available[f]);
-                        if (c->withheld[f])
-                                buf_addf(&w->out, "-%lld", (long long)c->withheld[f]);
+                        if (c->reserved[f])
+                                buf_addf(&w->out, "-%lld", (long long)c->reserved[f]);
                 }
                 if (info.error)
                         buf_addf(&w->out, " BAD: %s", info.error);

@@ -87,16 +87,16 @@ static void show_ingress(struct world *w, const struct plan *p)
 static void show_plan(struct world *w, const struct plan *p)
 {
         static const char *const states[] = {
-                [PLAN_NOT_OURS] = "other",
+                [PLAN_UNMANAGED] = "other",
                 [PLAN_ASSIGNED] = "assigned",
                 [PLAN_DEGRADED] = "degraded",
                 [PLAN_PENDING] = "pending",
-                [PLAN_LEFT] = "left",
+                [PLAN_FOREIGN] = "left",
         };
         static const char *const levels[] = { "debug", "info", "warn", "error" };
 
-        buf_addf(&w->out, " %s%s%s%s", states[p->state], *p->pending ? "(" : "", p->pending,
-                *p->pending ? ")" : "");
+        buf_addf(&w->out, " %s%s%s%s", states[p->state], *p->pending_reason ? "(" : "", p->pending_reason,
+                *p->pending_reason ? ")" : "");
         if (p->ingress_differs)
                 show_ingress(w, p);
         if (p->pool_differs)
@@ -115,13 +115,13 @@ static void show_plan(struct world *w, const struct plan *p)
                 buf_addf(&w->out, " %s<%s%s%s|%s|%s|%s|%s>", levels[l->level], l->event, l->op ? " " : "",
                         l->op ? l->op : "", l->reason, l->ips, l->pool, l->error);
         }
-        if (!p->write && p->n_events == 0)
+        if (!p->needs_write && p->n_events == 0)
                 buf_adds(&w->out, " quiet");
 }
 
 static void check_plan(const struct plan *p)
 {
-        ck_assert_int_eq(p->write, p->ingress_differs || p->pool_differs || p->condition_differs);
+        ck_assert_int_eq(p->needs_write, p->ingress_differs || p->pool_differs || p->condition_differs);
         for (size_t i = 0; i < p->n_events; i++) {
                 ck_assert_uint_le(strlen(p->events[i].message), 1024);
                 ck_assert_ptr_null(strstr(p->events[i].message, "<nil>"));
@@ -148,22 +148,22 @@ void world_plan(struct world *w, const char *key)
 
         if (o)
                 ck_assert_int_eq(plan_service(&p, a, w->m, &w->conf,
-                                         &(struct plan_in){ o, world_ns_labels(w, o->meta.ns) }, w->now_ms),
+                                         &(struct plan_input){ o, world_ns_labels(w, o->meta.ns) }, w->now_ms),
                         0);
         else
-                ck_assert_int_eq(plan_gone(&p, a, w->m, key, w->now_ms), 0);
+                ck_assert_int_eq(plan_deleted(&p, a, w->m, key, w->now_ms), 0);
         check_plan(&p);
         buf_adds(&w->out, strncmp(key, "d/", 2) == 0 ? key + 2 : key);
         show_plan(w, &p);
-        w->n_writes += p.write;
+        w->n_writes += p.needs_write;
         w->n_events += p.n_events;
-        if (s && p.write && !w->stale)
+        if (s && p.needs_write && !w->stale)
                 store(s, &p);
 }
 
 void world_claim_all(struct world *w, uint64_t seed)
 {
-        CLEANUP(freep) struct plan_in *v = calloc(w->n_svcs + 1, sizeof(*v));
+        CLEANUP(freep) struct plan_input *v = calloc(w->n_svcs + 1, sizeof(*v));
         struct rng rng = { seed };
 
         ck_assert_ptr_nonnull(v);
@@ -172,7 +172,7 @@ void world_claim_all(struct world *w, uint64_t seed)
                 const struct service *o = world_service(&w->svcs[i]);
 
                 v[i] = v[j];
-                v[j] = (struct plan_in){ o, world_ns_labels(w, o->meta.ns) };
+                v[j] = (struct plan_input){ o, world_ns_labels(w, o->meta.ns) };
         }
         ck_assert_int_eq(plan_claim_all(w->m, &w->conf, v, w->n_svcs, w->now_ms), 0);
 }

@@ -24,20 +24,20 @@ static void read_request(struct request *q, struct arena *a, struct world *w, co
         ck_assert_msg(s != NULL, "no Service %s", key);
         o = world_service(s);
         ck_assert_int_eq(request_init(q, a, o, world_ns_labels(w, o->meta.ns)), 0);
-        ck_assert_msg(q->fault == REQUEST_OK, "%s", q->fault_text);
+        ck_assert_msg(q->error == REQUEST_OK, "%s", q->error_message);
 }
 
-static void show_why(struct world *w, const char *before, const struct ipam_why *why)
+static void show_why(struct world *w, const char *before, const struct ipam_rejection_list *why)
 {
-        char text[IPAM_WHY_TEXT_MAX];
+        char text[IPAM_MESSAGE_MAX];
 
         if (why->n == 0)
                 return;
-        ck_assert_str_ne(ipam_why_word(why), "");
-        buf_addf(&w->out, " %s %s", before, ipam_why_text(why, text));
+        ck_assert_str_ne(ipam_rejection_label(why), "");
+        buf_addf(&w->out, " %s %s", before, ipam_format_rejections(why, text));
 }
 
-static int claim(struct world *w, const char *key, const struct ip *ips, size_t n, struct ipam_why *why)
+static int claim(struct world *w, const char *key, const struct ip *ips, size_t n, struct ipam_rejection_list *why)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct request q;
@@ -47,14 +47,14 @@ static int claim(struct world *w, const char *key, const struct ip *ips, size_t 
 }
 
 /* Claims the Service's current addresses and then allocates, like plan_service(). */
-static int allocate(struct world *w, const char *key, struct ipam_why *lost, struct ipam_why *why)
+static int allocate(struct world *w, const char *key, struct ipam_rejection_list *lost, struct ipam_rejection_list *why)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        struct ipam_held held;
+        struct ipam_assignment held;
         struct request q;
         int r;
 
-        ipam_get(w->m, key, &held);
+        ipam_get_assignment(w->m, key, &held);
         read_request(&q, a, w, key);
         r = ipam_claim(w->m, &q, held.ips, held.n, w->now_ms, lost);
         return r < 0 ? r : ipam_allocate(w->m, &q, w->now_ms, why);
@@ -62,7 +62,7 @@ static int allocate(struct world *w, const char *key, struct ipam_why *lost, str
 
 static void do_alloc(struct world *w, const char *key)
 {
-        struct ipam_why lost = { .n = 0 }, why = { .n = 0 };
+        struct ipam_rejection_list lost = { .n = 0 }, why = { .n = 0 };
         int r = allocate(w, key, &lost, &why);
         static const struct {
                 int code;
@@ -77,12 +77,12 @@ static void do_alloc(struct world *w, const char *key)
                         show_why(w, codes[i].word, &why);
         ck_assert_msg(r == 0 || why.n > 0, "%s: refused (%d) without a reason", key, r);
         ck_assert_msg(
-                r != ERR_FULL || strcmp(ipam_why_word(&why), "notAllowed") != 0, "%s: a wrong word", key);
+                r != ERR_FULL || strcmp(ipam_rejection_label(&why), "notAllowed") != 0, "%s: a wrong word", key);
 }
 
 static void do_claim(struct world *w, const char *key, char *rest)
 {
-        struct ipam_why why = { .n = 0 };
+        struct ipam_rejection_list why = { .n = 0 };
         struct ip ips[2];
         const char *word;
         size_t n = 0;
@@ -105,7 +105,7 @@ static void do_shown(struct world *w, const char *key, char *rest)
 
         while ((word = strsep(&rest, " ")))
                 ck_assert_int_eq(ip_parse(&ips[n++], word), 0);
-        ck_assert_int_ge(ipam_set_shown(w->m, key, ips, n), 0);
+        ck_assert_int_ge(ipam_set_pending_release(w->m, key, ips, n), 0);
 }
 
 static void do_drain(struct world *w, int max)
@@ -113,7 +113,7 @@ static void do_drain(struct world *w, int max)
         const char *sep = "", *key;
         char copy[64];
 
-        for (int i = 0; i < max && (key = ipam_woken(w->m)); i++) {
+        for (int i = 0; i < max && (key = ipam_next_runnable(w->m)); i++) {
                 ck_assert_int_lt(i, 100);
                 (void)snprintf(copy, sizeof(copy), "%s", key);
                 buf_adds(&w->out, sep);
@@ -127,7 +127,7 @@ static void do_woken(struct world *w)
         const char *key;
 
         buf_adds(&w->out, "woken");
-        for (int i = 0; (key = ipam_woken(w->m)); i++) {
+        for (int i = 0; (key = ipam_next_runnable(w->m)); i++) {
                 ck_assert_int_lt(i, 100);
                 buf_addf(&w->out, " %s", key);
         }
@@ -139,7 +139,7 @@ static void do_stats(struct world *w)
 
         ipam_get_stats(w->m, &s);
         buf_addf(&w->out, "services %zu waiting %zu held %zu cooling %zu", s.n_services, s.n_waiting,
-                s.n_held, s.n_cooling);
+                s.n_allocated, s.n_reuse_delayed);
 }
 
 static void do_delay(struct world *w, uint64_t ms)
@@ -162,14 +162,14 @@ static void check_stamps(const struct ipam *m)
         struct ipam_pool_info now;
 
         for (size_t i = 0; ipam_pool_at(m, i, &now); i++) {
-                if (strcmp(seen[i].name, now.name) == 0 && seen[i].stamp == now.stamp)
+                if (strcmp(seen[i].name, now.name) == 0 && seen[i].stamp == now.version)
                         ck_assert_msg(memcmp(&seen[i].counts, &now.counts, sizeof(now.counts)) == 0 &&
                                         seen[i].n_services == now.n_services,
                                 "the counts of %s changed, not its stamp", now.name);
                 (void)snprintf(seen[i].name, sizeof(seen[i].name), "%s", now.name);
                 seen[i].counts = now.counts;
                 seen[i].n_services = now.n_services;
-                seen[i].stamp = now.stamp;
+                seen[i].stamp = now.version;
         }
 }
 
@@ -202,7 +202,7 @@ static void do_line(struct world *w, const char *line)
         else if (strcmp(verb, "stats") == 0)
                 do_stats(w);
         else if (strcmp(verb, "forget") == 0)
-                ipam_forget(w->m);
+                ipam_reset(w->m);
         else if (strcmp(verb, "restart") == 0) {
                 world_restart(w);
                 memset(seen, 0, sizeof(seen)); /* The new allocator has its own version numbers. */
@@ -217,7 +217,7 @@ static void do_line(struct world *w, const char *line)
         else if (strcmp(verb, "shown") == 0)
                 do_shown(w, key, rest);
         else if (strcmp(verb, "stuck") == 0)
-                ipam_set_stuck(w->m, key);
+                ipam_set_release_stuck(w->m, key);
         else if (strcmp(verb, "delay") == 0)
                 do_delay(w, strtoull(name, NULL, 10));
         else

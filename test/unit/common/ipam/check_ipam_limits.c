@@ -64,7 +64,7 @@ static void snapshot(struct world *w, struct buf *b)
         ipam_get_stats(w->m, &s);
         /* The number of Services is left out: a Service may already be registered when its first allocation
          * fails. Nothing else may differ. */
-        buf_addf(&w->out, " %zu %zu %zu", s.n_waiting, s.n_held, s.n_cooling);
+        buf_addf(&w->out, " %zu %zu %zu", s.n_waiting, s.n_allocated, s.n_reuse_delayed);
         buf_reset(b);
         buf_adds(b, buf_str(&w->out));
 }
@@ -100,7 +100,7 @@ static int try_once(struct world *w, const char *line, unsigned n, bool *failed)
         } else if (strcmp(verb, "shown") == 0) {
                 ck_assert_int_eq(ip_parse(&ips[0], rest), 0);
                 fault_arm(n);
-                r = ipam_set_shown(w->m, key, ips, 1);
+                r = ipam_set_pending_release(w->m, key, ips, 1);
         } else {
                 ck_assert_int_eq(request_init(&q, a, world_service(world_svc(w, key)), NULL), 0);
                 if (*rest)
@@ -153,7 +153,7 @@ START_TEST(memory_fails)
                 snapshot(calm, &before);
                 ck_assert_msg(strcmp(buf_str(&before), buf_str(&after)) == 0, "%s: other outcome\n%s\n%s",
                         failing[i], buf_str(&before), buf_str(&after));
-                while (ipam_woken(w->m) && ipam_woken(calm->m))
+                while (ipam_next_runnable(w->m) && ipam_next_runnable(calm->m))
                         ;
         }
         ck_assert_uint_gt(n_failed, 60);
@@ -181,7 +181,7 @@ static void fill_request(struct request *q, char key[static 32], size_t i)
                 .share_key = "",
                 .backend_key = "",
                 .current_pool = "",
-                .fault_text = "" };
+                .error_message = "" };
 }
 
 static int take_one(struct ipam *m, size_t i)
@@ -268,11 +268,11 @@ START_TEST(ten_thousand_wait)
 
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i);
                 MUST(ipam_release(w->m, key, 0));
-                woken = ipam_woken(w->m);
+                woken = ipam_next_runnable(w->m);
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i + HELD);
                 MUST(woken && strcmp(woken, key) == 0);
                 MUST(take_one(w->m, i + HELD) == (0));
-                MUST(ipam_woken(w->m) == NULL);
+                MUST(ipam_next_runnable(w->m) == NULL);
         }
         ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
         if (getenv("SHOW_TIMES"))
@@ -304,7 +304,7 @@ START_TEST(thousands_share)
                 MUST(ipam_allocate(w->m, &q, 0, NULL) == 0);
         }
         ipam_get_stats(w->m, &stats);
-        ck_assert_uint_eq(stats.n_held, N / 2);
+        ck_assert_uint_eq(stats.n_allocated, N / 2);
         ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
         if (getenv("SHOW_TIMES"))
                 printf("%d with one key in %.1f ms\n", N, (unit_cpu_s() - start) * 1e3);
@@ -332,7 +332,7 @@ START_TEST(ten_thousand_wait_to_share)
 {
         enum { N = 10000, HELD = 256, FREED = 100 };
         struct world *w = calloc(1, sizeof(*w));
-        struct ipam_held held;
+        struct ipam_assignment held;
         size_t n_woken = 0;
         const char *woken;
         double took;
@@ -346,10 +346,10 @@ START_TEST(ten_thousand_wait_to_share)
         for (size_t i = 0; i < FREED; i++) {
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i);
                 MUST(ipam_release(w->m, key, 0));
-                for (; (woken = ipam_woken(w->m)); n_woken++)
+                for (; (woken = ipam_next_runnable(w->m)); n_woken++)
                         MUST(share_one(w->m, strtoul(strchr(woken, '-') + 1, NULL, 10)) != -ENOMEM);
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i + HELD);
-                MUST(ipam_get(w->m, key, &held) && held.n == 1);
+                MUST(ipam_get_assignment(w->m, key, &held) && held.n == 1);
         }
         took = (unit_cpu_s() - took) / FREED;
         ck_assert_uint_lt(n_woken, 20 * FREED); /* A few Services are planned only to name the new owner. */
@@ -387,7 +387,7 @@ START_TEST(ten_thousand_wait_each_for_its_own)
         enum { FREED = 200 };
         struct world *w = calloc(1, sizeof(*w));
         size_t n_woken = 0, n_asked = 0;
-        struct ipam_held held;
+        struct ipam_assignment held;
         const char *woken;
         double took = 0;
         char key[32];
@@ -403,12 +403,12 @@ START_TEST(ten_thousand_wait_each_for_its_own)
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i);
                 took -= unit_cpu_s();
                 MUST(ipam_release(w->m, key, 0));
-                for (; (woken = ipam_woken(w->m)); n_woken++)
+                for (; (woken = ipam_next_runnable(w->m)); n_woken++)
                         MUST(own_one(w->m, strtoul(strchr(woken, '-') + 1, NULL, 10)) != -ENOMEM);
                 took += unit_cpu_s();
                 n_asked += ipam_n_asked(w->m);
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i % 2 ? 2 * OWN + i / 2 : OWN + i);
-                MUST(ipam_get(w->m, key, &held) && held.n == 1);
+                MUST(ipam_get_assignment(w->m, key, &held) && held.n == 1);
         }
         ck_assert_uint_lt(n_woken, 20 * FREED);
         ck_assert_uint_lt(n_asked, 20 * FREED);
@@ -465,9 +465,9 @@ START_TEST(more_pools_than_bits)
         world_plan(w, "n67/w");
         /* Pools p03 and p67 have the same bit position, in different words of the bitmap. */
         ck_assert(ipam_release(w->m, "n3/x", 0));
-        ck_assert_ptr_null(ipam_woken(w->m));
+        ck_assert_ptr_null(ipam_next_runnable(w->m));
         ck_assert(ipam_release(w->m, "n67/x", 0));
-        ck_assert_str_eq(ipam_woken(w->m), "n67/w");
+        ck_assert_str_eq(ipam_next_runnable(w->m), "n67/w");
         world_fini(w);
         free(w);
 }
@@ -476,20 +476,20 @@ END_TEST
 /* The message has a length limit, is truncated between items, and states how many items were omitted. */
 START_TEST(long_explanations)
 {
-        struct ipam_why why = { .n_more = 5 };
-        char text[IPAM_WHY_TEXT_MAX], name[400];
+        struct ipam_rejection_list why = { .n_omitted = 5 };
+        char text[IPAM_MESSAGE_MAX], name[400];
 
         memset(name, 'n', sizeof(name));
         name[sizeof(name) - 1] = '\0';
-        while (why.n < IPAM_WHY_MAX)
-                why.v[why.n++] = (struct ipam_refusal){ .reason = IPAM_FULL, .pool = name, .other = "" };
-        ipam_why_text(&why, text);
-        ck_assert_uint_lt(strlen(text), IPAM_WHY_TEXT_MAX);
-        ck_assert_uint_gt(strlen(text), IPAM_WHY_TEXT_MAX / 2);
+        while (why.n < IPAM_REJECTIONS_MAX)
+                why.v[why.n++] = (struct ipam_rejection){ .reason = IPAM_FULL, .pool = name, .other = "" };
+        ipam_format_rejections(&why, text);
+        ck_assert_uint_lt(strlen(text), IPAM_MESSAGE_MAX);
+        ck_assert_uint_gt(strlen(text), IPAM_MESSAGE_MAX / 2);
         ck_assert_ptr_nonnull(strstr(text, "address; and 26 more"));
-        why = (struct ipam_why){ .n = 0 };
-        ck_assert_str_eq(ipam_why_text(&why, text), "");
-        ck_assert_str_eq(ipam_why_word(&why), "other");
+        why = (struct ipam_rejection_list){ .n = 0 };
+        ck_assert_str_eq(ipam_format_rejections(&why, text), "");
+        ck_assert_str_eq(ipam_rejection_label(&why), "other");
 }
 END_TEST
 

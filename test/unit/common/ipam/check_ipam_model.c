@@ -234,7 +234,7 @@ static void drain(struct run *r)
 {
         const char *key;
 
-        for (int n = 0; (key = ipam_woken(r->w.m)); n++) {
+        for (int n = 0; (key = ipam_next_runnable(r->w.m)); n++) {
                 if (n > 20 * MODEL_SVCS)
                         breach(r, "woken without end");
                 plan(r, index_of(key));
@@ -246,9 +246,9 @@ static void drain(struct run *r)
 static void settle(struct run *r)
 {
         drain(r);
-        if (r->w.ipam_conf.orphan_ms > 0)
+        if (r->w.ipam_conf.orphan_grace_ms > 0)
                 ipam_audit(r->w.m);
-        ipam_tick(r->w.m, r->w.now_ms += r->w.ipam_conf.orphan_ms);
+        ipam_tick(r->w.m, r->w.now_ms += r->w.ipam_conf.orphan_grace_ms);
         drain(r);
 }
 
@@ -380,7 +380,7 @@ static bool gave_up(struct run *r, int i)
 
         for (int a = 0; a < s->n_now; a++)
                 if (ip_parse(&ip, ip_text(s->now[a], text)) == 0 &&
-                        !ipam_holds(r->w.m, key_text(i, key), &ip))
+                        !ipam_is_assigned(r->w.m, key_text(i, key), &ip))
                         return true;
         return false;
 }
@@ -520,7 +520,7 @@ static void op_takeover(struct run *r)
         line(r, "-- takeover");
         r->w.m = r->standby;
         r->standby = mine;
-        ipam_forget(r->w.m);
+        ipam_reset(r->w.m);
         world_set_pools(&r->w);
         start(r);
 }
@@ -673,7 +673,7 @@ static void check_valid(struct run *r, int i)
  * available during the grace period. */
 static bool waited_with(const struct run *r, const struct model_svc *s, int ip)
 {
-        return r->w.ipam_conf.orphan_ms > 0 && model_had(s, ip) && !model_has(s, ip) &&
+        return r->w.ipam_conf.orphan_grace_ms > 0 && model_had(s, ip) && !model_has(s, ip) &&
                 model_owner(&r->m, ip) == MODEL_NONE;
 }
 
@@ -809,13 +809,13 @@ static void check_counted(struct run *r)
                         }
                 for (int f = 0; f < 2; f++)
                         if (info.counts.capacity[f] != all[f] || info.counts.assigned[f] != held[f] ||
-                                info.counts.withheld[f] != withheld[f] ||
+                                info.counts.reserved[f] != withheld[f] ||
                                 info.counts.available[f] != all[f] - held[f] - withheld[f])
                                 breach(r, "%s family %d: %lld/%lld/%lld/%lld instead of %d/%d/%d", name, f,
                                         (long long)info.counts.capacity[f],
                                         (long long)info.counts.assigned[f],
                                         (long long)info.counts.available[f],
-                                        (long long)info.counts.withheld[f], all[f], held[f], withheld[f]);
+                                        (long long)info.counts.reserved[f], all[f], held[f], withheld[f]);
         }
 }
 
@@ -853,7 +853,7 @@ static void run_model(uint64_t seed, unsigned n_ops, uint64_t orphan_ms)
 
         ck_assert_ptr_nonnull(r);
         world_init(&r->w, 0);
-        r->w.ipam_conf.orphan_ms = orphan_ms;
+        r->w.ipam_conf.orphan_grace_ms = orphan_ms;
         world_restart(&r->w);
         ck_assert_int_eq(ipam_new(&r->standby, &r->w.ipam_conf), 0);
         r->seed = seed;

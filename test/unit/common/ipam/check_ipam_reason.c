@@ -6,46 +6,46 @@
 #define ONE .ip = { IP_V4, { 10, 0, 0, 1 } }
 
 static const struct {
-        struct ipam_refusal r; /* The test sets the pool to "a" and the conflicting Service to d/x. */
+        struct ipam_rejection r; /* The test sets the pool to "a" and the conflicting Service to d/x. */
         const char *want;
 } cases[] = {
         { { .reason = IPAM_FULL }, "pool \"a\" has no free address" },
         { { .reason = IPAM_FULL, .family = IP_V4 }, "pool \"a\" has no free IPv4 address" },
         { { .reason = IPAM_NO_FAMILY, .family = IP_V6 }, "pool \"a\" has no IPv6 range" },
-        { { .reason = IPAM_NOT_AUTO }, "pool \"a\" gives addresses only on request (autoAssign is false)" },
-        { { .reason = IPAM_NOT_NAMESPACE }, "pool \"a\" does not allow the namespace" },
-        { { .reason = IPAM_NOT_NAMESPACE, .n_pools = 2 }, "2 pools are for other namespaces" },
-        { { .reason = IPAM_NOT_SERVICE }, "pool \"a\" has serviceSelectors that do not match" },
-        { { .reason = IPAM_NOT_SERVICE, .n_pools = 3 }, "3 pools are for other Services" },
-        { { .reason = IPAM_BAD_POOL }, "pool \"a\" has an invalid configuration" },
+        { { .reason = IPAM_NO_AUTO_ASSIGN }, "pool \"a\" gives addresses only on request (autoAssign is false)" },
+        { { .reason = IPAM_NAMESPACE_NOT_ALLOWED }, "pool \"a\" does not allow the namespace" },
+        { { .reason = IPAM_NAMESPACE_NOT_ALLOWED, .n_pools = 2 }, "2 pools are for other namespaces" },
+        { { .reason = IPAM_SERVICE_NOT_SELECTED }, "pool \"a\" has serviceSelectors that do not match" },
+        { { .reason = IPAM_SERVICE_NOT_SELECTED, .n_pools = 3 }, "3 pools are for other Services" },
+        { { .reason = IPAM_INVALID_POOL }, "pool \"a\" has an invalid configuration" },
         { { .reason = IPAM_NO_SUCH_POOL }, "pool \"a\" does not exist" },
-        { { .reason = IPAM_BUGGY }, "pool \"a\" has only addresses that avoidBuggyIPs leaves out" },
-        { { .reason = IPAM_BUGGY, .family = IP_V4 },
+        { { .reason = IPAM_BUGGY_IP }, "pool \"a\" has only addresses that avoidBuggyIPs leaves out" },
+        { { .reason = IPAM_BUGGY_IP, .family = IP_V4 },
                 "pool \"a\" has only IPv4 addresses that avoidBuggyIPs leaves out" },
-        { { .reason = IPAM_WITHHELD, .family = IP_V4 },
+        { { .reason = IPAM_REMAINDER_RESERVED, .family = IP_V4 },
                 "pool \"a\" has no free IPv4 address, the rest is withheld" },
         { { .reason = IPAM_NO_POOLS }, "there is no address pool" },
-        { { .reason = IPAM_NOT_NAMESPACE, ONE },
+        { { .reason = IPAM_NAMESPACE_NOT_ALLOWED, ONE },
                 "10.0.0.1 is in pool \"a\", which does not allow the namespace" },
-        { { .reason = IPAM_NOT_SERVICE, ONE },
+        { { .reason = IPAM_SERVICE_NOT_SELECTED, ONE },
                 "10.0.0.1 is in pool \"a\", which has serviceSelectors that do not match" },
-        { { .reason = IPAM_BAD_POOL, ONE }, "10.0.0.1 is in pool \"a\", which has an invalid configuration" },
+        { { .reason = IPAM_INVALID_POOL, ONE }, "10.0.0.1 is in pool \"a\", which has an invalid configuration" },
         { { .reason = IPAM_NOT_COVERED, ONE }, "10.0.0.1 is in no pool, the nearest is pool \"a\"" },
-        { { .reason = IPAM_BUGGY, ONE }, "10.0.0.1 is left out by avoidBuggyIPs of pool \"a\"" },
-        { { .reason = IPAM_IS_NODE, ONE }, "10.0.0.1 belongs to a node" },
-        { { .reason = IPAM_HELD, ONE }, "10.0.0.1 is used by Service d/x without a common sharing key" },
+        { { .reason = IPAM_BUGGY_IP, ONE }, "10.0.0.1 is left out by avoidBuggyIPs of pool \"a\"" },
+        { { .reason = IPAM_NODE_IP, ONE }, "10.0.0.1 belongs to a node" },
+        { { .reason = IPAM_IN_USE, ONE }, "10.0.0.1 is used by Service d/x without a common sharing key" },
         { { .reason = IPAM_PORT_TAKEN, ONE, .port = 1u << 16 | 80 },
                 "10.0.0.1 has port TCP 80 in use by Service d/x" },
 };
 
 START_TEST(is_a_sentence)
 {
-        struct ipam_why why = { .v = { cases[_i].r }, .n = 1 };
-        char text[IPAM_WHY_TEXT_MAX];
+        struct ipam_rejection_list why = { .v = { cases[_i].r }, .n = 1 };
+        char text[IPAM_MESSAGE_MAX];
 
         why.v[0].pool = "a";
         why.v[0].other = "d/x";
-        ck_assert_str_eq(ipam_why_text(&why, text), cases[_i].want);
+        ck_assert_str_eq(ipam_format_rejections(&why, text), cases[_i].want);
 }
 END_TEST
 
@@ -62,13 +62,13 @@ static const struct {
 
 START_TEST(lists)
 {
-        struct ipam_why why = { .n = list_cases[_i].n, .n_more = list_cases[_i].n_more };
-        char text[IPAM_WHY_TEXT_MAX];
+        struct ipam_rejection_list why = { .n = list_cases[_i].n, .n_omitted = list_cases[_i].n_more };
+        char text[IPAM_MESSAGE_MAX];
 
         for (size_t i = 0; i < why.n; i++)
-                why.v[i] = (struct ipam_refusal){ IPAM_NO_SUCH_POOL,
+                why.v[i] = (struct ipam_rejection){ IPAM_NO_SUCH_POOL,
                         .pool = ((const char *const[]){ "a", "b", "c" })[i], .other = "" };
-        ck_assert_str_eq(ipam_why_text(&why, text), list_cases[_i].want);
+        ck_assert_str_eq(ipam_format_rejections(&why, text), list_cases[_i].want);
 }
 END_TEST
 

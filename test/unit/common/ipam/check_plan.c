@@ -48,7 +48,7 @@ static void do_drain(struct world *w)
         const char *key;
         char copy[128];
 
-        for (int i = 0; (key = ipam_woken(w->m)); i++) {
+        for (int i = 0; (key = ipam_next_runnable(w->m)); i++) {
                 ck_assert_int_lt(i, 100);
                 (void)snprintf(copy, sizeof(copy), "%s", key);
                 buf_adds(&w->out, i ? "\n" : "");
@@ -656,16 +656,16 @@ static int plan_once(struct world *w, const char *key, unsigned n, bool *failed,
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
         struct world_svc *s = world_svc(w, key);
-        struct plan_in in = { s ? world_service(s) : NULL, NULL };
+        struct plan_input in = { s ? world_service(s) : NULL, NULL };
         int r;
 
         ck_assert_ptr_nonnull(a);
         fault_arm(n);
-        r = s ? plan_service(p, a, w->m, &w->conf, &in, 0) : plan_gone(p, a, w->m, key, 0);
+        r = s ? plan_service(p, a, w->m, &w->conf, &in, 0) : plan_deleted(p, a, w->m, key, 0);
         *failed = fault_disarm();
-        if (r == 0 && p->write) { /* A plan that succeeds must be complete. */
+        if (r == 0 && p->needs_write) { /* A plan that succeeds must be complete. */
                 ck_assert_uint_eq(p->n_ingress > 0, p->state == PLAN_ASSIGNED || p->state == PLAN_DEGRADED);
-                ck_assert(p->state == PLAN_NOT_OURS || p->state == PLAN_LEFT || p->condition);
+                ck_assert(p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || p->condition);
         }
         return r;
 }
@@ -704,7 +704,7 @@ START_TEST(memory_fails)
                 }
                 ck_assert_int_eq(plan_once(calm, key, UINT32_MAX, &failed, &q), 0);
                 ck_assert_str_eq(held_text(w, key), held_text(calm, key));
-                ck_assert_msg(p.n_events == q.n_events && p.state == q.state && p.write == q.write,
+                ck_assert_msg(p.n_events == q.n_events && p.state == q.state && p.needs_write == q.needs_write,
                         "%s: another plan", failing[i]);
                 world_plan(w, key);
                 world_plan(calm, key);
@@ -720,7 +720,7 @@ END_TEST
 START_TEST(memory_fails_at_the_start)
 {
         struct world *w = calloc(1, sizeof(*w));
-        struct plan_in v[3];
+        struct plan_input v[3];
         bool failed = true;
 
         world_init(w, 0);
@@ -732,7 +732,7 @@ START_TEST(memory_fails_at_the_start)
                 (void)snprintf(key, sizeof(key), "d/s%d", i);
                 (void)snprintf(line, sizeof(line), "[{'ip':'10.0.0.%d'}]", i);
                 world_status(w, key, line);
-                v[i] = (struct plan_in){ world_service(world_svc(w, key)), NULL };
+                v[i] = (struct plan_input){ world_service(world_svc(w, key)), NULL };
         }
         ck_assert(world_line(w, "pool a 10.0.0.0/30"));
         for (unsigned n = 0; failed; n++) {

@@ -49,13 +49,13 @@ static void show(struct buf *b, const struct request *q)
                 buf_addf(b, " %u:%u", q->ports[i] >> 16, q->ports[i] & 0xffff);
         for (size_t i = 0; i < q->n_current; i++)
                 buf_addf(b, " now=%s", ip_format(&q->current[i], ip));
-        if (q->current_is_odd)
+        if (q->current_is_malformed)
                 buf_adds(b, " odd");
         if (*q->current_pool)
                 buf_addf(b, " from=%s", q->current_pool);
-        buf_addf(b, "%s", faults[q->fault]);
-        if (*q->fault_text)
-                buf_addf(b, ": %s", q->fault_text);
+        buf_addf(b, "%s", faults[q->error]);
+        if (*q->error_message)
+                buf_addf(b, ": %s", q->error_message);
 }
 
 static const struct {
@@ -187,8 +187,8 @@ START_TEST(ten_thousand_addresses)
         buf_adds(&b, "'}");
         o = object_make(service_decode, &(struct object_text){ "ns", "web", 1, buf_str(&b), V4, NULL });
         ck_assert_int_eq(request_init(&q, a, service_of(o), NULL), 0);
-        ck_assert_int_eq(q.fault, REQUEST_BAD_IPS);
-        ck_assert_str_eq(q.fault_text, "more than two addresses are requested");
+        ck_assert_int_eq(q.error, REQUEST_BAD_IPS);
+        ck_assert_str_eq(q.error_message, "more than two addresses are requested");
         ck_assert_uint_eq(q.n_ips, 0);
 }
 END_TEST
@@ -238,7 +238,7 @@ static const struct {
 
 START_TEST(knows_slips)
 {
-        const char *meant = request_meant(slips[_i].written);
+        const char *meant = request_suggest_annotation(slips[_i].written);
 
         ck_assert_msg(
                 meant == slips[_i].meant || (meant && slips[_i].meant && !strcmp(meant, slips[_i].meant)),

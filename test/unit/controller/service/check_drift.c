@@ -42,7 +42,7 @@ START_TEST(a_plan_is_what_it_leaves_in_the_object)
         const struct plan a = { .ingress = in, .n_ingress = 1, .pool = "p", .condition = &yes };
         struct plan b = a;
 
-        b.write = b.ingress_differs = true; /* The previous state of the object must not affect the hash. */
+        b.needs_write = b.ingress_differs = true; /* The previous state of the object must not affect the hash. */
         ck_assert(content_of_plan(&a, &keep) == content_of_plan(&b, &keep));
         ck_assert(content_of_plan(&a, &keep) != content_of_plan(&a, &set));
         b.ingress = &in[1];

@@ -128,7 +128,7 @@ END_TEST
 
 #define COUNTS(a4, a6, v4, v6, w4, w6) \
         { \
-                .assigned = { a4, a6 }, .available = { v4, v6 }, .withheld = { w4, w6 } \
+                .assigned = { a4, a6 }, .available = { v4, v6 }, .reserved = { w4, w6 } \
         }
 
 static const struct patch_condition valid[] = { { CONDITION_VALID, true, "Valid", "" },
