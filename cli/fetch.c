@@ -101,7 +101,7 @@ static int on_data(void *ctx, const char *bytes, size_t len)
 {
         struct fetch_list *list = ctx;
 
-        return len > 0 ? stream_feed(list->stream, bytes, len) : 0;
+        return len > 0 ? stream_write(list->stream, bytes, len) : 0;
 }
 
 static void set_list_error(struct snapshot_list *l, enum snapshot_list_state state, const char *message)

@@ -115,7 +115,7 @@ static void on_timer(uv_timer_t *t);
 static int confstate_begin(struct controller *c)
 {
         const struct confstate_conf conf = {
-                .kube = c->kube, .ns = c->opt.ns, .judges_nothing = c->opt.webhook_mode == WEBHOOK_ONLY
+                .kube = c->kube, .ns = c->opt.ns, .skips_validation = c->opt.webhook_mode == WEBHOOK_ONLY
         };
         int r = confstate_new(&c->confstate, &c->loop, &conf);
 
@@ -334,7 +334,7 @@ static void on_stop(void *ctx, int number)
         if (c->reconcile)
                 reconcile_stop(c->reconcile);
         if (c->events)
-                events_hurry(c->events);
+                events_flush(c->events);
         drain(c);
 }
 
@@ -345,7 +345,7 @@ static void on_trim(void *ctx)
         struct controller *c = ctx;
 
         if (c->kube)
-                kube_rest(c->kube);
+                kube_trim_idle_handles(c->kube);
 }
 
 static int signals_open(struct controller *c)

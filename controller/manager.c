@@ -491,7 +491,7 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
         if (s->told)
                 log_warn("cannot list or watch, retrying", F_STR("resource", kinds[s->kind].resource),
                         F_STR("server", kube_server(r->conf.kube)), F_STR("error", words),
-                        F_STR("mend", kube_mend(code)), F_UINT("more", held));
+                        F_STR("mend", kube_error_hint(code)), F_UINT("more", held));
 }
 
 static void on_bad(void *ctx, const char *ns, const char *name, const char *words)
@@ -510,12 +510,12 @@ static int source_open(struct source *s)
         struct informer_conf conf = { .resource = kinds[s->kind].resource,
                 .decode = kinds[s->kind].decode,
                 .on_change = on_change,
-                .on_text = on_text,
+                .on_raw_event = on_text,
                 .on_synced = on_synced,
                 .on_state = on_state,
                 /* Once Nodes are known to be denied, each periodic list should end at the first denial. */
-                .is_patient = s->kind != NODES || !r->told_nodes,
-                .on_bad = on_bad,
+                .debounce_denials = s->kind != NODES || !r->told_nodes,
+                .on_bad_object = on_bad,
                 .ctx = s };
         int code;
 

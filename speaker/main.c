@@ -365,7 +365,7 @@ static void on_trim(void *ctx)
         struct speaker *s = ctx;
 
         if (s->kube)
-                kube_rest(s->kube);
+                kube_trim_idle_handles(s->kube);
 }
 
 static int open_all(struct speaker *s, struct err *e)
@@ -380,7 +380,7 @@ static int open_all(struct speaker *s, struct err *e)
         if (r == 0)
                 r = kube_new(&s->kube, &s->loop, &s->kube_conf, NULL, s->metrics, e);
         if (r == 0) {
-                kube_gather(s->kube, true);
+                kube_set_read_batching(s->kube, true);
                 r = open_telemetry(s, e);
         }
         if (r == 0)

@@ -27,13 +27,13 @@
 #define SILENCE_MS 5000
 /* Extra time for the loop to read once more before the server is declared dead, because this process may have
  * been stalled instead of the server. */
-#define GRACE_MS   100
-#define STREAM_MS  60000 /* Default timeout for the response headers of a stream. */
-#define KICK_BATCH 256 /* Maximum number of on_done calls per loop iteration. */
+#define LIVENESS_GRACE_MS   100
+#define STREAM_HEADERS_TIMEOUT_MS  60000 /* Default timeout for the response headers of a stream. */
+#define DISPATCH_BATCH 256 /* Maximum number of on_done calls per loop iteration. */
 /* This exact path bypasses the queues in which an overloaded API server holds all other requests. */
 #define PROBE_PATH   "/livez"
-#define GATHER_MS    40
-#define N_DEFAULT    16
+#define READ_BATCH_MS    40
+#define IN_FLIGHT_DEFAULT    16
 #define QUEUE_MAX    20000
 #define REQUEST_MS   10000
 #define CONNECT_MS   5000
@@ -43,69 +43,69 @@ struct kube {
         uv_loop_t *loop;
         struct kube_conf conf;
         struct kube_limits limits;
-        struct exchange_server server;
+        struct kube_transport transport;
         struct curl_uv *cu;
         struct creds *creds;
         struct metrics *reg;
-        struct family *requests, *rest_requests;
+        struct family *requests, *rest_client_requests;
         struct series *probe_failures, *connections;
-        uint64_t connections_told;
+        uint64_t connections_reported;
 
-        struct exchange_list waiting, waiting_streams, running, parked, ended;
+        struct kube_request_list waiting, waiting_streams, running, awaiting_token, ended;
         unsigned n_waiting; /* Length of the list `waiting`. */
         unsigned n_in_flight; /* Number of running requests, not counting streams and the liveness probe. */
         uint64_t token_gen;
 
-        uv_timer_t kick, clock;
-        uint64_t heard_ms; /* Time of the last byte received, or of the first request after an idle period. */
-        uint64_t probe_ms; /* Time at which the last liveness probe was sent. */
-        uint64_t grace_ms; /* Start of the most recent LIVENESS_GRACE_MS period. */
+        uv_timer_t dispatch_timer, timeout_timer;
+        uint64_t last_activity_ms; /* Time of the last byte received, or of the first request after an idle period. */
+        uint64_t probe_sent_ms; /* Time at which the last liveness probe was sent. */
+        uint64_t grace_start_ms; /* Start of the most recent LIVENESS_GRACE_MS period. */
         /* The liveness probe, from its start until its on_done call; otherwise NULL. */
         struct kube_request *probe;
         bool reachable;
-        TAILQ_HEAD(, kube_wait) waits; /* Callers that are waiting for `reachable` to become true. */
+        TAILQ_HEAD(, kube_waiter) waiters; /* Callers that are waiting for `reachable` to become true. */
 
-        struct ip behind[KUBE_BEHIND_MAX];
-        size_t n_behind, turn;
-        uint16_t behind_port;
-        bool direct_said;
+        struct ip fallback_ips[KUBE_FALLBACK_MAX];
+        size_t n_fallback_ips, next_fallback;
+        uint16_t fallback_port;
+        bool fallback_logged;
 
-        bool closing, shut;
+        bool closing, handles_closing;
         unsigned n_open; /* Number of handles and child modules that have not finished closing. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-static void on_kick(uv_timer_t *t);
-static void on_clock(uv_timer_t *t);
+static void on_dispatch(uv_timer_t *t);
+static void on_timeout_timer(uv_timer_t *t);
 
-static void kick(struct kube *k)
+static void schedule_dispatch(struct kube *k)
 {
         /* A zero timeout is safe, because on_dispatch() defers any work it leaves to the next loop
          * iteration. */
-        if (!k->shut)
-                (void)uv_timer_start(&k->kick, on_kick, 0, 0);
+        if (!k->handles_closing)
+                (void)uv_timer_start(&k->dispatch_timer, on_dispatch, 0, 0);
 }
 
-void client_heard(struct kube *k, bool http)
+void kube_note_activity(struct kube *k, bool is_http_response)
 {
-        k->heard_ms = uv_now(k->loop);
-        if (http && !k->reachable && !TAILQ_EMPTY(&k->waits))
-                kick(k);
-        k->reachable |= http;
-        if (!http || k->server.direct[0] == '\0' || k->direct_said)
+        k->last_activity_ms = uv_now(k->loop);
+        if (is_http_response && !k->reachable && !TAILQ_EMPTY(&k->waiters))
+                schedule_dispatch(k);
+        k->reachable |= is_http_response;
+        if (!is_http_response || k->transport.fallback_addr[0] == '\0' || k->fallback_logged)
                 return;
-        k->direct_said = true;
+        k->fallback_logged = true;
         log_info("the Service of the API server refuses connections, so the server is asked directly",
-                F_STR("server", k->conf.server), F_STR("address", k->server.direct));
+                F_STR("server", k->conf.server), F_STR("address", k->transport.fallback_addr));
 }
 
-static void tell_waits(struct kube *k)
+static void notify_waiters(struct kube *k)
 {
-        struct kube_wait *w;
+        struct kube_waiter *w;
 
-        while (k->reachable && !k->closing && (w = TAILQ_FIRST(&k->waits))) {
-                kube_unwait(k, w);
+        while (k->reachable && !k->closing && (w = TAILQ_FIRST(&k->waiters))) {
+                kube_cancel_wait(k, w);
                 /* The callback cannot make this loop endless: registering has no effect while the server is
                  * reachable. */
                 w->on_reachable(w->ctx);
@@ -125,7 +125,7 @@ static void count_request(const struct kube_request *r)
         series_add(metrics_with(r->k->requests, r->call.verb ? r->call.verb : "",
                            r->call.resource ? r->call.resource : "", code),
                 1);
-        series_add(metrics_with(r->k->rest_requests, r->code == 0 ? code : "<error>", r->k->server.host,
+        series_add(metrics_with(r->k->rest_client_requests, r->code == 0 ? code : "<error>", r->k->transport.host,
                            r->call.method),
                 1);
 }
@@ -134,8 +134,8 @@ static void count_connections(struct kube *k)
 {
         uint64_t n = curl_uv_connections(k->cu);
 
-        series_add(k->connections, (double)(n - k->connections_told));
-        k->connections_told = n;
+        series_add(k->connections, (double)(n - k->connections_reported));
+        k->connections_reported = n;
 }
 
 static int metrics_init(struct kube *k)
@@ -147,7 +147,7 @@ static int metrics_init(struct kube *k)
                 return 0;
         k->requests = metrics_family(k->reg, METRIC_COUNTER, "metallb_k8s_api_requests_total",
                 "Requests to the Kubernetes API by outcome; code \"error\": no answer.", labels, NULL, 0);
-        k->rest_requests = metrics_family(k->reg, METRIC_COUNTER, "rest_client_requests_total",
+        k->rest_client_requests = metrics_family(k->reg, METRIC_COUNTER, "rest_client_requests_total",
                 "Requests to the Kubernetes API, with the labels of client-go.", rest_labels, NULL, 0);
         k->probe_failures =
                 metrics_series(metrics_family(k->reg, METRIC_COUNTER, "metallb_k8s_api_probe_failures_total",
@@ -158,88 +158,88 @@ static int metrics_init(struct kube *k)
                 metrics_series(metrics_family(k->reg, METRIC_COUNTER, "metallb_k8s_api_connections_total",
                                        "Connections to the Kubernetes API tried.", NULL, NULL, 0),
                         (const char *const[]){ NULL });
-        return k->requests && k->rest_requests && k->probe_failures && k->connections ? 0 : -ENOMEM;
+        return k->requests && k->rest_client_requests && k->probe_failures && k->connections ? 0 : -ENOMEM;
 }
 
 /* ---- request state transitions ---- */
 
-static bool is_counted(const struct kube_request *r)
+static bool is_concurrency_limited(const struct kube_request *r)
 {
-        return !r->call.stream && !r->probe;
+        return !r->call.stream && !r->is_probe;
 }
 
-static struct exchange_list *list_of(struct kube *k, const struct kube_request *r, enum exchange_state state)
+static struct kube_request_list *list_for_state(struct kube *k, const struct kube_request *r, enum kube_request_state state)
 {
         switch (state) {
-        case EXCHANGE_WAITING: return is_counted(r) ? &k->waiting : &k->waiting_streams;
-        case EXCHANGE_RUNNING: return &k->running;
-        case EXCHANGE_PARKED: return &k->parked;
-        case EXCHANGE_ENDED: break;
+        case KUBE_REQUEST_WAITING: return is_concurrency_limited(r) ? &k->waiting : &k->waiting_streams;
+        case KUBE_REQUEST_RUNNING: return &k->running;
+        case KUBE_REQUEST_AWAITING_TOKEN: return &k->awaiting_token;
+        case KUBE_REQUEST_ENDED: break;
         }
         return &k->ended;
 }
 
-static void enter(struct kube_request *r, enum exchange_state state)
+static void enter_state(struct kube_request *r, enum kube_request_state state)
 {
         struct kube *k = r->k;
 
         r->state = state;
-        TAILQ_INSERT_TAIL(list_of(k, r, state), r, link);
-        if (is_counted(r)) {
-                k->n_waiting += state == EXCHANGE_WAITING;
-                k->n_in_flight += state == EXCHANGE_RUNNING;
+        TAILQ_INSERT_TAIL(list_for_state(k, r, state), r, link);
+        if (is_concurrency_limited(r)) {
+                k->n_waiting += state == KUBE_REQUEST_WAITING;
+                k->n_in_flight += state == KUBE_REQUEST_RUNNING;
         }
-        kick(k);
+        schedule_dispatch(k);
 }
 
-static void leave(struct kube_request *r)
+static void leave_state(struct kube_request *r)
 {
         struct kube *k = r->k;
 
-        TAILQ_REMOVE(list_of(k, r, r->state), r, link);
-        if (is_counted(r)) {
-                k->n_waiting -= r->state == EXCHANGE_WAITING;
-                k->n_in_flight -= r->state == EXCHANGE_RUNNING;
+        TAILQ_REMOVE(list_for_state(k, r, r->state), r, link);
+        if (is_concurrency_limited(r)) {
+                k->n_waiting -= r->state == KUBE_REQUEST_WAITING;
+                k->n_in_flight -= r->state == KUBE_REQUEST_RUNNING;
         }
 }
 
-static void move(struct kube_request *r, enum exchange_state to)
+static void set_state(struct kube_request *r, enum kube_request_state to)
 {
-        leave(r);
-        enter(r, to);
+        leave_state(r);
+        enter_state(r, to);
 }
 
-static void end_with(struct kube_request *r, int code, const char *words)
+static void fail_request(struct kube_request *r, int code, const char *message)
 {
         if (r->easy)
                 curl_uv_remove(r->k->cu, r->easy);
-        exchange_fail(r, code, words);
-        move(r, EXCHANGE_ENDED);
+        kube_request_fail(r, code, message);
+        set_state(r, KUBE_REQUEST_ENDED);
 }
 
 /* Hands a request to curl. A failure to start is reported through on_done like any other failure. */
-static void start(struct kube_request *r)
+static void start_request(struct kube_request *r)
 {
         struct kube *k = r->k;
-        uint64_t now = uv_now(k->loop), allowed = r->call.timeout_ms;
-        int code = exchange_build(r, &k->server);
+        uint64_t now = uv_now(k->loop), timeout_ms = r->call.timeout_ms;
+        int code = kube_request_prepare(r, &k->transport);
 
         if (code == 0 && !curl_uv_prepare(k->cu, r->easy))
                 code = -ENOMEM;
         if (code == 0)
                 code = curl_uv_add(k->cu, r->easy);
         if (code < 0) {
-                exchange_fail(r, code, err_name(code));
-                move(r, EXCHANGE_ENDED);
+                kube_request_fail(r, code, err_name(code));
+                set_state(r, KUBE_REQUEST_ENDED);
                 return;
         }
-        if (allowed == 0)
-                allowed = r->call.stream ? STREAM_MS : k->limits.request_ms;
-        r->deadline_ms = now + allowed;
+        if (timeout_ms == 0)
+                timeout_ms = r->call.stream ? STREAM_HEADERS_TIMEOUT_MS : k->limits.request_ms;
+        r->deadline_ms = now + timeout_ms;
         r->token_gen = k->token_gen;
         if (TAILQ_EMPTY(&k->running))
-                k->heard_ms = now; /* The client was idle, so measure silence from now. */
-        move(r, EXCHANGE_RUNNING);
+                k->last_activity_ms = now; /* The client was idle, so measure silence from now. */
+        set_state(r, KUBE_REQUEST_RUNNING);
 }
 
 static void start_waiting(struct kube *k)
@@ -247,53 +247,53 @@ static void start_waiting(struct kube *k)
         struct kube_request *r;
 
         while ((r = TAILQ_FIRST(&k->waiting_streams)))
-                start(r);
+                start_request(r);
         while (k->n_in_flight < k->limits.max_in_flight && (r = TAILQ_FIRST(&k->waiting)))
-                start(r);
+                start_request(r);
 }
 
 /* ---- fallback to direct API server addresses ---- */
 
-static void go_direct(struct kube *k)
+static void use_next_fallback(struct kube *k)
 {
-        const struct ip *ip = &k->behind[k->turn++ % k->n_behind];
+        const struct ip *ip = &k->fallback_ips[k->next_fallback++ % k->n_fallback_ips];
         char text[IP_TEXT_MAX];
 
-        (void)snprintf(k->server.direct, sizeof(k->server.direct), ip->family == IP_V6 ? "[%s]:%u" : "%s:%u",
-                ip_format(ip, text), (unsigned)k->behind_port);
-        k->direct_said = false;
+        (void)snprintf(k->transport.fallback_addr, sizeof(k->transport.fallback_addr), ip->family == IP_V6 ? "[%s]:%u" : "%s:%u",
+                ip_format(ip, text), (unsigned)k->fallback_port);
+        k->fallback_logged = false;
 }
 
-static void go_by_service(struct kube *k)
+static void use_service_address(struct kube *k)
 {
-        k->server.direct[0] = '\0';
+        k->transport.fallback_addr[0] = '\0';
 }
 
 /* Called when a transfer has ended. Returns true if the request should be resent to a fallback address: the
  * connection to the Service failed, so nothing was sent, and a fallback address is known. If a transfer to a
  * fallback address failed, switches back to the Service. */
-static bool divert(struct kube_request *r, CURLcode code)
+static bool retry_via_fallback(struct kube_request *r, CURLcode code)
 {
         struct kube *k = r->k;
 
         /* CURLE_WRITE_ERROR means that this client aborted the transfer, so the server is not at fault. */
-        if (r->direct && code != CURLE_OK && code != CURLE_WRITE_ERROR)
-                go_by_service(k);
-        if (r->direct || code != CURLE_COULDNT_CONNECT || k->n_behind == 0 || r->diverted || r->cancelled)
+        if (r->used_fallback && code != CURLE_OK && code != CURLE_WRITE_ERROR)
+                use_service_address(k);
+        if (r->used_fallback || code != CURLE_COULDNT_CONNECT || k->n_fallback_ips == 0 || r->fallback_retried || r->cancelled)
                 return false;
-        if (k->server.direct[0] == '\0')
-                go_direct(k);
-        r->diverted = true;
+        if (k->transport.fallback_addr[0] == '\0')
+                use_next_fallback(k);
+        r->fallback_retried = true;
         return true;
 }
 
-void kube_behind(struct kube *k, const struct ip *ips, size_t n, uint16_t port)
+void kube_set_fallback_servers(struct kube *k, const struct ip *ips, size_t n, uint16_t port)
 {
         if (!k->conf.is_service || n == 0)
                 return;
-        k->n_behind = MIN(n, ARRAY_LEN(k->behind));
-        memcpy(k->behind, ips, k->n_behind * sizeof(*ips));
-        k->behind_port = port;
+        k->n_fallback_ips = MIN(n, ARRAY_LEN(k->fallback_ips));
+        memcpy(k->fallback_ips, ips, k->n_fallback_ips * sizeof(*ips));
+        k->fallback_port = port;
 }
 
 /* ---- liveness and timeouts ---- */
@@ -302,26 +302,26 @@ void kube_behind(struct kube *k, const struct ip *ips, size_t n, uint16_t port)
  * response. */
 static uint64_t liveness_due(const struct kube *k)
 {
-        uint64_t since = MAX(k->heard_ms, k->probe_ms);
+        uint64_t since = MAX(k->last_activity_ms, k->probe_sent_ms);
 
-        if (k->probe && k->grace_ms > since)
-                return k->grace_ms + GRACE_MS;
+        if (k->probe && k->grace_start_ms > since)
+                return k->grace_start_ms + LIVENESS_GRACE_MS;
         return since + k->limits.silence_ms;
 }
 
-static void clock_arm(struct kube *k)
+static void arm_timeout_timer(struct kube *k)
 {
         struct kube_request *r;
         uint64_t due;
 
-        if (k->shut || TAILQ_EMPTY(&k->running)) {
-                (void)uv_timer_stop(&k->clock); /* Cannot fail. */
+        if (k->handles_closing || TAILQ_EMPTY(&k->running)) {
+                (void)uv_timer_stop(&k->timeout_timer); /* Cannot fail. */
                 return;
         }
         due = liveness_due(k);
         TAILQ_FOREACH(r, &k->running, link)
         due = MIN(due, r->deadline_ms);
-        timer_at(&k->clock, on_clock, due);
+        timer_at(&k->timeout_timer, on_timeout_timer, due);
 }
 
 static void on_probe_done(void *ctx, const struct kube_response *res UNUSED)
@@ -341,44 +341,44 @@ static void probe_start(struct kube *k)
                 .ctx = k,
                 .verb = "get",
                 .resource = "livez" };
-        struct kube_request *r = exchange_new(k, &call);
+        struct kube_request *r = kube_request_new(k, &call);
 
-        k->probe_ms = uv_now(k->loop);
+        k->probe_sent_ms = uv_now(k->loop);
         if (!r)
                 return; /* Try again after the next period of silence. */
-        r->probe = true;
+        r->is_probe = true;
         k->probe = r;
-        enter(r, EXCHANGE_WAITING);
-        start(r);
+        enter_state(r, KUBE_REQUEST_WAITING);
+        start_request(r);
 }
 
 /* Fails all running requests and closes all connections. Used when the connections are no longer usable. */
-static void drop_connections(struct kube *k, int code, const char *words)
+static void drop_connections(struct kube *k, int code, const char *message)
 {
         struct kube_request *r;
 
         while ((r = TAILQ_FIRST(&k->running)))
-                end_with(r, code, words);
+                fail_request(r, code, message);
         curl_uv_reset(k->cu);
-        go_by_service(k);
+        use_service_address(k);
         k->reachable = false;
 }
 
-static void liveness(struct kube *k, uint64_t now)
+static void check_liveness(struct kube *k, uint64_t now)
 {
         if (TAILQ_EMPTY(&k->running) || now < liveness_due(k))
                 return;
         if (!k->probe) {
                 probe_start(k);
-        } else if (k->grace_ms <= MAX(k->heard_ms, k->probe_ms)) {
-                k->grace_ms = now;
+        } else if (k->grace_start_ms <= MAX(k->last_activity_ms, k->probe_sent_ms)) {
+                k->grace_start_ms = now;
         } else {
                 series_add(k->probe_failures, 1);
                 drop_connections(k, -ETIMEDOUT, "the server sends nothing any more");
         }
 }
 
-static void on_clock(uv_timer_t *t)
+static void on_timeout_timer(uv_timer_t *t)
 {
         struct kube *k = t->data;
         uint64_t now = uv_now(k->loop);
@@ -386,15 +386,15 @@ static void on_clock(uv_timer_t *t)
 
         if (k->closing)
                 return;
-        if (curl_uv_broken(k->cu))
+        if (curl_uv_is_broken(k->cu))
                 drop_connections(k, -ENOMEM, err_name(-ENOMEM));
-        liveness(k, now);
+        check_liveness(k, now);
         for (r = TAILQ_FIRST(&k->running); r; r = next) {
                 next = TAILQ_NEXT(r, link);
                 if (now >= r->deadline_ms)
-                        end_with(r, -ETIMEDOUT, "no answer in time");
+                        fail_request(r, -ETIMEDOUT, "no answer in time");
         }
-        clock_arm(k);
+        arm_timeout_timer(k);
 }
 
 /* ---- request completion and shutdown ---- */
@@ -406,23 +406,23 @@ static void on_transfer_done(void *ctx, CURL *easy, CURLcode code)
 
         if (curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&r) != CURLE_OK || !r)
                 return;
-        exchange_finish(r, code);
-        if (divert(r, code)) {
-                move(r, EXCHANGE_WAITING);
+        kube_request_finish(r, code);
+        if (retry_via_fallback(r, code)) {
+                set_state(r, KUBE_REQUEST_WAITING);
                 return;
         }
-        if (r->code < 0 && r->code != -ECANCELED && !r->opened && !r->cancelled)
+        if (r->code < 0 && r->code != -ECANCELED && !r->headers_received && !r->cancelled)
                 k->reachable = false;
-        if (r->code == 0 && r->status == 401 && !r->retried && creds_has_files(k->creds)) {
-                r->retried = true; /* The token file may have been replaced since the request was sent. */
-                move(r, EXCHANGE_PARKED);
+        if (r->code == 0 && r->status == 401 && !r->token_retried && creds_has_files(k->creds)) {
+                r->token_retried = true; /* The token file may have been replaced since the request was sent. */
+                set_state(r, KUBE_REQUEST_AWAITING_TOKEN);
                 if (r->token_gen == k->token_gen)
-                        creds_poke(k->creds, uv_now(k->loop), true);
+                        creds_refresh(k->creds, uv_now(k->loop), true);
                 else
-                        move(r, EXCHANGE_WAITING);
+                        set_state(r, KUBE_REQUEST_WAITING);
                 return;
         }
-        move(r, EXCHANGE_ENDED);
+        set_state(r, KUBE_REQUEST_ENDED);
 }
 
 static void on_creds_checked(void *ctx, bool changed)
@@ -432,33 +432,33 @@ static void on_creds_checked(void *ctx, bool changed)
 
         k->token_gen += changed;
         if (changed)
-                exchange_server_renew(&k->server);
-        while ((r = TAILQ_FIRST(&k->parked)))
-                move(r, r->token_gen != k->token_gen && !k->closing ? EXCHANGE_WAITING : EXCHANGE_ENDED);
+                kube_transport_invalidate_handles(&k->transport);
+        while ((r = TAILQ_FIRST(&k->awaiting_token)))
+                set_state(r, r->token_gen != k->token_gen && !k->closing ? KUBE_REQUEST_WAITING : KUBE_REQUEST_ENDED);
 }
 
-static void tell(struct kube_request *r)
+static void complete_request(struct kube_request *r)
 {
         struct kube_response res;
 
-        leave(r);
+        leave_state(r);
         if (r->cancelled)
-                exchange_fail(r, -ECANCELED, "cancelled");
+                kube_request_fail(r, -ECANCELED, "cancelled");
         count_request(r);
-        res = exchange_response(r);
+        res = kube_request_response(r);
         r->call.on_done(r->call.ctx, &res);
-        (void)exchange_free(r);
+        (void)kube_request_free(r);
 }
 
-static void cancel_all(struct exchange_list *list)
+static void cancel_all(struct kube_request_list *list)
 {
         struct kube_request *r;
 
         while ((r = TAILQ_FIRST(list)))
-                end_with(r, -ECANCELED, "cancelled");
+                fail_request(r, -ECANCELED, "cancelled");
 }
 
-static void on_part_closed(void *ctx)
+static void on_child_closed(void *ctx)
 {
         struct kube *k = ctx;
         void (*closed)(void *) = k->closed;
@@ -466,7 +466,7 @@ static void on_part_closed(void *ctx)
 
         if (--k->n_open > 0)
                 return;
-        exchange_server_fini(&k->server);
+        kube_transport_fini(&k->transport);
         kube_conf_fini(&k->conf);
         free(k);
         closed(closed_ctx);
@@ -474,20 +474,20 @@ static void on_part_closed(void *ctx)
 
 static void on_handle_closed(uv_handle_t *h)
 {
-        on_part_closed(h->data);
+        on_child_closed(h->data);
 }
 
-static void shut(struct kube *k)
+static void close_children(struct kube *k)
 {
-        k->shut = true;
+        k->handles_closing = true;
         k->n_open = 4;
-        uv_close((uv_handle_t *)&k->kick, on_handle_closed);
-        uv_close((uv_handle_t *)&k->clock, on_handle_closed);
-        curl_uv_close(k->cu, on_part_closed, k);
-        creds_close(k->creds, on_part_closed, k);
+        uv_close((uv_handle_t *)&k->dispatch_timer, on_handle_closed);
+        uv_close((uv_handle_t *)&k->timeout_timer, on_handle_closed);
+        curl_uv_close(k->cu, on_child_closed, k);
+        creds_close(k->creds, on_child_closed, k);
 }
 
-static void on_kick(uv_timer_t *t)
+static void on_dispatch(uv_timer_t *t)
 {
         struct kube *k = t->data;
         struct kube_request *r, *next;
@@ -498,39 +498,39 @@ static void on_kick(uv_timer_t *t)
         if (closing) {
                 cancel_all(&k->waiting);
                 cancel_all(&k->waiting_streams);
-                cancel_all(&k->parked);
+                cancel_all(&k->awaiting_token);
                 cancel_all(&k->running);
         }
-        if (curl_uv_broken(k->cu))
+        if (curl_uv_is_broken(k->cu))
                 drop_connections(k, -ENOMEM, err_name(-ENOMEM));
         for (r = TAILQ_FIRST(&k->running); r; r = next) {
                 next = TAILQ_NEXT(r, link);
                 if (r->cancelled)
-                        end_with(r, -ECANCELED, "cancelled");
+                        fail_request(r, -ECANCELED, "cancelled");
         }
-        for (unsigned i = 0; i < KICK_BATCH && (r = TAILQ_FIRST(&k->ended)); i++)
-                tell(r);
+        for (unsigned i = 0; i < DISPATCH_BATCH && (r = TAILQ_FIRST(&k->ended)); i++)
+                complete_request(r);
         if (!TAILQ_EMPTY(&k->ended)) {
-                timer_soon(&k->kick, on_kick);
+                timer_soon(&k->dispatch_timer, on_dispatch);
         } else if (closing) {
-                shut(k);
+                close_children(k);
                 return;
         }
         if (!k->closing) {
-                tell_waits(k);
-                creds_poke(k->creds, uv_now(k->loop), false);
+                notify_waiters(k);
+                creds_refresh(k->creds, uv_now(k->loop), false);
                 start_waiting(k);
         }
         count_connections(k);
-        clock_arm(k);
+        arm_timeout_timer(k);
 }
 
 /* ---- public functions ---- */
 
-static void limits_default(struct kube_limits *l)
+static void apply_default_limits(struct kube_limits *l)
 {
         if (l->max_in_flight == 0)
-                l->max_in_flight = N_DEFAULT;
+                l->max_in_flight = IN_FLIGHT_DEFAULT;
         if (l->max_queued == 0)
                 l->max_queued = QUEUE_MAX;
         if (l->request_ms == 0)
@@ -550,7 +550,7 @@ static struct kube *kube_discard(struct kube *k)
                 return NULL;
         (void)curl_uv_free(k->cu);
         (void)creds_free(k->creds);
-        exchange_server_fini(&k->server);
+        kube_transport_fini(&k->transport);
         kube_conf_fini(&k->conf);
         free(k);
         return NULL;
@@ -576,35 +576,35 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
         TAILQ_INIT(&k->waiting);
         TAILQ_INIT(&k->waiting_streams);
         TAILQ_INIT(&k->running);
-        TAILQ_INIT(&k->parked);
+        TAILQ_INIT(&k->awaiting_token);
         TAILQ_INIT(&k->ended);
-        TAILQ_INIT(&k->waits);
+        TAILQ_INIT(&k->waiters);
         k->loop = loop;
         k->reg = reg;
         if (limits)
                 k->limits = *limits;
-        limits_default(&k->limits);
+        apply_default_limits(&k->limits);
         if (conf->exec && !conf->token && !conf->cert_data)
                 return err_set(e, -ENOTSUP,
                         "%s: the credentials are had from a program (exec), which is only supported by kubectl metallb: "
                         "use a token, a token file or a client certificate",
-                        conf->exec_path);
+                        conf->exec_kubeconfig);
         r = kube_conf_copy(&k->conf, conf);
         if (r == 0)
                 r = metrics_init(k);
         if (r == 0)
                 r = creds_new(&k->creds, loop, &k->conf, on_creds_checked, k, e);
         if (r == 0)
-                r = exchange_server_init(&k->server, &k->conf, k->creds, &k->limits, e);
+                r = kube_transport_init(&k->transport, &k->conf, k->creds, &k->limits, e);
         if (r == 0)
                 r = curl_uv_new(&k->cu, loop, on_transfer_done, k);
         if (r < 0)
                 return r;
         curl_uv_start(k->cu);
         creds_start(k->creds);
-        (void)uv_timer_init(loop, &k->kick); /* Cannot fail. */
-        (void)uv_timer_init(loop, &k->clock);
-        k->kick.data = k->clock.data = k;
+        (void)uv_timer_init(loop, &k->dispatch_timer); /* Cannot fail. */
+        (void)uv_timer_init(loop, &k->timeout_timer);
+        k->dispatch_timer.data = k->timeout_timer.data = k;
         *ret = TAKE(k);
         return 0;
 }
@@ -616,17 +616,17 @@ void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx)
         k->closing = true;
         k->closed = closed;
         k->closed_ctx = ctx;
-        kick(k);
+        schedule_dispatch(k);
 }
 
-void kube_rest(struct kube *k)
+void kube_trim_idle_handles(struct kube *k)
 {
-        exchange_server_rest(&k->server);
+        kube_transport_trim_idle(&k->transport);
 }
 
-void kube_gather(struct kube *k, bool yes)
+void kube_set_read_batching(struct kube *k, bool enable)
 {
-        curl_uv_gather(k->cu, yes ? GATHER_MS : 0);
+        curl_uv_set_read_batching(k->cu, enable ? READ_BATCH_MS : 0);
 }
 
 const char *kube_server(const struct kube *k)
@@ -639,7 +639,7 @@ bool kube_reachable(const struct kube *k)
         return k->reachable;
 }
 
-bool kube_grants(const struct kube *k)
+bool kube_has_authorized_stream(const struct kube *k)
 {
         const struct kube_request *r;
 
@@ -649,18 +649,18 @@ bool kube_grants(const struct kube *k)
         return false;
 }
 
-void kube_wait(struct kube *k, struct kube_wait *w)
+void kube_wait_reachable(struct kube *k, struct kube_waiter *w)
 {
         if (k->reachable || w->is_waiting || k->closing)
                 return;
         w->is_waiting = true;
-        TAILQ_INSERT_TAIL(&k->waits, w, link);
+        TAILQ_INSERT_TAIL(&k->waiters, w, link);
 }
 
-void kube_unwait(struct kube *k, struct kube_wait *w)
+void kube_cancel_wait(struct kube *k, struct kube_waiter *w)
 {
         if (w->is_waiting)
-                TAILQ_REMOVE(&k->waits, w, link);
+                TAILQ_REMOVE(&k->waiters, w, link);
         w->is_waiting = false;
 }
 
@@ -682,10 +682,10 @@ int kube_send(struct kube *k, struct kube_request **ret, const struct kube_call 
                 return -ECANCELED;
         if (!call->stream && k->n_waiting >= k->limits.max_queued)
                 return -ENOBUFS;
-        r = exchange_new(k, call);
+        r = kube_request_new(k, call);
         if (!r)
                 return -ENOMEM;
-        enter(r, EXCHANGE_WAITING);
+        enter_state(r, KUBE_REQUEST_WAITING);
         if (ret)
                 *ret = r;
         return 0;
@@ -694,10 +694,10 @@ int kube_send(struct kube *k, struct kube_request **ret, const struct kube_call 
 void kube_cancel(struct kube_request *r)
 {
         r->cancelled = true;
-        if (r->state == EXCHANGE_WAITING || r->state == EXCHANGE_PARKED)
-                move(r, EXCHANGE_ENDED);
+        if (r->state == KUBE_REQUEST_WAITING || r->state == KUBE_REQUEST_AWAITING_TOKEN)
+                set_state(r, KUBE_REQUEST_ENDED);
         else
                 /* The caller may be inside a curl callback, so leave the removal from curl to
                  * on_dispatch(). */
-                kick(r->k);
+                schedule_dispatch(r->k);
 }

@@ -16,7 +16,7 @@
 #define IN_CLUSTER_DIR "/var/run/secrets/kubernetes.io/serviceaccount"
 #define FILES_MAX      16 /* Maximum number of files used from $KUBECONFIG. */
 
-static char *join(const char *dir, const char *name)
+static char *join_path(const char *dir, const char *name)
 {
         struct buf b = BUF_INIT;
         char *p;
@@ -33,7 +33,7 @@ int kube_conf_in_cluster(
         struct kube_conf *ret, const char *dir, const char *host, const char *port, struct err *e)
 {
         CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
-        CLEANUP(freep) char *ns_file = join(dir, "namespace"), *probe = NULL;
+        CLEANUP(freep) char *ns_file = join_path(dir, "namespace"), *token = NULL;
         struct buf server = BUF_INIT;
         /* The kubelet also sets this variable to the Service's cluster IP. Users who point
          * KUBERNETES_SERVICE_HOST at their own proxy leave this variable unchanged, so comparing the two
@@ -46,14 +46,14 @@ int kube_conf_in_cluster(
         buf_addf(&server, strchr(host, ':') ? "https://[%s]:%s" : "https://%s:%s", host, port);
         c.server = buf_take(&server);
         buf_fini(&server);
-        c.token_file = join(dir, "token");
-        c.ca_file = join(dir, "ca.crt");
+        c.token_file = join_path(dir, "token");
+        c.ca_file = join_path(dir, "ca.crt");
         if (!c.server || !c.token_file || !c.ca_file || !ns_file)
                 return -ENOMEM;
-        r = file_read(&probe, c.token_file, &stamp, e);
+        r = file_read(&token, c.token_file, &stamp, e);
         if (r < 0)
                 return err_wrap(e, r, "service account token");
-        OPENSSL_cleanse(probe, strlen(probe));
+        OPENSSL_cleanse(token, strlen(token));
         r = file_read(&c.ns, ns_file, &stamp, NULL);
         if (r == -ENOMEM)
                 /* Other errors are ignored, because a Pod can be given its namespace in other ways. */
@@ -78,7 +78,7 @@ static int load_file(cJSON **ret, const char *path, struct err *e)
 
 /* If @is_required is true, @list is one file name and the file must exist. Otherwise @list is a
  * colon-separated list of files, some of which may be missing. */
-static int load_files(struct kube_conf *ret, const char *list, bool must, const char *context, struct err *e)
+static int load_files(struct kube_conf *ret, const char *list, bool is_required, const char *context, struct err *e)
 {
         CLEANUP(freep) char *copy = strdup(list);
         struct kubeconfig_file files[FILES_MAX];
@@ -86,20 +86,20 @@ static int load_files(struct kube_conf *ret, const char *list, bool must, const 
         char *rest = copy;
         int r = copy ? 0 : -ENOMEM;
 
-        for (const char *path; r == 0 && n < FILES_MAX && (path = strsep(&rest, must ? "" : ":"));) {
+        for (const char *path; r == 0 && n < FILES_MAX && (path = strsep(&rest, is_required ? "" : ":"));) {
                 if (path[0] == '\0')
                         continue;
                 files[n] = (struct kubeconfig_file){ .tree = NULL, .path = path };
                 r = load_file(&files[n].tree, path, e);
                 if (r == 0)
                         n++;
-                else if (r == -ENOENT && !must)
+                else if (r == -ENOENT && !is_required)
                         r = 0;
         }
         if (r == 0 && n == 0)
                 r = err_set(e, -ENOENT, "no kubeconfig at %s", list);
         if (r == 0)
-                r = kubeconfig_pick(ret, files, n, context, e);
+                r = kubeconfig_resolve(ret, files, n, context, e);
         for (size_t i = 0; i < n; i++)
                 cJSON_Delete(files[i].tree);
         return r;
@@ -119,7 +119,7 @@ int kube_conf_load(struct kube_conf *ret, const char *path, const char *context,
                 return load_files(ret, env, false, context, e);
         if (host && host[0] != '\0' && port && port[0] != '\0')
                 return kube_conf_in_cluster(ret, IN_CLUSTER_DIR, host, port, e);
-        fallback = join(home ? home : "", ".kube/config");
+        fallback = join_path(home ? home : "", ".kube/config");
         if (!fallback)
                 return -ENOMEM;
         r = load_files(ret, fallback, true, context, e);

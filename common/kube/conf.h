@@ -17,8 +17,8 @@ struct kube_conf { /* The struct owns all its strings. A setting that is not con
         char *tls_server_name;
         /* The user's exec credential plugin configuration as JSON, and the path of the kubeconfig that
          * contains it. See execrun.h. */
-        char *exec, *exec_path;
-        char *as; /* Impersonate-* request headers, one per line. */
+        char *exec, *exec_kubeconfig;
+        char *impersonate_headers; /* Impersonate-* request headers, one per line. */
         char *proxy_url; /* NULL means that HTTPS_PROXY, HTTP_PROXY and NO_PROXY apply, as in client-go. */
         bool is_service; /* True if `server` is the cluster IP of the Service default/kubernetes. */
         bool insecure; /* Skips verification of the server certificate. Only a kubeconfig can set this. */

@@ -30,42 +30,42 @@
 #define GROUP        "metallb.io"
 #define VERSION_NAME "v1beta1"
 #define RESOURCE     "configurationstates"
-#define ECHO_MS      10000 /* How long to wait for the watch to deliver this process's own write. */
+#define OBSERVE_WRITE_TIMEOUT_MS      10000 /* How long to wait for the watch to deliver this process's own write. */
 /* Maximum size of the error text in bytes. A condition's message is limited to 32,768. */
 #define ERRORS_MAX 30000
-#define PREFIX     "configuration error: "
+#define ERROR_PREFIX     "configuration error: "
 
-enum phase { IDLE, SENT, ECHOING, PAUSING, UNDONE };
-enum need { NOTHING, CREATE, METADATA, STATUS };
+enum confstate_phase { PHASE_IDLE, PHASE_WRITING, PHASE_AWAITING_WATCH, PHASE_BACKOFF_FAILED, PHASE_BACKOFF_REVERTED };
+enum confstate_action { ACTION_NONE, ACTION_CREATE, ACTION_PATCH_METADATA, ACTION_PATCH_STATUS };
 
 struct confstate {
         struct kube *kube;
         struct informer *informer;
         char *ns, *name, *node; /* `node` is NULL for the controller. */
         char *pod, *uid;
-        bool reported, judges_nothing;
+        bool has_result, skips_validation;
         enum confstate_result result;
-        const char *key; /* NULL if no annotation is to be set. */
+        const char *annotation_key; /* NULL if no annotation is to be set. */
         char *annotation;
         char *message; /* Desired condition message and errorSummary; "" if there is no error. */
-        enum phase phase;
+        enum confstate_phase phase;
         /* Kind of the last write, used to detect that the write had no effect. ACTION_NONE if the write
          * failed, the object is up to date, or the desired state has changed since. */
-        enum need wrote;
-        char echo[64]; /* resourceVersion of the last write, which the watch has to deliver. */
+        enum confstate_action last_action;
+        char written_rv[64]; /* resourceVersion of the last write, which the watch has to deliver. */
         struct kube_request *request;
         uv_timer_t timer;
         struct backoff backoff;
         struct rng rng;
-        struct right rights[STATUS + 1]; /* Indexed by enum confstate_action. */
-        bool said; /* A failure has been logged; cleared when a write or the watch succeeds. */
+        struct permission_state permissions[ACTION_PATCH_STATUS + 1]; /* Indexed by enum confstate_action. */
+        bool failure_logged; /* A failure has been logged; cleared when a write or the watch succeeds. */
         bool closing;
         unsigned n_open; /* References held by the informer, the timer and the request in flight. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-struct stored { /* A decoded ConfigurationState, as cached by the informer. */
+struct confstate_cached { /* A decoded ConfigurationState, as cached by the informer. */
         struct object meta;
         const char *result, *summary;
         struct condition_list conditions;
@@ -74,7 +74,7 @@ struct stored { /* A decoded ConfigurationState, as cached by the informer. */
         const char *owners;
 };
 
-static int fill_owners(struct stored *s, const cJSON *list)
+static int fill_owners(struct confstate_cached *s, const cJSON *list)
 {
         struct arena *a = s->meta.arena;
         const cJSON *item;
@@ -95,9 +95,9 @@ static int fill_owners(struct stored *s, const cJSON *list)
         return 0;
 }
 
-static int fill(struct object *o, const cJSON *json)
+static int fill_object(struct object *o, const cJSON *json)
 {
-        struct stored *s = (struct stored *)o;
+        struct confstate_cached *s = (struct confstate_cached *)o;
         const cJSON *status = json_at(json, "status");
 
         s->result = object_text(o->arena, status, "result");
@@ -108,7 +108,7 @@ static int fill(struct object *o, const cJSON *json)
 
 static int decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct stored), .fill = fill };
+        static const struct object_kind kind = { .size = sizeof(struct confstate_cached), .fill = fill_object };
 
         return object_build(ret, &kind, json);
 }
@@ -139,18 +139,18 @@ static bool label_is(const struct object *o, const char *key, const char *want)
         return have && strcmp(have, want) == 0;
 }
 
-static bool annotation_is_right(const struct confstate *c, const struct stored *s)
+static bool annotation_matches(const struct confstate *c, const struct confstate_cached *s)
 {
-        const char *have = c->key ? kv_get(&s->meta.annotations, c->key) : NULL;
+        const char *have = c->annotation_key ? kv_get(&s->meta.annotations, c->annotation_key) : NULL;
 
-        return !c->key || (have && strcmp(have, c->annotation) == 0);
+        return !c->annotation_key || (have && strcmp(have, c->annotation) == 0);
 }
 
-static bool metadata_is_right(const struct confstate *c, const struct stored *s)
+static bool metadata_matches(const struct confstate *c, const struct confstate_cached *s)
 {
         char node[LABEL_VALUE_MAX];
 
-        if (!annotation_is_right(c, s))
+        if (!annotation_matches(c, s))
                 return false;
 
         if (!label_is(&s->meta, "metallb.io/component-type", component(c)))
@@ -160,12 +160,12 @@ static bool metadata_is_right(const struct confstate *c, const struct stored *s)
         return !c->uid || str_list_has(&s->owner_uids, c->uid);
 }
 
-static bool status_is_right(const struct confstate *c, const struct stored *s)
+static bool status_matches(const struct confstate *c, const struct confstate_cached *s)
 {
         const struct condition *k = condition_get(&s->conditions, condition_type(c));
 
-        if (!c->reported)
-                return !c->judges_nothing || s->result[0] != '\0';
+        if (!c->has_result)
+                return !c->skips_validation || s->result[0] != '\0';
         if (strcmp(s->result, result_text(c->result)) != 0 || strcmp(s->summary, c->message) != 0)
                 return false;
         if (c->result == CONFSTATE_UNKNOWN)
@@ -179,7 +179,7 @@ static bool status_is_right(const struct confstate *c, const struct stored *s)
 /* Appends the desired labels, annotation and owners. @s is the existing object, or NULL if there is none yet.
  * Other owners are kept, because their Pods may still be running and would add themselves again. The garbage
  * collector removes owners that no longer exist. */
-static void add_metadata(struct buf *b, const struct confstate *c, const struct stored *s)
+static void add_metadata(struct buf *b, const struct confstate *c, const struct confstate_cached *s)
 {
         char node[LABEL_VALUE_MAX];
 
@@ -189,8 +189,8 @@ static void add_metadata(struct buf *b, const struct confstate *c, const struct 
                 buf_add_json(b, label_value(node, c->node));
         }
         buf_adds(b, "}");
-        if (c->key) {
-                buf_addf(b, ",\"annotations\":{\"%s\":", c->key);
+        if (c->annotation_key) {
+                buf_addf(b, ",\"annotations\":{\"%s\":", c->annotation_key);
                 buf_add_json(b, c->annotation);
                 buf_adds(b, "}");
         }
@@ -220,7 +220,7 @@ static void add_object(struct buf *b, const struct confstate *c)
 
 /* Appends a status patch that replaces the whole list of conditions, which no other writer shares.
  * lastTransitionTime is kept if the condition's status is unchanged. */
-static void add_status(struct buf *b, const struct confstate *c, const struct stored *s)
+static void add_status(struct buf *b, const struct confstate *c, const struct confstate_cached *s)
 {
         const struct condition *before = condition_get(&s->conditions, condition_type(c));
         const char *status = c->result == CONFSTATE_VALID ? "True" : "False";
@@ -248,9 +248,9 @@ static void add_status(struct buf *b, const struct confstate *c, const struct st
 
 /* ---- reconciling, one request at a time ---- */
 
-static void step(struct confstate *c);
+static void reconcile(struct confstate *c);
 
-static void one_less(struct confstate *c)
+static void release_ref(struct confstate *c)
 {
         void (*closed)(void *ctx) = c->closed;
         void *ctx = c->closed_ctx;
@@ -275,60 +275,60 @@ static void on_timer(uv_timer_t *t)
 
         if (c->closing)
                 return;
-        c->phase = IDLE;
-        step(c);
+        c->phase = PHASE_IDLE;
+        reconcile(c);
 }
 
-static void pause_for(struct confstate *c, enum phase phase, uint64_t ms)
+static void wait_in_phase(struct confstate *c, enum confstate_phase phase, uint64_t ms)
 {
         c->phase = phase;
         (void)uv_timer_start(&c->timer, on_timer, ms, 0); /* Cannot fail, because the callback is not NULL. */
 }
 
-static void complain(struct confstate *c, int code, const char *words)
+static void log_failure_once(struct confstate *c, int code, const char *message)
 {
-        if (c->said || (code != ERR_DENIED && code != ERR_MISSING && code != ERR_REJECTED))
+        if (c->failure_logged || (code != ERR_DENIED && code != ERR_MISSING && code != ERR_REJECTED))
                 return;
-        c->said = true;
+        c->failure_logged = true;
         log_warn("the ConfigurationState cannot be kept up to date; nothing else depends on it",
-                F_STR("name", c->name), F_STR("reason", words), F_STR("mend", kube_mend(code)), F_ERR(code));
+                F_STR("name", c->name), F_STR("reason", message), F_STR("mend", kube_error_hint(code)), F_ERR(code));
 }
 
 /* Stores the response's resourceVersion in c->written_rv, or "" if the response cannot be parsed. */
-static void read_echo(struct confstate *c, const struct kube_response *res)
+static void save_written_rv(struct confstate *c, const struct kube_response *res)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
 
-        c->echo[0] = '\0';
+        c->written_rv[0] = '\0';
         if (json_parse(&tree, res->body, res->len) == 0)
                 (void)snprintf(
-                        c->echo, sizeof(c->echo), "%s", json_str_at(tree, "metadata.resourceVersion", ""));
+                        c->written_rv, sizeof(c->written_rv), "%s", json_str_at(tree, "metadata.resourceVersion", ""));
 }
 
-static bool is_echo(const struct confstate *c, const struct object *o)
+static bool is_written_version(const struct confstate *c, const struct object *o)
 {
-        return o && strcmp(o->resource_version, c->echo) == 0;
+        return o && strcmp(o->resource_version, c->written_rv) == 0;
 }
 
 static void on_done(void *ctx, const struct kube_response *res)
 {
         struct confstate *c = ctx;
-        int code = judge_write(c->kube, &c->rights[c->wrote], res);
+        int code = denied_classify_write(c->kube, &c->permissions[c->last_action], res);
 
         c->request = NULL;
         if (!c->closing && code == 0) {
-                c->said = false;
-                read_echo(c, res);
-                pause_for(c, ECHOING, is_echo(c, informer_get(c->informer, c->ns, c->name)) ? 0 : ECHO_MS);
+                c->failure_logged = false;
+                save_written_rv(c, res);
+                wait_in_phase(c, PHASE_AWAITING_WATCH, is_written_version(c, informer_get(c->informer, c->ns, c->name)) ? 0 : OBSERVE_WRITE_TIMEOUT_MS);
         } else if (!c->closing) {
-                complain(c, code, res->error);
-                c->wrote = NOTHING;
-                pause_for(c, PAUSING, backoff_next_after(&c->backoff, &c->rng, res->retry_after_s));
+                log_failure_once(c, code, res->error);
+                c->last_action = ACTION_NONE;
+                wait_in_phase(c, PHASE_BACKOFF_FAILED, backoff_next_after(&c->backoff, &c->rng, res->retry_after_s));
         }
-        one_less(c);
+        release_ref(c);
 }
 
-static void send_it(
+static void send_write(
         struct confstate *c, const char *method, const char *name, const char *sub, const struct buf *body)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
@@ -347,54 +347,54 @@ static void send_it(
         kube_path(&path, GROUP, VERSION_NAME, c->ns, RESOURCE, name, sub);
         with_path.path = buf_str(&path);
         if (!buf_ok(body) || !buf_ok(&path) || kube_send(c->kube, &c->request, &with_path) < 0) {
-                c->wrote = NOTHING;
-                pause_for(c, PAUSING, backoff_next(&c->backoff, &c->rng));
+                c->last_action = ACTION_NONE;
+                wait_in_phase(c, PHASE_BACKOFF_FAILED, backoff_next(&c->backoff, &c->rng));
                 return;
         }
         c->n_open++;
-        c->phase = SENT;
+        c->phase = PHASE_WRITING;
 }
 
-static enum need need_of(const struct confstate *c, const struct stored *s)
+static enum confstate_action next_action(const struct confstate *c, const struct confstate_cached *s)
 {
         if (!s)
-                return CREATE;
-        if (!metadata_is_right(c, s))
-                return METADATA;
-        return status_is_right(c, s) ? NOTHING : STATUS;
+                return ACTION_CREATE;
+        if (!metadata_matches(c, s))
+                return ACTION_PATCH_METADATA;
+        return status_matches(c, s) ? ACTION_NONE : ACTION_PATCH_STATUS;
 }
 
-static void step(struct confstate *c)
+static void reconcile(struct confstate *c)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        const struct stored *s;
-        enum need need;
+        const struct confstate_cached *s;
+        enum confstate_action action;
 
-        if (c->closing || c->phase != IDLE || !informer_is_synced(c->informer))
+        if (c->closing || c->phase != PHASE_IDLE || !informer_is_synced(c->informer))
                 return;
-        s = (const struct stored *)informer_get(c->informer, c->ns, c->name);
-        need = need_of(c, s);
-        if (need != NOTHING && need == c->wrote) {
-                c->wrote = NOTHING;
-                pause_for(c, UNDONE, backoff_next(&c->backoff, &c->rng));
+        s = (const struct confstate_cached *)informer_get(c->informer, c->ns, c->name);
+        action = next_action(c, s);
+        if (action != ACTION_NONE && action == c->last_action) {
+                c->last_action = ACTION_NONE;
+                wait_in_phase(c, PHASE_BACKOFF_REVERTED, backoff_next(&c->backoff, &c->rng));
                 return;
         }
-        c->wrote = need;
-        switch (need) {
-        case NOTHING: backoff_reset(&c->backoff); break;
-        case CREATE:
+        c->last_action = action;
+        switch (action) {
+        case ACTION_NONE: backoff_reset(&c->backoff); break;
+        case ACTION_CREATE:
                 add_object(&body, c);
-                send_it(c, "POST", NULL, NULL, &body);
+                send_write(c, "POST", NULL, NULL, &body);
                 break;
-        case METADATA:
+        case ACTION_PATCH_METADATA:
                 buf_adds(&body, "{\"metadata\":{");
                 add_metadata(&body, c, s);
                 buf_adds(&body, "}}");
-                send_it(c, "PATCH", c->name, NULL, &body);
+                send_write(c, "PATCH", c->name, NULL, &body);
                 break;
-        case STATUS:
+        case ACTION_PATCH_STATUS:
                 add_status(&body, c, s);
-                send_it(c, "PATCH", c->name, "status", &body);
+                send_write(c, "PATCH", c->name, "status", &body);
                 break;
         }
 }
@@ -404,39 +404,39 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         struct confstate *c = ctx;
 
         (void)old;
-        if (c->closing || (c->phase != IDLE && c->phase != ECHOING))
+        if (c->closing || (c->phase != PHASE_IDLE && c->phase != PHASE_AWAITING_WATCH))
                 return;
         /* Reconcile from the timer instead of directly, because the informer is still in the middle of its
          * update. */
-        if (c->phase == IDLE || !now || is_echo(c, now))
-                pause_for(c, ECHOING, 0);
+        if (c->phase == PHASE_IDLE || !now || is_written_version(c, now))
+                wait_in_phase(c, PHASE_AWAITING_WATCH, 0);
 }
 
 static void on_synced(void *ctx)
 {
-        step(ctx);
+        reconcile(ctx);
 }
 
-static void on_state(void *ctx, bool ok, int code, const char *words)
+static void on_state(void *ctx, bool ok, int code, const char *message)
 {
         struct confstate *c = ctx;
 
         if (ok)
-                c->said = false;
+                c->failure_logged = false;
         else if (!c->closing)
-                complain(c, code, words);
+                log_failure_once(c, code, message);
 }
 
 /* ---- lifecycle and setters ---- */
 
 static void on_informer_closed(void *ctx)
 {
-        one_less(ctx);
+        release_ref(ctx);
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        one_less(container_of((uv_timer_t *)h, struct confstate, timer));
+        release_ref(container_of((uv_timer_t *)h, struct confstate, timer));
 }
 
 /* Only valid before any libuv handle has been opened. */
@@ -453,7 +453,7 @@ static struct confstate *confstate_free(struct confstate *c)
 }
 DEFINE_CLEANUP(struct confstate, confstate_free);
 
-static int name_it(struct confstate *c, const struct confstate_conf *conf)
+static int init_names(struct confstate *c, const struct confstate_conf *conf)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
 
@@ -474,11 +474,11 @@ int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstat
 
         if (!c)
                 return -ENOMEM;
-        r = name_it(c, conf);
+        r = init_names(c, conf);
         if (r < 0)
                 return r;
         c->kube = conf->kube;
-        c->judges_nothing = conf->judges_nothing;
+        c->skips_validation = conf->skips_validation;
         c->backoff = (struct backoff){ .base_ms = 1000, .cap_ms = 300000 };
         c->rng.state = uv_hrtime() ^ (uint64_t)getpid();
         kube_path(&path, GROUP, VERSION_NAME, conf->ns, RESOURCE, NULL, NULL);
@@ -494,7 +494,7 @@ int confstate_new(struct confstate **ret, uv_loop_t *loop, const struct confstat
                         .on_change = on_change,
                         .on_synced = on_synced,
                         .on_state = on_state,
-                        .is_patient = true,
+                        .debounce_denials = true,
                         .ctx = c });
         if (r < 0)
                 return r;
@@ -520,12 +520,12 @@ void confstate_close(struct confstate *c, void (*closed)(void *ctx), void *ctx)
 
 /* Reconciles after the desired state has changed. Ends the backoff for a reverted write, because that backoff
  * concerned the previous desired state. */
-static void renew(struct confstate *c)
+static void on_desired_changed(struct confstate *c)
 {
-        c->wrote = NOTHING;
-        if (c->phase == UNDONE)
-                pause_for(c, ECHOING, 0);
-        step(c);
+        c->last_action = ACTION_NONE;
+        if (c->phase == PHASE_BACKOFF_REVERTED)
+                wait_in_phase(c, PHASE_AWAITING_WATCH, 0);
+        reconcile(c);
 }
 
 void confstate_set_owner(struct confstate *c, const char *pod, const char *uid)
@@ -541,7 +541,7 @@ void confstate_set_owner(struct confstate *c, const char *pod, const char *uid)
         free(c->uid);
         c->pod = own_pod;
         c->uid = own_uid;
-        renew(c);
+        on_desired_changed(c);
 }
 
 void confstate_annotate(struct confstate *c, const char *key, const char *text)
@@ -555,13 +555,13 @@ void confstate_annotate(struct confstate *c, const char *key, const char *text)
                 return;
         free(c->annotation);
         c->annotation = copy;
-        c->key = key;
-        renew(c);
+        c->annotation_key = key;
+        on_desired_changed(c);
 }
 
 /* Returns "configuration error: <errors>", truncated at a UTF-8 character boundary, or "" if the result is
  * not CONFSTATE_INVALID. */
-static char *message_of(enum confstate_result result, const char *errors)
+static char *format_message(enum confstate_result result, const char *errors)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         size_t len = strlen(errors);
@@ -572,7 +572,7 @@ static char *message_of(enum confstate_result result, const char *errors)
                         len--;
         }
         if (result == CONFSTATE_INVALID) {
-                buf_adds(&b, PREFIX);
+                buf_adds(&b, ERROR_PREFIX);
                 buf_add(&b, errors, len);
         }
         return buf_take(&b);
@@ -580,17 +580,17 @@ static char *message_of(enum confstate_result result, const char *errors)
 
 void confstate_report(struct confstate *c, enum confstate_result result, const char *errors)
 {
-        char *message = message_of(result, errors ? errors : "");
+        char *message = format_message(result, errors ? errors : "");
 
         if (!message)
                 return; /* Out of memory: a later report updates the status. */
-        if (c->reported && c->result == result && strcmp(c->message, message) == 0) {
+        if (c->has_result && c->result == result && strcmp(c->message, message) == 0) {
                 free(message);
                 return;
         }
         free(c->message);
         c->message = message;
         c->result = result;
-        c->reported = true;
-        renew(c);
+        c->has_result = true;
+        on_desired_changed(c);
 }

@@ -26,7 +26,7 @@ struct confstate_conf { /* Copied by confstate_new(). */
         const char *node;
         /* True if the caller will never call confstate_report(). The result is then set to Unknown, unless
          * another process has already set a result. */
-        bool judges_nothing;
+        bool skips_validation;
 };
 
 /* Starts maintaining the object. The condition type is configReconcilerValid for a speaker and

@@ -12,15 +12,15 @@
 #include "common/runtime/timer.h"
 
 /* Minimum time between routine checks. No checks run while the client sends no requests. */
-#define LOOK_MS 1000
+#define CHECK_INTERVAL_MS 1000
 
-struct part {
+struct creds_source {
         char *path; /* NULL if the credential does not come from a file. */
         char *text; /* NULL if the credential is not configured. */
         struct file_stamp stamp;
 };
 
-struct look {
+struct creds_check {
         uv_work_t work;
         const char *path[CREDS_PARTS]; /* Borrowed from creds.parts, where the paths never change. */
         struct file_stamp stamp[CREDS_PARTS];
@@ -30,10 +30,10 @@ struct look {
 
 struct creds {
         uv_loop_t *loop;
-        struct part parts[CREDS_PARTS];
-        struct look look;
-        bool looking, again, closing, has_files;
-        uint64_t next_look_ms;
+        struct creds_source parts[CREDS_PARTS];
+        struct creds_check check;
+        bool checking, check_again, closing, has_files;
+        uint64_t next_check_ms;
         void (*on_checked)(void *ctx, bool changed);
         void *ctx;
         void (*closed)(void *ctx);
@@ -42,9 +42,9 @@ struct creds {
         uv_timer_t defer;
 };
 
-static void look_start(struct creds *c);
+static void check_start(struct creds *c);
 
-static char *wipe(char *text)
+static char *wipe_and_free(char *text)
 {
         if (text)
                 OPENSSL_cleanse(text, strlen(text));
@@ -58,15 +58,15 @@ struct creds *creds_free(struct creds *c)
                 return NULL;
         for (int i = 0; i < CREDS_PARTS; i++) {
                 free(c->parts[i].path);
-                c->parts[i].text = wipe(c->parts[i].text);
-                c->look.text[i] = wipe(c->look.text[i]);
+                c->parts[i].text = wipe_and_free(c->parts[i].text);
+                c->check.text[i] = wipe_and_free(c->check.text[i]);
         }
         free(c);
         return NULL;
 }
 DEFINE_CLEANUP(struct creds, creds_free);
 
-static int part_init(struct part *p, const char *path, const char *text, struct err *e)
+static int part_init(struct creds_source *p, const char *path, const char *text, struct err *e)
 {
         if (path) {
                 p->path = strdup(path);
@@ -90,7 +90,7 @@ int creds_new(struct creds **ret, uv_loop_t *loop, const struct kube_conf *conf,
         c->loop = loop;
         c->on_checked = on_checked;
         c->ctx = ctx;
-        c->look.work.data = c;
+        c->check.work.data = c;
         r = part_init(&c->parts[CREDS_TOKEN], conf->token_file, conf->token, e);
         if (r == 0)
                 r = part_init(&c->parts[CREDS_CA], conf->ca_data ? NULL : conf->ca_file, conf->ca_data, e);
@@ -135,9 +135,9 @@ static void on_defer_closed(uv_handle_t *h)
 }
 
 /* Runs on the worker thread. Reads every file whose stamp has changed. */
-static void look_work(uv_work_t *work)
+static void check_files(uv_work_t *work)
 {
-        struct look *l = container_of(work, struct look, work);
+        struct creds_check *l = container_of(work, struct creds_check, work);
 
         for (int i = 0; i < CREDS_PARTS; i++) {
                 struct file_stamp now;
@@ -150,67 +150,67 @@ static void look_work(uv_work_t *work)
         }
 }
 
-static void look_done(uv_work_t *work, int status UNUSED)
+static void on_check_done(uv_work_t *work, int status UNUSED)
 {
-        struct creds *c = container_of(work, struct creds, look.work);
+        struct creds *c = container_of(work, struct creds, check.work);
         bool changed = false;
 
-        c->looking = false;
+        c->checking = false;
         if (c->closing) {
                 uv_close((uv_handle_t *)&c->defer, on_defer_closed);
                 return;
         }
         for (int i = 0; i < CREDS_PARTS; i++) {
-                struct part *p = &c->parts[i];
+                struct creds_source *p = &c->parts[i];
 
-                if (!c->look.text[i])
+                if (!c->check.text[i])
                         continue;
-                changed |= strcmp(p->text ? p->text : "", c->look.text[i]) != 0;
-                (void)wipe(p->text);
-                p->text = TAKE(c->look.text[i]);
-                p->stamp = c->look.stamp[i];
+                changed |= strcmp(p->text ? p->text : "", c->check.text[i]) != 0;
+                (void)wipe_and_free(p->text);
+                p->text = TAKE(c->check.text[i]);
+                p->stamp = c->check.stamp[i];
         }
-        if (c->again) {
-                c->again = false;
-                look_start(c);
-                if (c->looking && !changed)
+        if (c->check_again) {
+                c->check_again = false;
+                check_start(c);
+                if (c->checking && !changed)
                         return; /* Let the check that has just started report the result. */
         }
         c->on_checked(c->ctx, changed);
 }
 
-static void look_start(struct creds *c)
+static void check_start(struct creds *c)
 {
-        struct look *l = &c->look;
+        struct creds_check *l = &c->check;
 
         for (int i = 0; i < CREDS_PARTS; i++) {
                 l->path[i] = c->parts[i].path;
                 l->stamp[i] = c->parts[i].stamp;
                 l->text[i] = NULL;
         }
-        c->looking = uv_queue_work(c->loop, &l->work, look_work, look_done) == 0;
+        c->checking = uv_queue_work(c->loop, &l->work, check_files, on_check_done) == 0;
 }
 
 static void on_defer(uv_timer_t *t)
 {
         struct creds *c = t->data;
 
-        if (!c->closing && !c->looking)
+        if (!c->closing && !c->checking)
                 c->on_checked(c->ctx, false);
 }
 
-void creds_poke(struct creds *c, uint64_t now_ms, bool urgent)
+void creds_refresh(struct creds *c, uint64_t now_ms, bool urgent)
 {
-        if (c->closing || (!urgent && (!c->has_files || now_ms < c->next_look_ms)))
+        if (c->closing || (!urgent && (!c->has_files || now_ms < c->next_check_ms)))
                 return;
-        c->next_look_ms = now_ms + LOOK_MS;
-        if (c->looking) {
-                c->again |= urgent;
+        c->next_check_ms = now_ms + CHECK_INTERVAL_MS;
+        if (c->checking) {
+                c->check_again |= urgent;
                 return;
         }
         if (c->has_files)
-                look_start(c);
-        if (urgent && !c->looking)
+                check_start(c);
+        if (urgent && !c->checking)
                 timer_soon(&c->defer, on_defer);
 }
 
@@ -221,6 +221,6 @@ void creds_close(struct creds *c, void (*closed)(void *ctx), void *ctx)
         c->closing = true;
         c->closed = closed;
         c->closed_ctx = ctx;
-        if (!c->looking)
+        if (!c->checking)
                 uv_close((uv_handle_t *)&c->defer, on_defer_closed);
 }

@@ -33,4 +33,4 @@ bool creds_has_files(const struct creds *c);
 /* Checks the files for changes in the background. Without @urgent, a check starts only if @now_ms (loop time)
  * is at least one second after the previous check. With @urgent, a check starts immediately; if a check is
  * already running, another follows, because the running check may have missed the change. */
-void creds_poke(struct creds *c, uint64_t now_ms, bool urgent);
+void creds_refresh(struct creds *c, uint64_t now_ms, bool urgent);

@@ -28,30 +28,30 @@
 /* TCP keepalive detects a vanished peer on an idle connection in about 14 s: one probe after 5 s of silence,
  * then two more probes 3 s apart. Unacknowledged data fails the connection after 10 s (TCP user timeout, RFC
  * 5482). On Linux, that timeout also limits the keepalives. */
-#define KEEP_IDLE_S     5
-#define KEEP_INTERVAL_S 3
-#define KEEP_COUNT      3
+#define KEEPALIVE_IDLE_S     5
+#define KEEPALIVE_INTERVAL_S 3
+#define KEEPALIVE_COUNT      3
 #define USER_TIMEOUT_MS 10000
 
-#define REST_MS 50 /* After this long without data, a burst is over and the next data is read immediately. */
+#define BATCH_RESET_MS 50 /* After this long without data, a burst is over and the next data is read immediately. */
 
-struct sock {
+struct curl_uv_socket {
         uv_poll_t poll; /* Must finish closing before the struct is freed. */
         struct curl_uv *cu;
-        struct sock *next; /* The socket is in cu->socks for as long as curl wants it polled. */
+        struct curl_uv_socket *next; /* The socket is in cu->socks for as long as curl wants it polled. */
         curl_socket_t fd;
         int events; /* libuv events that curl is waiting for. */
-        uint64_t read_ms; /* Time at which this socket was last read. */
+        uint64_t last_read_ms; /* Time at which this socket was last read. */
 };
 
 struct curl_uv {
         uv_loop_t *loop;
         CURLM *multi; /* NULL after a reset, until the next transfer creates a new multi handle. */
-        uv_timer_t timer, pause;
-        uint32_t gather_ms; /* Upper limit for batch_ms; 0 disables read batching. */
-        uint32_t gap_ms; /* Current delay between reads. */
-        uint64_t read_ms; /* Time at which any socket was last read. */
-        struct sock *socks; /* List of the sockets being polled, normally very short. */
+        uv_timer_t timer, batch_timer;
+        uint32_t max_batch_ms; /* Upper limit for batch_ms; 0 disables read batching. */
+        uint32_t batch_ms; /* Current delay between reads. */
+        uint64_t last_read_ms; /* Time at which any socket was last read. */
+        struct curl_uv_socket *socks; /* List of the sockets being polled, normally very short. */
         unsigned n_open; /* Number of libuv handles that have not finished closing. */
         bool closing, destroying, broken;
         uint64_t n_connections;
@@ -61,7 +61,7 @@ struct curl_uv {
         void *closed_ctx;
 };
 
-static void handle_gone(struct curl_uv *cu)
+static void release_ref(struct curl_uv *cu)
 {
         void (*closed)(void *) = cu->closed;
         void *ctx = cu->closed_ctx;
@@ -74,21 +74,21 @@ static void handle_gone(struct curl_uv *cu)
 
 static void on_poll_closed(uv_handle_t *h)
 {
-        struct sock *s = h->data;
+        struct curl_uv_socket *s = h->data;
         struct curl_uv *cu = s->cu;
 
         free(s);
-        handle_gone(cu);
+        release_ref(cu);
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        handle_gone(h->data);
+        release_ref(h->data);
 }
 
-static void sock_close(struct sock *s)
+static void sock_close(struct curl_uv_socket *s)
 {
-        struct sock **at = &s->cu->socks;
+        struct curl_uv_socket **at = &s->cu->socks;
 
         while (*at != s)
                 at = &(*at)->next;
@@ -96,7 +96,7 @@ static void sock_close(struct sock *s)
         uv_close((uv_handle_t *)&s->poll, on_poll_closed);
 }
 
-static void drain(struct curl_uv *cu)
+static void report_finished(struct curl_uv *cu)
 {
         CURLMsg *msg;
         int left;
@@ -113,7 +113,7 @@ static void drain(struct curl_uv *cu)
         }
 }
 
-static void act(struct curl_uv *cu, curl_socket_t fd, int events)
+static void run_socket_action(struct curl_uv *cu, curl_socket_t fd, int events)
 {
         int running;
 
@@ -121,41 +121,41 @@ static void act(struct curl_uv *cu, curl_socket_t fd, int events)
                 return;
         if (curl_multi_socket_action(cu->multi, fd, events, &running) != CURLM_OK)
                 cu->broken = true;
-        drain(cu);
+        report_finished(cu);
 }
 
-static void on_pause(uv_timer_t *t);
+static void on_batch_timer(uv_timer_t *t);
 static void on_poll(uv_poll_t *poll, int status, int events);
 
 /* Returns true if reading from @s is postponed until the batch timer fires. */
-static bool gather(struct sock *s)
+static bool defer_read(struct curl_uv_socket *s)
 {
         struct curl_uv *cu = s->cu;
         uint64_t now = uv_now(cu->loop);
         /* If another connection was read just now, this connection joins the same batch. */
-        bool joins = now == cu->read_ms && s->read_ms != now;
+        bool joins_batch = now == cu->last_read_ms && s->last_read_ms != now;
 
-        if (cu->gather_ms == 0)
+        if (cu->max_batch_ms == 0)
                 return false;
-        if (now < cu->read_ms + cu->gap_ms && !joins) {
+        if (now < cu->last_read_ms + cu->batch_ms && !joins_batch) {
                 if (uv_poll_start(&s->poll, s->events & ~UV_READABLE, on_poll) < 0)
                         cu->broken = true;
-                timer_at(&cu->pause, on_pause, cu->read_ms + cu->gap_ms);
+                timer_at(&cu->batch_timer, on_batch_timer, cu->last_read_ms + cu->batch_ms);
                 return true;
         }
-        if (!joins)
-                cu->gap_ms =
-                        now - cu->read_ms >= cu->gap_ms + REST_MS ? 1 : MIN(2 * cu->gap_ms, cu->gather_ms);
-        s->read_ms = cu->read_ms = now;
+        if (!joins_batch)
+                cu->batch_ms =
+                        now - cu->last_read_ms >= cu->batch_ms + BATCH_RESET_MS ? 1 : MIN(2 * cu->batch_ms, cu->max_batch_ms);
+        s->last_read_ms = cu->last_read_ms = now;
         return false;
 }
 
 static void on_poll(uv_poll_t *poll, int status, int events)
 {
-        struct sock *s = poll->data;
+        struct curl_uv_socket *s = poll->data;
         int flags = 0;
 
-        if (s->cu->closing || (status == 0 && events == UV_READABLE && gather(s)))
+        if (s->cu->closing || (status == 0 && events == UV_READABLE && defer_read(s)))
                 return;
         if (status < 0)
                 flags = CURL_CSELECT_ERR;
@@ -163,21 +163,21 @@ static void on_poll(uv_poll_t *poll, int status, int events)
                 flags |= CURL_CSELECT_IN;
         if (events & UV_WRITABLE)
                 flags |= CURL_CSELECT_OUT;
-        act(s->cu, s->fd, flags); /* May close @s, but @s is only freed in a later loop iteration. */
+        run_socket_action(s->cu, s->fd, flags); /* May close @s, but @s is only freed in a later loop iteration. */
 }
 
-static void on_pause(uv_timer_t *t)
+static void on_batch_timer(uv_timer_t *t)
 {
         struct curl_uv *cu = t->data;
 
-        for (struct sock *s = cu->socks; s; s = s->next)
+        for (struct curl_uv_socket *s = cu->socks; s; s = s->next)
                 if (uv_poll_start(&s->poll, s->events, on_poll) < 0)
                         cu->broken = true;
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        act(t->data, CURL_SOCKET_TIMEOUT, 0);
+        run_socket_action(t->data, CURL_SOCKET_TIMEOUT, 0);
 }
 
 static int on_curl_timer(CURLM *multi UNUSED, long timeout_ms, void *ctx)
@@ -191,9 +191,9 @@ static int on_curl_timer(CURLM *multi UNUSED, long timeout_ms, void *ctx)
         return 0;
 }
 
-static struct sock *sock_open(struct curl_uv *cu, curl_socket_t fd)
+static struct curl_uv_socket *sock_open(struct curl_uv *cu, curl_socket_t fd)
 {
-        struct sock *s = calloc(1, sizeof(*s));
+        struct curl_uv_socket *s = calloc(1, sizeof(*s));
 
         if (!s)
                 return NULL;
@@ -210,9 +210,9 @@ static struct sock *sock_open(struct curl_uv *cu, curl_socket_t fd)
         return s;
 }
 
-static struct sock *sock_find(const struct curl_uv *cu, curl_socket_t fd)
+static struct curl_uv_socket *sock_find(const struct curl_uv *cu, curl_socket_t fd)
 {
-        struct sock *s = cu->socks;
+        struct curl_uv_socket *s = cu->socks;
 
         while (s && s->fd != fd)
                 s = s->next;
@@ -222,7 +222,7 @@ static struct sock *sock_find(const struct curl_uv *cu, curl_socket_t fd)
 static int on_curl_socket(CURL *easy UNUSED, curl_socket_t fd, int what, void *ctx, void *sockp UNUSED)
 {
         struct curl_uv *cu = ctx;
-        struct sock *s = sock_find(cu, fd);
+        struct curl_uv_socket *s = sock_find(cu, fd);
         int events = 0;
 
         if (what == CURL_POLL_REMOVE || cu->destroying) {
@@ -247,7 +247,7 @@ static int on_curl_socket(CURL *easy UNUSED, curl_socket_t fd, int what, void *c
 
 static int on_close_socket(void *ctx, curl_socket_t fd)
 {
-        struct sock *s = sock_find(ctx, fd);
+        struct curl_uv_socket *s = sock_find(ctx, fd);
 
         if (s)
                 sock_close(s);
@@ -258,7 +258,7 @@ static int on_close_socket(void *ctx, curl_socket_t fd)
  * detects a dead peer. */
 static int on_sockopt(void *ctx, curl_socket_t fd, curlsocktype purpose)
 {
-        const int on = 1, idle = KEEP_IDLE_S, interval = KEEP_INTERVAL_S, count = KEEP_COUNT;
+        const int on = 1, idle = KEEPALIVE_IDLE_S, interval = KEEPALIVE_INTERVAL_S, count = KEEPALIVE_COUNT;
         const unsigned user_ms = USER_TIMEOUT_MS;
         struct curl_uv *cu = ctx;
 
@@ -311,8 +311,8 @@ int curl_uv_new(struct curl_uv **ret, uv_loop_t *loop, void (*on_done)(void *ctx
 void curl_uv_start(struct curl_uv *cu)
 {
         (void)uv_timer_init(cu->loop, &cu->timer); /* Cannot fail. */
-        (void)uv_timer_init(cu->loop, &cu->pause);
-        cu->timer.data = cu->pause.data = cu;
+        (void)uv_timer_init(cu->loop, &cu->batch_timer);
+        cu->timer.data = cu->batch_timer.data = cu;
         cu->n_open = 2;
 }
 
@@ -347,12 +347,12 @@ void curl_uv_close(struct curl_uv *cu, void (*closed)(void *ctx), void *ctx)
         cu->closed_ctx = ctx;
         multi_destroy(cu);
         uv_close((uv_handle_t *)&cu->timer, on_timer_closed);
-        uv_close((uv_handle_t *)&cu->pause, on_timer_closed);
+        uv_close((uv_handle_t *)&cu->batch_timer, on_timer_closed);
 }
 
-void curl_uv_gather(struct curl_uv *cu, uint32_t ms)
+void curl_uv_set_read_batching(struct curl_uv *cu, uint32_t ms)
 {
-        cu->gather_ms = ms;
+        cu->max_batch_ms = ms;
 }
 
 bool curl_uv_prepare(struct curl_uv *cu, CURL *easy)
@@ -385,7 +385,7 @@ void curl_uv_reset(struct curl_uv *cu)
         cu->broken = false;
 }
 
-bool curl_uv_broken(const struct curl_uv *cu)
+bool curl_uv_is_broken(const struct curl_uv *cu)
 {
         return cu->broken;
 }

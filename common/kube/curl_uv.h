@@ -26,7 +26,7 @@ void curl_uv_close(struct curl_uv *cu, void (*closed)(void *ctx), void *ctx);
 
 /* Lets data that arrives in quick succession wait for up to @ms, so that it is read in one batch. With 0, the
  * default, all data is read immediately. */
-void curl_uv_gather(struct curl_uv *cu, uint32_t ms);
+void curl_uv_set_read_batching(struct curl_uv *cu, uint32_t ms);
 
 /* Installs this module's socket callbacks on @easy. Call this for each handle before curl_uv_add(). Returns
  * false if out of memory. */
@@ -40,6 +40,6 @@ void curl_uv_remove(struct curl_uv *cu, CURL *easy);
 void curl_uv_reset(struct curl_uv *cu);
 /* True if the multi handle has failed as a whole, for example because a poll handle could not be allocated.
  * The caller must then remove all transfers and call curl_uv_reset(). */
-bool curl_uv_broken(const struct curl_uv *cu);
+bool curl_uv_is_broken(const struct curl_uv *cu);
 /* Returns the number of connection attempts so far, for metrics and tests. */
 uint64_t curl_uv_connections(const struct curl_uv *cu);

@@ -5,26 +5,26 @@
 
 #include <errno.h>
 
-int judge_code(struct kube *k, struct right *right, int code)
+int denied_classify(struct kube *k, struct permission_state *permission, int code)
 {
         uint64_t now_ms = uv_now(kube_loop(k));
 
         if (code == ERR_DENIED) {
                 bool is_missing =
-                        kube_grants(k) ? right_refused(right, now_ms) : right_all_refused(right, now_ms);
+                        kube_has_authorized_stream(k) ? permission_note_denied(permission, now_ms) : permission_note_all_denied(permission, now_ms);
 
                 return is_missing ? code : -EAGAIN;
         }
         if (code == 0)
-                right_granted(right);
+                permission_note_granted(permission);
         else
-                right_doubted(right);
+                permission_note_inconclusive(permission);
         return code;
 }
 
-int judge_write(struct kube *k, struct right *right, const struct kube_response *res)
+int denied_classify_write(struct kube *k, struct permission_state *permission, const struct kube_response *res)
 {
-        bool is_of_object = res->status == 403 && !right_is_named(res->error);
+        bool is_admission_denial = res->status == 403 && !permission_is_rbac_denial(res->error);
 
-        return judge_code(k, right, is_of_object ? ERR_REJECTED : kube_response_code(res));
+        return denied_classify(k, permission, is_admission_denial ? ERR_REJECTED : kube_response_code(res));
 }

@@ -8,7 +8,7 @@
 /* Records in @permission the result @code of a request that needs this permission. Returns @code, except that
  * ERR_DENIED becomes -EAGAIN while the denial may still be transient. An authentication failure
  * (ERR_UNAUTHENTICATED) is no evidence about the permission. */
-int judge_code(struct kube *k, struct right *right, int code);
+int denied_classify(struct kube *k, struct permission_state *permission, int code);
 /* Like denied_classify(), for the response to a write. A 403 from an admission webhook, an admission policy
  * or a quota is returned as ERR_REJECTED. */
-int judge_write(struct kube *k, struct right *right, const struct kube_response *res);
+int denied_classify_write(struct kube *k, struct permission_state *permission, const struct kube_response *res);

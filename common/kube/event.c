@@ -15,68 +15,68 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define SAY_MS 60000
+#define LOG_INTERVAL_MS 60000
 /* Retry interval while the API server is unreachable. A response to any other request of this client ends the
  * wait early. */
-#define HOLD_MS 5000
+#define OUTAGE_RETRY_MS 5000
 /* While the rate limit applies, writes are sent in batches this far apart, because each wake-up costs CPU
  * time. */
-#define BUNCH_MS 35
-#define YIELD_MS 30000
+#define BATCH_MS 35
+#define DEFER_MAX_MS 30000
 /* Maximum number of concurrent writes. The client's other request slots are left for more important
  * requests. */
-#define WRITES 4
+#define MAX_IN_FLIGHT 4
 
-struct write {
+struct events_write {
         struct events *ev;
         struct event_entry *entry; /* The event being written; NULL if this slot is free. */
         struct kube_request *request;
 };
 
-struct counters {
+struct events_counters {
         struct series *written, *dropped, *failed;
 };
 
 struct events {
         struct kube *k;
-        struct event_book *book;
+        struct event_correlator *correlator;
         char *component, *host;
-        struct write writes[WRITES];
+        struct events_write writes[MAX_IN_FLIGHT];
         uv_timer_t timer;
-        struct counters count;
-        struct log_limit say;
-        struct right right; /* Denial history for writing Events. */
-        uint64_t hold_until_ms, bunch_ms;
-        uint64_t yield_ms; /* Time of the first events_defer() call in the current series of calls. */
-        struct kube_wait wait;
+        struct events_counters counters;
+        struct log_limit log_limit;
+        struct permission_state permission; /* Denial history for writing Events. */
+        uint64_t paused_until_ms, next_batch_ms;
+        uint64_t defer_start_ms; /* Time of the first events_defer() call in the current series of calls. */
+        struct kube_waiter waiter;
         bool closing;
         unsigned n_open; /* References held by the timer and by each write in flight. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-static void pump(struct events *ev);
+static void send_due_events(struct events *ev);
 
-static struct events *discard(struct events *ev) /* Only valid when no timer or request is open. */
+static struct events *events_free(struct events *ev) /* Only valid when no timer or request is open. */
 {
         if (!ev)
                 return NULL;
-        (void)event_book_free(ev->book);
+        (void)event_correlator_free(ev->correlator);
         free(ev->component);
         free(ev->host);
         free(ev);
         return NULL;
 }
-DEFINE_CLEANUP(struct events, discard);
+DEFINE_CLEANUP(struct events, events_free);
 
-static void closed_one(struct events *ev)
+static void release_ref(struct events *ev)
 {
         void (*closed)(void *) = ev->closed;
         void *ctx = ev->closed_ctx;
 
         if (--ev->n_open > 0)
                 return;
-        (void)discard(ev);
+        (void)events_free(ev);
         closed(ctx);
 }
 
@@ -90,19 +90,19 @@ static void on_timer(uv_timer_t *t)
         struct events *ev = t->data;
 
         if (!ev->closing)
-                pump(ev);
+                send_due_events(ev);
 }
 
-static void arm(struct events *ev)
+static void arm_timer(struct events *ev)
 {
-        uint64_t now = now_ms(ev), due = event_book_deadline(ev->book, now);
-        bool has_place = false;
+        uint64_t now = now_ms(ev), due = event_correlator_deadline(ev->correlator, now);
+        bool has_free_slot = false;
 
-        for (size_t i = 0; i < WRITES; i++)
-                has_place |= !ev->writes[i].entry;
+        for (size_t i = 0; i < MAX_IN_FLIGHT; i++)
+                has_free_slot |= !ev->writes[i].entry;
         if (due != UINT64_MAX)
-                due = MAX(due, MAX(ev->hold_until_ms, ev->bunch_ms));
-        if (due == UINT64_MAX || !has_place)
+                due = MAX(due, MAX(ev->paused_until_ms, ev->next_batch_ms));
+        if (due == UINT64_MAX || !has_free_slot)
                 (void)uv_timer_stop(&ev->timer); /* Cannot fail. */
         else
                 timer_at(&ev->timer, on_timer, due);
@@ -118,22 +118,22 @@ static enum event_outcome outcome_of(const struct events *ev, const struct event
         case ERR_MISSING:
                 /* A 404 on patch means that the Event has expired; on create, that the namespace does not
                  * exist. */
-                return event_entry_exists(e) ? EVENT_GONE : EVENT_REFUSED;
+                return event_entry_exists(e) ? EVENT_EXPIRED : EVENT_REJECTED;
         case ERR_DENIED:
         case ERR_REJECTED:
-        case ERR_TOO_BIG: return EVENT_REFUSED;
-        case -ECANCELED: return ev->closing ? EVENT_REFUSED : EVENT_RETRY;
+        case ERR_TOO_BIG: return EVENT_REJECTED;
+        case -ECANCELED: return ev->closing ? EVENT_REJECTED : EVENT_RETRY;
         default: return EVENT_RETRY;
         }
 }
 
 /* Counts a lost event and logs it, subject to a rate limit. */
-static void lost(struct events *ev, struct series *counter, const char *reason)
+static void report_lost(struct events *ev, struct series *counter, const char *reason)
 {
         uint64_t more = 0;
 
         series_add(counter, 1);
-        if (!ev->closing && log_limit_ok(&ev->say, now_ms(ev), SAY_MS, &more))
+        if (!ev->closing && log_limit_ok(&ev->log_limit, now_ms(ev), LOG_INTERVAL_MS, &more))
                 log_warn("an event is not written", F_STR("reason", reason), F_UINT("more", more));
 }
 
@@ -141,38 +141,38 @@ static void on_reachable(void *ctx)
 {
         struct events *ev = ctx;
 
-        ev->hold_until_ms = 0;
+        ev->paused_until_ms = 0;
         if (!ev->closing)
-                arm(ev);
+                arm_timer(ev);
 }
 
-static void finish(struct events *ev, struct event_entry *e, int code, unsigned retry_after_s)
+static void finish_write(struct events *ev, struct event_entry *e, int code, unsigned retry_after_s)
 {
         enum event_outcome outcome = outcome_of(ev, e, code);
 
         if (outcome == EVENT_WRITTEN)
-                series_add(ev->count.written, 1);
+                series_add(ev->counters.written, 1);
         if (code < 0 && outcome == EVENT_RETRY && !kube_reachable(ev->k)) {
-                ev->hold_until_ms = now_ms(ev) + HOLD_MS;
-                kube_wait(ev->k, &ev->wait);
+                ev->paused_until_ms = now_ms(ev) + OUTAGE_RETRY_MS;
+                kube_wait_reachable(ev->k, &ev->waiter);
         }
-        if (!event_book_done(ev->book, e, now_ms(ev), outcome, retry_after_s))
-                lost(ev, ev->count.failed, err_name(code));
+        if (!event_correlator_done(ev->correlator, e, now_ms(ev), outcome, retry_after_s))
+                report_lost(ev, ev->counters.failed, err_name(code));
 }
 
 static void on_written(void *ctx, const struct kube_response *res)
 {
-        struct write *w = ctx;
+        struct events_write *w = ctx;
         struct events *ev = w->ev;
 
         w->request = NULL;
-        finish(ev, TAKE(w->entry), judge_write(ev->k, &ev->right, res), res->retry_after_s);
+        finish_write(ev, TAKE(w->entry), denied_classify_write(ev->k, &ev->permission, res), res->retry_after_s);
         if (!ev->closing)
-                arm(ev);
-        closed_one(ev);
+                arm_timer(ev);
+        release_ref(ev);
 }
 
-static int send_write(struct events *ev, struct write *w)
+static int send_write(struct events *ev, struct events_write *w)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT, path = BUF_INIT, body = BUF_INIT;
         const struct event_entry *e = w->entry;
@@ -196,32 +196,32 @@ static int send_write(struct events *ev, struct write *w)
         return kube_send(ev->k, &w->request, &call);
 }
 
-static void pump(struct events *ev)
+static void send_due_events(struct events *ev)
 {
         uint64_t due;
 
-        for (size_t i = 0; i < WRITES && now_ms(ev) >= ev->hold_until_ms; i++) {
-                struct write *w = &ev->writes[i];
+        for (size_t i = 0; i < MAX_IN_FLIGHT && now_ms(ev) >= ev->paused_until_ms; i++) {
+                struct events_write *w = &ev->writes[i];
                 int r;
 
                 if (w->entry)
                         continue;
-                w->entry = event_book_next(ev->book, now_ms(ev));
+                w->entry = event_correlator_next(ev->correlator, now_ms(ev));
                 if (!w->entry)
                         break;
                 r = send_write(ev, w);
                 if (r == 0)
                         ev->n_open++;
                 else
-                        finish(ev, TAKE(w->entry), r, 0);
+                        finish_write(ev, TAKE(w->entry), r, 0);
         }
-        due = event_book_deadline(ev->book, now_ms(ev));
-        if (due > now_ms(ev) && due < now_ms(ev) + BUNCH_MS)
-                ev->bunch_ms = now_ms(ev) + BUNCH_MS;
-        arm(ev);
+        due = event_correlator_deadline(ev->correlator, now_ms(ev));
+        if (due > now_ms(ev) && due < now_ms(ev) + BATCH_MS)
+                ev->next_batch_ms = now_ms(ev) + BATCH_MS;
+        arm_timer(ev);
 }
 
-static int count_init(struct events *ev, struct metrics *reg)
+static int init_metrics(struct events *ev, struct metrics *reg)
 {
         static const char *const labels[] = { "result", NULL };
         struct family *f;
@@ -230,16 +230,16 @@ static int count_init(struct events *ev, struct metrics *reg)
                 return 0;
         f = metrics_family(reg, METRIC_COUNTER, "metallb_k8s_events_total",
                 "Events: writes that worked, events dropped by a limit, changes given up.", labels, NULL, 0);
-        ev->count.written = metrics_with(f, "written");
-        ev->count.dropped = metrics_with(f, "dropped");
-        ev->count.failed = metrics_with(f, "failed");
-        return ev->count.written && ev->count.dropped && ev->count.failed ? 0 : -ENOMEM;
+        ev->counters.written = metrics_with(f, "written");
+        ev->counters.dropped = metrics_with(f, "dropped");
+        ev->counters.failed = metrics_with(f, "failed");
+        return ev->counters.written && ev->counters.dropped && ev->counters.failed ? 0 : -ENOMEM;
 }
 
 int events_new(
         struct events **ret, struct kube *k, const char *component, const char *host, struct metrics *reg)
 {
-        CLEANUP(discardp) struct events *ev = calloc(1, sizeof(*ev));
+        CLEANUP(events_freep) struct events *ev = calloc(1, sizeof(*ev));
         int r;
 
         if (!ev)
@@ -247,16 +247,16 @@ int events_new(
         ev->k = k;
         ev->component = strdup(component);
         ev->host = strdup(host);
-        r = ev->component && ev->host ? event_book_new(&ev->book) : -ENOMEM;
+        r = ev->component && ev->host ? event_correlator_new(&ev->correlator) : -ENOMEM;
         if (r == 0)
-                r = count_init(ev, reg);
+                r = init_metrics(ev, reg);
         if (r < 0)
                 return r;
-        for (size_t i = 0; i < WRITES; i++)
+        for (size_t i = 0; i < MAX_IN_FLIGHT; i++)
                 ev->writes[i].ev = ev;
         (void)uv_timer_init(kube_loop(k), &ev->timer); /* Cannot fail. */
         ev->timer.data = ev;
-        ev->wait = (struct kube_wait){ .on_reachable = on_reachable, .ctx = ev };
+        ev->waiter = (struct kube_waiter){ .on_reachable = on_reachable, .ctx = ev };
         ev->n_open = 1;
         *ret = TAKE(ev);
         return 0;
@@ -264,76 +264,76 @@ int events_new(
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        closed_one(h->data);
+        release_ref(h->data);
 }
 
-static size_t under_way(const struct events *ev)
+static size_t count_in_flight(const struct events *ev)
 {
         size_t n = 0;
 
-        for (size_t i = 0; i < WRITES; i++)
+        for (size_t i = 0; i < MAX_IN_FLIGHT; i++)
                 n += ev->writes[i].entry != NULL;
         return n;
 }
 
 /* Counts the queued events as failed and logs the loss. Writes in flight are included in the log line, but
  * are counted when they complete. */
-static void lose_waiting(struct events *ev)
+static void report_pending_as_lost(struct events *ev)
 {
-        size_t waiting = event_book_waiting(ev->book), n = waiting + under_way(ev);
+        size_t waiting = event_correlator_pending(ev->correlator), n = waiting + count_in_flight(ev);
 
-        series_add(ev->count.failed, (double)waiting);
+        series_add(ev->counters.failed, (double)waiting);
         if (n > 0)
                 log_warn("ending: events are not written any more", F_UINT("events", n));
 }
 
-void events_hurry(struct events *ev)
+void events_flush(struct events *ev)
 {
         if (ev->closing)
                 return;
-        event_book_hurry(ev->book, now_ms(ev));
-        ev->hold_until_ms = 0;
-        arm(ev);
+        event_correlator_flush(ev->correlator, now_ms(ev));
+        ev->paused_until_ms = 0;
+        arm_timer(ev);
 }
 
 bool events_is_idle(const struct events *ev)
 {
-        return event_book_waiting(ev->book) + under_way(ev) == 0 || !kube_reachable(ev->k);
+        return event_correlator_pending(ev->correlator) + count_in_flight(ev) == 0 || !kube_reachable(ev->k);
 }
 
 void events_close(struct events *ev, void (*closed)(void *ctx), void *ctx)
 {
         if (ev->closing)
                 return;
-        lose_waiting(ev);
+        report_pending_as_lost(ev);
         ev->closing = true;
         ev->closed = closed;
         ev->closed_ctx = ctx;
-        kube_unwait(ev->k, &ev->wait);
-        for (size_t i = 0; i < WRITES; i++)
+        kube_cancel_wait(ev->k, &ev->waiter);
+        for (size_t i = 0; i < MAX_IN_FLIGHT; i++)
                 if (ev->writes[i].entry)
                         kube_cancel(ev->writes[i].request);
         uv_close((uv_handle_t *)&ev->timer, on_timer_closed);
 }
 
-void events_yield(struct events *ev, unsigned ms)
+void events_defer(struct events *ev, unsigned ms)
 {
         uint64_t now = now_ms(ev);
 
         if (ev->closing)
                 return;
-        if (now > ev->hold_until_ms + 1000)
-                ev->yield_ms = now;
-        if (now - ev->yield_ms < YIELD_MS)
-                ev->hold_until_ms = MAX(ev->hold_until_ms, now + ms);
-        arm(ev);
+        if (now > ev->paused_until_ms + 1000)
+                ev->defer_start_ms = now;
+        if (now - ev->defer_start_ms < DEFER_MAX_MS)
+                ev->paused_until_ms = MAX(ev->paused_until_ms, now + ms);
+        arm_timer(ev);
 }
 
-void events_say(struct events *ev, const struct event_object *on, enum event_type type, const char *reason,
+void events_record(struct events *ev, const struct event_object *object, enum event_type type, const char *reason,
         const char *fmt, ...)
 {
-        char message[EVENT_TEXT_MAX];
-        const struct event_text text = { .on = on, .type = type, .reason = reason, .message = message };
+        char message[EVENT_MESSAGE_MAX];
+        const struct event_spec text = { .object = object, .type = type, .reason = reason, .message = message };
         struct timespec wall;
         va_list ap;
         int r;
@@ -345,10 +345,10 @@ void events_say(struct events *ev, const struct event_object *on, enum event_typ
         (void)vsnprintf(message, sizeof(message), fmt, ap);
         va_end(ap);
         (void)clock_gettime(CLOCK_REALTIME, &wall); /* Cannot fail. */
-        r = event_book_say(
-                ev->book, now_ms(ev), (uint64_t)wall.tv_sec * 1000000000u + (uint64_t)wall.tv_nsec, &text);
+        r = event_correlator_record(
+                ev->correlator, now_ms(ev), (uint64_t)wall.tv_sec * 1000000000u + (uint64_t)wall.tv_nsec, &text);
         if (r < 0)
-                lost(ev, ev->count.dropped, r == ERR_FULL ? "too many" : err_name(r));
+                report_lost(ev, ev->counters.dropped, r == ERR_FULL ? "too many" : err_name(r));
         else
-                arm(ev);
+                arm_timer(ev);
 }

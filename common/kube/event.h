@@ -23,16 +23,16 @@ int events_new(struct events **ret, struct kube *k, const char *component, const
 void events_close(struct events *ev, void (*closed)(void *ctx), void *ctx);
 
 /* Writes all pending events as fast as the overall rate limit allows. Call this before shutting down. */
-void events_hurry(struct events *ev);
+void events_flush(struct events *ev);
 /* True if there is no point in delaying shutdown: either no event is pending or the API server is
  * unreachable. */
 bool events_is_idle(const struct events *ev);
 
 /* Starts no event writes for the next @ms, to leave the API server to more urgent requests. After 30 s of
  * continuous deferral, calls are ignored for one second so that events do not starve. */
-void events_yield(struct events *ev, unsigned ms);
+void events_defer(struct events *ev, unsigned ms);
 
 /* Records an event on @object and copies all arguments. The caller gets no result: a failed write is retried
  * a few times and then counted as failed. */
-void events_say(struct events *ev, const struct event_object *on, enum event_type type, const char *reason,
+void events_record(struct events *ev, const struct event_object *object, enum event_type type, const char *reason,
         const char *fmt, ...) PRINTF_LIKE(5, 6);

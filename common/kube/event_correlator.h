@@ -19,12 +19,12 @@
  *   counted. */
 #include "common/base/buf.h"
 
-#define EVENT_BOOK_MAX     65536 /* Limit on all entries. Each entry takes a few hundred bytes. */
-#define EVENT_BOOK_KEPT    4096
-#define EVENT_BOOK_OBJECTS 16384
-#define EVENT_REPEATS      4
+#define EVENT_MAX_ENTRIES     65536 /* Limit on all entries. Each entry takes a few hundred bytes. */
+#define EVENT_MAX_CACHED    4096
+#define EVENT_MAX_OBJECTS 16384
+#define EVENT_REPEAT_BURST      4
 /* Longer messages are truncated to this many bytes, which is the limit for notes in events.k8s.io. */
-#define EVENT_TEXT_MAX  1024
+#define EVENT_MESSAGE_MAX  1024
 #define EVENT_TRIES_MAX 8 /* Write attempts for one update, spread over about two minutes. */
 
 enum event_type { EVENT_NORMAL, EVENT_WARNING };
@@ -34,45 +34,45 @@ struct event_object { /* The Event's involvedObject. */
         const char *api_version, *kind, *ns, *name, *uid;
 };
 
-struct event_book;
+struct event_correlator;
 struct event_entry;
 
-struct event_text { /* An event to record. All pointers are borrowed. */
-        const struct event_object *on;
+struct event_spec { /* An event to record. All pointers are borrowed. */
+        const struct event_object *object;
         enum event_type type;
         const char *reason, *message;
 };
 
 enum event_outcome {
         EVENT_WRITTEN,
-        EVENT_GONE, /* The Event to be patched has expired on the server and must be created again. */
+        EVENT_EXPIRED, /* The Event to be patched has expired on the server and must be created again. */
         EVENT_RETRY,
-        EVENT_REFUSED, /* A permanent failure; the write is not retried. */
+        EVENT_REJECTED, /* A permanent failure; the write is not retried. */
 };
 
-int event_book_new(struct event_book **ret) MUST_CHECK;
-struct event_book *event_book_free(struct event_book *b); /* Accepts NULL; returns NULL. */
-DEFINE_CLEANUP(struct event_book, event_book_free);
+int event_correlator_new(struct event_correlator **ret) MUST_CHECK;
+struct event_correlator *event_correlator_free(struct event_correlator *c); /* Accepts NULL; returns NULL. */
+DEFINE_CLEANUP(struct event_correlator, event_correlator_free);
 
 /* Records one occurrence of an event. @now_ms is monotonic time and @wall_ns is Unix time. Returns 0 if the
  * event was added or counted as a repeat, ERR_FULL if a limit dropped the event, or -ENOMEM. */
-int event_book_say(
-        struct event_book *b, uint64_t now_ms, uint64_t wall_ns, const struct event_text *t) MUST_CHECK;
+int event_correlator_record(
+        struct event_correlator *c, uint64_t now_ms, uint64_t wall_ns, const struct event_spec *t) MUST_CHECK;
 /* Returns the time at which event_correlator_next() will return an entry if nothing changes, or UINT64_MAX if
  * no write is pending. */
-uint64_t event_book_deadline(struct event_book *b, uint64_t now_ms);
+uint64_t event_correlator_deadline(struct event_correlator *c, uint64_t now_ms);
 /* Returns an entry that is due to be written, or NULL. The entry is borrowed and is not returned again before
  * event_correlator_done() has been called for it. */
-struct event_entry *event_book_next(struct event_book *b, uint64_t now_ms);
+struct event_entry *event_correlator_next(struct event_correlator *c, uint64_t now_ms);
 /* Reports the outcome of writing @entry. @retry_after_s is the server's Retry-After value for EVENT_RETRY,
  * otherwise 0. Returns false if the write is abandoned. */
-bool event_book_done(struct event_book *b, struct event_entry *entry, uint64_t now_ms,
+bool event_correlator_done(struct event_correlator *c, struct event_entry *entry, uint64_t now_ms,
         enum event_outcome outcome, unsigned retry_after_s);
-size_t event_book_count(const struct event_book *b);
+size_t event_correlator_count(const struct event_correlator *c);
 /* Returns the number of entries waiting to be written, not counting writes in flight. */
-size_t event_book_waiting(const struct event_book *b);
+size_t event_correlator_pending(const struct event_correlator *c);
 /* Makes all delayed repeats and retries due at @now_ms. Used at shutdown. */
-void event_book_hurry(struct event_book *b, uint64_t now_ms);
+void event_correlator_flush(struct event_correlator *c, uint64_t now_ms);
 
 /* True if the Event already exists on the server. event_entry_body() then produces a merge patch for the
  * named Event instead of a whole object. */

@@ -11,9 +11,9 @@
 
 #define LIST_MAX 256 /* Maximum number of entries in args and in env. */
 
-static int complain(const struct kube_conf *conf, struct err *e, const char *what, const char *word)
+static int set_invalid(const struct kube_conf *conf, struct err *e, const char *message, const char *detail)
 {
-        return err_set(e, -EINVAL, "%s: exec: %s%s", conf->exec_path, what, word);
+        return err_set(e, -EINVAL, "%s: exec: %s%s", conf->exec_kubeconfig, message, detail);
 }
 
 static int read_args(
@@ -25,14 +25,14 @@ static int read_args(
         size_t at = 0;
 
         if (n > LIST_MAX)
-                return complain(conf, e, "too many args", "");
+                return set_invalid(conf, e, "too many args", "");
         args = arena_calloc(a, (size_t)n + 2, sizeof(*args));
         if (!args)
                 return -ENOMEM;
         args[at++] = x->command;
         cJSON_ArrayForEach (item, list) {
                 if (!cJSON_IsString(item))
-                        return complain(conf, e, "args holds something that is no text", "");
+                        return set_invalid(conf, e, "args holds something that is no text", "");
                 args[at++] = arena_dup(a, item->valuestring);
         }
         x->args = args;
@@ -48,7 +48,7 @@ static int read_env(
         size_t at = 0;
 
         if (n > LIST_MAX)
-                return complain(conf, e, "too many entries of env", "");
+                return set_invalid(conf, e, "too many entries of env", "");
         env = arena_calloc(a, (size_t)n + 1, sizeof(*env));
         if (!env)
                 return -ENOMEM;
@@ -56,28 +56,28 @@ static int read_env(
                 const char *name = json_str_at(item, "name", "");
 
                 if (name[0] == '\0' || strchr(name, '='))
-                        return complain(conf, e, "env holds an entry without a name", "");
+                        return set_invalid(conf, e, "env holds an entry without a name", "");
                 env[at++] = arena_printf(a, "%s=%s", name, json_str_at(item, "value", ""));
         }
         x->env = env;
         return 0;
 }
 
-static int read_input(struct execcred *x, const cJSON *tree, const struct kube_conf *conf, struct err *e)
+static int read_interactive_mode(struct execcred *x, const cJSON *tree, const struct kube_conf *conf, struct err *e)
 {
         static const char *const modes[] = { "IfAvailable", "Never", "Always" };
-        const char *mode = json_str_at(tree, "interactiveMode", modes[EXECCRED_IF_TERMINAL]);
+        const char *mode = json_str_at(tree, "interactiveMode", modes[EXECCRED_IF_AVAILABLE]);
 
         for (size_t i = 0; i < ARRAY_LEN(modes); i++)
                 if (strcmp(mode, modes[i]) == 0) {
-                        x->input = (enum execcred_input)i;
+                        x->interactive_mode = (enum execcred_interactive_mode)i;
                         return 0;
                 }
-        return complain(conf, e, "unknown interactiveMode ", mode);
+        return set_invalid(conf, e, "unknown interactiveMode ", mode);
 }
 
 /* Resolves a relative command that contains a slash against the kubeconfig's directory, as client-go does. */
-static const char *command_of(struct arena *a, const char *command, const char *kubeconfig)
+static const char *resolve_command(struct arena *a, const char *command, const char *kubeconfig)
 {
         const char *slash = strrchr(kubeconfig, '/');
 
@@ -86,7 +86,7 @@ static const char *command_of(struct arena *a, const char *command, const char *
         return arena_printf(a, "%.*s%s", (int)(slash - kubeconfig) + 1, kubeconfig, command);
 }
 
-int execcred_read(struct execcred *ret, struct arena *a, const struct kube_conf *conf, struct err *e)
+int execcred_parse_config(struct execcred *ret, struct arena *a, const struct kube_conf *conf, struct err *e)
 {
         static const char *const versions[] = { "client.authentication.k8s.io/v1",
                 "client.authentication.k8s.io/v1beta1" };
@@ -96,27 +96,27 @@ int execcred_read(struct execcred *ret, struct arena *a, const struct kube_conf 
         int r = json_parse(&tree, conf->exec, strlen(conf->exec));
 
         if (r < 0)
-                return r == -ENOMEM ? r : complain(conf, e, "it cannot be read", "");
+                return r == -ENOMEM ? r : set_invalid(conf, e, "it cannot be read", "");
         command = json_str_at(tree, "command", "");
         version = json_str_at(tree, "apiVersion", "");
         if (command[0] == '\0')
-                return complain(conf, e, "there is no command", "");
+                return set_invalid(conf, e, "there is no command", "");
         for (size_t i = 0; i < ARRAY_LEN(versions); i++)
                 if (strcmp(version, versions[i]) == 0)
                         x.version = versions[i];
         if (!x.version)
                 return err_set(e, -ENOTSUP,
-                        "%s: exec: %s speaks \"%s\", which is not supported: %s or v1beta1", conf->exec_path,
+                        "%s: exec: %s speaks \"%s\", which is not supported: %s or v1beta1", conf->exec_kubeconfig,
                         command, version, versions[0]);
-        x.command = command_of(a, command, conf->exec_path);
-        x.hint = arena_dup(a, json_str_at(tree, "installHint", ""));
+        x.command = resolve_command(a, command, conf->exec_kubeconfig);
+        x.install_hint = arena_dup(a, json_str_at(tree, "installHint", ""));
         /* Stays false if the field is absent. */
-        (void)json_bool(tree, "provideClusterInfo", &x.tell_cluster);
+        (void)json_bool(tree, "provideClusterInfo", &x.provide_cluster_info);
         r = read_args(&x, a, tree, conf, e);
         if (r == 0)
                 r = read_env(&x, a, tree, conf, e);
         if (r == 0)
-                r = read_input(&x, tree, conf, e);
+                r = read_interactive_mode(&x, tree, conf, e);
         if (r == 0 && !arena_ok(a))
                 r = -ENOMEM;
         if (r == 0)
@@ -124,7 +124,7 @@ int execcred_read(struct execcred *ret, struct arena *a, const struct kube_conf 
         return r;
 }
 
-static void tell_text(struct buf *out, const char *key, const char *text)
+static void add_optional_string(struct buf *out, const char *key, const char *text)
 {
         if (!text)
                 return;
@@ -132,7 +132,7 @@ static void tell_text(struct buf *out, const char *key, const char *text)
         buf_add_json(out, text);
 }
 
-static void tell_ca(struct buf *out, struct arena *a, const char *ca)
+static void add_ca_data(struct buf *out, struct arena *a, const char *ca)
 {
         size_t len = MIN(strlen(ca), (size_t)INT_MAX / 2);
         char *text = arena_calloc(a, len / 3 * 4 + 5, 1);
@@ -141,27 +141,27 @@ static void tell_ca(struct buf *out, struct arena *a, const char *ca)
                 return;
         /* Returns the encoded length, which is not needed. */
         (void)EVP_EncodeBlock((unsigned char *)text, (const unsigned char *)ca, (int)len);
-        tell_text(out, "certificate-authority-data", text);
+        add_optional_string(out, "certificate-authority-data", text);
 }
 
-void execcred_tell(struct buf *out, struct arena *a, const struct execcred *x, const struct kube_conf *conf,
+void execcred_format_request(struct buf *out, struct arena *a, const struct execcred *x, const struct kube_conf *conf,
         const char *ca, bool is_interactive)
 {
         buf_addf(out, "{\"kind\":\"ExecCredential\",\"apiVersion\":\"%s\",\"spec\":{", x->version);
-        if (x->tell_cluster) {
+        if (x->provide_cluster_info) {
                 buf_adds(out, "\"cluster\":{\"server\":");
                 buf_add_json(out, conf->server);
-                tell_text(out, "tls-server-name", conf->tls_server_name);
-                tell_text(out, "proxy-url", conf->proxy_url);
+                add_optional_string(out, "tls-server-name", conf->tls_server_name);
+                add_optional_string(out, "proxy-url", conf->proxy_url);
                 buf_adds(out, conf->insecure ? ",\"insecure-skip-tls-verify\":true" : "");
                 if (ca)
-                        tell_ca(out, a, ca);
+                        add_ca_data(out, a, ca);
                 buf_adds(out, "},");
         }
         buf_addf(out, "\"interactive\":%s}}", is_interactive ? "true" : "false");
 }
 
-static char *wiped(char *text)
+static char *wipe_and_free(char *text)
 {
         if (text)
                 OPENSSL_cleanse(text, strlen(text));
@@ -170,7 +170,7 @@ static char *wiped(char *text)
 }
 
 /* Copies the string field @key of the status. Sets *ret to NULL if the field is absent or empty. */
-static int copy(char **ret, const cJSON *status, const char *key)
+static int dup_status_field(char **ret, const cJSON *status, const char *key)
 {
         const char *text = json_str_at(status, key, "");
 
@@ -181,44 +181,44 @@ static int copy(char **ret, const cJSON *status, const char *key)
         return *ret ? 0 : -ENOMEM;
 }
 
-int execcred_take(struct kube_conf *conf, int64_t *ret_until_s, const struct execcred *x, const char *answer,
+int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const struct execcred *x, const char *response,
         size_t len, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const cJSON *status = NULL;
         char *token = NULL, *cert = NULL, *key = NULL;
-        int64_t until = INT64_MAX;
-        int r = json_parse(&tree, answer, len);
+        int64_t expiry_s = INT64_MAX;
+        int r = json_parse(&tree, response, len);
 
         if (r == -ENOMEM)
                 return r;
         if (r < 0)
-                return complain(conf, e, "no JSON comes from ", x->command);
+                return set_invalid(conf, e, "no JSON comes from ", x->command);
         if (strcmp(json_str_at(tree, "kind", ""), "ExecCredential") != 0 ||
                 strcmp(json_str_at(tree, "apiVersion", ""), x->version) != 0)
-                return err_set(e, -EINVAL, "%s: exec: %s answers no ExecCredential of %s", conf->exec_path,
+                return err_set(e, -EINVAL, "%s: exec: %s answers no ExecCredential of %s", conf->exec_kubeconfig,
                         x->command, x->version);
         if (json_obj(tree, "status", &status) < 0)
-                return complain(conf, e, "no status comes from ", x->command);
-        if (json_time(json_str_at(status, "expirationTimestamp", ""), &until) < 0)
-                until = INT64_MAX;
-        r = copy(&token, status, "token");
+                return set_invalid(conf, e, "no status comes from ", x->command);
+        if (json_time(json_str_at(status, "expirationTimestamp", ""), &expiry_s) < 0)
+                expiry_s = INT64_MAX;
+        r = dup_status_field(&token, status, "token");
         if (r == 0)
-                r = copy(&cert, status, "clientCertificateData");
+                r = dup_status_field(&cert, status, "clientCertificateData");
         if (r == 0)
-                r = copy(&key, status, "clientKeyData");
+                r = dup_status_field(&key, status, "clientKeyData");
         if (r == 0 && !cert != !key)
-                r = complain(conf, e, "a client certificate or a key, but not both, comes from ", x->command);
+                r = set_invalid(conf, e, "a client certificate or a key, but not both, comes from ", x->command);
         if (r == 0 && !token && !cert)
-                r = complain(conf, e, "neither token nor certificate comes from ", x->command);
+                r = set_invalid(conf, e, "neither token nor certificate comes from ", x->command);
         if (r < 0) {
-                (void)wiped(token), (void)wiped(cert), (void)wiped(key);
+                (void)wipe_and_free(token), (void)wipe_and_free(cert), (void)wipe_and_free(key);
                 return r;
         }
-        (void)wiped(conf->token), (void)wiped(conf->cert_data), (void)wiped(conf->key_data);
+        (void)wipe_and_free(conf->token), (void)wipe_and_free(conf->cert_data), (void)wipe_and_free(conf->key_data);
         conf->token = token;
         conf->cert_data = cert;
         conf->key_data = key;
-        *ret_until_s = until;
+        *ret_expiry_s = expiry_s;
         return 0;
 }

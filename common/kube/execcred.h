@@ -8,9 +8,9 @@
 #include "common/base/json.h"
 #include "common/kube/conf.h"
 
-enum execcred_input {
+enum execcred_interactive_mode {
         /* Whether the plugin may prompt the user on stdin. */
-        EXECCRED_IF_TERMINAL,
+        EXECCRED_IF_AVAILABLE,
         EXECCRED_NEVER,
         EXECCRED_ALWAYS
 };
@@ -21,23 +21,23 @@ struct execcred {
         const char *const *args; /* NULL-terminated argument list that starts with @command. */
         /* NULL-terminated list of "NAME=VALUE" entries to add to this process's environment. */
         const char *const *env;
-        const char *hint; /* "" if not configured. */
-        enum execcred_input input;
-        bool tell_cluster; /* Pass the cluster's connection details to the plugin. */
+        const char *install_hint; /* "" if not configured. */
+        enum execcred_interactive_mode interactive_mode;
+        bool provide_cluster_info; /* Pass the cluster's connection details to the plugin. */
 };
 
 /* Parses the exec configuration that kubeconfig_resolve() stored in @conf. All results are allocated in @a.
  * Returns 0, -EINVAL or -ENOTSUP with a message in @e, or -ENOMEM. */
-int execcred_read(
+int execcred_parse_config(
         struct execcred *ret, struct arena *a, const struct kube_conf *conf, struct err *e) MUST_CHECK;
 
 /* Appends the value of $KUBERNETES_EXEC_INFO to @out. @ca is the API server's CA bundle in PEM format, or
  * NULL. @a provides scratch memory. Allocation failures are recorded in @out and @a. */
-void execcred_tell(struct buf *out, struct arena *a, const struct execcred *x, const struct kube_conf *conf,
+void execcred_format_request(struct buf *out, struct arena *a, const struct execcred *x, const struct kube_conf *conf,
         const char *ca, bool is_interactive);
 
 /* Parses the plugin's @response and replaces the token, client certificate and key in @conf. *ret_expiry_s
  * receives the expiry as Unix time, or INT64_MAX if the response has none. Returns 0, -EINVAL with a message
  * in @e, or -ENOMEM. On failure, @conf is unchanged. */
-int execcred_take(struct kube_conf *conf, int64_t *ret_until_s, const struct execcred *x, const char *answer,
+int execcred_apply_response(struct kube_conf *conf, int64_t *ret_expiry_s, const struct execcred *x, const char *response,
         size_t len, struct err *e) MUST_CHECK;

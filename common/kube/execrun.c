@@ -18,7 +18,7 @@
 #include "common/kube/file.h"
 
 #define INFO_ENV   "KUBERNETES_EXEC_INFO"
-#define ANSWER_MAX (1u << 20)
+#define OUTPUT_MAX (1u << 20)
 
 static void wipe(struct buf *b)
 {
@@ -34,25 +34,25 @@ static size_t name_len(const char *entry)
 
 /* Builds the plugin's environment in @a: $KUBERNETES_EXEC_INFO and the configured variables, followed by the
  * variables of this process that those do not override. */
-static char **environment(struct arena *a, const struct execcred *x, const char *info)
+static char **build_env(struct arena *a, const struct execcred *x, const char *info)
 {
-        size_t n_own = 0, n_x = 0, n = 0;
+        size_t n_inherited = 0, n_configured = 0, n = 0;
         const char **env;
 
-        while (environ[n_own])
-                n_own++;
-        while (x->env[n_x])
-                n_x++;
-        env = arena_calloc(a, n_own + n_x + 2, sizeof(*env));
+        while (environ[n_inherited])
+                n_inherited++;
+        while (x->env[n_configured])
+                n_configured++;
+        env = arena_calloc(a, n_inherited + n_configured + 2, sizeof(*env));
         if (!env)
                 return NULL;
         env[n++] = arena_printf(a, "%s=%s", INFO_ENV, info);
-        for (size_t i = 0; i < n_x; i++)
+        for (size_t i = 0; i < n_configured; i++)
                 env[n++] = x->env[i];
-        for (size_t i = 0, ours = n; i < n_own && arena_ok(a); i++) {
+        for (size_t i = 0, n_overrides = n; i < n_inherited && arena_ok(a); i++) {
                 bool is_set = false;
 
-                for (size_t k = 0; k < ours; k++)
+                for (size_t k = 0; k < n_overrides; k++)
                         is_set |= strncmp(environ[i], env[k], name_len(env[k])) == 0;
                 if (!is_set)
                         env[n++] = environ[i];
@@ -61,7 +61,7 @@ static char **environment(struct arena *a, const struct execcred *x, const char 
         return (char **)(uintptr_t)env;
 }
 
-static int start(pid_t *ret, const struct execcred *x, char **env, int out, bool is_interactive)
+static int spawn_plugin(pid_t *ret, const struct execcred *x, char **env, int out, bool is_interactive)
 {
         posix_spawn_file_actions_t files;
         posix_spawnattr_t attr;
@@ -98,15 +98,15 @@ static int64_t clock_ms(void)
 }
 
 /* Reads the plugin's output until end of file. A @deadline_ms of INT64_MAX means no timeout. */
-static int listen_to(struct buf *ret, int in, int64_t until_ms)
+static int read_output(struct buf *ret, int in, int64_t deadline_ms)
 {
         for (;;) {
-                int64_t left = until_ms == INT64_MAX ? -1 : until_ms - clock_ms();
+                int64_t left = deadline_ms == INT64_MAX ? -1 : deadline_ms - clock_ms();
                 struct pollfd p = { .fd = in, .events = POLLIN };
                 char part[4096];
                 ssize_t n;
 
-                if (until_ms != INT64_MAX && left <= 0)
+                if (deadline_ms != INT64_MAX && left <= 0)
                         return -ETIMEDOUT;
                 if (poll(&p, 1, (int)MIN(left, (int64_t)60000)) <= 0)
                         continue;
@@ -119,12 +119,12 @@ static int listen_to(struct buf *ret, int in, int64_t until_ms)
                         return buf_ok(ret) ? 0 : -ENOMEM;
                 buf_add(ret, part, (size_t)n);
                 OPENSSL_cleanse(part, sizeof(part));
-                if (ret->len > ANSWER_MAX)
+                if (ret->len > OUTPUT_MAX)
                         return ERR_TOO_BIG;
         }
 }
 
-static int hear(struct buf *ret, const struct kube_conf *conf, const struct execcred *x, char **env,
+static int run_and_capture(struct buf *ret, const struct kube_conf *conf, const struct execcred *x, char **env,
         bool is_interactive, unsigned timeout_s, struct err *e)
 {
         int pipes[2], status = 0, r;
@@ -132,14 +132,14 @@ static int hear(struct buf *ret, const struct kube_conf *conf, const struct exec
 
         if (pipe2(pipes, O_CLOEXEC) < 0)
                 return -errno;
-        r = start(&pid, x, env, pipes[1], is_interactive);
+        r = spawn_plugin(&pid, x, env, pipes[1], is_interactive);
         (void)close(pipes[1]);
         if (r < 0) {
                 (void)close(pipes[0]);
-                return err_set(e, r, "%s: exec: %s cannot be run: %s%s%s", conf->exec_path, x->command,
-                        err_name(r), x->hint[0] ? "; " : "", x->hint);
+                return err_set(e, r, "%s: exec: %s cannot be run: %s%s%s", conf->exec_kubeconfig, x->command,
+                        err_name(r), x->install_hint[0] ? "; " : "", x->install_hint);
         }
-        r = listen_to(ret, pipes[0], is_interactive ? INT64_MAX : clock_ms() + (int64_t)timeout_s * 1000);
+        r = read_output(ret, pipes[0], is_interactive ? INT64_MAX : clock_ms() + (int64_t)timeout_s * 1000);
         (void)close(pipes[0]);
         if (r < 0)
                 /* The plugin may have exited already, but it has not been reaped, so the pid cannot belong to
@@ -149,49 +149,49 @@ static int hear(struct buf *ret, const struct kube_conf *conf, const struct exec
                 ;
         if (r == -ETIMEDOUT)
                 return err_set(
-                        e, r, "%s: exec: %s did not end within %u s", conf->exec_path, x->command, timeout_s);
+                        e, r, "%s: exec: %s did not end within %u s", conf->exec_kubeconfig, x->command, timeout_s);
         if (r < 0)
-                return err_set(e, r, "%s: exec: %s: %s", conf->exec_path, x->command, err_name(r));
+                return err_set(e, r, "%s: exec: %s: %s", conf->exec_kubeconfig, x->command, err_name(r));
         if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
                 return 0;
-        return err_set(e, -EINVAL, "%s: exec: %s failed (%s %d)", conf->exec_path, x->command,
+        return err_set(e, -EINVAL, "%s: exec: %s failed (%s %d)", conf->exec_kubeconfig, x->command,
                 WIFSIGNALED(status) ? "signal" : "exit code",
                 WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
 }
 
-static int run_with(struct kube_conf *conf, int64_t *ret_until_s, const struct execcred *x, struct arena *a,
+static int fetch_credentials(struct kube_conf *conf, int64_t *ret_expiry_s, const struct execcred *x, struct arena *a,
         unsigned timeout_s, struct err *e)
 {
-        bool is_interactive = x->input != EXECCRED_NEVER && isatty(STDIN_FILENO);
+        bool is_interactive = x->interactive_mode != EXECCRED_NEVER && isatty(STDIN_FILENO);
         CLEANUP(freep) char *ca = NULL;
-        struct buf info = BUF_INIT, answer = BUF_INIT;
+        struct buf info = BUF_INIT, response = BUF_INIT;
         struct file_stamp stamp;
         char **env;
         int r = 0;
 
-        if (x->input == EXECCRED_ALWAYS && !is_interactive)
+        if (x->interactive_mode == EXECCRED_ALWAYS && !is_interactive)
                 return err_set(e, -EINVAL, "%s: exec: %s must ask somebody, and stdin is no terminal",
-                        conf->exec_path, x->command);
-        if (x->tell_cluster && !conf->ca_data && conf->ca_file)
+                        conf->exec_kubeconfig, x->command);
+        if (x->provide_cluster_info && !conf->ca_data && conf->ca_file)
                 r = file_read(&ca, conf->ca_file, &stamp, e);
         if (r < 0)
                 return r;
-        execcred_tell(&info, a, x, conf, ca ? ca : conf->ca_data, is_interactive);
-        env = environment(a, x, buf_str(&info));
-        r = env && arena_ok(a) && buf_ok(&info) ? hear(&answer, conf, x, env, is_interactive, timeout_s, e)
+        execcred_format_request(&info, a, x, conf, ca ? ca : conf->ca_data, is_interactive);
+        env = build_env(a, x, buf_str(&info));
+        r = env && arena_ok(a) && buf_ok(&info) ? run_and_capture(&response, conf, x, env, is_interactive, timeout_s, e)
                                                 : -ENOMEM;
         if (r == 0)
-                r = execcred_take(conf, ret_until_s, x, buf_str(&answer), answer.len, e);
+                r = execcred_apply_response(conf, ret_expiry_s, x, buf_str(&response), response.len, e);
         buf_fini(&info);
-        wipe(&answer);
+        wipe(&response);
         return r;
 }
 
-int execrun(struct kube_conf *conf, int64_t *ret_until_s, unsigned timeout_s, struct err *e)
+int execrun(struct kube_conf *conf, int64_t *ret_expiry_s, unsigned timeout_s, struct err *e)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         struct execcred x;
-        int r = a ? execcred_read(&x, a, conf, e) : -ENOMEM;
+        int r = a ? execcred_parse_config(&x, a, conf, e) : -ENOMEM;
 
-        return r < 0 ? r : run_with(conf, ret_until_s, &x, a, timeout_s, e);
+        return r < 0 ? r : fetch_credentials(conf, ret_expiry_s, &x, a, timeout_s, e);
 }

@@ -8,4 +8,4 @@
 
 /* Runs the plugin and stores the credentials in @conf. *ret_expiry_s is set as by execcred_apply_response().
  * A non-interactive plugin is killed after @timeout_s. Returns 0, or a negative code with a message in @e. */
-int execrun(struct kube_conf *conf, int64_t *ret_until_s, unsigned timeout_s, struct err *e) MUST_CHECK;
+int execrun(struct kube_conf *conf, int64_t *ret_expiry_s, unsigned timeout_s, struct err *e) MUST_CHECK;

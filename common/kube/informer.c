@@ -44,28 +44,28 @@
 #include "common/kube/store.h"
 #include "common/kube/stream.h"
 
-#define PAGE            500
+#define DEFAULT_PAGE_SIZE            500
 #define PAGES_MAX       20000 /* Stops a list that the server never ends. */
 #define OBJECT_MAX      ((size_t)2 << 20)
 #define CONTINUE_MAX    (16u * 1024)
 #define BACKOFF_BASE_MS 100
 #define BACKOFF_CAP_MS  4000
 #define WATCH_MIN_S     300 /* A watch is renewed after 5 to 10 minutes, as in client-go. */
-#define WATCH_SPREAD_S  300
+#define WATCH_JITTER_S  300
 /* If the server has not ended a watch this long after timeoutSeconds, the informer ends the watch. */
 #define WATCH_GRACE_S 30
-#define STALL_MS      15000
+#define STALL_TIMEOUT_MS      15000
 /* API servers that send bookmarks do so once a minute (defaultBookmarkFrequency). */
-#define QUIET_MS   90000
-#define LASTING_MS 1000 /* A watch that lasted this long counts as successful and resets the backoff. */
+#define IDLE_TIMEOUT_MS   90000
+#define HEALTHY_WATCH_MS 1000 /* A watch that lasted this long counts as successful and resets the backoff. */
 #define RELIST_MS  (5 * 60 * 1000) /* Relist interval while watches keep failing. */
 /* Number of reported bad objects that are remembered, to avoid duplicate reports. */
-#define BAD_MAX 256
+#define BAD_OBJECTS_MAX 256
 
-enum phase { LISTING, WATCHING };
+enum informer_phase { LISTING, WATCHING };
 
-struct counters {
-        struct series *lists, *watches, *errors, *bad, *objects, *contact;
+struct informer_metrics {
+        struct series *lists, *watches, *errors, *bad_objects, *objects, *last_contact;
 };
 
 struct informer {
@@ -73,21 +73,21 @@ struct informer {
         struct informer_conf conf;
         char *path, *query, *resource; /* Owned copies of the strings that conf points to. */
         struct store *store;
-        enum phase phase;
+        enum informer_phase phase;
         struct kube_request *request; /* The request in flight, or NULL. */
         struct stream *stream; /* Parser for the response to that request. */
         /* The watchdog while a request is in flight; otherwise the delay before the next request. */
         uv_timer_t timer;
-        uint64_t watch_until_ms; /* Time at which the informer ends the current watch. */
+        uint64_t watch_deadline_ms; /* Time at which the informer ends the current watch. */
         /* How long the watch may be silent. Doubles after each watch that stayed silent. */
-        uint64_t quiet_ms;
+        uint64_t idle_timeout_ms;
         /* Random addition to idle_timeout_ms, because many clients start at the same time. */
-        uint64_t spread_ms;
-        bool is_half; /* The data received so far ends in the middle of a list or a watch event. */
+        uint64_t idle_jitter_ms;
+        bool is_partial; /* The data received so far ends in the middle of a list or a watch event. */
         /* Non-zero if the watchdog cancelled the request: -ETIMEDOUT for a stall, or 1 for a normal end of
          * the watch. */
-        int cut;
-        struct kube_wait wait; /* Ends the backoff when the server is reachable again. */
+        int watchdog_result;
+        struct kube_waiter waiter; /* Ends the backoff when the server is reachable again. */
         struct rng rng;
         struct backoff backoff;
 
@@ -96,63 +96,63 @@ struct informer {
         char rv[128];
         bool listed; /* The list is complete, so the next request is a watch. */
         char list_rv[128]; /* resourceVersion of the first page of the current list. */
-        char *cont; /* Token for the next page; NULL for the first page. */
+        char *continue_token; /* Token for the next page; NULL for the first page. */
         unsigned pages;
         bool unpaged; /* List without pagination; set after a 410 between pages. */
         /* The current list contains an unreadable object with an unknown name, so no cached object can be
          * assumed deleted. */
-        bool nameless;
+        bool has_unnamed_object;
 
-        uint64_t true_ms; /* Last time at which the cache was known to be up to date. */
-        bool makeshift; /* Watches are failing, and periodic lists take their place. */
-        uint64_t watch_ms; /* Time at which the server accepted the current watch; 0 until then. */
-        bool watch_gave; /* The current watch has delivered at least one change. */
+        uint64_t last_in_sync_ms; /* Last time at which the cache was known to be up to date. */
+        bool is_polling; /* Watches are failing, and periodic lists take their place. */
+        uint64_t watch_started_ms; /* Time at which the server accepted the current watch; 0 until then. */
+        bool watch_had_changes; /* The current watch has delivered at least one change. */
         int watch_error; /* Error code from an ERROR event of the current watch, or 0. */
-        char watch_words[256];
+        char watch_error_message[256];
 
-        uint64_t bad_seen[BAD_MAX];
-        unsigned n_bad_seen;
+        uint64_t reported_bad[BAD_OBJECTS_MAX];
+        unsigned n_reported_bad;
         struct informer_stats stats;
-        struct counters count;
-        struct right right; /* Denial history for list and watch; see conf.debounce_denials. */
-        bool synced, told_failing;
+        struct informer_metrics metrics;
+        struct permission_state permission; /* Denial history for list and watch; see conf.debounce_denials. */
+        bool synced, notified_failing;
         /* Severity of the last failure passed to on_state(): 2 for denied or missing, 1 for -EAGAIN,
          * otherwise 0. */
-        int told_grade;
+        int notified_severity;
         bool closing;
         unsigned n_open; /* References held by the timer and the request in flight. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-static void begin(struct informer *inf);
+static void start_request(struct informer *inf);
 static void on_timer(uv_timer_t *t);
 static int on_data(void *ctx, const char *bytes, size_t len);
 static void on_done(void *ctx, const struct kube_response *res);
 
 /* ---- notifying the owner (any callback may close the informer) ---- */
 
-static void tell_state(struct informer *inf, bool ok, int code, const char *words)
+static void notify_state(struct informer *inf, bool ok, int code, const char *message)
 {
-        int grade = code == ERR_DENIED || code == ERR_MISSING ? 2 : code == -EAGAIN;
+        int severity = code == ERR_DENIED || code == ERR_MISSING ? 2 : code == -EAGAIN;
 
         inf->stats.ok = ok;
         /* While already failing, notify again only if the severity rises. An owner that waits for the first
          * list must learn that none will come. After the first sync, only a confirmed denial is reported,
          * because a server that has just started denies requests temporarily. */
-        if (inf->told_failing == !ok &&
-                (grade <= inf->told_grade || (inf->synced && (grade < 2 || !inf->conf.is_patient))))
+        if (inf->notified_failing == !ok &&
+                (severity <= inf->notified_severity || (inf->synced && (severity < 2 || !inf->conf.debounce_denials))))
                 return;
-        inf->told_failing = !ok;
-        inf->told_grade = grade;
+        inf->notified_failing = !ok;
+        inf->notified_severity = severity;
         if (inf->conf.on_state)
-                inf->conf.on_state(inf->conf.ctx, ok, code, words);
+                inf->conf.on_state(inf->conf.ctx, ok, code, message);
 }
 
-static void tell_change(struct informer *inf, struct object *old, const struct object *now)
+static void notify_change(struct informer *inf, struct object *old, const struct object *now)
 {
         inf->stats.events++;
-        series_set(inf->count.objects, (double)store_count(inf->store));
+        series_set(inf->metrics.objects, (double)store_count(inf->store));
         if (inf->conf.on_change)
                 inf->conf.on_change(inf->conf.ctx, old, now);
         (void)object_free(old);
@@ -160,23 +160,23 @@ static void tell_change(struct informer *inf, struct object *old, const struct o
 
 /* Handles an object that is too big or cannot be decoded. The previous version stays cached, and a list in
  * progress must not treat the object as deleted. */
-static void bad(struct informer *inf, const char *ns, const char *name, const char *rv, const char *words)
+static void report_bad_object(struct informer *inf, const char *ns, const char *name, const char *rv, const char *message)
 {
         uint64_t h = fnv_text(fnv_text(fnv_text(FNV_BASIS, ns), name), rv);
 
         if (name[0] == '\0')
-                inf->nameless = true;
+                inf->has_unnamed_object = true;
         else
                 /* If the object is not cached, there is nothing to preserve. */
-                (void)store_mark(inf->store, ns, name);
-        for (unsigned i = 0; i < MIN(inf->n_bad_seen, (unsigned)BAD_MAX); i++)
-                if (inf->bad_seen[i] == h)
+                (void)store_mark_seen(inf->store, ns, name);
+        for (unsigned i = 0; i < MIN(inf->n_reported_bad, (unsigned)BAD_OBJECTS_MAX); i++)
+                if (inf->reported_bad[i] == h)
                         return;
-        inf->bad_seen[inf->n_bad_seen++ % BAD_MAX] = h;
-        inf->stats.bad++;
-        series_add(inf->count.bad, 1);
-        if (inf->conf.on_bad)
-                inf->conf.on_bad(inf->conf.ctx, ns, name, words);
+        inf->reported_bad[inf->n_reported_bad++ % BAD_OBJECTS_MAX] = h;
+        inf->stats.bad_objects++;
+        series_add(inf->metrics.bad_objects, 1);
+        if (inf->conf.on_bad_object)
+                inf->conf.on_bad_object(inf->conf.ctx, ns, name, message);
 }
 
 /* ---- applying objects and events ---- */
@@ -193,43 +193,43 @@ static int upsert(struct informer *inf, const cJSON *json)
         int r;
 
         if (known && rv[0] != '\0' && strcmp(known->resource_version, rv) == 0) {
-                (void)store_mark(inf->store, ns, name);
+                (void)store_mark_seen(inf->store, ns, name);
                 return 0;
         }
         r = inf->conf.decode(&o, json);
         if (r == -ENOMEM)
                 return r;
         if (r < 0) {
-                bad(inf, ns, name, rv, err_name(r));
+                report_bad_object(inf, ns, name, rv, err_name(r));
                 return 0;
         }
         r = store_put(inf->store, o, &old);
         if (r < 0)
                 return r;
         now = TAKE(o);
-        tell_change(inf, old, now);
+        notify_change(inf, old, now);
         return 0;
 }
 
-static void delete (struct informer *inf, const char *ns, const char *name)
+static void remove_object (struct informer *inf, const char *ns, const char *name)
 {
-        struct object *old = store_take(inf->store, ns, name);
+        struct object *old = store_remove(inf->store, ns, name);
 
         if (old)
-                tell_change(inf, old, NULL);
+                notify_change(inf, old, NULL);
 }
 
 /* Returns the result for on_data: @r, or -ECANCELED if the owner closed the informer from a callback. */
-static int verdict(const struct informer *inf, int r)
+static int cancel_if_closing(const struct informer *inf, int r)
 {
         return inf->closing ? -ECANCELED : r;
 }
 
-static int on_listed(void *ctx, const char *bytes, size_t len, bool cut)
+static int on_list_item(void *ctx, const char *bytes, size_t len, bool truncated)
 {
         struct informer *inf = ctx;
         CLEANUP(json_deletep) cJSON *json = NULL;
-        int r = cut ? ERR_TOO_BIG : json_parse(&json, bytes, len);
+        int r = truncated ? ERR_TOO_BIG : json_parse(&json, bytes, len);
 
         if (r == -ENOMEM)
                 return r;
@@ -237,13 +237,13 @@ static int on_listed(void *ctx, const char *bytes, size_t len, bool cut)
                 struct peek p;
 
                 peek_names(&p, bytes, len);
-                bad(inf, p.ns, p.name, p.rv, err_name(r));
-                return verdict(inf, 0);
+                report_bad_object(inf, p.ns, p.name, p.rv, err_name(r));
+                return cancel_if_closing(inf, 0);
         }
-        return verdict(inf, upsert(inf, json));
+        return cancel_if_closing(inf, upsert(inf, json));
 }
 
-static void keep_rv(struct informer *inf, const char *rv)
+static void save_rv(struct informer *inf, const char *rv)
 {
         if (rv[0] != '\0' && strlen(rv) < sizeof(inf->rv))
                 (void)snprintf(inf->rv, sizeof(inf->rv), "%s", rv);
@@ -251,17 +251,17 @@ static void keep_rv(struct informer *inf, const char *rv)
 
 /* Handles a watch event that is too big or is not valid JSON. The first bytes usually still identify the
  * object. */
-static void on_unreadable_event(struct informer *inf, const char *bytes, size_t len, int why)
+static void on_unreadable_event(struct informer *inf, const char *bytes, size_t len, int error)
 {
         struct peek p;
 
         peek_names(&p, bytes, len);
-        keep_rv(inf, p.rv);
-        inf->watch_gave = true;
+        save_rv(inf, p.rv);
+        inf->watch_had_changes = true;
         if (strcmp(p.type, "DELETED") == 0 && p.name[0] != '\0')
-                delete (inf, p.ns, p.name);
+                remove_object (inf, p.ns, p.name);
         else
-                bad(inf, p.ns, p.name, p.rv, err_name(why));
+                report_bad_object(inf, p.ns, p.name, p.rv, err_name(error));
 }
 
 /* Handles an ERROR event, whose object is a Status. The usual code is 410, meaning that the resourceVersion
@@ -271,7 +271,7 @@ static int on_error_event(struct informer *inf, const cJSON *status)
         int64_t code = 0;
 
         (void)json_int(status, "code", &code); /* If the field is absent, code stays 0, an unknown error. */
-        (void)snprintf(inf->watch_words, sizeof(inf->watch_words), "%s",
+        (void)snprintf(inf->watch_error_message, sizeof(inf->watch_error_message), "%s",
                 json_str_at(status, "message", "the server ended the watch with an error"));
         if (code == 410 || strcmp(json_str_at(status, "reason", ""), "Expired") == 0)
                 inf->watch_error = ERR_GONE;
@@ -293,40 +293,40 @@ static int on_event(struct informer *inf, const cJSON *event)
         if (strcmp(type, "ADDED") == 0 || strcmp(type, "MODIFIED") == 0)
                 r = upsert(inf, obj);
         else if (strcmp(type, "DELETED") == 0)
-                delete (inf, json_str_at(obj, "metadata.namespace", ""),
+                remove_object (inf, json_str_at(obj, "metadata.namespace", ""),
                         json_str_at(obj, "metadata.name", ""));
         else if (strcmp(type, "BOOKMARK") != 0)
                 return 0;
         if (r < 0)
                 return r;
-        inf->quiet_ms = inf->conf.quiet_ms;
-        inf->true_ms = uv_now(kube_loop(inf->k));
-        inf->watch_gave |= strcmp(type, "BOOKMARK") != 0;
-        keep_rv(inf, json_str_at(obj, "metadata.resourceVersion", ""));
+        inf->idle_timeout_ms = inf->conf.idle_timeout_ms;
+        inf->last_in_sync_ms = uv_now(kube_loop(inf->k));
+        inf->watch_had_changes |= strcmp(type, "BOOKMARK") != 0;
+        save_rv(inf, json_str_at(obj, "metadata.resourceVersion", ""));
         return 0;
 }
 
-static int on_watched(void *ctx, const char *bytes, size_t len, bool cut)
+static int on_watch_item(void *ctx, const char *bytes, size_t len, bool truncated)
 {
         struct informer *inf = ctx;
         CLEANUP(json_deletep) cJSON *json = NULL;
-        int r = cut ? ERR_TOO_BIG : json_parse(&json, bytes, len);
+        int r = truncated ? ERR_TOO_BIG : json_parse(&json, bytes, len);
 
         if (r == -ENOMEM)
                 return r;
         if (r < 0) {
                 on_unreadable_event(inf, bytes, len, r);
-                return verdict(inf, 0);
+                return cancel_if_closing(inf, 0);
         }
         r = on_event(inf, json);
-        if (r == 0 && inf->conf.on_text && !inf->closing)
-                inf->conf.on_text(inf->conf.ctx, inf->rv, bytes, len);
-        return verdict(inf, r);
+        if (r == 0 && inf->conf.on_raw_event && !inf->closing)
+                inf->conf.on_raw_event(inf->conf.ctx, inf->rv, bytes, len);
+        return cancel_if_closing(inf, r);
 }
 
 /* ---- sending requests ---- */
 
-static void closed_one(struct informer *inf)
+static void release_ref(struct informer *inf)
 {
         void (*closed)(void *) = inf->closed;
         void *ctx = inf->closed_ctx;
@@ -335,7 +335,7 @@ static void closed_one(struct informer *inf)
                 return;
         (void)store_free(inf->store);
         (void)stream_free(inf->stream);
-        free(inf->cont);
+        free(inf->continue_token);
         free(inf->path);
         free(inf->query);
         free(inf->resource);
@@ -346,15 +346,15 @@ static void closed_one(struct informer *inf)
 static void list_url(const struct informer *inf, struct buf *url)
 {
         buf_addf(url, "%s?", inf->conf.path);
-        if (inf->rv[0] != '\0' && !inf->cont) {
+        if (inf->rv[0] != '\0' && !inf->continue_token) {
                 buf_adds(url, "resourceVersionMatch=NotOlderThan&resourceVersion=");
                 buf_add_url(url, inf->rv);
         } else if (!inf->unpaged) {
-                buf_addf(url, "limit=%u", inf->conf.page);
+                buf_addf(url, "limit=%u", inf->conf.page_size);
         }
-        if (inf->cont) {
+        if (inf->continue_token) {
                 buf_adds(url, "&continue=");
-                buf_add_url(url, inf->cont);
+                buf_add_url(url, inf->continue_token);
         }
         if (inf->conf.query)
                 buf_addf(url, "&%s", inf->conf.query);
@@ -362,10 +362,10 @@ static void list_url(const struct informer *inf, struct buf *url)
 
 static void watch_url(struct informer *inf, struct buf *url)
 {
-        unsigned for_s = WATCH_MIN_S + (unsigned)rng_below(&inf->rng, WATCH_SPREAD_S);
+        unsigned for_s = WATCH_MIN_S + (unsigned)rng_below(&inf->rng, WATCH_JITTER_S);
 
-        inf->spread_ms = rng_below(&inf->rng, inf->conf.quiet_ms / 4 + 1);
-        inf->watch_until_ms = uv_now(kube_loop(inf->k)) + (uint64_t)(for_s + WATCH_GRACE_S) * 1000;
+        inf->idle_jitter_ms = rng_below(&inf->rng, inf->conf.idle_timeout_ms / 4 + 1);
+        inf->watch_deadline_ms = uv_now(kube_loop(inf->k)) + (uint64_t)(for_s + WATCH_GRACE_S) * 1000;
         buf_addf(url,
                 "%s?watch=1&allowWatchBookmarks=true&timeoutSeconds=%u&resourceVersion=", inf->conf.path,
                 for_s);
@@ -379,8 +379,8 @@ static void watch_url(struct informer *inf, struct buf *url)
 static void begin_list(struct informer *inf)
 {
         inf->pages = 0;
-        inf->nameless = false;
-        store_begin(inf->store);
+        inf->has_unnamed_object = false;
+        store_begin_list(inf->store);
 }
 
 static int send_request(struct informer *inf)
@@ -398,10 +398,10 @@ static int send_request(struct informer *inf)
 
         inf->stream = stream_free(inf->stream);
         r = stream_new(&inf->stream, watch ? STREAM_WATCH : STREAM_LIST, inf->conf.max_object,
-                watch ? on_watched : on_listed, inf);
+                watch ? on_watch_item : on_list_item, inf);
         if (r < 0)
                 return r;
-        if (!watch && !inf->cont)
+        if (!watch && !inf->continue_token)
                 begin_list(inf);
         if (watch)
                 watch_url(inf, &url);
@@ -415,28 +415,28 @@ static int send_request(struct informer *inf)
                 return r;
         inf->n_open++;
         inf->phase = watch ? WATCHING : LISTING;
-        inf->watch_gave = inf->is_half = false;
-        inf->watch_error = inf->cut = 0;
-        inf->watch_ms = 0;
+        inf->watch_had_changes = inf->is_partial = false;
+        inf->watch_error = inf->watchdog_result = 0;
+        inf->watch_started_ms = 0;
         return 0;
 }
 
 /* Returns the time at which the current request is aborted. The client detects dead connections and responses
  * that never begin. This watchdog covers a single stream that hangs while others still work. */
-static uint64_t guard_due(const struct informer *inf)
+static uint64_t watchdog_deadline(const struct informer *inf)
 {
         uint64_t last_ms = inf->stats.last_contact_ms;
 
-        if (inf->is_half)
-                return last_ms + inf->conf.stall_ms;
-        if (inf->phase == LISTING || inf->watch_ms == 0)
+        if (inf->is_partial)
+                return last_ms + inf->conf.stall_timeout_ms;
+        if (inf->phase == LISTING || inf->watch_started_ms == 0)
                 return UINT64_MAX;
-        return MIN(inf->watch_until_ms, last_ms + inf->quiet_ms + inf->spread_ms);
+        return MIN(inf->watch_deadline_ms, last_ms + inf->idle_timeout_ms + inf->idle_jitter_ms);
 }
 
-static void guard(struct informer *inf)
+static void run_watchdog(struct informer *inf)
 {
-        uint64_t now = uv_now(kube_loop(inf->k)), due = guard_due(inf);
+        uint64_t now = uv_now(kube_loop(inf->k)), due = watchdog_deadline(inf);
 
         if (now < due) {
                 if (due != UINT64_MAX)
@@ -444,9 +444,9 @@ static void guard(struct informer *inf)
                         (void)uv_timer_start(&inf->timer, on_timer, due - now, 0);
                 return;
         }
-        inf->cut = inf->is_half ? -ETIMEDOUT : 1;
-        if (!inf->is_half && now < inf->watch_until_ms)
-                inf->quiet_ms = MIN(2 * inf->quiet_ms, (uint64_t)(WATCH_MIN_S + WATCH_SPREAD_S) * 1000);
+        inf->watchdog_result = inf->is_partial ? -ETIMEDOUT : 1;
+        if (!inf->is_partial && now < inf->watch_deadline_ms)
+                inf->idle_timeout_ms = MIN(2 * inf->idle_timeout_ms, (uint64_t)(WATCH_MIN_S + WATCH_JITTER_S) * 1000);
         kube_cancel(inf->request);
 }
 
@@ -457,9 +457,9 @@ static void on_timer(uv_timer_t *t)
         if (inf->closing)
                 return;
         if (!inf->request)
-                begin(inf);
-        else if (inf->cut == 0)
-                guard(inf);
+                start_request(inf);
+        else if (inf->watchdog_result == 0)
+                run_watchdog(inf);
 }
 
 static void retry_in(struct informer *inf, uint64_t ms)
@@ -468,24 +468,24 @@ static void retry_in(struct informer *inf, uint64_t ms)
 }
 
 /* Makes the next request a list from the first page. The cache is kept. */
-static void forget_list(struct informer *inf)
+static void require_relist(struct informer *inf)
 {
-        free(TAKE(inf->cont));
+        free(TAKE(inf->continue_token));
         inf->listed = false;
 }
 
-static void failed(struct informer *inf, int code, const char *words, unsigned retry_after_s)
+static void retry_after_failure(struct informer *inf, int code, const char *message, unsigned retry_after_s)
 {
         inf->stats.errors++;
-        series_add(inf->count.errors, 1);
+        series_add(inf->metrics.errors, 1);
         retry_in(inf, backoff_next_after(&inf->backoff, &inf->rng, retry_after_s));
-        kube_wait(inf->k, &inf->wait); /* Has no effect while the server responds to other requests. */
-        if (words[0] == '\0')
-                words = err_name(code);
-        if (inf->conf.is_patient)
-                code = judge_code(inf->k, &inf->right, code);
+        kube_wait_reachable(inf->k, &inf->waiter); /* Has no effect while the server responds to other requests. */
+        if (message[0] == '\0')
+                message = err_name(code);
+        if (inf->conf.debounce_denials)
+                code = denied_classify(inf->k, &inf->permission, code);
         /* Must come last, because the callback may close the informer. */
-        tell_state(inf, false, code, words);
+        notify_state(inf, false, code, message);
 }
 
 /* Called when any request of this client gets a response after an outage. */
@@ -498,43 +498,43 @@ static void on_reachable(void *ctx)
                 retry_in(inf, 0);
 }
 
-static void begin(struct informer *inf)
+static void start_request(struct informer *inf)
 {
         int r = send_request(inf);
 
-        kube_unwait(inf->k, &inf->wait);
+        kube_cancel_wait(inf->k, &inf->waiter);
         if (r == 0)
-                guard(inf);
+                run_watchdog(inf);
         /* -ECANCELED means that the client is closing, so the owner is about to close this informer too. */
         else if (r != -ECANCELED)
-                failed(inf, r, "", 0);
+                retry_after_failure(inf, r, "", 0);
 }
 
 /* ---- list ---- */
 
 static void list_complete(struct informer *inf)
 {
-        struct object *gone;
+        struct object *deleted;
 
-        while (!inf->nameless && !inf->closing && (gone = store_sweep(inf->store)))
-                tell_change(inf, gone, NULL);
+        while (!inf->has_unnamed_object && !inf->closing && (deleted = store_sweep(inf->store)))
+                notify_change(inf, deleted, NULL);
         if (inf->closing)
                 return;
         (void)snprintf(inf->rv, sizeof(inf->rv), "%s", inf->list_rv);
-        free(TAKE(inf->cont));
+        free(TAKE(inf->continue_token));
         inf->unpaged = false;
         inf->listed = true;
-        inf->true_ms = uv_now(kube_loop(inf->k));
+        inf->last_in_sync_ms = uv_now(kube_loop(inf->k));
         inf->stats.lists++;
-        series_add(inf->count.lists, 1);
-        series_set(inf->count.objects, (double)store_count(inf->store));
+        series_add(inf->metrics.lists, 1);
+        series_set(inf->metrics.objects, (double)store_count(inf->store));
         if (!inf->synced) {
                 inf->synced = true;
                 if (inf->conf.on_synced)
                         inf->conf.on_synced(inf->conf.ctx);
         }
-        if (!inf->closing && !inf->makeshift)
-                tell_state(inf, true, 0, "");
+        if (!inf->closing && !inf->is_polling)
+                notify_state(inf, true, 0, "");
 }
 
 /* Reads the metadata of a finished page. Returns 1 if another page follows, 0 after the last page, or a
@@ -543,32 +543,32 @@ static int page_done(struct informer *inf)
 {
         CLEANUP(json_deletep) cJSON *json = NULL;
         size_t len = 0;
-        const char *bytes = stream_metadata(inf->stream, &len), *rv, *cont;
+        const char *bytes = stream_metadata(inf->stream, &len), *rv, *continue_token;
         int r = bytes ? json_parse(&json, bytes, len) : ERR_MALFORMED;
 
         if (r < 0)
                 return r;
         rv = json_str_at(json, "resourceVersion", "");
-        cont = json_str_at(json, "continue", "");
-        if (rv[0] == '\0' || strlen(rv) >= sizeof(inf->list_rv) || strlen(cont) > CONTINUE_MAX)
+        continue_token = json_str_at(json, "continue", "");
+        if (rv[0] == '\0' || strlen(rv) >= sizeof(inf->list_rv) || strlen(continue_token) > CONTINUE_MAX)
                 return ERR_MALFORMED;
         if (++inf->pages > PAGES_MAX)
                 return ERR_TOO_BIG;
         if (inf->pages == 1)
                 (void)snprintf(inf->list_rv, sizeof(inf->list_rv), "%s", rv);
-        free(TAKE(inf->cont));
-        if (cont[0] == '\0')
+        free(TAKE(inf->continue_token));
+        if (continue_token[0] == '\0')
                 return 0;
-        inf->cont = strdup(cont);
-        return inf->cont ? 1 : -ENOMEM;
+        inf->continue_token = strdup(continue_token);
+        return inf->continue_token ? 1 : -ENOMEM;
 }
 
 /* True if the next list must be a consistent read from etcd. Repeating the request would either fail in the
  * same way or go back in time, because objects already received may be newer than the requested
  * resourceVersion. */
-static bool only_store_helps(const struct informer *inf, int code, const struct kube_response *res)
+static bool needs_consistent_list(const struct informer *inf, int code, const struct kube_response *res)
 {
-        return inf->is_half || code == ERR_GONE || code == ERR_REJECTED || res->status == 504 ||
+        return inf->is_partial || code == ERR_GONE || code == ERR_REJECTED || res->status == 504 ||
                 (code == -ETIMEDOUT && kube_reachable(inf->k));
 }
 
@@ -581,53 +581,53 @@ static void list_ended(struct informer *inf, int code, const struct kube_respons
         if (inf->closing)
                 return;
         if (code >= 0) {
-                begin(inf); /* Request the next page, or start the watch. */
+                start_request(inf); /* Request the next page, or start the watch. */
                 return;
         }
-        if (only_store_helps(inf, code, res))
+        if (needs_consistent_list(inf, code, res))
                 inf->rv[0] = '\0';
         if (code == ERR_GONE)
-                inf->unpaged = inf->cont != NULL;
-        else if (inf->is_half)
+                inf->unpaged = inf->continue_token != NULL;
+        else if (inf->is_partial)
                 inf->unpaged = false;
         if (code == ERR_GONE || code == ERR_REJECTED || code == ERR_TOO_BIG)
-                forget_list(inf);
-        failed(inf, code, res->error, res->retry_after_s);
+                require_relist(inf);
+        retry_after_failure(inf, code, res->error, res->retry_after_s);
 }
 
 /* ---- watch ---- */
 
 static void watch_ended(struct informer *inf, int code, const struct kube_response *res)
 {
-        uint64_t lasted = inf->watch_ms ? uv_now(kube_loop(inf->k)) - inf->watch_ms : 0;
-        const char *words = res->error;
+        uint64_t lasted = inf->watch_started_ms ? uv_now(kube_loop(inf->k)) - inf->watch_started_ms : 0;
+        const char *message = res->error;
 
-        if (inf->watch_gave || lasted >= LASTING_MS)
+        if (inf->watch_had_changes || lasted >= HEALTHY_WATCH_MS)
                 backoff_reset(&inf->backoff);
         if (inf->watch_error != 0) {
                 code = inf->watch_error;
-                words = inf->watch_words;
+                message = inf->watch_error_message;
         }
         if (code == 0) {
                 /* The watch ended normally. Back off if it was short, to avoid a busy loop with a server that
                  * ends every watch immediately. */
-                retry_in(inf, lasted >= LASTING_MS ? 0 : backoff_next(&inf->backoff, &inf->rng));
+                retry_in(inf, lasted >= HEALTHY_WATCH_MS ? 0 : backoff_next(&inf->backoff, &inf->rng));
                 return;
         }
         if (code == ERR_GONE) { /* A 410 is part of normal operation and is not reported as a failure. */
-                forget_list(inf);
+                require_relist(inf);
                 retry_in(inf, backoff_next(&inf->backoff, &inf->rng));
                 return;
         }
         /* Relist if the server may not know the resourceVersion or the resource, or if watches have failed
          * for RELIST_MS. If the watch still fails after that list, the watch itself is the problem, and only
          * the periodic relist remains. */
-        if (((code == ERR_REJECTED || code == ERR_MISSING) && !inf->makeshift) ||
-                (kube_reachable(inf->k) && uv_now(kube_loop(inf->k)) - inf->true_ms >= RELIST_MS)) {
-                forget_list(inf);
-                inf->makeshift = true;
+        if (((code == ERR_REJECTED || code == ERR_MISSING) && !inf->is_polling) ||
+                (kube_reachable(inf->k) && uv_now(kube_loop(inf->k)) - inf->last_in_sync_ms >= RELIST_MS)) {
+                require_relist(inf);
+                inf->is_polling = true;
         }
-        failed(inf, code, words, res->retry_after_s);
+        retry_after_failure(inf, code, message, res->retry_after_s);
 }
 
 /* ---- client callbacks ---- */
@@ -635,28 +635,28 @@ static void watch_ended(struct informer *inf, int code, const struct kube_respon
 static int on_data(void *ctx, const char *bytes, size_t len)
 {
         struct informer *inf = ctx;
-        bool was_half = inf->is_half;
+        bool was_partial = inf->is_partial;
         int r;
 
         if (inf->closing)
                 return -ECANCELED;
         inf->stats.last_contact_ms = uv_now(kube_loop(inf->k));
-        if (inf->count.contact)
-                series_set(inf->count.contact, (double)time(NULL));
+        if (inf->metrics.last_contact)
+                series_set(inf->metrics.last_contact, (double)time(NULL));
         if (len == 0 && inf->phase == WATCHING) {
-                inf->watch_ms = inf->stats.last_contact_ms;
-                inf->makeshift = false;
-                right_granted(&inf->right);
+                inf->watch_started_ms = inf->stats.last_contact_ms;
+                inf->is_polling = false;
+                permission_note_granted(&inf->permission);
                 inf->stats.watches++;
-                series_add(inf->count.watches, 1);
-                guard(inf);
-                tell_state(inf, true, 0, "");
-                return verdict(inf, 0);
+                series_add(inf->metrics.watches, 1);
+                run_watchdog(inf);
+                notify_state(inf, true, 0, "");
+                return cancel_if_closing(inf, 0);
         }
-        r = len > 0 ? stream_feed(inf->stream, bytes, len) : 0;
-        inf->is_half = inf->phase == LISTING || stream_end(inf->stream) != 0;
-        if (r == 0 && inf->is_half && !was_half)
-                guard(inf);
+        r = len > 0 ? stream_write(inf->stream, bytes, len) : 0;
+        inf->is_partial = inf->phase == LISTING || stream_end(inf->stream) != 0;
+        if (r == 0 && inf->is_partial && !was_partial)
+                run_watchdog(inf);
         return r;
 }
 
@@ -667,8 +667,8 @@ static void on_done(void *ctx, const struct kube_response *res)
 
         inf->request = NULL;
         (void)uv_timer_stop(&inf->timer); /* Stops the watchdog. Cannot fail. */
-        if (inf->cut != 0 && code == -ECANCELED)
-                code = MIN(inf->cut, 0);
+        if (inf->watchdog_result != 0 && code == -ECANCELED)
+                code = MIN(inf->watchdog_result, 0);
         if (code == 0)
                 code = stream_end(inf->stream);
         if (!inf->closing && code != -ECANCELED) {
@@ -677,12 +677,12 @@ static void on_done(void *ctx, const struct kube_response *res)
                 else
                         watch_ended(inf, code, res);
         }
-        closed_one(inf);
+        release_ref(inf);
 }
 
 /* ---- public functions ---- */
 
-static int count_init(struct informer *inf)
+static int init_metrics(struct informer *inf)
 {
         static const char *const labels[] = { "resource", NULL };
         const struct {
@@ -690,16 +690,16 @@ static int count_init(struct informer *inf)
                 enum metric_type type;
                 const char *name, *help;
         } all[] = {
-                { &inf->count.lists, METRIC_COUNTER, "metallb_k8s_informer_lists_total",
+                { &inf->metrics.lists, METRIC_COUNTER, "metallb_k8s_informer_lists_total",
                         "Complete lists read." },
-                { &inf->count.watches, METRIC_COUNTER, "metallb_k8s_informer_watches_total",
+                { &inf->metrics.watches, METRIC_COUNTER, "metallb_k8s_informer_watches_total",
                         "Watches opened." },
-                { &inf->count.errors, METRIC_COUNTER, "metallb_k8s_informer_retries_total",
+                { &inf->metrics.errors, METRIC_COUNTER, "metallb_k8s_informer_retries_total",
                         "Lists and watches that failed and were tried again." },
-                { &inf->count.bad, METRIC_COUNTER, "metallb_k8s_informer_bad_objects_total",
+                { &inf->metrics.bad_objects, METRIC_COUNTER, "metallb_k8s_informer_bad_objects_total",
                         "Objects that could not be read." },
-                { &inf->count.objects, METRIC_GAUGE, "metallb_k8s_informer_objects", "Objects known." },
-                { &inf->count.contact, METRIC_GAUGE, "metallb_k8s_informer_last_contact_seconds",
+                { &inf->metrics.objects, METRIC_GAUGE, "metallb_k8s_informer_objects", "Objects known." },
+                { &inf->metrics.last_contact, METRIC_GAUGE, "metallb_k8s_informer_last_contact_seconds",
                         "Unix time of the last byte from the server." },
         };
         struct metrics *reg = kube_metrics(inf->k);
@@ -725,20 +725,20 @@ static int conf_copy(struct informer *inf, const struct informer_conf *conf)
         inf->conf.path = inf->path;
         inf->conf.query = inf->query;
         inf->conf.resource = inf->resource;
-        if (inf->conf.page == 0)
-                inf->conf.page = PAGE;
-        if (inf->conf.stall_ms == 0)
-                inf->conf.stall_ms = STALL_MS;
-        if (inf->conf.quiet_ms == 0)
-                inf->conf.quiet_ms = QUIET_MS;
-        inf->quiet_ms = inf->conf.quiet_ms;
+        if (inf->conf.page_size == 0)
+                inf->conf.page_size = DEFAULT_PAGE_SIZE;
+        if (inf->conf.stall_timeout_ms == 0)
+                inf->conf.stall_timeout_ms = STALL_TIMEOUT_MS;
+        if (inf->conf.idle_timeout_ms == 0)
+                inf->conf.idle_timeout_ms = IDLE_TIMEOUT_MS;
+        inf->idle_timeout_ms = inf->conf.idle_timeout_ms;
         if (inf->conf.max_object == 0)
                 inf->conf.max_object = OBJECT_MAX;
         return 0;
 }
 
 /* Only valid before the timer has been added to the loop. */
-static struct informer *discard(struct informer *inf)
+static struct informer *informer_free(struct informer *inf)
 {
         if (!inf)
                 return NULL;
@@ -750,11 +750,11 @@ static struct informer *discard(struct informer *inf)
         free(inf);
         return NULL;
 }
-DEFINE_CLEANUP(struct informer, discard);
+DEFINE_CLEANUP(struct informer, informer_free);
 
 int informer_new(struct informer **ret, struct kube *k, const struct informer_conf *conf)
 {
-        CLEANUP(discardp) struct informer *inf = calloc(1, sizeof(*inf));
+        CLEANUP(informer_freep) struct informer *inf = calloc(1, sizeof(*inf));
         int r;
 
         if (!inf)
@@ -766,7 +766,7 @@ int informer_new(struct informer **ret, struct kube *k, const struct informer_co
         if (r == 0)
                 r = store_new(&inf->store);
         if (r == 0)
-                r = count_init(inf);
+                r = init_metrics(inf);
         if (r == 0)
                 r = uv_random(NULL, NULL, &inf->rng.state, sizeof(inf->rng.state), 0, NULL);
         if (r == 0)
@@ -775,16 +775,16 @@ int informer_new(struct informer **ret, struct kube *k, const struct informer_co
                 return r;
         (void)uv_timer_init(kube_loop(k), &inf->timer); /* Cannot fail. */
         inf->timer.data = inf;
-        inf->wait = (struct kube_wait){ .on_reachable = on_reachable, .ctx = inf };
+        inf->waiter = (struct kube_waiter){ .on_reachable = on_reachable, .ctx = inf };
         inf->n_open++;
-        guard(inf);
+        run_watchdog(inf);
         *ret = TAKE(inf);
         return 0;
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        closed_one(h->data);
+        release_ref(h->data);
 }
 
 void informer_close(struct informer *inf, void (*closed)(void *ctx), void *ctx)
@@ -794,7 +794,7 @@ void informer_close(struct informer *inf, void (*closed)(void *ctx), void *ctx)
         inf->closing = true;
         inf->closed = closed;
         inf->closed_ctx = ctx;
-        kube_unwait(inf->k, &inf->wait);
+        kube_cancel_wait(inf->k, &inf->waiter);
         if (inf->request)
                 kube_cancel(inf->request);
         uv_close((uv_handle_t *)&inf->timer, on_timer_closed);

@@ -31,15 +31,15 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
         const char *query;
         const char *resource; /* Resource name for logs and metric labels, such as "services". */
         object_decode_fn decode;
-        unsigned page; /* Objects per page of a paginated list; 0 means 500. */
+        unsigned page_size; /* Objects per page of a paginated list; 0 means 500. */
         unsigned retry_cap_ms; /* Maximum backoff between retries; 0 means 4 s. */
         /* If no byte arrives for this long in the middle of a list or a watch event, the request is aborted
          * and retried; 0 means 15 s. */
-        unsigned stall_ms;
+        unsigned stall_timeout_ms;
         /* A watch that is silent for this long is reopened at the same resourceVersion, which costs the
          * server almost nothing. 0 means 90 s, because bookmarks arrive every minute. The timeout doubles
          * after each watch that stayed silent, and up to 25% of jitter is added. */
-        unsigned quiet_ms;
+        unsigned idle_timeout_ms;
         /* Maximum size of one object's JSON in bytes; 0 means 2 MiB (etcd's own limit is 1.5 MiB). */
         size_t max_object;
         /* Reports an added (@old is NULL), updated or deleted (@now is NULL) object. @old is freed after the
@@ -49,20 +49,20 @@ struct informer_conf { /* informer_new() copies this struct and its strings. */
         void (*on_change)(void *ctx, const struct object *old, const struct object *now);
         /* Optional. Receives the JSON text of each watch event, after on_change(). @rv is the resourceVersion
          * of the event's object. */
-        void (*on_text)(void *ctx, const char *rv, const char *bytes, size_t len);
+        void (*on_raw_event)(void *ctx, const char *rv, const char *bytes, size_t len);
         void (*on_synced)(void *ctx); /* Called once, when the first list is complete. */
         /* Optional. Called with @ok false and an error @message when list or watch starts to fail, and with
          * @ok true when it works again. Before the first sync, the callback is also called when another kind
          * of failure turns into ERR_DENIED or ERR_MISSING. */
-        void (*on_state)(void *ctx, bool ok, int code, const char *words);
+        void (*on_state)(void *ctx, bool ok, int code, const char *message);
         /* For callers that do not classify 403s themselves. If set, on_state() receives a 403 as -EAGAIN
          * while the denial may be transient, and as ERR_DENIED once the permission is known to be missing
          * (see permission.h). That ERR_DENIED is reported even after the first sync. Before the first sync,
          * the -EAGAIN is reported even if it follows another failure. */
-        bool is_patient;
+        bool debounce_denials;
         /* Optional. Reports an object that is too big or cannot be decoded, once per name and
          * resourceVersion. */
-        void (*on_bad)(void *ctx, const char *ns, const char *name, const char *words);
+        void (*on_bad_object)(void *ctx, const char *ns, const char *name, const char *message);
         void *ctx;
 };
 
@@ -81,7 +81,7 @@ size_t informer_count(const struct informer *inf);
 int informer_each(const struct informer *inf, int (*fn)(void *ctx, const struct object *o), void *ctx);
 
 struct informer_stats {
-        uint64_t lists, watches, events, bad, errors;
+        uint64_t lists, watches, events, bad_objects, errors;
         uint64_t last_contact_ms; /* uv_now() at the last byte from the server. */
         bool ok; /* True if list or watch currently works. */
 };

@@ -50,10 +50,10 @@ int kube_new(struct kube **ret, uv_loop_t *loop, const struct kube_conf *conf,
 void kube_close(struct kube *k, void (*closed)(void *ctx), void *ctx);
 /* Frees the cached curl handles that are only needed for bursts of concurrent requests (up to 16 handles of
  * 40 KiB each). Call this every few seconds. */
-void kube_rest(struct kube *k);
+void kube_trim_idle_handles(struct kube *k);
 /* Enables or disables read batching, which is off by default. When enabled, watch events and responses that
  * arrive in quick succession may wait up to 40 ms so that they are read together, which uses less CPU. */
-void kube_gather(struct kube *k, bool yes);
+void kube_set_read_batching(struct kube *k, bool enable);
 /* Sets the addresses of the API servers behind the Service default/kubernetes, for use as a fallback. Only
  * the first KUBE_FALLBACK_MAX addresses are kept. An empty list leaves the previous addresses in place.
  *
@@ -62,8 +62,8 @@ void kube_gather(struct kube *k, bool yes);
  * if conf.is_service is set, a request whose connection is refused is resent to one of these addresses
  * (chosen round-robin). All later requests use the same address until that connection fails. The server
  * certificate is verified in the same way as for the Service. */
-#define KUBE_BEHIND_MAX 8
-void kube_behind(struct kube *k, const struct ip *ips, size_t n, uint16_t port);
+#define KUBE_FALLBACK_MAX 8
+void kube_set_fallback_servers(struct kube *k, const struct ip *ips, size_t n, uint16_t port);
 const char *kube_server(const struct kube *k);
 uv_loop_t *kube_loop(const struct kube *k);
 struct metrics *kube_metrics(const struct kube *k); /* The registry passed to kube_new(); may be NULL. */
@@ -71,12 +71,12 @@ struct metrics *kube_metrics(const struct kube *k); /* The registry passed to ku
 bool kube_reachable(const struct kube *k);
 /* True if a list or watch that the server accepted is currently open. This proves that the server has loaded
  * at least one of the client's RBAC roles. */
-bool kube_grants(const struct kube *k);
+bool kube_has_authorized_stream(const struct kube *k);
 
 /* A one-time notification that the server is reachable again, so that a caller can cut short a backoff caused
  * by an outage. The caller embeds this struct and initializes it to zero. */
-struct kube_wait {
-        TAILQ_ENTRY(kube_wait) link;
+struct kube_waiter {
+        TAILQ_ENTRY(kube_waiter) link;
         void (*on_reachable)(void *ctx); /* Called from the event loop. */
         void *ctx;
         bool is_waiting;
@@ -84,9 +84,9 @@ struct kube_wait {
 
 /* Registers @w to be notified the next time kube_reachable() becomes true. Does nothing if the server is
  * reachable now or if @w is already registered. */
-void kube_wait(struct kube *k, struct kube_wait *w);
+void kube_wait_reachable(struct kube *k, struct kube_waiter *w);
 /* Unregisters @w. Safe to call if @w is not registered. */
-void kube_unwait(struct kube *k, struct kube_wait *w);
+void kube_cancel_wait(struct kube *k, struct kube_waiter *w);
 
 struct kube_response {
         /* 0 if an HTTP response arrived (see @status), otherwise a negative error such as -ECANCELED or
@@ -108,7 +108,7 @@ struct kube_response {
 int kube_response_code(const struct kube_response *res);
 /* Returns a static string for the log that tells an operator how to fix the error @code. Here -EAGAIN stands
  * for a 403 that may be transient. */
-const char *kube_mend(int code);
+const char *kube_error_hint(int code);
 
 struct kube_request; /* Owned by the client until the request completes. */
 

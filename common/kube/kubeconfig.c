@@ -12,29 +12,29 @@
 
 #include "common/base/buf.h"
 
-struct found { /* A context, cluster or user entry, and the path of the file that defines it. */
+struct kubeconfig_entry { /* A context, cluster or user entry, and the path of the file that defines it. */
         const cJSON *node;
         const char *path;
 };
 
-#define N_TEXTS 15
+#define N_STRING_FIELDS 15
 
 /* Fills @ret with pointers to all string fields of @c. */
-static void texts_of(struct kube_conf *c, char **ret[static N_TEXTS])
+static void string_fields(struct kube_conf *c, char **ret[static N_STRING_FIELDS])
 {
-        char **all[N_TEXTS] = { &c->server, &c->ns, &c->ca_file, &c->ca_data, &c->token, &c->token_file,
+        char **all[N_STRING_FIELDS] = { &c->server, &c->ns, &c->ca_file, &c->ca_data, &c->token, &c->token_file,
                 &c->cert_file, &c->key_file, &c->cert_data, &c->key_data, &c->tls_server_name, &c->proxy_url,
-                &c->exec, &c->exec_path, &c->as };
+                &c->exec, &c->exec_kubeconfig, &c->impersonate_headers };
 
         memcpy(ret, all, sizeof(all));
 }
 
 void kube_conf_fini(struct kube_conf *c)
 {
-        char **all[N_TEXTS];
+        char **all[N_STRING_FIELDS];
 
-        texts_of(c, all);
-        for (size_t i = 0; i < N_TEXTS; i++) {
+        string_fields(c, all);
+        for (size_t i = 0; i < N_STRING_FIELDS; i++) {
                 if (*all[i])
                         OPENSSL_cleanse(*all[i], strlen(*all[i]));
                 free(*all[i]);
@@ -44,15 +44,15 @@ void kube_conf_fini(struct kube_conf *c)
 
 int kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from)
 {
-        struct kube_conf copy = *from, source = *from;
-        char **to[N_TEXTS], **of[N_TEXTS];
+        struct kube_conf copy = *from, original = *from;
+        char **dst[N_STRING_FIELDS], **src[N_STRING_FIELDS];
         bool ok = true;
 
-        texts_of(&copy, to);
-        texts_of(&source, of);
-        for (size_t i = 0; i < N_TEXTS; i++) {
-                *to[i] = *of[i] ? strdup(*of[i]) : NULL;
-                ok &= !*of[i] == !*to[i];
+        string_fields(&copy, dst);
+        string_fields(&original, src);
+        for (size_t i = 0; i < N_STRING_FIELDS; i++) {
+                *dst[i] = *src[i] ? strdup(*src[i]) : NULL;
+                ok &= !*src[i] == !*dst[i];
         }
         if (!ok) {
                 kube_conf_fini(&copy);
@@ -62,7 +62,7 @@ int kube_conf_copy(struct kube_conf *ret, const struct kube_conf *from)
         return 0;
 }
 
-int kubeconfig_base64(char **ret, const char *text)
+int kubeconfig_decode_base64(char **ret, const char *text)
 {
         CLEANUP(freep) char *clean = NULL, *out = NULL;
         size_t n = 0, pad = 0;
@@ -102,8 +102,8 @@ static const char *text_at(const cJSON *obj, const char *key)
 
 /* Finds the first entry called @name in the top-level array @list of any file, and returns the entry's object
  * @member. */
-static struct found find(
-        const struct kubeconfig_file *files, size_t n, const char *list, const char *name, const char *what)
+static struct kubeconfig_entry find_entry(
+        const struct kubeconfig_file *files, size_t n, const char *list, const char *name, const char *member)
 {
         for (size_t i = 0; i < n; i++) {
                 const cJSON *arr, *item, *node;
@@ -113,11 +113,11 @@ static struct found find(
                 cJSON_ArrayForEach (item, arr) {
                         const char *has = text_at(item, "name");
 
-                        if (has && strcmp(has, name) == 0 && json_obj(item, what, &node) == 0)
-                                return (struct found){ node, files[i].path };
+                        if (has && strcmp(has, name) == 0 && json_obj(item, member, &node) == 0)
+                                return (struct kubeconfig_entry){ node, files[i].path };
                 }
         }
-        return (struct found){ NULL, NULL };
+        return (struct kubeconfig_entry){ NULL, NULL };
 }
 
 static int copy_text(char **ret, const char *text)
@@ -130,7 +130,7 @@ static int copy_text(char **ret, const char *text)
 
 /* Copies the file name in the field @key. A relative name is resolved against the directory of the kubeconfig
  * that contains it. */
-static int copy_path(char **ret, const struct found *at, const char *key)
+static int copy_path(char **ret, const struct kubeconfig_entry *at, const char *key)
 {
         const char *text = text_at(at->node, key), *slash = strrchr(at->path, '/');
         struct buf b = BUF_INIT;
@@ -146,15 +146,15 @@ static int copy_path(char **ret, const struct found *at, const char *key)
         return *ret ? 0 : -ENOMEM;
 }
 
-static int copy_data(char **ret, const struct found *at, const char *key, struct err *e)
+static int copy_data(char **ret, const struct kubeconfig_entry *at, const char *key, struct err *e)
 {
         const char *text = text_at(at->node, key);
-        int r = text ? kubeconfig_base64(ret, text) : 0;
+        int r = text ? kubeconfig_decode_base64(ret, text) : 0;
 
         return r == ERR_MALFORMED ? err_set(e, -EINVAL, "%s: %s is not base64", at->path, key) : r;
 }
 
-static int pick_cluster(struct kube_conf *c, const struct found *at, struct err *e)
+static int load_cluster(struct kube_conf *c, const struct kubeconfig_entry *at, struct err *e)
 {
         const char *server = text_at(at->node, "server");
         int r;
@@ -181,15 +181,15 @@ static int pick_cluster(struct kube_conf *c, const struct found *at, struct err 
         return r;
 }
 
-static int copy_exec(struct kube_conf *c, const struct found *at)
+static int copy_exec(struct kube_conf *c, const struct kubeconfig_entry *at)
 {
         const cJSON *program;
 
         if (json_obj(at->node, "exec", &program) < 0)
                 return 0;
         c->exec = cJSON_PrintUnformatted(program);
-        c->exec_path = strdup(at->path);
-        return c->exec && c->exec_path ? 0 : -ENOMEM;
+        c->exec_kubeconfig = strdup(at->path);
+        return c->exec && c->exec_kubeconfig ? 0 : -ENOMEM;
 }
 
 /* Appends a header line, unless @value is absent or empty. Returns false if @value contains a line break,
@@ -206,7 +206,7 @@ static bool add_header(struct buf *b, const char *name, const cJSON *value)
 }
 
 /* Builds the Impersonate-* headers. As in client-go, the other as-* fields are ignored unless `as` is set. */
-static int copy_as(struct kube_conf *c, const struct found *at, const char *name, struct err *e)
+static int copy_impersonation(struct kube_conf *c, const struct kubeconfig_entry *at, const char *name, struct err *e)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         const cJSON *extra, *v;
@@ -230,11 +230,11 @@ static int copy_as(struct kube_conf *c, const struct found *at, const char *name
         if (!ok)
                 return err_set(e, -EINVAL, "%s: user \"%s\": there is a line end in whom it asks as",
                         at->path, name);
-        c->as = buf_take(&b);
-        return c->as ? 0 : -ENOMEM;
+        c->impersonate_headers = buf_take(&b);
+        return c->impersonate_headers ? 0 : -ENOMEM;
 }
 
-static int pick_user(struct kube_conf *c, const struct found *at, const char *name, struct err *e)
+static int load_user(struct kube_conf *c, const struct kubeconfig_entry *at, const char *name, struct err *e)
 {
         const cJSON *plugin;
         int r;
@@ -266,39 +266,39 @@ static int pick_user(struct kube_conf *c, const struct found *at, const char *na
         if (r == 0 && !c->token && !c->token_file && !c->cert_data && !c->cert_file)
                 r = copy_exec(c, at);
         if (r == 0)
-                r = copy_as(c, at, name, e);
+                r = copy_impersonation(c, at, name, e);
         return r;
 }
 
-int kubeconfig_pick(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n, const char *context,
+int kubeconfig_resolve(struct kube_conf *ret, const struct kubeconfig_file *files, size_t n, const char *context,
         struct err *e)
 {
         CLEANUP(kube_conf_fini) struct kube_conf c = { .server = NULL };
         const char *current = context, *cluster_name, *user_name;
-        struct found at, cluster, user;
+        struct kubeconfig_entry at, cluster, user;
         int r;
 
         for (size_t i = 0; i < n && !current; i++)
                 current = text_at(files[i].tree, "current-context");
         if (!current)
                 return err_set(e, -ENOENT, "%s has no current-context", n > 0 ? files[0].path : "no file");
-        at = find(files, n, "contexts", current, "context");
+        at = find_entry(files, n, "contexts", current, "context");
         if (!at.node)
                 return err_set(e, -ENOENT, "%s: context \"%s\" is not there", files[0].path, current);
         cluster_name = json_str_at(at.node, "cluster", "");
         user_name = json_str_at(at.node, "user", "");
-        cluster = find(files, n, "clusters", cluster_name, "cluster");
+        cluster = find_entry(files, n, "clusters", cluster_name, "cluster");
         if (!cluster.node)
                 return err_set(e, -ENOENT, "%s: cluster \"%s\" is not there", at.path, cluster_name);
-        user = find(files, n, "users", user_name, "user");
+        user = find_entry(files, n, "users", user_name, "user");
         if (!user.node && user_name[0] != '\0')
                 return err_set(e, -ENOENT, "%s: user \"%s\" is not there", at.path, user_name);
 
         r = copy_text(&c.ns, text_at(at.node, "namespace"));
         if (r == 0)
-                r = pick_cluster(&c, &cluster, e);
+                r = load_cluster(&c, &cluster, e);
         if (r == 0 && user.node)
-                r = pick_user(&c, &user, user_name, e);
+                r = load_user(&c, &user, user_name, e);
         if (r < 0)
                 return r;
         *ret = c;

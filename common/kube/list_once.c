@@ -8,20 +8,20 @@
 #include "common/base/buf.h"
 #include "common/runtime/timer.h"
 
-struct seen {
-        struct look *l;
+struct list_once_collection {
+        struct list_once *l;
         struct informer *inf;
-        bool listed, refused;
+        bool listed, unavailable;
 };
 
-struct look {
+struct list_once {
         struct kube *k;
-        struct seen seen[LOOK_MAX];
+        struct list_once_collection collections[LIST_ONCE_MAX];
         size_t n;
         uv_timer_t timer; /* Fires at the timeout, or immediately once every collection has a result. */
         void (*done)(void *ctx, bool ok);
         void *ctx;
-        bool told, closing;
+        bool notified, closing;
         unsigned n_open;
         void (*closed)(void *ctx);
         void *closed_ctx;
@@ -29,50 +29,50 @@ struct look {
 
 static void on_timer(uv_timer_t *t)
 {
-        struct look *l = container_of(t, struct look, timer);
+        struct list_once *l = container_of(t, struct list_once, timer);
         bool ok = true;
 
         for (size_t i = 0; i < l->n; i++)
-                ok &= l->seen[i].listed;
-        if (l->closing || l->told)
+                ok &= l->collections[i].listed;
+        if (l->closing || l->notified)
                 return;
-        l->told = true;
+        l->notified = true;
         l->done(l->ctx, ok);
 }
 
 /* Schedules the done callback if every collection has a result. The callback runs from the timer because it
  * may close the informers, which should not happen in the middle of an informer's own callback. */
-static void maybe_tell(struct look *l)
+static void notify_if_finished(struct list_once *l)
 {
         bool all = true;
 
         for (size_t i = 0; i < l->n; i++)
-                all &= l->seen[i].listed || l->seen[i].refused;
-        if (all && !l->closing && !l->told)
+                all &= l->collections[i].listed || l->collections[i].unavailable;
+        if (all && !l->closing && !l->notified)
                 timer_soon(&l->timer, on_timer);
 }
 
 static void on_synced(void *ctx)
 {
-        struct seen *s = ctx;
+        struct list_once_collection *s = ctx;
 
         s->listed = true;
-        maybe_tell(s->l);
+        notify_if_finished(s->l);
 }
 
-static void on_state(void *ctx, bool ok, int code, const char *words UNUSED)
+static void on_state(void *ctx, bool ok, int code, const char *message UNUSED)
 {
-        struct seen *s = ctx;
+        struct list_once_collection *s = ctx;
 
         if (!ok && (code == ERR_DENIED || code == ERR_MISSING) && !s->listed) {
-                s->refused = true;
-                maybe_tell(s->l);
+                s->unavailable = true;
+                notify_if_finished(s->l);
         }
 }
 
-static void released(void *ctx)
+static void on_child_closed(void *ctx)
 {
-        struct look *l = ctx;
+        struct list_once *l = ctx;
         void (*closed)(void *ctx) = l->closed;
         void *closed_ctx = l->closed_ctx;
 
@@ -85,10 +85,10 @@ static void released(void *ctx)
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        released(container_of(h, struct look, timer));
+        on_child_closed(container_of(h, struct list_once, timer));
 }
 
-void look_close(struct look *l, void (*closed)(void *ctx), void *ctx)
+void list_once_close(struct list_once *l, void (*closed)(void *ctx), void *ctx)
 {
         if (l->closing)
                 return;
@@ -96,23 +96,23 @@ void look_close(struct look *l, void (*closed)(void *ctx), void *ctx)
         l->closed = closed;
         l->closed_ctx = ctx;
         for (size_t i = 0; i < l->n; i++)
-                if (l->seen[i].inf)
-                        informer_close(TAKE(l->seen[i].inf), released, l);
+                if (l->collections[i].inf)
+                        informer_close(TAKE(l->collections[i].inf), on_child_closed, l);
         uv_close((uv_handle_t *)&l->timer, on_timer_closed);
 }
 
-static int open_one(struct seen *s, const struct look_at *at)
+static int start_informer(struct list_once_collection *s, const struct list_once_spec *spec)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        struct informer_conf conf = { .resource = at->resource,
-                .decode = at->decode,
-                .query = at->query,
+        struct informer_conf conf = { .resource = spec->resource,
+                .decode = spec->decode,
+                .query = spec->query,
                 .on_synced = on_synced,
                 .on_state = on_state,
                 .ctx = s };
         int r;
 
-        kube_path(&path, at->group, at->version, at->ns, at->resource, NULL, NULL);
+        kube_path(&path, spec->group, spec->version, spec->ns, spec->resource, NULL, NULL);
         if (!buf_ok(&path))
                 return -ENOMEM;
         conf.path = buf_str(&path);
@@ -121,16 +121,16 @@ static int open_one(struct seen *s, const struct look_at *at)
         return r;
 }
 
-int look_new(struct look **ret, struct kube *k, const struct look_at *at, size_t n, unsigned timeout_ms,
+int list_once_new(struct list_once **ret, struct kube *k, const struct list_once_spec *specs, size_t n, unsigned timeout_ms,
         void (*done)(void *ctx, bool ok), void *ctx)
 {
-        struct look *l = calloc(1, sizeof(*l));
+        struct list_once *l = calloc(1, sizeof(*l));
         int r;
 
-        assert(n <= LOOK_MAX);
+        assert(n <= LIST_ONCE_MAX);
         if (!l)
                 return -ENOMEM;
-        *l = (struct look){ .k = k, .done = done, .ctx = ctx };
+        *l = (struct list_once){ .k = k, .done = done, .ctx = ctx };
         r = uv_timer_init(kube_loop(k), &l->timer);
         if (r < 0) {
                 free(l);
@@ -138,11 +138,11 @@ int look_new(struct look **ret, struct kube *k, const struct look_at *at, size_t
         }
         l->n_open = 1;
         for (; l->n < n && r == 0; l->n++) {
-                l->seen[l->n].l = l;
-                r = open_one(&l->seen[l->n], &at[l->n]);
+                l->collections[l->n].l = l;
+                r = start_informer(&l->collections[l->n], &specs[l->n]);
         }
         if (r < 0) {
-                look_close(l, NULL, NULL); /* The struct is freed later, from the event loop. */
+                list_once_close(l, NULL, NULL); /* The struct is freed later, from the event loop. */
                 return r;
         }
         uv_timer_start(&l->timer, on_timer, timeout_ms, 0);
@@ -150,12 +150,12 @@ int look_new(struct look **ret, struct kube *k, const struct look_at *at, size_t
         return 0;
 }
 
-const struct informer *look_informer(const struct look *l, size_t i)
+const struct informer *list_once_informer(const struct list_once *l, size_t i)
 {
-        return i < l->n && l->seen[i].listed ? l->seen[i].inf : NULL;
+        return i < l->n && l->collections[i].listed ? l->collections[i].inf : NULL;
 }
 
-bool look_is_refused(const struct look *l, size_t i)
+bool list_once_is_unavailable(const struct list_once *l, size_t i)
 {
-        return i < l->n && l->seen[i].refused;
+        return i < l->n && l->collections[i].unavailable;
 }

@@ -4,11 +4,11 @@
  * cache. */
 #include "common/kube/informer.h"
 
-#define LOOK_MAX 4 /* Maximum number of collections per list_once_new() call. */
+#define LIST_ONCE_MAX 4 /* Maximum number of collections per list_once_new() call. */
 
-struct look;
+struct list_once;
 
-struct look_at { /* Describes one collection to list. */
+struct list_once_spec { /* Describes one collection to list. */
         const char *group, *version, *ns, *resource; /* Same meaning as for kube_path(). */
         object_decode_fn decode;
         const char *query; /* Same meaning as in struct informer_conf; NULL lists the whole collection. */
@@ -18,13 +18,13 @@ struct look_at { /* Describes one collection to list. */
  * complete. @ok is false after @timeout_ms, or as soon as every incomplete collection is known to be
  * unavailable; the complete lists can still be read with list_once_informer(). @done is not called after
  * list_once_close(). */
-int look_new(struct look **ret, struct kube *k, const struct look_at *at, size_t n, unsigned timeout_ms,
+int list_once_new(struct list_once **ret, struct kube *k, const struct list_once_spec *specs, size_t n, unsigned timeout_ms,
         void (*done)(void *ctx, bool ok), void *ctx) MUST_CHECK;
 /* Frees @l asynchronously, then calls @closed, which may be NULL. May be called from the done callback. */
-void look_close(struct look *l, void (*closed)(void *ctx), void *ctx);
+void list_once_close(struct list_once *l, void (*closed)(void *ctx), void *ctx);
 
 /* Returns the informer that holds collection @i, or NULL if that list is not complete. Valid until
  * list_once_close(). */
-const struct informer *look_informer(const struct look *l, size_t i);
+const struct informer *list_once_informer(const struct list_once *l, size_t i);
 /* True if RBAC denies listing collection @i or the resource type does not exist. */
-bool look_is_refused(const struct look *l, size_t i);
+bool list_once_is_unavailable(const struct list_once *l, size_t i);

@@ -22,16 +22,16 @@ struct ownpod {
         uv_timer_t timer;
         struct backoff backoff;
         struct rng rng;
-        struct right right;
+        struct permission_state permission;
         bool logged;
-        bool told; /* on_uid has already been called with NULL. */
+        bool failure_notified; /* on_uid has already been called with NULL. */
         bool closing;
         unsigned n_open; /* References held by the timer and the request in flight. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-static void ask(struct ownpod *p);
+static void send_get(struct ownpod *p);
 
 static struct ownpod *ownpod_free(struct ownpod *p)
 {
@@ -44,7 +44,7 @@ static struct ownpod *ownpod_free(struct ownpod *p)
 }
 DEFINE_CLEANUP(struct ownpod, ownpod_free);
 
-static void one_less(struct ownpod *p)
+static void release_ref(struct ownpod *p)
 {
         void (*closed)(void *ctx) = p->closed;
         void *ctx = p->closed_ctx;
@@ -61,16 +61,16 @@ static void on_timer(uv_timer_t *t)
         struct ownpod *p = container_of(t, struct ownpod, timer);
 
         if (!p->closing)
-                ask(p);
+                send_get(p);
 }
 
 /* Schedules a retry and reports the failure. If there was no response at all, nothing is reported, because
  * other modules detect and log API server outages. */
-static void told_nothing(struct ownpod *p, int code, const struct kube_response *res)
+static void on_lookup_failed(struct ownpod *p, int code, const struct kube_response *res)
 {
         (void)uv_timer_start(
                 &p->timer, on_timer, backoff_next_after(&p->backoff, &p->rng, res->retry_after_s), 0);
-        code = judge_code(p->kube, &p->right, code);
+        code = denied_classify(p->kube, &p->permission, code);
         if (res->code < 0)
                 return;
         if (!p->logged && code != -EAGAIN) {
@@ -78,8 +78,8 @@ static void told_nothing(struct ownpod *p, int code, const struct kube_response 
                 log_warn("own Pod cannot be read; nothing gets it as an owner for now", F_STR("pod", p->pod),
                         F_STR("reason", res->error), F_ERR(code));
         }
-        if (!p->told) {
-                p->told = true;
+        if (!p->failure_notified) {
+                p->failure_notified = true;
                 p->on_uid(p->ctx, NULL);
         }
 }
@@ -97,11 +97,11 @@ static void on_done(void *ctx, const struct kube_response *res)
         if (!p->closing && uid[0] != '\0')
                 p->on_uid(p->ctx, uid);
         else if (!p->closing)
-                told_nothing(p, code < 0 ? code : ERR_MALFORMED, res);
-        one_less(p);
+                on_lookup_failed(p, code < 0 ? code : ERR_MALFORMED, res);
+        release_ref(p);
 }
 
-static void ask(struct ownpod *p)
+static void send_get(struct ownpod *p)
 {
         const struct kube_call call = { .method = "GET",
                 .path = p->path,
@@ -135,7 +135,7 @@ int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
                 return -ENOMEM;
         (void)uv_timer_init(kube_loop(conf->kube), &p->timer); /* Cannot fail. */
         p->n_open = 1;
-        ask(p);
+        send_get(p);
 
         *ret = TAKE(p);
         return 0;
@@ -143,7 +143,7 @@ int ownpod_new(struct ownpod **ret, const struct ownpod_conf *conf)
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        one_less(container_of((uv_timer_t *)h, struct ownpod, timer));
+        release_ref(container_of((uv_timer_t *)h, struct ownpod, timer));
 }
 
 void ownpod_close(struct ownpod *p, void (*closed)(void *ctx), void *ctx)

@@ -8,25 +8,25 @@ static void add_segment(struct buf *out, const char *text)
         buf_add_url(out, text);
 }
 
-static bool given(const char *text)
+static bool is_nonempty(const char *text)
 {
         return text && text[0] != '\0';
 }
 
 void kube_path(struct buf *out, const char *group, const char *version, const char *ns, const char *resource,
-        const char *name, const char *sub)
+        const char *name, const char *subresource)
 {
-        buf_adds(out, given(group) ? "/apis" : "/api");
-        if (given(group))
+        buf_adds(out, is_nonempty(group) ? "/apis" : "/api");
+        if (is_nonempty(group))
                 add_segment(out, group);
         add_segment(out, version);
-        if (given(ns)) {
+        if (is_nonempty(ns)) {
                 buf_adds(out, "/namespaces");
                 add_segment(out, ns);
         }
         add_segment(out, resource);
-        if (given(name))
+        if (is_nonempty(name))
                 add_segment(out, name);
-        if (given(sub))
-                add_segment(out, sub);
+        if (is_nonempty(subresource))
+                add_segment(out, subresource);
 }

@@ -7,4 +7,4 @@
  * If @group is "" (the core group), the path starts with "/api/<version>". @ns, @name and @subresource are
  * omitted if they are "" or NULL. */
 void kube_path(struct buf *out, const char *group, const char *version, const char *ns, const char *resource,
-        const char *name, const char *sub);
+        const char *name, const char *subresource);

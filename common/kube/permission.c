@@ -4,47 +4,47 @@
 
 #include <string.h>
 
-#define MISSING_MS 30000
-#define TAKEN_MS   (10 * 60 * 1000)
+#define MISSING_AFTER_MS 30000
+#define REVOKED_AFTER_MS   (10 * 60 * 1000)
 
 /* An RBAC denial looks like this: services "web" is forbidden: User "..." cannot patch resource ...
  * Only the first colon is examined, because messages from webhooks and policies may quote such a denial. */
-bool right_is_named(const char *words)
+bool permission_is_rbac_denial(const char *message)
 {
-        static const char verdict[] = "forbidden", user[] = ": User \"";
-        const char *colon = strchr(words, ':');
+        static const char forbidden[] = "forbidden", user[] = ": User \"";
+        const char *colon = strchr(message, ':');
 
-        return colon && colon - words >= (ptrdiff_t)strlen(verdict) &&
-                strncmp(colon - strlen(verdict), verdict, strlen(verdict)) == 0 &&
+        return colon && colon - message >= (ptrdiff_t)strlen(forbidden) &&
+                strncmp(colon - strlen(forbidden), forbidden, strlen(forbidden)) == 0 &&
                 strncmp(colon, user, strlen(user)) == 0;
 }
 
-void right_granted(struct right *r)
+void permission_note_granted(struct permission_state *r)
 {
-        *r = (struct right){ .worked = true };
+        *r = (struct permission_state){ .was_granted = true };
 }
 
-bool right_refused(struct right *r, uint64_t now_ms)
+bool permission_note_denied(struct permission_state *r, uint64_t now_ms)
 {
-        if (r->last_ms > 0)
-                r->for_ms += now_ms - r->last_ms;
-        r->last_ms = now_ms;
-        r->all_ms = 0;
-        return r->for_ms >= (r->worked ? TAKEN_MS : MISSING_MS);
+        if (r->last_denied_ms > 0)
+                r->denied_for_ms += now_ms - r->last_denied_ms;
+        r->last_denied_ms = now_ms;
+        r->all_denied_since_ms = 0;
+        return r->denied_for_ms >= (r->was_granted ? REVOKED_AFTER_MS : MISSING_AFTER_MS);
 }
 
-bool right_all_refused(struct right *r, uint64_t now_ms)
+bool permission_note_all_denied(struct permission_state *r, uint64_t now_ms)
 {
-        uint64_t since_ms = r->all_ms ? r->all_ms : now_ms;
+        uint64_t since_ms = r->all_denied_since_ms ? r->all_denied_since_ms : now_ms;
 
-        right_doubted(r);
-        r->all_ms = since_ms;
-        return now_ms - since_ms >= TAKEN_MS;
+        permission_note_inconclusive(r);
+        r->all_denied_since_ms = since_ms;
+        return now_ms - since_ms >= REVOKED_AFTER_MS;
 }
 
-void right_doubted(struct right *r)
+void permission_note_inconclusive(struct permission_state *r)
 {
-        r->last_ms = r->all_ms = 0;
-        if (!r->worked)
-                r->for_ms = 0;
+        r->last_denied_ms = r->all_denied_since_ms = 0;
+        if (!r->was_granted)
+                r->denied_for_ms = 0;
 }

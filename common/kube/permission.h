@@ -17,27 +17,27 @@
 
 #include "common/base/base.h"
 
-struct right { /* Denial history of one verb on one resource. Initialize to zero. */
+struct permission_state { /* Denial history of one verb on one resource. Initialize to zero. */
         /* Accumulated time for which the permission was denied while other requests were granted. */
-        uint64_t for_ms;
+        uint64_t denied_for_ms;
         /* Time of the last such denial; 0 if there was none or a later result was inconclusive. */
-        uint64_t last_ms;
-        uint64_t all_ms; /* Time since which all requests have been denied; 0 if that is not the case. */
-        bool worked;
+        uint64_t last_denied_ms;
+        uint64_t all_denied_since_ms; /* Time since which all requests have been denied; 0 if that is not the case. */
+        bool was_granted;
 };
 
 /* True if @message of a 403 is an RBAC denial, meaning that the user may not use this verb on any object of
  * the resource. Webhooks, policies and quotas also respond with 403, but reject only one object. An
  * unrecognized message is treated as such a rejection too. */
-bool right_is_named(const char *words);
+bool permission_is_rbac_denial(const char *message);
 
-void right_granted(struct right *r);
+void permission_note_granted(struct permission_state *r);
 /* Records a denial at a time when other requests are granted. Returns true if the permission is now
  * considered missing. */
-bool right_refused(struct right *r, uint64_t now_ms);
+bool permission_note_denied(struct permission_state *r, uint64_t now_ms);
 /* Records a denial at a time when all other requests are denied too. Returns true if the permission is now
  * considered missing. */
-bool right_all_refused(struct right *r, uint64_t now_ms);
+bool permission_note_all_denied(struct permission_state *r, uint64_t now_ms);
 /* Records a result that is no evidence about this permission: other requests were denied too, or the server
  * did not respond. */
-void right_doubted(struct right *r);
+void permission_note_inconclusive(struct permission_state *r);

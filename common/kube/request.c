@@ -10,7 +10,7 @@
 
 #include "common/base/json.h"
 
-struct kube_request *exchange_new(struct kube *k, const struct kube_call *call)
+struct kube_request *kube_request_new(struct kube *k, const struct kube_call *call)
 {
         const char *type = call->content_type ? call->content_type : "application/json";
         size_t method = strlen(call->method) + 1, path = strlen(call->path) + 1, content = strlen(type) + 1;
@@ -31,7 +31,7 @@ struct kube_request *exchange_new(struct kube *k, const struct kube_call *call)
         return r;
 }
 
-static void drop_handle(struct kube_request *r)
+static void free_handle(struct kube_request *r)
 {
         if (r->easy)
                 curl_easy_cleanup(r->easy);
@@ -41,11 +41,11 @@ static void drop_handle(struct kube_request *r)
         r->headers = r->connect_to = NULL;
 }
 
-struct kube_request *exchange_free(struct kube_request *r)
+struct kube_request *kube_request_free(struct kube_request *r)
 {
         if (!r)
                 return NULL;
-        drop_handle(r);
+        free_handle(r);
         buf_fini(&r->body);
         free(r);
         return NULL;
@@ -53,7 +53,7 @@ struct kube_request *exchange_free(struct kube_request *r)
 
 /* ---- transport ---- */
 
-static int copy(char **ret, const char *text)
+static int dup_optional(char **ret, const char *text)
 {
         *ret = text ? strdup(text) : NULL;
         return text && !*ret ? -ENOMEM : 0;
@@ -80,7 +80,7 @@ static char *host_and_port(CURLU *u) /* Returns "host:port", or NULL if out of m
 
 /* Implements tls-server-name of the kubeconfig: curl connects to the server's real host, while the URL, SNI
  * and certificate verification use @name. */
-static int rename_server(struct exchange_server *s, CURLU *u, const char *name)
+static int set_tls_server_name(struct kube_transport *s, CURLU *u, const char *name)
 {
         struct buf to = BUF_INIT, host_header = BUF_INIT;
         char *port = url_part(u, CURLUPART_PORT), *url = NULL;
@@ -92,7 +92,7 @@ static int rename_server(struct exchange_server *s, CURLU *u, const char *name)
                 buf_addf(&host_header, "Host: %s", s->host);
                 s->connect_to = buf_ok(&to) ? curl_slist_append(NULL, buf_str(&to)) : NULL;
                 s->host_header = buf_take(&host_header);
-                r = s->connect_to && s->host_header ? copy(&s->base, url) : -ENOMEM;
+                r = s->connect_to && s->host_header ? dup_optional(&s->base_url, url) : -ENOMEM;
         }
         buf_fini(&to);
         buf_fini(&host_header);
@@ -103,7 +103,7 @@ static int rename_server(struct exchange_server *s, CURLU *u, const char *name)
 
 /* True if the server is on this machine (kind, minikube, a tunnel). Like Go programs, this client ignores the
  * proxy environment variables for such a server. */
-static bool is_local(CURLU *u)
+static bool is_loopback(CURLU *u)
 {
         char *host = url_part(u, CURLUPART_HOST);
         bool yes = host &&
@@ -114,10 +114,10 @@ static bool is_local(CURLU *u)
         return yes;
 }
 
-int exchange_server_init(struct exchange_server *ret, const struct kube_conf *conf, const struct creds *creds,
+int kube_transport_init(struct kube_transport *ret, const struct kube_conf *conf, const struct creds *creds,
         const struct kube_limits *limits, struct err *e)
 {
-        struct exchange_server s = { .conf = conf,
+        struct kube_transport s = { .conf = conf,
                 .creds = creds,
                 .connect_ms = limits->connect_ms,
                 .max_response = limits->max_response };
@@ -133,13 +133,13 @@ int exchange_server_init(struct exchange_server *ret, const struct kube_conf *co
         if (r == 0 && !(s.host = host_and_port(u)))
                 r = -ENOMEM;
         s.is_tls = strncmp(conf->server, "https:", 6) == 0;
-        s.proxy = conf->proxy_url ? conf->proxy_url : r == 0 && is_local(u) ? "" : NULL;
+        s.proxy = conf->proxy_url ? conf->proxy_url : r == 0 && is_loopback(u) ? "" : NULL;
         if (r == 0 && conf->tls_server_name)
-                r = rename_server(&s, u, conf->tls_server_name);
+                r = set_tls_server_name(&s, u, conf->tls_server_name);
         else if (r == 0)
-                r = copy(&s.base, conf->server);
-        for (size_t len = r == 0 ? strlen(s.base) : 0; len > 0 && s.base[len - 1] == '/'; len--)
-                s.base[len - 1] = '\0';
+                r = dup_optional(&s.base_url, conf->server);
+        for (size_t len = r == 0 ? strlen(s.base_url) : 0; len > 0 && s.base_url[len - 1] == '/'; len--)
+                s.base_url[len - 1] = '\0';
         buf_addf(&agent, "%s/%s (linux)", program_invocation_short_name, VERSION);
         s.user_agent = buf_take(&agent);
         buf_fini(&agent);
@@ -147,44 +147,44 @@ int exchange_server_init(struct exchange_server *ret, const struct kube_conf *co
         if (r == 0 && !s.user_agent)
                 r = -ENOMEM;
         if (r < 0) {
-                exchange_server_fini(&s);
+                kube_transport_fini(&s);
                 return r;
         }
         *ret = s;
         return 0;
 }
 
-static void keep_idle(struct exchange_server *s, size_t n)
+static void trim_idle_to(struct kube_transport *s, size_t n)
 {
         while (s->n_idle > n)
                 curl_easy_cleanup(s->idle[--s->n_idle]);
 }
 
-void exchange_server_rest(struct exchange_server *s)
+void kube_transport_trim_idle(struct kube_transport *s)
 {
-        keep_idle(s, 1);
+        trim_idle_to(s, 1);
 }
 
-void exchange_server_renew(struct exchange_server *s)
+void kube_transport_invalidate_handles(struct kube_transport *s)
 {
-        keep_idle(s, 0);
-        s->gen++;
+        trim_idle_to(s, 0);
+        s->creds_gen++;
 }
 
-void exchange_server_fini(struct exchange_server *s)
+void kube_transport_fini(struct kube_transport *s)
 {
-        exchange_server_renew(s);
-        free(s->base);
+        kube_transport_invalidate_handles(s);
+        free(s->base_url);
         curl_slist_free_all(s->connect_to);
         free(s->host);
         free(s->host_header);
         free(s->user_agent);
-        *s = (struct exchange_server){ .base = NULL };
+        *s = (struct kube_transport){ .base_url = NULL };
 }
 
 /* ---- curl callbacks ---- */
 
-static bool is_good(int status)
+static bool is_2xx(int status)
 {
         return status >= 200 && status < 300;
 }
@@ -198,7 +198,7 @@ static int http_status(CURL *easy)
 }
 
 /* Passes stream bytes to the caller's on_data. Returns false if curl must abort the transfer. */
-static bool give(struct kube_request *r, const char *bytes, size_t len)
+static bool deliver_stream_data(struct kube_request *r, const char *bytes, size_t len)
 {
         int code = r->call.on_data(r->call.ctx, bytes, len);
 
@@ -213,33 +213,33 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *ctx)
         size_t len = size * n;
         int status = http_status(r->easy);
 
-        client_heard(r->k, status > 0);
+        kube_note_activity(r->k, status > 0);
         if (r->cancelled)
                 return len + 1;
         /* Wait for the blank line that ends the headers of the final response. Interim responses (RFC 9110
          * section 15.2) and trailers also end with a blank line and are ignored. */
-        if (len == 0 || (bytes[0] != '\r' && bytes[0] != '\n') || status < 200 || r->opened)
+        if (len == 0 || (bytes[0] != '\r' && bytes[0] != '\n') || status < 200 || r->headers_received)
                 return len;
-        r->opened = true;
-        if (!r->call.stream || !is_good(status))
+        r->headers_received = true;
+        if (!r->call.stream || !is_2xx(status))
                 return len;
         r->deadline_ms = UINT64_MAX;
-        return give(r, "", 0) ? len : len + 1;
+        return deliver_stream_data(r, "", 0) ? len : len + 1;
 }
 
 static size_t on_body(char *bytes, size_t size, size_t n, void *ctx)
 {
         struct kube_request *r = ctx;
         size_t len = size * n, room;
-        bool good = is_good(http_status(r->easy));
+        bool is_success = is_2xx(http_status(r->easy));
 
-        client_heard(r->k, true);
+        kube_note_activity(r->k, true);
         if (r->cancelled)
                 return len + 1;
-        if (r->call.stream && good)
-                return len == 0 || give(r, bytes, len) ? len : len + 1;
+        if (r->call.stream && is_success)
+                return len == 0 || deliver_stream_data(r, bytes, len) ? len : len + 1;
         room = r->body.max - r->body.len;
-        if (len > room && good) {
+        if (len > room && is_success) {
                 r->too_big = true;
                 return len + 1;
         }
@@ -266,7 +266,7 @@ static bool add_header(struct kube_request *r, const char *name, const char *val
 }
 
 /* Adds newline-separated headers, as found in kube_conf.impersonate_headers. @lines may be NULL. */
-static bool add_lines(struct kube_request *r, const char *lines)
+static bool add_header_lines(struct kube_request *r, const char *lines)
 {
         CLEANUP(freep) char *copy = lines ? strdup(lines) : NULL;
         char *rest = copy, *line;
@@ -277,7 +277,7 @@ static bool add_lines(struct kube_request *r, const char *lines)
         return ok;
 }
 
-static bool build_headers(struct kube_request *r, const struct exchange_server *s)
+static bool build_headers(struct kube_request *r, const struct kube_transport *s)
 {
         const char *token = creds_text(s->creds, CREDS_TOKEN);
 
@@ -286,7 +286,7 @@ static bool build_headers(struct kube_request *r, const struct exchange_server *
         return add_header(r, "Accept: ", "application/json") && add_header(r, "Expect:", "") &&
                 (!r->call.body || add_header(r, "Content-Type: ", r->call.content_type)) &&
                 (!s->host_header || add_header(r, s->host_header, "")) &&
-                (!token || add_header(r, "Authorization: Bearer ", token)) && add_lines(r, s->conf->as) &&
+                (!token || add_header(r, "Authorization: Bearer ", token)) && add_header_lines(r, s->conf->impersonate_headers) &&
                 curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers) == CURLE_OK;
 }
 
@@ -302,9 +302,9 @@ static bool set_blob(CURL *easy, CURLoption option, const char *text)
         return curl_easy_setopt(easy, option, &blob) == CURLE_OK;
 }
 
-static bool build_tls(CURL *easy, const struct exchange_server *s)
+static bool build_tls(CURL *easy, const struct kube_transport *s)
 {
-        long check = s->conf->insecure ? 0 : 1;
+        long verify = s->conf->insecure ? 0 : 1;
 
         return set_blob(easy, CURLOPT_CAINFO_BLOB, creds_text(s->creds, CREDS_CA)) &&
                 set_blob(easy, CURLOPT_SSLCERT_BLOB, creds_text(s->creds, CREDS_CERT)) &&
@@ -312,17 +312,17 @@ static bool build_tls(CURL *easy, const struct exchange_server *s)
                 /* Set an empty password, because curl dereferences NULL if the key is encrypted and no
                  * password is set. */
                 curl_easy_setopt(easy, CURLOPT_KEYPASSWD, "") == CURLE_OK &&
-                curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, check) == CURLE_OK &&
-                curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 2 * check) == CURLE_OK &&
+                curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, verify) == CURLE_OK &&
+                curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 2 * verify) == CURLE_OK &&
                 curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) == CURLE_OK;
 }
 
-static bool build_target(struct kube_request *r, const struct exchange_server *s)
+static bool build_target(struct kube_request *r, const struct kube_transport *s)
 {
         struct buf url = BUF_INIT;
         bool ok;
 
-        buf_adds(&url, s->base);
+        buf_adds(&url, s->base_url);
         buf_adds(&url, r->call.path);
         ok = buf_ok(&url) && curl_easy_setopt(r->easy, CURLOPT_URL, url.p) == CURLE_OK;
         buf_fini(&url);
@@ -339,15 +339,15 @@ static bool build_target(struct kube_request *r, const struct exchange_server *s
                 curl_easy_setopt(r->easy, CURLOPT_WRITEDATA, r) == CURLE_OK;
 }
 
-static bool build_way(struct kube_request *r, const struct exchange_server *s)
+static bool build_connect_to(struct kube_request *r, const struct kube_transport *s)
 {
-        char to[sizeof(s->direct) + 2];
+        char to[sizeof(s->fallback_addr) + 2];
 
-        r->direct = s->direct[0] != '\0';
-        if (!r->direct)
+        r->used_fallback = s->fallback_addr[0] != '\0';
+        if (!r->used_fallback)
                 return curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, s->connect_to) == CURLE_OK;
         /* The empty first two fields match any host and port. */
-        (void)snprintf(to, sizeof(to), "::%s", s->direct);
+        (void)snprintf(to, sizeof(to), "::%s", s->fallback_addr);
         r->connect_to = curl_slist_append(NULL, to);
         return r->connect_to && curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, r->connect_to) == CURLE_OK;
 }
@@ -358,7 +358,7 @@ static bool build_way(struct kube_request *r, const struct exchange_server *s)
  *   only learn that from the first response.
  * - Buffers are small, because responses are streamed.
  * - QUICK_EXIT abandons a hanging resolver thread instead of joining the thread on the event loop. */
-static bool build_transport(CURL *h, const struct exchange_server *s)
+static bool build_transport(CURL *h, const struct kube_transport *s)
 {
         bool ok = curl_easy_setopt(h, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_PIPEWAIT, s->is_tls ? 1L : 0L) == CURLE_OK &&
@@ -378,7 +378,7 @@ static bool build_transport(CURL *h, const struct exchange_server *s)
         return ok;
 }
 
-static CURL *handle_new(const struct exchange_server *s)
+static CURL *handle_new(const struct kube_transport *s)
 {
         CURL *h = curl_easy_init();
 
@@ -389,7 +389,7 @@ static CURL *handle_new(const struct exchange_server *s)
 }
 
 /* Clears every option that points into the finished request. Returns false on failure. */
-static bool is_cleared(CURL *h)
+static bool clear_request_options(CURL *h)
 {
         return curl_easy_setopt(h, CURLOPT_HTTPHEADER, NULL) == CURLE_OK &&
                 curl_easy_setopt(h, CURLOPT_CONNECT_TO, NULL) == CURLE_OK &&
@@ -403,39 +403,39 @@ static bool is_cleared(CURL *h)
 
 /* Caches the handle for reuse. Only call this after a successful transfer, because a failed transfer may
  * leave state in the handle. */
-static void give_back(struct kube_request *r)
+static void recycle_handle(struct kube_request *r)
 {
-        struct exchange_server *s = r->server;
+        struct kube_transport *s = r->transport;
 
-        if (r->handle_gen == s->gen && s->n_idle < EXCHANGE_IDLE_MAX && is_cleared(r->easy))
+        if (r->handle_gen == s->creds_gen && s->n_idle < KUBE_TRANSPORT_IDLE_MAX && clear_request_options(r->easy))
                 s->idle[s->n_idle++] = TAKE(r->easy);
 }
 
-int exchange_build(struct kube_request *r, struct exchange_server *s)
+int kube_request_prepare(struct kube_request *r, struct kube_transport *s)
 {
-        drop_handle(r);
+        free_handle(r);
         buf_reset(&r->body);
         r->body.max = s->max_response;
-        r->opened = r->too_big = false;
+        r->headers_received = r->too_big = false;
         r->status = r->code = r->abort_code = 0;
         r->retry_after_s = 0;
         r->error[0] = '\0';
-        r->server = s;
-        r->handle_gen = s->gen;
+        r->transport = s;
+        r->handle_gen = s->creds_gen;
         r->easy = s->n_idle > 0 ? s->idle[--s->n_idle] : handle_new(s);
         if (!r->easy)
                 return -ENOMEM;
-        if (build_target(r, s) && build_way(r, s) && build_headers(r, s))
+        if (build_target(r, s) && build_connect_to(r, s) && build_headers(r, s))
                 return 0;
-        drop_handle(r);
+        free_handle(r);
         return -ENOMEM;
 }
 
 /* ---- response ---- */
 
-static int code_of(CURLcode code, CURL *easy)
+static int error_from_curl(CURLcode code, CURL *easy)
 {
-        long os = 0;
+        long os_errno = 0;
 
         switch (code) {
         case CURLE_OK: return 0;
@@ -444,8 +444,8 @@ static int code_of(CURLcode code, CURL *easy)
         case CURLE_COULDNT_RESOLVE_HOST:
         case CURLE_COULDNT_RESOLVE_PROXY: return -EHOSTUNREACH;
         case CURLE_COULDNT_CONNECT:
-                (void)curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &os); /* On failure, os_errno stays 0. */
-                return os > 0 && os < 2000 ? -(int)os : -ECONNREFUSED;
+                (void)curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &os_errno); /* On failure, os_errno stays 0. */
+                return os_errno > 0 && os_errno < 2000 ? -(int)os_errno : -ECONNREFUSED;
         case CURLE_GOT_NOTHING:
         case CURLE_SEND_ERROR:
         case CURLE_RECV_ERROR:
@@ -465,7 +465,7 @@ static int code_of(CURLcode code, CURL *easy)
 
 /* Sets r->error to the message of the meta/v1 Status in the body, or to the bare HTTP status if there is no
  * message. */
-static void words_of_body(struct kube_request *r)
+static void read_error_message(struct kube_request *r)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         const char *message = "";
@@ -478,22 +478,22 @@ static void words_of_body(struct kube_request *r)
                 (void)snprintf(r->error, sizeof(r->error), "HTTP status %d", r->status);
 }
 
-void exchange_finish(struct kube_request *r, CURLcode code)
+void kube_request_finish(struct kube_request *r, CURLcode code)
 {
         curl_off_t after = 0;
 
         r->status = http_status(r->easy);
-        r->code = code_of(code, r->easy);
+        r->code = error_from_curl(code, r->easy);
         if (curl_easy_getinfo(r->easy, CURLINFO_RETRY_AFTER, &after) == CURLE_OK && after > 0)
                 r->retry_after_s = (unsigned)MIN(after, (curl_off_t)UINT16_MAX);
         if (r->abort_code != 0)
-                exchange_fail(r, r->abort_code, err_name(r->abort_code));
+                kube_request_fail(r, r->abort_code, err_name(r->abort_code));
         else if (r->too_big)
-                exchange_fail(r, ERR_TOO_BIG, "the answer is too big");
+                kube_request_fail(r, ERR_TOO_BIG, "the answer is too big");
         else if (!buf_ok(&r->body))
-                exchange_fail(r, -ENOMEM, err_name(-ENOMEM));
-        else if (r->code == 0 && !is_good(r->status))
-                words_of_body(r);
+                kube_request_fail(r, -ENOMEM, err_name(-ENOMEM));
+        else if (r->code == 0 && !is_2xx(r->status))
+                read_error_message(r);
         else if (r->code == 0)
                 r->error[0] = '\0';
         else if (code == CURLE_SSL_CERTPROBLEM)
@@ -502,19 +502,19 @@ void exchange_finish(struct kube_request *r, CURLcode code)
         else if (r->error[0] == '\0')
                 (void)snprintf(r->error, sizeof(r->error), "%s", curl_easy_strerror(code));
         if (r->easy && code == CURLE_OK)
-                give_back(r);
-        drop_handle(r);
+                recycle_handle(r);
+        free_handle(r);
 }
 
-void exchange_fail(struct kube_request *r, int code, const char *words)
+void kube_request_fail(struct kube_request *r, int code, const char *message)
 {
-        drop_handle(r);
+        free_handle(r);
         r->code = code;
-        if (words != r->error)
-                (void)snprintf(r->error, sizeof(r->error), "%s", words);
+        if (message != r->error)
+                (void)snprintf(r->error, sizeof(r->error), "%s", message);
 }
 
-struct kube_response exchange_response(const struct kube_request *r)
+struct kube_response kube_request_response(const struct kube_request *r)
 {
         bool answered = r->code == 0;
 
@@ -526,7 +526,7 @@ struct kube_response exchange_response(const struct kube_request *r)
                 .error = r->error };
 }
 
-const char *kube_mend(int code)
+const char *kube_error_hint(int code)
 {
         switch (code) {
         case -EAGAIN:
@@ -553,7 +553,7 @@ int kube_response_code(const struct kube_response *res)
 {
         if (res->code < 0)
                 return res->code;
-        if (is_good(res->status))
+        if (is_2xx(res->status))
                 return 0;
         switch (res->status) {
         case 401: return ERR_UNAUTHENTICATED;

@@ -13,16 +13,16 @@
 
 #define SLOTS_MIN 16u
 
-struct entry {
+struct store_slot {
         struct object *o; /* NULL if the slot is free. */
         uint32_t hash, generation;
 };
 
 struct store {
-        struct entry *slots;
+        struct store_slot *slots;
         size_t n_slots; /* A power of two, or 0. */
         size_t n; /* Number of objects; at most three quarters of n_slots. */
-        size_t sweep; /* Slot at which store_sweep() continues. */
+        size_t sweep_index; /* Slot at which store_sweep() continues. */
         uint32_t generation;
 };
 
@@ -54,23 +54,23 @@ struct store *store_free(struct store *s)
 
 /* Returns the slot that holds the object, or the free slot at which the search ended. Returns NULL if no
  * slots have been allocated yet. */
-static struct entry *probe(const struct store *s, const char *ns, const char *name, uint32_t hash)
+static struct store_slot *probe_slot(const struct store *s, const char *ns, const char *name, uint32_t hash)
 {
         size_t mask = s->n_slots - 1;
 
         if (s->n_slots == 0)
                 return NULL;
         for (size_t at = hash & mask;; at = (at + 1) & mask) {
-                struct entry *e = &s->slots[at];
+                struct store_slot *e = &s->slots[at];
 
                 if (!e->o || (e->hash == hash && strcmp(e->o->name, name) == 0 && strcmp(e->o->ns, ns) == 0))
                         return e;
         }
 }
 
-static struct entry *find(const struct store *s, const char *ns, const char *name)
+static struct store_slot *find(const struct store *s, const char *ns, const char *name)
 {
-        struct entry *e = probe(s, ns, name, hash_of(ns, name));
+        struct store_slot *e = probe_slot(s, ns, name, hash_of(ns, name));
 
         return e && e->o ? e : NULL;
 }
@@ -79,7 +79,7 @@ static struct entry *find(const struct store *s, const char *ns, const char *nam
 static int make_room(struct store *s)
 {
         size_t n_slots = MAX(s->n_slots, (size_t)SLOTS_MIN);
-        struct entry *slots;
+        struct store_slot *slots;
 
         while ((s->n + 1) * 4 > n_slots * 3)
                 n_slots *= 2;
@@ -106,27 +106,27 @@ static int make_room(struct store *s)
 int store_put(struct store *s, struct object *o, struct object **ret_old)
 {
         uint32_t hash = hash_of(o->ns, o->name);
-        struct entry *e = probe(s, o->ns, o->name, hash);
+        struct store_slot *e = probe_slot(s, o->ns, o->name, hash);
 
         if (!e || !e->o) {
                 if (make_room(s) < 0)
                         return -ENOMEM;
-                e = probe(s, o->ns, o->name, hash);
+                e = probe_slot(s, o->ns, o->name, hash);
                 s->n++;
         }
         *ret_old = e->o;
-        *e = (struct entry){ o, hash, s->generation };
+        *e = (struct store_slot){ o, hash, s->generation };
         return 0;
 }
 
 const struct object *store_get(const struct store *s, const char *ns, const char *name)
 {
-        const struct entry *e = find(s, ns, name);
+        const struct store_slot *e = find(s, ns, name);
 
         return e ? e->o : NULL;
 }
 
-static struct object *take(struct store *s, struct entry *e)
+static struct object *remove_slot(struct store *s, struct store_slot *e)
 {
         size_t mask = s->n_slots - 1, hole = (size_t)(e - s->slots);
         struct object *o = e->o;
@@ -144,11 +144,11 @@ static struct object *take(struct store *s, struct entry *e)
         return o;
 }
 
-struct object *store_take(struct store *s, const char *ns, const char *name)
+struct object *store_remove(struct store *s, const char *ns, const char *name)
 {
-        struct entry *e = find(s, ns, name);
+        struct store_slot *e = find(s, ns, name);
 
-        return e ? take(s, e) : NULL;
+        return e ? remove_slot(s, e) : NULL;
 }
 
 size_t store_count(const struct store *s)
@@ -166,15 +166,15 @@ int store_each(const struct store *s, int (*fn)(void *ctx, const struct object *
         return r;
 }
 
-void store_begin(struct store *s)
+void store_begin_list(struct store *s)
 {
         s->generation++;
-        s->sweep = 0;
+        s->sweep_index = 0;
 }
 
-bool store_mark(struct store *s, const char *ns, const char *name)
+bool store_mark_seen(struct store *s, const char *ns, const char *name)
 {
-        struct entry *e = find(s, ns, name);
+        struct store_slot *e = find(s, ns, name);
 
         if (e)
                 e->generation = s->generation;
@@ -185,11 +185,11 @@ bool store_mark(struct store *s, const char *ns, const char *name)
  * slot. */
 struct object *store_sweep(struct store *s)
 {
-        for (; s->sweep < s->n_slots; s->sweep++) {
-                struct entry *e = &s->slots[s->sweep];
+        for (; s->sweep_index < s->n_slots; s->sweep_index++) {
+                struct store_slot *e = &s->slots[s->sweep_index];
 
                 if (e->o && e->generation != s->generation)
-                        return take(s, e);
+                        return remove_slot(s, e);
         }
         return NULL;
 }

@@ -19,14 +19,14 @@ int store_put(struct store *s, struct object *o, struct object **ret_old) MUST_C
 /* Returns NULL if not found. */
 const struct object *store_get(const struct store *s, const char *ns, const char *name);
 /* Removes an object and passes its ownership to the caller. Returns NULL if not found. */
-struct object *store_take(struct store *s, const char *ns, const char *name);
+struct object *store_remove(struct store *s, const char *ns, const char *name);
 size_t store_count(const struct store *s);
 int store_each(const struct store *s, int (*fn)(void *ctx, const struct object *o), void *ctx);
 
 /* Marks all objects as not seen. Call this when a list starts. */
-void store_begin(struct store *s);
+void store_begin_list(struct store *s);
 /* Marks an object as seen without replacing it. Returns false if the object is not in the store. */
-bool store_mark(struct store *s, const char *ns, const char *name);
+bool store_mark_seen(struct store *s, const char *ns, const char *name);
 /* Removes and returns one object that has not been seen since store_begin_list(), or NULL if none is left.
  * Repeated calls make a single pass over the table, so the store must not be changed between the calls. */
 struct object *store_sweep(struct store *s);

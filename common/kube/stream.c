@@ -13,11 +13,11 @@
 #include "common/base/json.h"
 
 /* An object buffer that has grown beyond this size is freed after the object is delivered. */
-#define KEEP_MAX (64u * 1024)
+#define BUFFER_KEEP_MAX (64u * 1024)
 
-enum state {
+enum stream_state {
         /* Expects the "{" of the list document or of the next watch event. A watch may also end here. */
-        BEFORE,
+        BEFORE_OBJECT,
         KEY_OR_END, /* After "{": expects a member name or "}". */
         KEY, /* After a "," between members: expects a member name. */
         IN_KEY,
@@ -31,10 +31,10 @@ enum state {
         END, /* Only whitespace may follow. */
 };
 
-enum want { SKIP, OBJECT, METADATA };
+enum stream_capture { CAPTURE_NONE, CAPTURE_OBJECT, CAPTURE_METADATA };
 
-struct value { /* State of the JSON value being scanned. */
-        enum want want;
+struct stream_value { /* State of the JSON value being scanned. */
+        enum stream_capture capture;
         bool in_string, escaped;
         /* Number of open brackets. Cannot overflow, because each bracket takes one input byte. */
         uint64_t depth;
@@ -42,23 +42,23 @@ struct value { /* State of the JSON value being scanned. */
 
 struct stream {
         enum stream_mode mode;
-        enum state state;
-        struct value value;
+        enum stream_state state;
+        struct stream_value value;
         bool in_items; /* The value being scanned is an element of "items". */
-        bool cut; /* The current object exceeds max_object. */
+        bool truncated; /* The current object exceeds max_object. */
         bool key_escaped;
         char key[16]; /* The first bytes of the member name being read. */
         size_t key_len;
         int error; /* The first error, which all later calls return; 0 if none. */
         size_t max_object;
-        int (*on_object)(void *ctx, const char *bytes, size_t len, bool cut);
+        int (*on_object)(void *ctx, const char *bytes, size_t len, bool truncated);
         void *ctx;
         struct buf object, metadata;
         bool has_metadata;
 };
 
 int stream_new(struct stream **ret, enum stream_mode mode, size_t max_object,
-        int (*on_object)(void *ctx, const char *bytes, size_t len, bool cut), void *ctx)
+        int (*on_object)(void *ctx, const char *bytes, size_t len, bool truncated), void *ctx)
 {
         struct stream *s = calloc(1, sizeof(*s));
 
@@ -82,38 +82,38 @@ struct stream *stream_free(struct stream *s)
         return NULL;
 }
 
-static bool is_blank(char c)
+static bool is_whitespace(char c)
 {
         return c == ' ' || c == '\n' || c == '\r' || c == '\t';
 }
 
-static void value_begin(struct stream *s, enum want want, bool in_items)
+static void value_begin(struct stream *s, enum stream_capture capture, bool in_items)
 {
-        s->value = (struct value){ .want = want };
+        s->value = (struct stream_value){ .capture = capture };
         s->in_items = in_items;
-        s->cut = false;
+        s->truncated = false;
         s->state = IN_VALUE;
-        if (want == OBJECT)
+        if (capture == CAPTURE_OBJECT)
                 buf_reset(&s->object);
-        if (want == METADATA) {
+        if (capture == CAPTURE_METADATA) {
                 buf_reset(&s->metadata);
                 s->has_metadata = false;
         }
 }
 
 /* Appends a span of the current value to its buffer, up to the size limit. */
-static int value_keep(struct stream *s, const char *bytes, size_t len)
+static int value_append(struct stream *s, const char *bytes, size_t len)
 {
-        struct buf *b = s->value.want == METADATA ? &s->metadata : &s->object;
-        size_t max = s->value.want == METADATA ? STREAM_METADATA_MAX : s->max_object, room;
+        struct buf *b = s->value.capture == CAPTURE_METADATA ? &s->metadata : &s->object;
+        size_t max = s->value.capture == CAPTURE_METADATA ? STREAM_METADATA_MAX : s->max_object, room;
 
-        if (s->value.want == SKIP)
+        if (s->value.capture == CAPTURE_NONE)
                 return 0;
         room = max - b->len;
         if (len > room) {
-                if (s->value.want == METADATA)
+                if (s->value.capture == CAPTURE_METADATA)
                         return ERR_TOO_BIG;
-                s->cut = true;
+                s->truncated = true;
                 len = room;
         }
         buf_add(b, bytes, len);
@@ -122,7 +122,7 @@ static int value_keep(struct stream *s, const char *bytes, size_t len)
 
 /* Advances the value scanner over @bytes. Returns how many of the bytes belong to the value, and sets
  * *ret_done if the value has ended. */
-static size_t value_scan(struct value *v, const char *bytes, size_t len, bool *ret_done)
+static size_t value_scan(struct stream_value *v, const char *bytes, size_t len, bool *ret_done)
 {
         for (size_t i = 0; i < len; i++) {
                 char c;
@@ -152,7 +152,7 @@ static size_t value_scan(struct value *v, const char *bytes, size_t len, bool *r
                                 return i;
                         }
                         v->depth--;
-                } else if (v->depth == 0 && (is_blank(c) || c == ',')) {
+                } else if (v->depth == 0 && (is_whitespace(c) || c == ',')) {
                         *ret_done = true;
                         return i;
                 } else {
@@ -169,9 +169,9 @@ static size_t value_scan(struct value *v, const char *bytes, size_t len, bool *r
 
 /* Returns the position just after the bracket that closes the bracket at @p, or NULL if that bracket is not
  * closed before @end. */
-static char *closing(char *p, const char *end)
+static char *skip_brackets(char *p, const char *end)
 {
-        struct value v = { .want = SKIP };
+        struct stream_value v = { .capture = CAPTURE_NONE };
         bool done;
         size_t n = value_scan(&v, p, (size_t)(end - p), &done);
 
@@ -182,22 +182,22 @@ static char *closing(char *p, const char *end)
  * wrote the Service's ingress IPs. */
 static bool has_foreign_ingress(const char *p, const char *end)
 {
-        static const char ingress[] = "\"f:ingress\"", entry[] = "{\"manager\":", ours[] = "\"controller\"";
-        const char *field = memmem(p, (size_t)(end - p), ingress, strlen(ingress)), *by = NULL;
+        static const char ingress[] = "\"f:ingress\"", entry[] = "{\"manager\":", own_manager[] = "\"controller\"";
+        const char *field = memmem(p, (size_t)(end - p), ingress, strlen(ingress)), *manager = NULL;
 
         while (field && (p = memmem(p, (size_t)(field - p), entry, strlen(entry))))
-                by = p += strlen(entry);
-        return by && strncmp(by, ours, strlen(ours)) != 0;
+                manager = p += strlen(entry);
+        return manager && strncmp(manager, own_manager, strlen(own_manager)) != 0;
 }
 
 /* Replaces the managedFields list with an empty list and returns the new length. The list is the largest part
  * of many objects and is rarely needed, so this saves parsing it. A plain substring search is safe: inside a
  * JSON string the quotes would be escaped, so any match is a real member with a list as its value. */
-static size_t without_managed_fields(struct buf *b)
+static size_t strip_managed_fields(struct buf *b)
 {
         static const char name[] = "\"managedFields\":[";
         char *end = b->p + b->len, *at = memmem(b->p, b->len, name, sizeof(name) - 1);
-        char *list = at ? at + sizeof(name) - 2 : NULL, *after = list ? closing(list, end) : NULL;
+        char *list = at ? at + sizeof(name) - 2 : NULL, *after = list ? skip_brackets(list, end) : NULL;
 
         if (!after || has_foreign_ingress(list, after))
                 return b->len;
@@ -212,25 +212,25 @@ static int value_done(struct stream *s)
         int r = 0;
 
         if (s->mode == STREAM_WATCH)
-                s->state = BEFORE;
+                s->state = BEFORE_OBJECT;
         else
                 s->state = s->in_items ? AFTER_ITEM : AFTER_VALUE;
-        if (s->value.want == METADATA)
+        if (s->value.capture == CAPTURE_METADATA)
                 s->has_metadata = true;
-        if (s->value.want != OBJECT)
+        if (s->value.capture != CAPTURE_OBJECT)
                 return 0;
-        len = s->cut ? s->object.len : without_managed_fields(&s->object);
-        r = s->on_object(s->ctx, buf_str(&s->object), len, s->cut);
-        if (s->object.cap > KEEP_MAX)
+        len = s->truncated ? s->object.len : strip_managed_fields(&s->object);
+        r = s->on_object(s->ctx, buf_str(&s->object), len, s->truncated);
+        if (s->object.cap > BUFFER_KEEP_MAX)
                 buf_fini(&s->object);
         return r;
 }
 
-static int value_feed(struct stream *s, const char *bytes, size_t len, size_t *ret_used)
+static int value_consume(struct stream *s, const char *bytes, size_t len, size_t *ret_used)
 {
         bool done;
         size_t n = value_scan(&s->value, bytes, len, &done);
-        int r = value_keep(s, bytes, n);
+        int r = value_append(s, bytes, n);
 
         *ret_used = n;
         if (r < 0 || !done)
@@ -248,7 +248,7 @@ static int begin_member(struct stream *s, char c)
         if (is_items && c == '[')
                 s->state = ITEM_OR_END;
         else
-                value_begin(s, is_metadata && c == '{' ? METADATA : SKIP, false);
+                value_begin(s, is_metadata && c == '{' ? CAPTURE_METADATA : CAPTURE_NONE, false);
         return 0;
 }
 
@@ -277,18 +277,18 @@ static int begin_key(struct stream *s)
 
 /* Processes one byte of the document outside of values. Sets the state to IN_VALUE if @c is the first byte of
  * a value. */
-static int outer(struct stream *s, char c)
+static int outer_step(struct stream *s, char c)
 {
         if (s->state == IN_KEY)
                 return in_key(s, c);
-        if (is_blank(c))
+        if (is_whitespace(c))
                 return 0;
         switch (s->state) {
-        case BEFORE:
+        case BEFORE_OBJECT:
                 if (c != '{')
                         return ERR_MALFORMED;
                 if (s->mode == STREAM_WATCH)
-                        value_begin(s, OBJECT, false);
+                        value_begin(s, CAPTURE_OBJECT, false);
                 else
                         s->state = KEY_OR_END;
                 return 0;
@@ -309,7 +309,7 @@ static int outer(struct stream *s, char c)
                         s->state = AFTER_VALUE;
                         return 0;
                 }
-                value_begin(s, OBJECT, true);
+                value_begin(s, CAPTURE_OBJECT, true);
                 return c == '{' ? 0 : ERR_MALFORMED;
         case AFTER_ITEM:
                 s->state = c == ',' ? ITEM : AFTER_VALUE;
@@ -321,17 +321,17 @@ static int outer(struct stream *s, char c)
         return ERR_MALFORMED;
 }
 
-int stream_feed(struct stream *s, const char *bytes, size_t len)
+int stream_write(struct stream *s, const char *bytes, size_t len)
 {
         for (size_t i = 0; i < len && s->error == 0;) {
                 size_t used = 1;
 
                 if (s->state != IN_VALUE)
-                        s->error = outer(s, bytes[i]);
+                        s->error = outer_step(s, bytes[i]);
                 /* The first byte of a value is processed twice: outer_step() has decided whether to capture
                  * the value, and the byte also belongs to the value. */
                 if (s->error == 0 && s->state == IN_VALUE)
-                        s->error = value_feed(s, bytes + i, len - i, &used);
+                        s->error = value_consume(s, bytes + i, len - i, &used);
                 i += used;
         }
         return s->error;
@@ -341,7 +341,7 @@ int stream_end(const struct stream *s)
 {
         if (s->error != 0)
                 return s->error;
-        return s->state == (s->mode == STREAM_LIST ? END : BEFORE) ? 0 : ERR_MALFORMED;
+        return s->state == (s->mode == STREAM_LIST ? END : BEFORE_OBJECT) ? 0 : ERR_MALFORMED;
 }
 
 const char *stream_metadata(const struct stream *s, size_t *ret_len)

@@ -106,7 +106,7 @@ static void tell_of_lock(struct leader *l)
                 return;
         l->told_by_record |= l->locks.by_record;
         l->told_unguarded |= l->locks.unguarded;
-        if (right_is_named(l->refusal.text))
+        if (permission_is_rbac_denial(l->refusal.text))
                 log_warn("this role may not use Leases", F_STR("instead", instead),
                         F_STR("error", l->refusal.text));
         else

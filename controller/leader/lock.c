@@ -54,37 +54,37 @@ static void lead_by_lease(struct locks *l, uint64_t now_ms)
  * the Lease, which means that any denial is transient. */
 static void others_may_lease(struct locks *l)
 {
-        l->reading.for_ms = l->reading.last_ms = 0;
-        l->writing.for_ms = l->writing.last_ms = 0;
+        l->reading.denied_for_ms = l->reading.last_denied_ms = 0;
+        l->writing.denied_for_ms = l->writing.last_denied_ms = 0;
 }
 
 /* Called when other requests fail too, so that the recent denials are no evidence about individual
  * permissions. */
 static void doubt(struct locks *l)
 {
-        right_doubted(&l->reading);
-        right_doubted(&l->writing);
-        right_doubted(&l->states);
+        permission_note_inconclusive(&l->reading);
+        permission_note_inconclusive(&l->writing);
+        permission_note_inconclusive(&l->states);
 }
 
 /* Returns the time at which to retry a denied request. */
-static uint64_t again_ms(const struct right *r, uint64_t now_ms)
+static uint64_t again_ms(const struct permission_state *r, uint64_t now_ms)
 {
-        return now_ms + MIN(MAX(r->for_ms, (uint64_t)PAUSE_MS), (uint64_t)PAUSE_MAX_MS);
+        return now_ms + MIN(MAX(r->denied_for_ms, (uint64_t)PAUSE_MS), (uint64_t)PAUSE_MAX_MS);
 }
 
 /* Records that @r was denied while other requests of the same role were granted, and returns true if the
  * permission should be treated as missing. Without the Lease marker, no process is known to lead by the
  * Lease, so a few seconds of denials are enough. That lets a controller that starts under upstream MetalLB's
  * roles assign IPs soon. */
-static bool lacks(const struct locks *l, struct right *r, uint64_t now_ms)
+static bool lacks(const struct locks *l, struct permission_state *r, uint64_t now_ms)
 {
-        return right_refused(r, now_ms) || (!l->lease_counts && !r->worked && r->for_ms >= UNSAID_MS);
+        return permission_note_denied(r, now_ms) || (!l->lease_counts && !r->was_granted && r->denied_for_ms >= UNSAID_MS);
 }
 
 /* ---- Lease ---- */
 
-static void lease_refused(struct locks *l, struct right *right, uint64_t now_ms)
+static void lease_refused(struct locks *l, struct permission_state *right, uint64_t now_ms)
 {
         bool is_other = l->by_record || l->unguarded;
 
@@ -99,16 +99,16 @@ static void lease_refused(struct locks *l, struct right *right, uint64_t now_ms)
 static void took_lease(
         struct locks *l, enum lease_do what, enum lease_result result, const cJSON *json, uint64_t now_ms)
 {
-        struct right *right = what == LEASE_READ ? &l->reading : &l->writing;
+        struct permission_state *right = what == LEASE_READ ? &l->reading : &l->writing;
 
         if (result == LEASE_REFUSED) {
                 lease_refused(l, right, now_ms);
                 return;
         }
         if (result < LEASE_FAILED)
-                right_granted(right);
+                permission_note_granted(right);
         else
-                right_doubted(right);
+                permission_note_inconclusive(right);
         if (what != LEASE_READ) {
                 lease_wrote(&l->lease, result, json, now_ms);
         } else if (result == LEASE_MISSING || (result == LEASE_DONE && json)) {
@@ -237,7 +237,7 @@ static void wrote_state(struct locks *l, enum lease_result result, const cJSON *
         bool lease_counts;
 
         if (result == LEASE_DONE) {
-                right_granted(&l->states);
+                permission_note_granted(&l->states);
                 keep_version(l, json);
                 if (l->removes) {
                         lead_by_lease(l, now_ms);

@@ -47,9 +47,9 @@ struct locks_ask {
 
 struct locks { /* Callers may read the fields but must not change them. */
         struct lease lease, record;
-        struct right reading, writing; /* Denial history for reading and for writing the Lease. */
-        struct right *refused; /* Whichever of those two permissions was denied most recently. */
-        struct right states;
+        struct permission_state reading, writing; /* Denial history for reading and for writing the Lease. */
+        struct permission_state *refused; /* Whichever of those two permissions was denied most recently. */
+        struct permission_state states;
         char rv[64]; /* resourceVersion of the ConfigurationState; "" if the object did not exist. */
         /* Resource to read next in order to diagnose a denial; LEADER_LOCK_ON_LEASE if there is none. */
         enum locks_on question;

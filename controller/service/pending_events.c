@@ -67,7 +67,7 @@ struct said *said_free(struct said *s)
 void said_say(const struct said *s, struct events *events)
 {
         for (size_t i = 0; s && i < s->n; i++)
-                events_say(events, &s->on, s->v[i].is_warning ? EVENT_WARNING : EVENT_NORMAL, s->v[i].reason,
+                events_record(events, &s->on, s->v[i].is_warning ? EVENT_WARNING : EVENT_NORMAL, s->v[i].reason,
                         "%s", s->v[i].message);
 }
 

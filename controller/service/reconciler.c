@@ -265,7 +265,7 @@ static void pace_reading(struct services *s, unsigned n_planned)
                 s->second = second;
         }
         s->plans += n_planned;
-        kube_gather(s->conf.kube,
+        kube_set_read_batching(s->conf.kube,
                 MAX(s->plans, s->plans_before) >= FLOOD_PLANS && writer_has_room(s->conf.writer));
 }
 
@@ -290,7 +290,7 @@ void services_turn(struct services *s)
         arm(s);
         pace_reading(s, n);
         if (n > 0 && !writer_has_room(s->conf.writer))
-                events_yield(s->conf.events, YIELD_MS);
+                events_defer(s->conf.events, YIELD_MS);
         if (n > 0)
                 s->conf.on_turn(s->conf.ctx);
 }

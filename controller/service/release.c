@@ -84,7 +84,7 @@ static void say_awaits(
         const struct event_object on = { "v1", "Service", r->ns, r->name, now_service->meta.uid };
         char text[IP_TEXT_MAX];
 
-        events_say(r->s->conf.events, &on, EVENT_WARNING, "AddressStillShown",
+        events_record(r->s->conf.events, &on, EVENT_WARNING, "AddressStillShown",
                 "%s is given to this Service, but still stands in the status of Service %s",
                 ip_format(ip, text), who);
 }

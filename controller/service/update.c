@@ -71,7 +71,7 @@ static void say_refused(struct record *r, const struct service *now_service, con
         const struct event_object on = { "v1", "Service", r->ns, r->name, now_service->meta.uid };
 
         r->refusal_ms = now(r->s) + EVENT_MS;
-        events_say(r->s->conf.events, &on, EVENT_WARNING, "StatusRefused",
+        events_record(r->s->conf.events, &on, EVENT_WARNING, "StatusRefused",
                 "the status is out of date, since the API server refuses a new one: %s", words);
 }
 
@@ -165,7 +165,7 @@ static bool is_fought_over(
 
                 log_warn("somebody else keeps changing a service or its status back, writing it less often",
                         F_STR("service", r->key));
-                events_say(s->conf.events, &on, EVENT_WARNING, "StatusConflict",
+                events_record(s->conf.events, &on, EVENT_WARNING, "StatusConflict",
                         "somebody keeps changing this Service or its load balancer status back; writing it less often%s%s",
                         *theirs ? ". " : "", theirs);
         }

@@ -93,7 +93,7 @@ struct announcer {
         /* is_unavailable: RBAC denies listing ServiceL2Status objects, or their CRD is not installed. */
         bool synced, is_missing, told_look;
         /* Permissions to list ServiceL2Status objects and EndpointSlices. */
-        struct right right, slices_right;
+        struct permission_state right, slices_right;
         uint64_t open_ms; /* While @inf is NULL: when to open the informer again. */
         uint64_t began_ms;
         uint64_t heard_ms; /* When the most recent ServiceL2Status was added. */
@@ -107,7 +107,7 @@ struct announcer {
         /* When the EndpointSlice list started. The list may not cover Services that became unannounced
          * later. */
         uint64_t look_ms;
-        struct look *look;
+        struct list_once *look;
         bool is_judging; /* The list is complete and batches of diagnoses are still running. */
         bool is_news; /* At least one diagnosis changed in the current round. */
         struct announced_result said; /* Storage for the strings that announced_status_desired() returns. */
@@ -502,7 +502,7 @@ static int judge_with(struct announcer *a)
         if (r == 0)
                 r = speakers_list_of(&l.l2advs, arena, a->conf.ads(a->conf.ctx));
         if (r == 0)
-                r = speakers_list_of(&l.endpointslices, arena, look_informer(a->look, 0));
+                r = speakers_list_of(&l.endpointslices, arena, list_once_informer(a->look, 0));
         if (r == 0)
                 r = announced_new(&world, &l);
         return r < 0 ? r : judge_some(a, world);
@@ -512,7 +512,7 @@ static void end_look(struct announcer *a)
 {
         uint64_t took_ms;
 
-        look_close(TAKE(a->look), NULL, NULL);
+        list_once_close(TAKE(a->look), NULL, NULL);
         uv_update_time(kube_loop(a->conf.kube));
         took_ms = now(a) - a->look_ms;
         a->again_ms = now(a) + a->gap_ms;
@@ -534,8 +534,8 @@ static void on_looked(void *ctx, bool ok)
         struct announcer *a = ctx;
         /* These lists are rare, so an earlier success says little about the current permission. Therefore a
          * success is not recorded as a grant. */
-        int code = !ok && look_is_refused(a->look, 0) ? ERR_DENIED : ERR_BUSY;
-        bool is_refused = judge_code(a->conf.kube, &a->slices_right, code) == ERR_DENIED;
+        int code = !ok && list_once_is_unavailable(a->look, 0) ? ERR_DENIED : ERR_BUSY;
+        bool is_refused = denied_classify(a->conf.kube, &a->slices_right, code) == ERR_DENIED;
 
         if (a->closing || a->stopped)
                 return;
@@ -558,7 +558,7 @@ static int look_begin(struct announcer *a)
 {
         const struct record *first = TAILQ_FIRST(&a->silent), *r = TAILQ_NEXT(first, silent_link);
         CLEANUP(buf_fini) struct buf query = BUF_INIT;
-        struct look_at at = { "discovery.k8s.io", "v1", first->ns, "endpointslices", endpointslice_decode, NULL };
+        struct list_once_spec at = { "discovery.k8s.io", "v1", first->ns, "endpointslices", endpointslice_decode, NULL };
 
         if (!r) {
                 buf_adds(&query, "labelSelector=kubernetes.io%2Fservice-name%3D");
@@ -571,7 +571,7 @@ static int look_begin(struct announcer *a)
                 if (strcmp(r->ns, first->ns) != 0)
                         at.ns = NULL;
         a->look_ms = now(a);
-        return look_new(&a->look, a->conf.kube, &at, 1, LOOK_MS, on_looked, a);
+        return list_once_new(&a->look, a->conf.kube, &at, 1, LOOK_MS, on_looked, a);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -722,8 +722,8 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
                 return;
         /* The same role grants access to pools. If they cannot be listed either, this 403 proves nothing. */
         if (!informer_is_synced(a->conf.pools))
-                right_doubted(&a->right);
-        a->is_missing |= code == ERR_MISSING || right_refused(&a->right, now(a));
+                permission_note_inconclusive(&a->right);
+        a->is_missing |= code == ERR_MISSING || permission_note_denied(&a->right, now(a));
         a->open_ms = now(a) + (a->is_missing ? DENIED_MS : SOON_MS);
         /* An incomplete list may have delivered objects. Drop their refs now, because closing the informer
          * frees the objects without a delete event. */
@@ -731,7 +731,7 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
         informer_close(TAKE(a->inf), part_closed, a);
         if (a->is_missing && !was_missing) {
                 log_warn("servicel2statuses cannot be listed: services get no condition " ANNOUNCED_CONDITION,
-                        F_STR("error", words), F_STR("mend", kube_mend(code)));
+                        F_STR("error", words), F_STR("mend", kube_error_hint(code)));
                 /* No speaker summary will arrive, so callers must stop waiting for one. */
                 a->conf.on_links(a->conf.ctx);
                 TREE_FOREACH (n, &a->all)
@@ -913,7 +913,7 @@ void announcer_close(struct announcer *a, void (*closed)(void *ctx), void *ctx)
         a->closed = closed;
         a->closed_ctx = ctx;
         if (a->look)
-                look_close(TAKE(a->look), NULL, NULL);
+                list_once_close(TAKE(a->look), NULL, NULL);
         if (a->inf)
                 informer_close(TAKE(a->inf), part_closed, a);
         if (a->speakers)

@@ -57,7 +57,7 @@ struct keeper {
         uint64_t reduced_ms, denied_ms;
         /* Permission to write the status. Other requests can be assumed to succeed meanwhile, because the
          * leader-election lock is being renewed. */
-        struct right right;
+        struct permission_state right;
         bool told_reduced, told_denied;
         bool stopped, closing;
         void (*closed)(void *ctx);
@@ -143,7 +143,7 @@ static void reduce(struct keeper *k, const char *words)
         k->told_reduced = true;
         log_warn("the installed definition of this resource lacks conditions or counters; they are left out",
                 F_STR("resource", k->conf.resource), F_STR("error", words),
-                F_STR("mend", kube_mend(ERR_REJECTED)));
+                F_STR("mend", kube_error_hint(ERR_REJECTED)));
 }
 
 static void deny(struct keeper *k, const char *words)
@@ -153,15 +153,15 @@ static void deny(struct keeper *k, const char *words)
         /* No write was attempted for a while after the last denial, so this denial is unrelated to that
          * one. */
         if (now(k) > k->denied_ms + AGAIN_MS)
-                right_doubted(&k->right);
-        is_missing = right_refused(&k->right, now(k));
+                permission_note_inconclusive(&k->right);
+        is_missing = permission_note_denied(&k->right, now(k));
         k->denied_ms = now(k) + (is_missing ? REST_MS : REST_FIRST_MS);
         if (!is_missing || k->told_denied)
                 return;
         k->told_denied = true;
         log_warn("this role may not write the status of this resource; it is left as it is",
                 F_STR("resource", k->conf.resource), F_STR("error", words),
-                F_STR("mend", kube_mend(ERR_DENIED)));
+                F_STR("mend", kube_error_hint(ERR_DENIED)));
 }
 
 /* Inspects the object that a successful write returned. Detects whether the API server pruned fields of the
@@ -195,7 +195,7 @@ static void say_refused(struct record *r, const struct writer_answer *a)
         log_warn("the API server refuses the status of an object, trying every minute",
                 F_STR("resource", c->resource), F_STR("name", r->name), F_INT("code", a->status),
                 F_STR("error", a->text));
-        events_say(c->events, &on, EVENT_WARNING, "StatusRefused",
+        events_record(c->events, &on, EVENT_WARNING, "StatusRefused",
                 "the status is out of date, since the API server refuses a new one: %s", a->text);
 }
 
@@ -219,7 +219,7 @@ static void on_refused(struct record *r, const struct writer_answer *a)
         if (r->extended && (a->status == 422 || a->status == 400) && !is_of_object(a->text)) {
                 reduce(r->k, a->text);
                 mark(r);
-        } else if (a->status == 403 && right_is_named(a->text)) {
+        } else if (a->status == 403 && permission_is_rbac_denial(a->text)) {
                 deny(r->k, a->text);
                 r->due_ms = r->k->denied_ms;
         } else {
@@ -237,7 +237,7 @@ static void on_written(void *ctx, const struct writer_answer *a)
         k->n_jobs--;
         if (a->result == WRITER_DONE) {
                 k->denied_ms = 0;
-                right_granted(&k->right);
+                permission_note_granted(&k->right);
                 r->said = (struct log_limit){ 0 };
                 check_answer(r, a);
         } else { /* The write failed, so no watch event will follow. */

@@ -187,7 +187,7 @@ static void say(struct adstatus *s, const struct l2adv *l, const struct diagnose
         log_warn("not all of an L2Advertisement has an effect", F_STR("advertisement", l->meta.name),
                 F_STR("reason", v->reason), F_STR("error", v->message));
         if (l2adv_config_error(l) && (!there || strncmp(there->message, v->message, strlen(v->message)) != 0))
-                events_say(s->conf.events, &on, EVENT_WARNING, v->reason, "%s", v->message);
+                events_record(s->conf.events, &on, EVENT_WARNING, v->reason, "%s", v->message);
 }
 
 /* True if an L2Advertisement that selects @pool names interfaces. */

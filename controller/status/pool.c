@@ -208,7 +208,7 @@ static void say_error(struct record *r, const struct ipam_pool_info *i)
         if (!o || (c && strcmp(c->message, i->error) == 0))
                 return;
         about.uid = o->uid;
-        events_say(r->p->conf.events, &about, EVENT_WARNING, reason_of(i), "%s", i->error);
+        events_record(r->p->conf.events, &about, EVENT_WARNING, reason_of(i), "%s", i->error);
 }
 
 /* ---- updates and lifecycle ---- */

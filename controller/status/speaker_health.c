@@ -143,7 +143,7 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
         if (src->is_refused)
                 log_warn("which speakers live is judged without what cannot be read",
                         F_STR("resource", src->kind == PODS ? "pods" : "configurationstates"),
-                        F_STR("error", words), F_STR("mend", kube_mend(code)));
+                        F_STR("error", words), F_STR("mend", kube_error_hint(code)));
         changed(src->s, 0);
 }
 
@@ -169,7 +169,7 @@ static int source_open(struct speakers *s, enum kind kind)
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,
-                .is_patient = true,
+                .debounce_denials = true,
                 .ctx = src };
         int r;
 

@@ -47,7 +47,7 @@ struct writer_job {
 
 struct patching { /* Tracks whether one resource is written with PATCH or with the PUT fallback. */
         const char *resource;
-        struct right right;
+        struct permission_state right;
         uint64_t again_ms; /* Until this time, jobs use PUT without trying PATCH first. */
         bool told;
         struct recent recent; /* Recent watch events; filled only while the PUT fallback is active. */
@@ -161,10 +161,10 @@ static void learn_from(const struct writer_job *j)
         uint64_t now_ms = now(j->w);
 
         if (!j->as_put)
-                right_granted(&p->right);
+                permission_note_granted(&p->right);
         if (!j->was_refused)
                 return;
-        p->again_ms = now_ms + (right_refused(&p->right, now_ms) ? PATCH_AGAIN : PATCH_SOON);
+        p->again_ms = now_ms + (permission_note_denied(&p->right, now_ms) ? PATCH_AGAIN : PATCH_SOON);
         if (!p->told)
                 log_warn("this role may not patch a status; reading and updating whole objects instead",
                         F_STR("resource", j->resource));
@@ -197,14 +197,14 @@ static void put_denied(struct writer *w, const char *resource)
 {
         struct patching *p = patching_of(w, resource);
 
-        right_doubted(&p->right);
+        permission_note_inconclusive(&p->right);
         p->again_ms = 0;
 }
 
 /* Handles the response to a PATCH or to any request of the PUT fallback. */
 static void settle(struct writer_job *j, const struct kube_response *res)
 {
-        bool is_no_right = res->status == 403 && right_is_named(res->error);
+        bool is_no_right = res->status == 403 && permission_is_rbac_denial(res->error);
         struct writer *w = j->w;
         int code = kube_response_code(res);
 

@@ -24,8 +24,8 @@ struct inert {
         struct events *events;
         const char *ns;
         uv_timer_t timer;
-        struct look *look;
-        struct told told[LOOK_MAX];
+        struct list_once *look;
+        struct told told[LIST_ONCE_MAX];
         bool closing;
         void (*closed)(void *ctx);
         void *closed_ctx;
@@ -33,7 +33,7 @@ struct inert {
 
 static const struct {
         const char *version, *kind, *resource;
-} kinds[LOOK_MAX] = {
+} kinds[LIST_ONCE_MAX] = {
         { "v1beta2", "BGPPeer", "bgppeers" },
         { "v1beta1", "BGPAdvertisement", "bgpadvertisements" },
         { "v1beta1", "BFDProfile", "bfdprofiles" },
@@ -66,7 +66,7 @@ static int tell(void *ctx, const struct object *o)
         memcpy(uid, o->uid, MIN(strlen(o->uid), (size_t)UID_TEXT - 1));
         if (before->n > 0 && bsearch(uid, before->v, before->n, UID_TEXT, by_uid))
                 return 0;
-        events_say(t->i->events, &on, EVENT_WARNING, "NotSupported",
+        events_record(t->i->events, &on, EVENT_WARNING, "NotSupported",
                 "this installation announces by layer 2 only: the object is kept, but nothing acts on it");
         return 0;
 }
@@ -93,30 +93,30 @@ static void on_looked(void *ctx, bool ok UNUSED)
 {
         struct inert *i = ctx;
 
-        for (size_t kind = 0; kind < LOOK_MAX; kind++) {
-                const struct informer *inf = look_informer(i->look, kind);
+        for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++) {
+                const struct informer *inf = list_once_informer(i->look, kind);
 
                 if (inf)
                         tell_kind(i, kind, inf);
         }
-        look_close(TAKE(i->look), NULL, NULL);
+        list_once_close(TAKE(i->look), NULL, NULL);
         uv_timer_start(&i->timer, on_timer, AGAIN_MS, 0);
 }
 
 static void on_timer(uv_timer_t *t)
 {
         struct inert *i = container_of(t, struct inert, timer);
-        struct look_at at[LOOK_MAX];
+        struct list_once_spec at[LIST_ONCE_MAX];
 
         if (i->closing)
                 return;
-        for (size_t kind = 0; kind < LOOK_MAX; kind++)
-                at[kind] = (struct look_at){ .group = GROUP,
+        for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++)
+                at[kind] = (struct list_once_spec){ .group = GROUP,
                         .version = kinds[kind].version,
                         .ns = i->ns,
                         .resource = kinds[kind].resource,
                         .decode = metadata_decode };
-        if (look_new(&i->look, i->k, at, LOOK_MAX, LOOK_MS, on_looked, i) < 0)
+        if (list_once_new(&i->look, i->k, at, LIST_ONCE_MAX, LOOK_MS, on_looked, i) < 0)
                 uv_timer_start(&i->timer, on_timer, AGAIN_MS, 0);
 }
 
@@ -144,7 +144,7 @@ static void on_timer_closed(uv_handle_t *h)
         void (*closed)(void *ctx) = i->closed;
         void *ctx = i->closed_ctx;
 
-        for (size_t kind = 0; kind < LOOK_MAX; kind++)
+        for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++)
                 free(i->told[kind].v);
         free(i);
         if (closed)
@@ -159,6 +159,6 @@ void inert_close(struct inert *i, void (*closed)(void *ctx), void *ctx)
         i->closed = closed;
         i->closed_ctx = ctx;
         if (i->look)
-                look_close(TAKE(i->look), NULL, NULL);
+                list_once_close(TAKE(i->look), NULL, NULL);
         uv_close((uv_handle_t *)&i->timer, on_timer_closed);
 }

@@ -26,7 +26,7 @@ struct secret {
         struct kube *k;
         char *ns, *name, *deployment;
         char *uid; /* UID of the owning Deployment; NULL for no owner. */
-        struct right right; /* Permission to get the Deployment. */
+        struct permission_state right; /* Permission to get the Deployment. */
         uv_timer_t timer;
         struct kube_request *request;
         struct backoff backoff;
@@ -73,7 +73,7 @@ static void again(struct secret *s, const char *what, int code, const char *word
         if (log_limit_ok(&s->say, now_ms, SAY_MS, &held))
                 log_error("cannot make the memberlist secret, retrying", F_STR("secret", s->name),
                         F_STR("op", what), F_STR("error", words),
-                        F_STR("mend", kube_mend(code == ERR_DENIED ? -EAGAIN : code)), F_UINT("more", held));
+                        F_STR("mend", kube_error_hint(code == ERR_DENIED ? -EAGAIN : code)), F_UINT("more", held));
         uv_timer_start(&s->timer, on_timer, backoff_next(&s->backoff, &s->rng), 0);
 }
 
@@ -184,7 +184,7 @@ static void on_deployment(void *ctx, const struct kube_response *res)
          * failure is permanent. Listing Secrets has just succeeded, so a 403 here is evidence of a missing
          * permission. */
         if (code == ERR_MISSING ||
-                (code == ERR_DENIED && right_refused(&s->right, uv_now(kube_loop(s->k))))) {
+                (code == ERR_DENIED && permission_note_denied(&s->right, uv_now(kube_loop(s->k))))) {
                 log_warn("the memberlist secret gets no owner: its deployment cannot be read",
                         F_STR("deployment", s->deployment), F_STR("error", res->error));
         } else if (code < 0) {
@@ -226,7 +226,7 @@ static void on_listed(void *ctx, const struct kube_response *res)
         if (r >= 0)
                 r = json_arr(list, "items", &items);
         if (r < 0 && r != -ENOENT) {
-                right_doubted(&s->right);
+                permission_note_inconclusive(&s->right);
                 again(s, "list", r, res->error[0] != '\0' ? res->error : err_name(r));
                 return;
         }

@@ -36,9 +36,9 @@ struct beside {
         bool told_maps;
         /* pod-template-hash of this controller's Pod, set during a check; NULL if unknown. */
         const char *hash;
-        struct right right; /* Permission to list Pods. */
+        struct permission_state right; /* Permission to list Pods. */
         uv_timer_t timer;
-        struct look *look;
+        struct list_once *look;
         bool closing;
         void (*closed)(void *ctx);
         void *closed_ctx;
@@ -80,10 +80,10 @@ static void tell(struct beside *b, const struct object *o, const char *owner)
         const struct event_object ours = { "v1", "Pod", b->conf.ns, b->conf.pod, b->conf.uid };
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
 
-        events_say(b->conf.events, &theirs, EVENT_WARNING, "AnotherController",
+        events_record(b->conf.events, &theirs, EVENT_WARNING, "AnotherController",
                 "%s/%s gives out addresses in this cluster, too: " REMEDY, b->conf.ns, b->conf.pod);
         if (b->conf.uid[0] != '\0')
-                events_say(b->conf.events, &ours, EVENT_WARNING, "AnotherController",
+                events_record(b->conf.events, &ours, EVENT_WARNING, "AnotherController",
                         "%s/%s (%s) gives out addresses in this cluster, too: " REMEDY, o->ns, o->name,
                         owner);
         buf_addf(&name, "%s/%s", o->ns, o->name);
@@ -114,7 +114,7 @@ static void look_at_pods(struct beside *b)
         b->hash = NULL;
         for (int again = 0; again < 2; again++)
                 for (size_t i = PODS_OF_CHART; i <= PODS_OF_MANIFESTS; i++) {
-                        const struct informer *inf = look_informer(b->look, i);
+                        const struct informer *inf = list_once_informer(b->look, i);
 
                         (void)informer_each(inf, again ? look_at_pod : find_own, b);
                 }
@@ -155,32 +155,32 @@ static void on_timer(uv_timer_t *t);
  * same time, and its success shows that the API server has loaded the RBAC roles. */
 static bool may_list_pods(struct beside *b)
 {
-        if (look_informer(b->look, PODS_OF_CHART))
-                right_granted(&b->right);
-        if (!look_informer(b->look, CONFIG_MAPS))
-                right_doubted(&b->right);
-        return !look_is_refused(b->look, PODS_OF_CHART) ||
-                !right_refused(&b->right, uv_now(kube_loop(b->conf.kube)));
+        if (list_once_informer(b->look, PODS_OF_CHART))
+                permission_note_granted(&b->right);
+        if (!list_once_informer(b->look, CONFIG_MAPS))
+                permission_note_inconclusive(&b->right);
+        return !list_once_is_unavailable(b->look, PODS_OF_CHART) ||
+                !permission_note_denied(&b->right, uv_now(kube_loop(b->conf.kube)));
 }
 
 static void on_looked(void *ctx, bool ok UNUSED)
 {
         struct beside *b = ctx;
-        const struct informer *maps = look_informer(b->look, CONFIG_MAPS);
+        const struct informer *maps = list_once_informer(b->look, CONFIG_MAPS);
         uint64_t again_ms = may_list_pods(b) ? AGAIN_MS : DENIED_MS;
 
-        if (look_informer(b->look, PODS_OF_CHART) && look_informer(b->look, PODS_OF_MANIFESTS))
+        if (list_once_informer(b->look, PODS_OF_CHART) && list_once_informer(b->look, PODS_OF_MANIFESTS))
                 look_at_pods(b);
         if (maps)
                 look_at_config_maps(b, maps);
-        look_close(TAKE(b->look), NULL, NULL);
+        list_once_close(TAKE(b->look), NULL, NULL);
         uv_timer_start(&b->timer, on_timer, again_ms, 0);
 }
 
 static void on_timer(uv_timer_t *t)
 {
         struct beside *b = container_of(t, struct beside, timer);
-        const struct look_at at[N_LOOKS] = {
+        const struct list_once_spec at[N_LOOKS] = {
                 [PODS_OF_CHART] = { "", "v1", NULL, "pods", pod_decode, OF_CHART },
                 [PODS_OF_MANIFESTS] = { "", "v1", NULL, "pods", pod_decode, OF_MANIFESTS },
                 [CONFIG_MAPS] = { "", "v1", b->conf.ns, "configmaps", config_map_decode, NULL },
@@ -188,7 +188,7 @@ static void on_timer(uv_timer_t *t)
 
         if (b->closing)
                 return;
-        if (look_new(&b->look, b->conf.kube, at, N_LOOKS, LOOK_MS, on_looked, b) < 0)
+        if (list_once_new(&b->look, b->conf.kube, at, N_LOOKS, LOOK_MS, on_looked, b) < 0)
                 uv_timer_start(&b->timer, on_timer, AGAIN_MS, 0);
 }
 
@@ -236,6 +236,6 @@ void beside_close(struct beside *b, void (*closed)(void *ctx), void *ctx)
         b->closed = closed;
         b->closed_ctx = ctx;
         if (b->look)
-                look_close(TAKE(b->look), NULL, NULL);
+                list_once_close(TAKE(b->look), NULL, NULL);
         uv_close((uv_handle_t *)&b->timer, on_timer_closed);
 }

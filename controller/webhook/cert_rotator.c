@@ -42,7 +42,7 @@ struct source {
         bool denied; /* Reading the object is denied. */
         bool elsewhere; /* The object belongs to another installation, and this has been logged. */
         uint64_t written_ms; /* When the CA bundle was last written; 0 if never. */
-        struct right right; /* Permission to write the object. */
+        struct permission_state right; /* Permission to write the object. */
         uint64_t hands_off_ms; /* After a denied write: when to try again. */
 };
 
@@ -151,8 +151,8 @@ static void write_denied(struct source *src, const char *words)
 
         informer_get_stats(src->inf, &stats);
         if (!stats.ok)
-                right_doubted(&src->right);
-        is_missing = right_refused(&src->right, now(s));
+                permission_note_inconclusive(&src->right);
+        is_missing = permission_note_denied(&src->right, now(s));
         src->hands_off_ms = now(s) + (is_missing ? HANDS_OFF : SOON_MS);
         if (is_missing)
                 log_error(
@@ -175,7 +175,7 @@ static void on_written(void *ctx, const struct kube_response *res)
         s->n_open--;
         if (code >= 0) {
                 backoff_reset(&s->backoff);
-                right_granted(&src->right);
+                permission_note_granted(&src->right);
                 if (src->place == SECRET)
                         log_info("webhook certificates written", F_STR("secret", s->secret));
                 else
@@ -491,11 +491,11 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
                 return;
         if (src->place == SECRET)
                 log_warn("this role may not read the webhook secret; certificates are taken from files",
-                        F_STR("secret", s->secret), F_STR("error", words), F_STR("mend", kube_mend(code)));
+                        F_STR("secret", s->secret), F_STR("error", words), F_STR("mend", kube_error_hint(code)));
         else
                 log_warn("this role may not read where the CA bundle goes; it is left as it is",
                         F_STR("name", name_of(s, src->place)), F_STR("error", words),
-                        F_STR("mend", kube_mend(code)));
+                        F_STR("mend", kube_error_hint(code)));
         if (src->place == SECRET)
                 s->conf.on_denied(s->conf.ctx, true);
 }
@@ -511,7 +511,7 @@ static int source_open(struct source *src)
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,
-                .is_patient = true,
+                .debounce_denials = true,
                 .ctx = src };
         int r;
 

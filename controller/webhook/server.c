@@ -43,8 +43,8 @@ struct question {
         struct webhook *w;
         struct http_server_request *r;
         struct admit *a;
-        struct look *look; /* The one-shot list in progress; NULL if none. */
-        enum admit_kind looked[LOOK_MAX];
+        struct list_once *look; /* The one-shot list in progress; NULL if none. */
+        enum admit_kind looked[LIST_ONCE_MAX];
         size_t n_looked;
         uint64_t since_ns;
 };
@@ -143,7 +143,7 @@ static const struct informer *source_of(const struct question *q, enum admit_kin
 {
         for (size_t i = 0; i < q->n_looked; i++)
                 if (q->look && q->looked[i] == kind)
-                        return look_informer(q->look, i);
+                        return list_once_informer(q->look, i);
         return cache_of(q->w, kind);
 }
 
@@ -152,7 +152,7 @@ static const struct informer *source_of(const struct question *q, enum admit_kin
 static void question_free(struct question *q)
 {
         if (q->look)
-                look_close(TAKE(q->look), NULL, NULL);
+                list_once_close(TAKE(q->look), NULL, NULL);
         admit_free(q->a);
         free(q);
 }
@@ -254,14 +254,14 @@ static void on_looked(void *ctx, bool ok)
 static bool begin_look(struct question *q)
 {
         struct webhook *w = q->w;
-        struct look_at at[LOOK_MAX];
+        struct list_once_spec at[LIST_ONCE_MAX];
         unsigned needs = admit_needs(q->a);
         size_t n = 0;
 
-        for (unsigned k = 0; k < N_ADMIT_KINDS && n < LOOK_MAX; k++) {
+        for (unsigned k = 0; k < N_ADMIT_KINDS && n < LIST_ONCE_MAX; k++) {
                 if (!(needs & 1u << k) || cache_of(w, (enum admit_kind)k))
                         continue;
-                at[n] = (struct look_at){ .group = kinds[k].group,
+                at[n] = (struct list_once_spec){ .group = kinds[k].group,
                         .version = kinds[k].version,
                         .ns = kinds[k].own_namespace ? w->conf.ns : NULL,
                         .resource = kinds[k].resource,
@@ -269,7 +269,7 @@ static bool begin_look(struct question *q)
                 q->looked[n++] = (enum admit_kind)k;
         }
         if (n == 0 || w->n_waiting >= WAITING_MAX ||
-                look_new(&q->look, w->conf.kube, at, n, LOOK_MS, on_looked, q) < 0)
+                list_once_new(&q->look, w->conf.kube, at, n, LOOK_MS, on_looked, q) < 0)
                 return false;
         q->n_looked = n;
         TAILQ_INSERT_TAIL(&w->looking, q, next);

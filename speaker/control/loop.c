@@ -273,7 +273,7 @@ static void feed_all_again(struct control *c)
 static void learn_servers(struct control *c, const struct endpointslice_api_servers *s)
 {
         if (s)
-                kube_behind(c->kube, s->ips, s->n, s->port);
+                kube_set_fallback_servers(c->kube, s->ips, s->n, s->port);
 }
 
 static void on_object(void *ctx, const struct object *old, const struct object *now)
@@ -428,7 +428,7 @@ static void on_state(void *ctx, bool ok, int code, const char *words)
         if (!ok && (before == 0 || own || (f->cut && !was_cut)))
                 log_warn("the API server cannot be used; trying again", F_STR("server", kube_server(c->kube)),
                         F_STR("resource", source_names[f->source]), F_STR("reason", words),
-                        F_STR("mend", kube_mend(code)), F_ERR(code));
+                        F_STR("mend", kube_error_hint(code)), F_ERR(code));
 }
 
 /* Starts making decisions once all informers have synced and the memberlist members are known. */
@@ -600,7 +600,7 @@ static void on_handle_closed(uv_handle_t *h)
 void control_hurry(struct control *c)
 {
         if (c->events && !c->closing)
-                events_hurry(c->events);
+                events_flush(c->events);
 }
 
 bool control_has_said(const struct control *c)
@@ -670,8 +670,8 @@ static int open_feeds(struct control *c)
                                 .on_change = on_object,
                                 .on_synced = on_synced,
                                 .on_state = on_state,
-                                .is_patient = true,
-                                .on_bad = on_bad,
+                                .debounce_denials = true,
+                                .on_bad_object = on_bad,
                                 .ctx = f });
                 if (r < 0)
                         return r;

@@ -100,10 +100,10 @@ static void on_state(void *ctx, bool ok UNUSED, int code, const char *words UNUS
         if (informer_is_synced(p->informer))
                 log_warn(
                         "this role may not watch pods; other speakers are looked for every five minutes instead",
-                        F_STR("op", "memberDiscovery"), F_STR("mend", kube_mend(ERR_DENIED)));
+                        F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
         else
                 log_warn("this role may not list pods; other speakers are not looked for",
-                        F_STR("op", "memberDiscovery"), F_STR("mend", kube_mend(ERR_DENIED)));
+                        F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
 }
 
 static void one_less(struct peers *p)
@@ -150,7 +150,7 @@ int peers_new(struct peers **ret, const struct peers_conf *conf)
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,
-                .is_patient = true,
+                .debounce_denials = true,
                 .ctx = p };
 
         *ret = NULL;

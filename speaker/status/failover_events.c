@@ -60,7 +60,7 @@ static void tell_service(void *ctx, const struct view_holder *h)
 {
         const struct told *t = ctx;
 
-        events_say(t->r->events, &(struct event_object){ "v1", "Service", h->ns, h->name, h->uid },
+        events_record(t->r->events, &(struct event_object){ "v1", "Service", h->ns, h->name, h->uid },
                 EVENT_WARNING, t->reason, "%s", t->words);
 }
 

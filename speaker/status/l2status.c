@@ -96,7 +96,7 @@ struct l2status_writer {
         uint64_t keep_until_ms;
         uint64_t pause_until_ms;
         uint64_t mercy_ms; /* When rejected entries are retried; 0 if there are none. */
-        struct right rights[DELETE + 1]; /* Indexed by action. Both kinds of patch use ACTION_SET_STATUS. */
+        struct permission_state rights[DELETE + 1]; /* Indexed by action. Both kinds of patch use ACTION_SET_STATUS. */
         uv_timer_t timer;
         struct backoff backoff;
         struct rng rng;
@@ -300,7 +300,7 @@ static void complain(struct l2status_writer *w, int code, const char *words)
 {
         if (is_final(code) && log_limit_ok(&w->said, uv_now(w->timer.loop), SAY_MS, NULL))
                 log_warn("ServiceL2Status objects cannot be kept up to date; nothing else depends on them",
-                        F_STR("reason", words), F_STR("mend", kube_mend(code)), F_ERR(code));
+                        F_STR("reason", words), F_STR("mend", kube_error_hint(code)), F_ERR(code));
 }
 
 /* ---- requests ---- */
@@ -412,7 +412,7 @@ static void ended(struct entry *e, int code, uint64_t echo, const struct kube_re
 static void on_written(void *ctx, const struct kube_response *res)
 {
         struct entry *e = ctx;
-        int code = judge_write(e->w->kube, &e->w->rights[STATUS], res);
+        int code = denied_classify_write(e->w->kube, &e->w->rights[STATUS], res);
 
         if (code == ERR_MISSING && e->have)
                 ended(e, 0, GONE, res); /* The object was deleted; wait for the watch to confirm that. */
@@ -423,7 +423,7 @@ static void on_written(void *ctx, const struct kube_response *res)
 static void on_deleted(void *ctx, const struct kube_response *res)
 {
         struct entry *e = ctx;
-        int code = judge_write(e->w->kube, &e->w->rights[DELETE], res);
+        int code = denied_classify_write(e->w->kube, &e->w->rights[DELETE], res);
 
         ended(e, code == ERR_MISSING ? 0 : code, GONE, res);
 }
@@ -435,7 +435,7 @@ static void on_created(void *ctx, const struct kube_response *res)
         CLEANUP(buf_fini) struct buf name = BUF_INIT, body = BUF_INIT;
         struct entry *e = ctx;
         struct l2status_writer *w = e->w;
-        int code = judge_write(w->kube, &w->rights[CREATE], res);
+        int code = denied_classify_write(w->kube, &w->rights[CREATE], res);
         uint64_t echo = read_answer(res, &name);
 
         if (!w->closing && code == 0) {
@@ -495,7 +495,7 @@ static void on_spare_deleted(void *ctx, const struct kube_response *res)
 {
         struct spare *s = ctx;
         struct l2status_writer *w = s->w;
-        int code = judge_write(w->kube, &w->rights[DELETE], res);
+        int code = denied_classify_write(w->kube, &w->rights[DELETE], res);
 
         TAILQ_REMOVE(&w->sent_spares, s, link);
         w->in_flight--;
@@ -787,7 +787,7 @@ int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
                         .on_change = on_change,
                         .on_synced = on_synced,
                         .on_state = on_state,
-                        .is_patient = true,
+                        .debounce_denials = true,
                         .ctx = w });
         if (r < 0)
                 return r;

@@ -58,7 +58,7 @@ static int on_data(void *ctx, const char *bytes, size_t len)
 {
         struct l2sweep *s = ctx;
 
-        return len > 0 ? stream_feed(s->stream, bytes, len) : 0;
+        return len > 0 ? stream_write(s->stream, bytes, len) : 0;
 }
 
 static void on_done(void *ctx, const struct kube_response *res)

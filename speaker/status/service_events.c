@@ -62,7 +62,7 @@ static void count_announced(const struct report *r, const char *service, const s
 void report_assigned(struct report *r, const char *ns, const char *name, const char *uid)
 {
         if (r->events)
-                events_say(r->events, &(struct event_object){ "v1", "Service", ns, name, uid }, EVENT_NORMAL,
+                events_record(r->events, &(struct event_object){ "v1", "Service", ns, name, uid }, EVENT_NORMAL,
                         "nodeAssigned", "announcing from node \"%s\" with protocol \"" PROTOCOL "\"",
                         r->node);
 }
@@ -179,7 +179,7 @@ static void say_failed(const struct report *r, const struct view_change *c, cons
                         F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_message(a->reason)),
                         F_JSON("interfaces", buf_ok(&interfaces) ? buf_str(&interfaces) : "[]"));
         if (r->events && c->service)
-                events_say(r->events,
+                events_record(r->events,
                         &(struct event_object){ "v1", "Service", c->ns, c->name, c->service->meta.uid },
                         EVENT_WARNING, "announceFailed", "%s", buf_str(&words));
 }

@@ -22,15 +22,15 @@ static void try_program(struct kube_conf *conf, const char *bytes, size_t size)
 
         if (!a)
                 return;
-        if (execcred_read(&x, a, conf, &e) < 0) {
+        if (execcred_parse_config(&x, a, conf, &e) < 0) {
                 if (e.text[0] == '\0')
                         abort();
                 return;
         }
-        execcred_tell(&b, a, &x, conf, bytes && size > 0 ? "PEM" : NULL, false);
-        if (execcred_take(conf, &until, &x, bytes, size, &e) < 0 && e.text[0] == '\0')
+        execcred_format_request(&b, a, &x, conf, bytes && size > 0 ? "PEM" : NULL, false);
+        if (execcred_apply_response(conf, &until, &x, bytes, size, &e) < 0 && e.text[0] == '\0')
                 abort();
-        if (execcred_take(conf, &until, &x, buf_str(&b), b.len, &e) == 0)
+        if (execcred_apply_response(conf, &until, &x, buf_str(&b), b.len, &e) == 0)
                 abort(); /* The ExecCredential request must not be accepted as a response. */
 }
 
@@ -46,7 +46,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 return 0;
         memcpy(exact, data, size);
         if (yaml_parse(&file.tree, exact, size, &e) == 0) {
-                r = kubeconfig_pick(&conf, &file, 1, NULL, &e);
+                r = kubeconfig_resolve(&conf, &file, 1, NULL, &e);
                 if (r < 0 && (conf.server || e.text[0] == '\0'))
                         abort(); /* A failure must leave the output unchanged and set a message. */
                 if (r == 0 && (!conf.server || strncmp(conf.server, "http", 4) != 0))

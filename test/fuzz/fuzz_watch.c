@@ -67,7 +67,7 @@ static void run(struct seen *s, enum stream_mode mode, const uint8_t *data, size
                 if (!exact)
                         abort();
                 memcpy(exact, data + at, n);
-                s->fed = stream_feed(st, exact, n);
+                s->fed = stream_write(st, exact, n);
                 free(exact);
                 at += n;
         }

@@ -455,16 +455,16 @@ static inline UNUSED struct informer_conf informer_conf(struct model *m)
                 .query = "fieldSelector=metadata.name%21%3Dx",
                 .resource = "things",
                 .decode = decode,
-                .page = 3,
+                .page_size = 3,
                 .retry_cap_ms = m->retry_cap_ms,
-                .stall_ms = 500,
-                .quiet_ms = m->quiet_ms,
-                .is_patient = m->is_patient,
+                .stall_timeout_ms = 500,
+                .idle_timeout_ms = m->quiet_ms,
+                .debounce_denials = m->is_patient,
                 .max_object = 1000,
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,
-                .on_bad = on_bad,
+                .on_bad_object = on_bad,
                 .ctx = m };
 }
 

@@ -213,7 +213,7 @@ START_TEST(judges_nothing)
 {
         struct rig r;
 
-        rig_init_with(&r, &(struct confstate_conf){ .judges_nothing = true });
+        rig_init_with(&r, &(struct confstate_conf){ .skips_validation = true });
         expect_writes(&r, "POST configurationstates; PATCH configurationstates/status; ");
         ck_assert_str_eq(field(&r, "controller", "status.result"), "Unknown");
         fakekube_put(r.api, STATES,

@@ -17,13 +17,13 @@
 
 static const struct event_object service = { "v1", "Service", "shop", "web", "uid-1" };
 
-static int say(struct event_book *b, uint64_t now_ms, const char *name, const char *message)
+static int say(struct event_correlator *b, uint64_t now_ms, const char *name, const char *message)
 {
         struct event_object on = service;
-        const struct event_text t = { .on = &on, .reason = "IPAllocated", .message = message };
+        const struct event_spec t = { .object = &on, .reason = "IPAllocated", .message = message };
 
         on.name = name;
-        return event_book_say(b, now_ms, WALL + now_ms * 1000000u, &t);
+        return event_correlator_record(b, now_ms, WALL + now_ms * 1000000u, &t);
 }
 
 static void body_of(const struct event_entry *e, cJSON **ret)
@@ -40,10 +40,10 @@ static void body_of(const struct event_entry *e, cJSON **ret)
 
 START_TEST(a_new_event_is_written_at_once)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
-        const struct event_text t = { .on = &service,
+        const struct event_spec t = { .object = &service,
                 .type = EVENT_WARNING,
                 .reason = "AllocationFailed",
                 .message = "no \"free\"\naddress" };
@@ -71,12 +71,12 @@ START_TEST(a_new_event_is_written_at_once)
         };
         int64_t count;
 
-        ck_assert_int_eq(event_book_new(&b), 0);
-        ck_assert(event_book_deadline(b, 0) == UINT64_MAX);
-        ck_assert_ptr_null(event_book_next(b, 0));
-        ck_assert_int_eq(event_book_say(b, 5, WALL, &t), 0);
-        ck_assert_uint_eq(event_book_deadline(b, 5), 5);
-        e = event_book_next(b, 5);
+        ck_assert_int_eq(event_correlator_new(&b), 0);
+        ck_assert(event_correlator_deadline(b, 0) == UINT64_MAX);
+        ck_assert_ptr_null(event_correlator_next(b, 0));
+        ck_assert_int_eq(event_correlator_record(b, 5, WALL, &t), 0);
+        ck_assert_uint_eq(event_correlator_deadline(b, 5), 5);
+        e = event_correlator_next(b, 5);
         ck_assert_ptr_nonnull(e);
         ck_assert(!event_entry_exists(e));
         ck_assert_str_eq(event_entry_ns(e), "shop");
@@ -89,23 +89,23 @@ START_TEST(a_new_event_is_written_at_once)
         ck_assert_str_eq(json_str_at(json, "metadata.name", ""), buf_str(&name));
         ck_assert_int_eq(json_int(json, "count", &count), 0);
         ck_assert_int_eq(count, 1);
-        ck_assert_ptr_null(event_book_next(b, 5));
-        ck_assert(event_book_done(b, e, 6, EVENT_WRITTEN, 0));
-        ck_assert(event_book_deadline(b, 100000) == UINT64_MAX);
+        ck_assert_ptr_null(event_correlator_next(b, 5));
+        ck_assert(event_correlator_done(b, e, 6, EVENT_WRITTEN, 0));
+        ck_assert(event_correlator_deadline(b, 100000) == UINT64_MAX);
 }
 END_TEST
 
 START_TEST(cluster_scoped_objects_go_to_default)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
         const struct event_object node = { "v1", "Node", "", "n1", NULL };
-        const struct event_text t = { .on = &node, .reason = "R", .message = "m" };
+        const struct event_spec t = { .object = &node, .reason = "R", .message = "m" };
         struct event_entry *e;
 
-        ck_assert_int_eq(event_book_new(&b), 0);
-        ck_assert_int_eq(event_book_say(b, 0, WALL, &t), 0);
-        e = event_book_next(b, 0);
+        ck_assert_int_eq(event_correlator_new(&b), 0);
+        ck_assert_int_eq(event_correlator_record(b, 0, WALL, &t), 0);
+        e = event_correlator_next(b, 0);
         ck_assert_str_eq(event_entry_ns(e), "default");
         body_of(e, &json);
         ck_assert_str_eq(json_str_at(json, "metadata.namespace", ""), "default");
@@ -116,47 +116,47 @@ START_TEST(cluster_scoped_objects_go_to_default)
 END_TEST
 
 /* Creates a correlator in which one event was recorded and written at 0 ms. */
-static struct event_entry *written_once(struct event_book **ret)
+static struct event_entry *written_once(struct event_correlator **ret)
 {
         struct event_entry *e;
 
-        ck_assert_int_eq(event_book_new(ret), 0);
+        ck_assert_int_eq(event_correlator_new(ret), 0);
         ck_assert_int_eq(say(*ret, 0, "web", "m"), 0);
-        e = event_book_next(*ret, 0);
-        ck_assert(event_book_done(*ret, e, 0, EVENT_WRITTEN, 0));
+        e = event_correlator_next(*ret, 0);
+        ck_assert(event_correlator_done(*ret, e, 0, EVENT_WRITTEN, 0));
         return e;
 }
 
 /* Records the event again at @ms. Returns true if the repeat is written one second later. */
-static bool written_again(struct event_book *b, uint64_t ms)
+static bool written_again(struct event_correlator *b, uint64_t ms)
 {
         struct event_entry *e;
 
         ck_assert_int_eq(say(b, ms, "web", "m"), 0);
-        e = event_book_next(b, ms + 1000);
-        return e && event_book_done(b, e, ms + 1000, EVENT_WRITTEN, 0);
+        e = event_correlator_next(b, ms + 1000);
+        return e && event_correlator_done(b, e, ms + 1000, EVENT_WRITTEN, 0);
 }
 
 START_TEST(what_comes_and_goes_is_news_a_few_times)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         struct event_entry *e;
 
         e = written_once(&b);
         ck_assert_int_eq(say(b, 100, "web", "m"), 0);
         /* Repeats until then are merged into the same write. */
-        ck_assert_uint_eq(event_book_deadline(b, 100), 1000);
-        ck_assert_ptr_eq(event_book_next(b, 1000), e);
-        ck_assert(event_book_done(b, e, 1000, EVENT_WRITTEN, 0));
-        for (uint64_t i = 1; i < EVENT_REPEATS; i++)
+        ck_assert_uint_eq(event_correlator_deadline(b, 100), 1000);
+        ck_assert_ptr_eq(event_correlator_next(b, 1000), e);
+        ck_assert(event_correlator_done(b, e, 1000, EVENT_WRITTEN, 0));
+        for (uint64_t i = 1; i < EVENT_REPEAT_BURST; i++)
                 ck_assert(written_again(b, 3000 * i));
         ck_assert(!written_again(b, 20000));
-        ck_assert_uint_eq(event_book_deadline(b, 21000), 60000);
-        ck_assert_ptr_eq(event_book_next(b, 60000), e);
-        ck_assert(event_book_done(b, e, 60000, EVENT_WRITTEN, 0));
+        ck_assert_uint_eq(event_correlator_deadline(b, 21000), 60000);
+        ck_assert_ptr_eq(event_correlator_next(b, 60000), e);
+        ck_assert(event_correlator_done(b, e, 60000, EVENT_WRITTEN, 0));
         ck_assert(!written_again(b, 62000)); /* The burst allowance is used up. */
-        ck_assert_ptr_eq(event_book_next(b, 130000), e);
-        ck_assert(event_book_done(b, e, 130000, EVENT_WRITTEN, 0));
+        ck_assert_ptr_eq(event_correlator_next(b, 130000), e);
+        ck_assert(event_correlator_done(b, e, 130000, EVENT_WRITTEN, 0));
         ck_assert(written_again(b, 260000)); /* Two quiet minutes restore two prompt repeats. */
         ck_assert(written_again(b, 263000));
         ck_assert(!written_again(b, 266000));
@@ -165,19 +165,19 @@ END_TEST
 
 START_TEST(a_repeat_is_counted_and_soon_written_once_a_minute)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
         struct event_entry *e;
         int64_t count;
 
         e = written_once(&b);
-        for (uint64_t ms = 1000; ms <= EVENT_REPEATS * 1000u; ms += 1000)
+        for (uint64_t ms = 1000; ms <= EVENT_REPEAT_BURST * 1000u; ms += 1000)
                 ck_assert(written_again(b, ms));
         for (uint64_t ms = 5000; ms <= 50000; ms += 1000)
                 ck_assert_int_eq(say(b, ms, "web", "m"), 0);
-        ck_assert_uint_eq(event_book_deadline(b, 50000), 60000);
-        ck_assert_ptr_null(event_book_next(b, 59999));
-        ck_assert_ptr_eq(event_book_next(b, 60000), e);
+        ck_assert_uint_eq(event_correlator_deadline(b, 50000), 60000);
+        ck_assert_ptr_null(event_correlator_next(b, 59999));
+        ck_assert_ptr_eq(event_correlator_next(b, 60000), e);
         ck_assert(event_entry_exists(e));
         body_of(e, &json);
         ck_assert_int_eq(json_int(json, "count", &count), 0);
@@ -185,12 +185,12 @@ START_TEST(a_repeat_is_counted_and_soon_written_once_a_minute)
         ck_assert_str_eq(json_str_at(json, "lastTimestamp", ""), "2023-11-14T22:14:10Z");
         ck_assert_int_eq(cJSON_GetArraySize(json), 2); /* The patch contains only count and lastTimestamp. */
         ck_assert_int_eq(say(b, 60100, "web", "m"), 0); /* Recorded again while the write is in flight. */
-        ck_assert(event_book_done(b, e, 60200, EVENT_WRITTEN, 0));
-        ck_assert_uint_eq(event_book_deadline(b, 60200), 120000);
-        ck_assert_ptr_eq(event_book_next(b, 120000), e);
-        ck_assert(event_book_done(b, e, 120300, EVENT_WRITTEN, 0));
-        ck_assert(event_book_deadline(b, 500000) == UINT64_MAX);
-        ck_assert_uint_eq(event_book_count(b), 1);
+        ck_assert(event_correlator_done(b, e, 60200, EVENT_WRITTEN, 0));
+        ck_assert_uint_eq(event_correlator_deadline(b, 60200), 120000);
+        ck_assert_ptr_eq(event_correlator_next(b, 120000), e);
+        ck_assert(event_correlator_done(b, e, 120300, EVENT_WRITTEN, 0));
+        ck_assert(event_correlator_deadline(b, 500000) == UINT64_MAX);
+        ck_assert_uint_eq(event_correlator_count(b), 1);
 }
 END_TEST
 
@@ -205,40 +205,40 @@ static const struct {
 
 START_TEST(what_was_not_said_for_long_is_a_new_story)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         struct event_entry *e;
 
         e = written_once(&b);
         ck_assert_int_eq(say(b, memory[_i].again_ms, "web", "m"), 0);
-        e = event_book_next(b, memory[_i].again_ms);
+        e = event_correlator_next(b, memory[_i].again_ms);
         ck_assert_msg(event_entry_exists(e) == memory[_i].exists, "%s", memory[_i].name);
 }
 END_TEST
 
 START_TEST(all_writes_are_paced)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         char name[16];
         unsigned n = 0;
         uint64_t now = 5000;
 
-        ck_assert_int_eq(event_book_new(&b), 0);
+        ck_assert_int_eq(event_correlator_new(&b), 0);
         for (unsigned i = 0; i < 190; i++) {
                 (void)snprintf(name, sizeof(name), "s%u", i);
                 ck_assert_int_eq(say(b, now, name, "m"), 0);
         }
-        for (struct event_entry *e; (e = event_book_next(b, now)); n++)
-                ck_assert(event_book_done(b, e, now, EVENT_WRITTEN, 0));
+        for (struct event_entry *e; (e = event_correlator_next(b, now)); n++)
+                ck_assert(event_correlator_done(b, e, now, EVENT_WRITTEN, 0));
         ck_assert_uint_eq(n, 100);
         for (; n < 190; n++) {
-                uint64_t due = event_book_deadline(b, now);
+                uint64_t due = event_correlator_deadline(b, now);
                 struct event_entry *e;
 
                 ck_assert_uint_eq(due, now + 10);
-                ck_assert_ptr_null(event_book_next(b, due - 1));
-                e = event_book_next(b, due);
+                ck_assert_ptr_null(event_correlator_next(b, due - 1));
+                e = event_correlator_next(b, due);
                 ck_assert_ptr_nonnull(e);
-                ck_assert(event_book_done(b, e, due, EVENT_WRITTEN, 0));
+                ck_assert(event_correlator_done(b, e, due, EVENT_WRITTEN, 0));
                 now = due;
         }
         ck_assert_uint_eq(now, 5000 + 90 * 10);
@@ -247,11 +247,11 @@ END_TEST
 
 START_TEST(one_object_cannot_flood)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         char message[32];
         unsigned n = 0;
 
-        ck_assert_int_eq(event_book_new(&b), 0);
+        ck_assert_int_eq(event_correlator_new(&b), 0);
         for (unsigned i = 0; i < 100; i++) {
                 (void)snprintf(message, sizeof(message), "message %u", i);
                 n += say(b, i * 1000, "web", message) == 0;
@@ -267,22 +267,22 @@ END_TEST
 
 START_TEST(the_book_is_bounded)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         struct event_entry *e;
         char name[16];
 
-        ck_assert_int_eq(event_book_new(&b), 0);
-        for (unsigned i = 0; i < EVENT_BOOK_MAX + 1000; i++) {
+        ck_assert_int_eq(event_correlator_new(&b), 0);
+        for (unsigned i = 0; i < EVENT_MAX_ENTRIES + 1000; i++) {
                 (void)snprintf(name, sizeof(name), "s%u", i);
-                ck_assert_int_eq(say(b, 0, name, "m"), i < EVENT_BOOK_MAX ? 0 : ERR_FULL);
+                ck_assert_int_eq(say(b, 0, name, "m"), i < EVENT_MAX_ENTRIES ? 0 : ERR_FULL);
         }
-        ck_assert_uint_eq(event_book_count(b), EVENT_BOOK_MAX);
-        e = event_book_next(b, 0);
+        ck_assert_uint_eq(event_correlator_count(b), EVENT_MAX_ENTRIES);
+        e = event_correlator_next(b, 0);
         /* Every entry is pending or in flight, so none can be evicted. */
         ck_assert_int_eq(say(b, 0, "late", "m"), ERR_FULL);
-        ck_assert(event_book_done(b, e, 0, EVENT_WRITTEN, 0));
+        ck_assert(event_correlator_done(b, e, 0, EVENT_WRITTEN, 0));
         ck_assert_int_eq(say(b, 0, "late", "m"), 0); /* The written entry can be evicted. */
-        ck_assert_uint_eq(event_book_count(b), EVENT_BOOK_MAX);
+        ck_assert_uint_eq(event_correlator_count(b), EVENT_MAX_ENTRIES);
 }
 END_TEST
 
@@ -290,32 +290,32 @@ END_TEST
  * number stay cached. */
 START_TEST(many_objects_at_once)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         unsigned n_written = 0;
         uint64_t now = 0;
         char name[16];
 
-        ck_assert_int_eq(event_book_new(&b), 0);
+        ck_assert_int_eq(event_correlator_new(&b), 0);
         for (unsigned i = 0; i < 10000; i++) {
                 (void)snprintf(name, sizeof(name), "s%u", i);
                 ck_assert_int_eq(say(b, 0, name, "m"), 0);
         }
-        for (; event_book_deadline(b, now) != UINT64_MAX; n_written++) {
+        for (; event_correlator_deadline(b, now) != UINT64_MAX; n_written++) {
                 struct event_entry *e;
 
-                now = MAX(now, event_book_deadline(b, now));
-                e = event_book_next(b, now);
+                now = MAX(now, event_correlator_deadline(b, now));
+                e = event_correlator_next(b, now);
                 ck_assert_ptr_nonnull(e);
                 ck_assert(!event_entry_exists(e));
-                ck_assert(event_book_done(b, e, now, EVENT_WRITTEN, 0));
+                ck_assert(event_correlator_done(b, e, now, EVENT_WRITTEN, 0));
         }
         ck_assert_uint_eq(n_written, 10000);
         ck_assert_uint_le(now, 100000); /* At 100 writes per second. */
-        ck_assert_uint_eq(event_book_count(b), EVENT_BOOK_KEPT);
+        ck_assert_uint_eq(event_correlator_count(b), EVENT_MAX_CACHED);
         /* This event is still cached, so it counts as a repeat. */
         ck_assert_int_eq(say(b, now, "s9999", "m"), 0);
-        ck_assert_uint_eq(event_book_count(b), EVENT_BOOK_KEPT);
-        ck_assert_uint_gt(event_book_deadline(b, now), now);
+        ck_assert_uint_eq(event_correlator_count(b), EVENT_MAX_CACHED);
+        ck_assert_uint_gt(event_correlator_deadline(b, now), now);
         for (unsigned i = 1; i < 25; i++) {
                 (void)snprintf(name, sizeof(name), "m%u", i);
                 ck_assert_int_eq(say(b, now, "s0", name), 0);
@@ -327,62 +327,62 @@ END_TEST
 
 START_TEST(a_failed_write_is_tried_again_with_pauses)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         static const uint64_t pauses[] = { 1000, 2000, 4000, 8000, 16000, 32000, 32000 };
         uint64_t now = 0;
         struct event_entry *e;
 
-        ck_assert_int_eq(event_book_new(&b), 0);
+        ck_assert_int_eq(event_correlator_new(&b), 0);
         ck_assert_int_eq(say(b, 0, "web", "m"), 0);
-        e = event_book_next(b, 0);
+        e = event_correlator_next(b, 0);
         for (size_t i = 0; i < ARRAY_LEN(pauses); i++) {
-                ck_assert(event_book_done(b, e, now, EVENT_RETRY, 0));
-                ck_assert_uint_eq(event_book_deadline(b, now), now + pauses[i]);
+                ck_assert(event_correlator_done(b, e, now, EVENT_RETRY, 0));
+                ck_assert_uint_eq(event_correlator_deadline(b, now), now + pauses[i]);
                 now += pauses[i];
-                ck_assert_ptr_eq(event_book_next(b, now), e);
+                ck_assert_ptr_eq(event_correlator_next(b, now), e);
                 ck_assert(!event_entry_exists(e));
         }
-        ck_assert(!event_book_done(b, e, now, EVENT_RETRY, 0)); /* The write is abandoned. */
-        ck_assert(event_book_deadline(b, now) == UINT64_MAX);
+        ck_assert(!event_correlator_done(b, e, now, EVENT_RETRY, 0)); /* The write is abandoned. */
+        ck_assert(event_correlator_deadline(b, now) == UINT64_MAX);
         /* If the event recurs, the next attempt is a minute later. */
         ck_assert_int_eq(say(b, now + 1000, "web", "m"), 0);
-        ck_assert_uint_eq(event_book_deadline(b, now + 1000), now + 60000);
+        ck_assert_uint_eq(event_correlator_deadline(b, now + 1000), now + 60000);
 }
 END_TEST
 
 START_TEST(other_outcomes)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
         struct event_entry *e;
 
-        ck_assert_int_eq(event_book_new(&b), 0);
+        ck_assert_int_eq(event_correlator_new(&b), 0);
         ck_assert_int_eq(say(b, 0, "web", "m"), 0);
-        e = event_book_next(b, 0);
-        ck_assert(event_book_done(b, e, 0, EVENT_RETRY, 20)); /* Retry-After is honored. */
-        ck_assert_uint_eq(event_book_deadline(b, 0), 20000);
-        e = event_book_next(b, 20000);
-        ck_assert(event_book_done(b, e, 20000, EVENT_RETRY, UINT32_MAX)); /* Retry-After is capped. */
-        ck_assert_uint_eq(event_book_deadline(b, 20000), 320000);
-        e = event_book_next(b, 320000);
-        ck_assert(event_book_done(b, e, 320000, EVENT_WRITTEN, 0));
+        e = event_correlator_next(b, 0);
+        ck_assert(event_correlator_done(b, e, 0, EVENT_RETRY, 20)); /* Retry-After is honored. */
+        ck_assert_uint_eq(event_correlator_deadline(b, 0), 20000);
+        e = event_correlator_next(b, 20000);
+        ck_assert(event_correlator_done(b, e, 20000, EVENT_RETRY, UINT32_MAX)); /* Retry-After is capped. */
+        ck_assert_uint_eq(event_correlator_deadline(b, 20000), 320000);
+        e = event_correlator_next(b, 320000);
+        ck_assert(event_correlator_done(b, e, 320000, EVENT_WRITTEN, 0));
         ck_assert_int_eq(say(b, 330000, "web", "m"), 0);
-        e = event_book_next(b, 380000);
+        e = event_correlator_next(b, 380000);
         ck_assert(event_entry_exists(e));
-        ck_assert(event_book_done(b, e, 380000, EVENT_GONE, 0)); /* The Event has expired on the server. */
-        e = event_book_next(b, 381000);
+        ck_assert(event_correlator_done(b, e, 380000, EVENT_EXPIRED, 0)); /* The Event has expired on the server. */
+        e = event_correlator_next(b, 381000);
         ck_assert(!event_entry_exists(e)); /* The Event is created again and keeps its count. */
         body_of(e, &json);
         ck_assert_str_eq(json_str_at(json, "involvedObject.uid", ""), "uid-1");
         ck_assert_str_eq(json_str_at(json, "message", ""), "m");
-        ck_assert(!event_book_done(b, e, 381000, EVENT_REFUSED, 0));
-        ck_assert(event_book_deadline(b, 381000) == UINT64_MAX);
+        ck_assert(!event_correlator_done(b, e, 381000, EVENT_REJECTED, 0));
+        ck_assert(event_correlator_deadline(b, 381000) == UINT64_MAX);
 }
 END_TEST
 
 START_TEST(names_and_texts_are_cut_to_fit)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(buf_fini) struct buf name = BUF_INIT, body = BUF_INIT;
         char object[300], message[5000];
         struct event_entry *e;
@@ -392,28 +392,28 @@ START_TEST(names_and_texts_are_cut_to_fit)
         object[235] = object[234] = '-'; /* Put dashes at the position where the name is truncated. */
         memset(message, 'm', sizeof(message));
         message[sizeof(message) - 1] = '\0';
-        ck_assert_int_eq(event_book_new(&b), 0);
+        ck_assert_int_eq(event_correlator_new(&b), 0);
         ck_assert_int_eq(say(b, 0, object, message), 0);
-        e = event_book_next(b, 0);
+        e = event_correlator_next(b, 0);
         event_entry_name(e, &name);
         ck_assert_uint_le(name.len, 253);
         ck_assert_ptr_nonnull(strstr(buf_str(&name), "a.1797"));
         event_entry_body(e, "c", "", &body);
-        ck_assert_uint_lt(body.len, EVENT_TEXT_MAX + 1000);
+        ck_assert_uint_lt(body.len, EVENT_MESSAGE_MAX + 1000);
         ck_assert_ptr_null(strstr(buf_str(&body), "\"host\""));
 }
 END_TEST
 
 START_TEST(names_are_unique)
 {
-        CLEANUP(event_book_freep) struct event_book *b = NULL;
+        CLEANUP(event_correlator_freep) struct event_correlator *b = NULL;
         CLEANUP(buf_fini) struct buf one = BUF_INIT, two = BUF_INIT;
 
-        ck_assert_int_eq(event_book_new(&b), 0);
+        ck_assert_int_eq(event_correlator_new(&b), 0);
         ck_assert_int_eq(say(b, 0, "web", "m1"), 0);
         ck_assert_int_eq(say(b, 0, "web", "m2"), 0); /* Recorded in the same nanosecond. */
-        event_entry_name(event_book_next(b, 0), &one);
-        event_entry_name(event_book_next(b, 0), &two);
+        event_entry_name(event_correlator_next(b, 0), &one);
+        event_entry_name(event_correlator_next(b, 0), &two);
         ck_assert_str_ne(buf_str(&one), buf_str(&two));
 }
 END_TEST
@@ -421,31 +421,31 @@ END_TEST
 START_TEST(any_allocation_of_the_book_may_fail)
 {
         for (unsigned n = 0;; n++) {
-                struct event_book *b = NULL;
+                struct event_correlator *b = NULL;
                 int r;
 
                 fault_arm(n);
-                r = event_book_new(&b);
+                r = event_correlator_new(&b);
                 if (r == 0)
                         r = say(b, 0, "web", "m");
                 if (r == 0)
                         r = say(b, 0, "web", "m2");
                 if (r == 0) {
-                        (void)event_book_done(b, event_book_next(b, 0), 0, EVENT_WRITTEN, 0);
+                        (void)event_correlator_done(b, event_correlator_next(b, 0), 0, EVENT_WRITTEN, 0);
                         /* A cached entry has no strings, so the repeat must allocate them again. */
                         r = say(b, 0, "web", "m");
                 }
                 if (!fault_disarm()) {
                         ck_assert_int_eq(r, 0);
-                        (void)event_book_free(b);
+                        (void)event_correlator_free(b);
                         return;
                 }
                 ck_assert_int_eq(r, -ENOMEM);
                 if (b) {
                         ck_assert_int_eq(say(b, 0, "web", "again"), 0);
-                        ck_assert_ptr_nonnull(event_book_next(b, 0));
+                        ck_assert_ptr_nonnull(event_correlator_next(b, 0));
                 }
-                (void)event_book_free(b);
+                (void)event_correlator_free(b);
         }
 }
 END_TEST
@@ -542,7 +542,7 @@ START_TEST(events_are_written)
         world_open(&w, shell[_i].status);
         for (unsigned i = 0; i < 3; i++)
                 for (unsigned again = 0; again < 5; again++)
-                        events_say(w.ev, &service, EVENT_NORMAL, "Reason", "address %u of %s", i, "the pool");
+                        events_record(w.ev, &service, EVENT_NORMAL, "Reason", "address %u of %s", i, "the pool");
         ck_assert_uint_eq(w.log.len, 0);
         ck_assert(fake_run_until(&w.loop, has_counted_three, &w));
         ck_assert_str_eq(buf_str(&w.log),
@@ -567,7 +567,7 @@ START_TEST(a_busy_server_is_asked_again)
         struct world w = { .status = 0 };
 
         world_open(&w, status[_i]);
-        events_say(w.ev, &service, EVENT_WARNING, "Reason", "m");
+        events_record(w.ev, &service, EVENT_WARNING, "Reason", "m");
         ck_assert(fake_run_until(&w.loop, has_retried, &w));
         ck_assert(counted(&w, "failed") == 0);
         world_close(&w);
@@ -585,7 +585,7 @@ START_TEST(a_server_that_was_just_started_is_waited_for)
         struct world w = { .status = 0 };
 
         world_open(&w, 403);
-        events_say(w.ev, &service, EVENT_WARNING, "Reason", "m");
+        events_record(w.ev, &service, EVENT_WARNING, "Reason", "m");
         fake_run_for(&w.loop, 60000);
         ck_assert(counted(&w, "failed") == 0);
         w.status = 201;
@@ -612,7 +612,7 @@ START_TEST(an_outage_is_waited_for)
 
         world_open(&w, -1);
         for (unsigned i = 0; i < 20; i++)
-                events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
+                events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         fake_run_for(&w.loop, 1500);
         ck_assert_uint_ge(w.n_resets, 1);
         /* Only the four initial writes were attempted, and curl may retry each once. */
@@ -630,9 +630,9 @@ START_TEST(what_is_urgent_goes_first)
         struct world w = { .status = 0 };
 
         world_open(&w, 201);
-        events_yield(w.ev, 400);
+        events_defer(w.ev, 400);
         for (unsigned i = 0; i < 20; i++)
-                events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
+                events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         fake_run_for(&w.loop, 100);
         ck_assert(counted(&w, "written") == 0);
         ck_assert(fake_run_until(&w.loop, are_all_written, &w));
@@ -651,16 +651,16 @@ START_TEST(what_waits_is_written_before_the_end)
         struct world w = { .status = 0 };
 
         world_open(&w, 201);
-        events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m0");
+        events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m0");
         while (counted(&w, "written") < 1)
                 fake_run_for(&w.loop, 5);
         ck_assert(events_is_idle(w.ev));
-        events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m0");
-        events_yield(w.ev, 20000);
+        events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m0");
+        events_defer(w.ev, 20000);
         for (unsigned i = 1; i < 20; i++)
-                events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
+                events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         ck_assert(!events_is_idle(w.ev));
-        events_hurry(w.ev);
+        events_flush(w.ev);
         ck_assert(fake_run_until(&w.loop, is_idle, &w));
         ck_assert(counted(&w, "written") == 21);
         ck_assert_ptr_nonnull(strstr(buf_str(&w.log), "PATCH"));
@@ -675,7 +675,7 @@ START_TEST(what_is_lost_is_counted)
 
         world_open(&w, 0);
         for (unsigned i = 0; i < 20; i++)
-                events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
+                events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         fake_run_for(&w.loop, 100);
         events_close(w.ev, on_closed, &w.n_closed);
         while (w.n_closed == 0)
@@ -692,11 +692,11 @@ START_TEST(few_writes_at_once)
 
         world_open(&w, 0);
         for (unsigned i = 0; i < 20; i++)
-                events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
+                events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         fake_run_for(&w.loop, 300);
         ck_assert_uint_eq(w.most_at_once, 4);
         for (unsigned i = 20; i < 30; i++)
-                events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
+                events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
         ck_assert(counted(&w, "dropped") == 5);
         world_close(&w);
 }
@@ -709,7 +709,7 @@ START_TEST(close_at_any_time)
 
                 world_open(&w, turns % 2 ? 201 : turns % 3 ? 500 : 0);
                 for (unsigned i = 0; i < 6; i++)
-                        events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
+                        events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", i);
                 for (unsigned i = 0; i < turns; i++) {
                         (void)uv_run(&w.loop, UV_RUN_NOWAIT);
                         (void)usleep(50);
@@ -718,7 +718,7 @@ START_TEST(close_at_any_time)
                         kube_close(w.k, on_closed, &w.n_kube_closed);
                 events_close(w.ev, on_closed, &w.n_closed);
                 events_close(w.ev, on_closed, &w.n_closed); /* Closing twice must be harmless. */
-                events_say(w.ev, &service, EVENT_NORMAL, "Reason", "too late");
+                events_record(w.ev, &service, EVENT_NORMAL, "Reason", "too late");
                 ck_assert_uint_eq(w.n_closed, 0);
                 fake_run_for(&w.loop, 5);
                 world_close(&w);
@@ -751,7 +751,7 @@ START_TEST(any_allocation_may_fail)
         for (unsigned n = 0; n < 100;
                 n++) { /* Recording never fails; at worst, the event is dropped or retried. */
                 fault_arm(n);
-                events_say(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", n % 20);
+                events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", n % 20);
                 for (unsigned i = 0; i < 4; i++)
                         (void)uv_run(&w.loop, UV_RUN_NOWAIT);
                 (void)fault_disarm();

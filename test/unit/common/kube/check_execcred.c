@@ -19,7 +19,7 @@
 static struct kube_conf conf_with(const char *exec)
 {
         return (struct kube_conf){
-                .server = strdup("https://h:6443"), .exec = strdup(exec), .exec_path = strdup("/k/config")
+                .server = strdup("https://h:6443"), .exec = strdup(exec), .exec_kubeconfig = strdup("/k/config")
         };
 }
 
@@ -57,7 +57,7 @@ START_TEST(a_stanza_is_read)
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct err e = { "" };
         struct execcred x;
-        int r = execcred_read(&x, a, &conf, &e);
+        int r = execcred_parse_config(&x, a, &conf, &e);
 
         ck_assert_int_eq(r, stanzas[_i].code);
         if (r < 0) {
@@ -81,15 +81,15 @@ START_TEST(it_is_told_the_cluster)
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct execcred x;
 
-        ck_assert_int_eq(execcred_read(&x, a, &conf, NULL), 0);
-        execcred_tell(&b, a, &x, &conf, "PEM", true);
+        ck_assert_int_eq(execcred_parse_config(&x, a, &conf, NULL), 0);
+        execcred_format_request(&b, a, &x, &conf, "PEM", true);
         ck_assert_str_eq(buf_str(&b),
                 "{\"kind\":\"ExecCredential\"," API
                 ",\"spec\":{\"cluster\":{\"server\":\"https://h:6443\",\"certificate-authority-data\":\"UEVN\"},"
                 "\"interactive\":true}}");
         buf_reset(&b);
-        x.tell_cluster = false;
-        execcred_tell(&b, a, &x, &conf, "PEM", false);
+        x.provide_cluster_info = false;
+        execcred_format_request(&b, a, &x, &conf, "PEM", false);
         ck_assert_str_eq(
                 buf_str(&b), "{\"kind\":\"ExecCredential\"," API ",\"spec\":{\"interactive\":false}}");
 }
@@ -129,8 +129,8 @@ START_TEST(an_answer_is_taken)
         int r;
 
         conf.token = strdup("old");
-        ck_assert_int_eq(execcred_read(&x, a, &conf, NULL), 0);
-        r = execcred_take(&conf, &until, &x, answers[_i].answer, strlen(answers[_i].answer), &e);
+        ck_assert_int_eq(execcred_parse_config(&x, a, &conf, NULL), 0);
+        r = execcred_apply_response(&conf, &until, &x, answers[_i].answer, strlen(answers[_i].answer), &e);
         ck_assert_int_eq(r, answers[_i].words ? -EINVAL : 0);
         ck_assert_msg(!answers[_i].words || strstr(e.text, answers[_i].words), "%s", e.text);
         ck_assert_pstr_eq(conf.token, r < 0 ? "old" : answers[_i].token);
@@ -152,13 +152,13 @@ START_TEST(any_allocation_may_fail)
 
                 fault_arm(n);
                 a = arena_new(16);
-                r = a ? execcred_read(&x, a, &conf, NULL) : -ENOMEM;
+                r = a ? execcred_parse_config(&x, a, &conf, NULL) : -ENOMEM;
                 if (r == 0)
-                        execcred_tell(&b, a, &x, &conf, "PEM", true);
+                        execcred_format_request(&b, a, &x, &conf, "PEM", true);
                 if (r == 0 && (!buf_ok(&b) || !arena_ok(a)))
                         r = -ENOMEM;
                 if (r == 0)
-                        r = execcred_take(
+                        r = execcred_apply_response(
                                 &conf, &until, &x, answers[3].answer, strlen(answers[3].answer), NULL);
                 if (!fault_disarm()) {
                         ck_assert_int_eq(r, 0);
@@ -229,7 +229,7 @@ START_TEST(a_program_is_run)
 
         put_program(programs[_i].script);
         (void)snprintf(path, sizeof(path), "%s/config", dir);
-        conf.exec_path = strdup(path);
+        conf.exec_kubeconfig = strdup(path);
         conf.exec = strdup(
                 "{\"command\":\"./login\"," API
                 ",\"args\":[\"one\"],\"env\":[{\"name\":\"WHO\",\"value\":\"us\"}],\"interactiveMode\":\"Never\"}");

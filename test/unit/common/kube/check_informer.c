@@ -290,18 +290,18 @@ END_TEST
 START_TEST(a_refusal_of_everything_says_nothing_of_a_right)
 {
         struct model m = { .rng = { 1 } };
-        struct right right = { .for_ms = 0 };
+        struct permission_state right = { .denied_for_ms = 0 };
         bool answered;
 
         open_client(&m);
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 40000);
         watch_another(&m, &answered);
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 29000);
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 2000);
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), ERR_DENIED);
+        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), ERR_DENIED);
         finish(&m);
 }
 END_TEST
@@ -311,17 +311,17 @@ END_TEST
 START_TEST(no_right_at_all_is_told)
 {
         struct model m = { .rng = { 1 } };
-        struct right right = { .for_ms = 0 };
+        struct permission_state right = { .denied_for_ms = 0 };
 
         open_client(&m);
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 500000);
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
         fake_run_for(&m.loop, 101000);
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), ERR_DENIED);
+        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), ERR_DENIED);
         /* A 401 is no evidence about permissions and restarts the timer. */
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_UNAUTHENTICATED), ERR_UNAUTHENTICATED);
-        ck_assert_int_eq(judge_code(m.k, &right, ERR_DENIED), -EAGAIN);
+        ck_assert_int_eq(denied_classify(m.k, &right, ERR_UNAUTHENTICATED), ERR_UNAUTHENTICATED);
+        ck_assert_int_eq(denied_classify(m.k, &right, ERR_DENIED), -EAGAIN);
         finish(&m);
 }
 END_TEST

@@ -135,7 +135,7 @@ static const struct {
 START_TEST(requests_go_out_as_called)
 {
         const struct kube_conf conf = { .token = (char[]){ "s3cret" },
-                .as = (char[]){ "Impersonate-User: me\nImpersonate-Group: a b" } };
+                .impersonate_headers = (char[]){ "Impersonate-User: me\nImpersonate-Group: a b" } };
         struct world w = { .status = 0 };
         char line[128];
 
@@ -521,7 +521,7 @@ START_TEST(a_flood_is_read_together)
         unsigned reads;
 
         world_open(&w, hold, NULL);
-        kube_gather(w.k, _i);
+        kube_set_read_batching(w.k, _i);
         watch(&w, 0, "/s");
         ck_assert(fake_run_until(&w.loop, is_held, &w));
         fake_begin(w.held[0], 200, "");
@@ -552,7 +552,7 @@ START_TEST(a_flood_on_one_connection_leaves_the_others_their_turn)
         unsigned quiet = (unsigned)_i;
 
         world_open(&w, hold, NULL);
-        kube_gather(w.k, true);
+        kube_set_read_batching(w.k, true);
         watch(&w, 0, "/s");
         ck_assert(fake_run_until(&w.loop, is_held, &w));
         watch(&w, 1, "/s");

@@ -31,7 +31,7 @@ static const struct {
 START_TEST(base64_is_decoded)
 {
         char *out = NULL;
-        int r = kubeconfig_base64(&out, base64[_i].text);
+        int r = kubeconfig_decode_base64(&out, base64[_i].text);
 
         ck_assert_msg(r == (base64[_i].want ? 0 : ERR_MALFORMED), "%s: %d", base64[_i].text, r);
         ck_assert_pstr_eq(out, base64[_i].want);
@@ -107,7 +107,7 @@ static const struct {
                 { .server = (char[]){ "https://10.0.0.1:6443" },
                         .ns = (char[]){ "shop" },
                         .exec = (char[]){ "{\"command\":\"aws\",\"apiVersion\":\"x\"}" },
-                        .exec_path = (char[]){ "/etc/k/config" } } },
+                        .exec_kubeconfig = (char[]){ "/etc/k/config" } } },
         { "a program beside a token", CONTEXTS CLUSTERS USER("token: t, exec: {command: aws}"), 0, "",
                 { .server = (char[]){ "https://10.0.0.1:6443" },
                         .ns = (char[]){ "shop" },
@@ -119,7 +119,7 @@ static const struct {
                 { .server = (char[]){ "https://10.0.0.1:6443" },
                         .ns = (char[]){ "shop" },
                         .token = (char[]){ "t" },
-                        .as = (char[]){ "Impersonate-User: me@x\nImpersonate-Uid: 7\nImpersonate-Group: a\n"
+                        .impersonate_headers = (char[]){ "Impersonate-User: me@x\nImpersonate-Uid: 7\nImpersonate-Group: a\n"
                                         "Impersonate-Group: b c\nImpersonate-Extra-example.org%2FRe%25: v\n"
                                         "Impersonate-Extra-example.org%2FRe%25: w" } } },
         { "as nobody else", CONTEXTS CLUSTERS USER("token: t, as: '', as-groups: [a]"), 0, "",
@@ -156,9 +156,9 @@ static void conf_equal(const struct kube_conf *got, const struct kube_conf *want
         ck_assert_pstr_eq(got->key_data, want->key_data);
         ck_assert_pstr_eq(got->tls_server_name, want->tls_server_name);
         ck_assert_pstr_eq(got->proxy_url, want->proxy_url);
-        ck_assert_pstr_eq(got->as, want->as);
+        ck_assert_pstr_eq(got->impersonate_headers, want->impersonate_headers);
         ck_assert_pstr_eq(got->exec, want->exec);
-        ck_assert_pstr_eq(got->exec_path, want->exec_path);
+        ck_assert_pstr_eq(got->exec_kubeconfig, want->exec_kubeconfig);
         ck_assert_int_eq(got->insecure, want->insecure);
 }
 
@@ -168,7 +168,7 @@ static int pick(struct kube_conf *ret, const char *text, struct err *e)
         int r = yaml_parse(&file.tree, text, strlen(text), e);
 
         if (r == 0)
-                r = kubeconfig_pick(ret, &file, 1, NULL, e);
+                r = kubeconfig_resolve(ret, &file, 1, NULL, e);
         cJSON_Delete(file.tree);
         return r;
 }
@@ -202,7 +202,7 @@ START_TEST(any_allocation_of_a_pick_may_fail)
                 int r;
 
                 fault_arm(n);
-                r = kubeconfig_pick(&conf, &file, 1, NULL, NULL);
+                r = kubeconfig_resolve(&conf, &file, 1, NULL, NULL);
                 if (r == 0)
                         r = kube_conf_copy(&copy, &conf);
                 if (!fault_disarm()) {

@@ -50,7 +50,7 @@ static void behind(struct scene *s, const char *hosts)
 
         for (; hosts[n]; n++)
                 ips[n] = (struct ip){ IP_V4, { 127, 0, 0, (uint8_t)(hosts[n] - '0') } };
-        kube_behind(s->w.k, ips, n, (uint16_t)strtoul(strrchr(fake_url(s->w.f), ':') + 1, NULL, 10));
+        kube_set_fallback_servers(s->w.k, ips, n, (uint16_t)strtoul(strrchr(fake_url(s->w.f), ':') + 1, NULL, 10));
 }
 
 static bool service_is_asked(void *ctx)

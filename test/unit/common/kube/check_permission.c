@@ -30,20 +30,20 @@ static const struct {
 
 START_TEST(judged_by_what_is_heard)
 {
-        struct right r = { .for_ms = 0 };
+        struct permission_state r = { .denied_for_ms = 0 };
         bool is_missing = false;
         uint64_t now_ms = 1000;
 
         for (unsigned i = 0; i < cases[_i].times; i++) {
                 for (const char *p = cases[_i].heard; *p != '\0'; p++, now_ms += 1000) {
                         if (*p == 'r')
-                                is_missing = right_refused(&r, now_ms);
+                                is_missing = permission_note_denied(&r, now_ms);
                         else if (*p == 'g')
-                                right_granted(&r);
+                                permission_note_granted(&r);
                         else if (*p == 'a')
-                                is_missing = right_all_refused(&r, now_ms);
+                                is_missing = permission_note_all_denied(&r, now_ms);
                         else if (*p == 'd')
-                                right_doubted(&r);
+                                permission_note_inconclusive(&r);
                 }
         }
         ck_assert_msg(is_missing == cases[_i].is_missing, "%s", cases[_i].name);
@@ -52,16 +52,16 @@ END_TEST
 
 START_TEST(taken_away)
 {
-        struct right r = { .for_ms = 0 };
+        struct permission_state r = { .denied_for_ms = 0 };
 
-        right_granted(&r);
-        ck_assert(!right_refused(&r, 5000));
-        ck_assert(!right_refused(&r, 604999));
-        right_doubted(&r); /* The gap is not counted, but the time accumulated so far is kept. */
-        ck_assert(!right_refused(&r, 700000));
-        ck_assert(right_refused(&r, 700001));
-        right_granted(&r);
-        ck_assert(!right_refused(&r, 700002));
+        permission_note_granted(&r);
+        ck_assert(!permission_note_denied(&r, 5000));
+        ck_assert(!permission_note_denied(&r, 604999));
+        permission_note_inconclusive(&r); /* The gap is not counted, but the time accumulated so far is kept. */
+        ck_assert(!permission_note_denied(&r, 700000));
+        ck_assert(permission_note_denied(&r, 700001));
+        permission_note_granted(&r);
+        ck_assert(!permission_note_denied(&r, 700002));
 }
 END_TEST
 
@@ -92,7 +92,7 @@ static const struct {
 
 START_TEST(known_by_its_words)
 {
-        ck_assert_msg(right_is_named(refusals[_i].words) == refusals[_i].is_named, "%s", refusals[_i].words);
+        ck_assert_msg(permission_is_rbac_denial(refusals[_i].words) == refusals[_i].is_named, "%s", refusals[_i].words);
 }
 END_TEST
 

@@ -51,7 +51,7 @@ START_TEST(finds_by_namespace_and_name)
 
         ck_assert_int_eq(store_new(&s), 0);
         ck_assert_ptr_null(store_get(s, "a", "b"));
-        ck_assert_ptr_null(store_take(s, "a", "b"));
+        ck_assert_ptr_null(store_remove(s, "a", "b"));
         ck_assert_int_eq(put(s, "a", "b", "1", &replaced), 0);
         ck_assert(!replaced);
         /* Looks the same when namespace and name are joined, but is a different key. */
@@ -62,7 +62,7 @@ START_TEST(finds_by_namespace_and_name)
         ck_assert_uint_eq(store_count(s), 3);
         ck_assert_str_eq(store_get(s, "a", "b")->resource_version, "4");
         ck_assert_str_eq(store_get(s, "", "a/b")->resource_version, "2");
-        taken = store_take(s, "a", "b");
+        taken = store_remove(s, "a", "b");
         ck_assert_str_eq(taken->resource_version, "4");
         (void)object_free(taken);
         ck_assert_ptr_null(store_get(s, "a", "b"));
@@ -108,7 +108,7 @@ START_TEST(sweep_takes_what_was_not_seen)
                 ck_assert_int_eq(store_new(&s), 0);
                 for (unsigned i = 0; i < 6; i++)
                         ck_assert_int_eq(put(s, "n", (char[]){ (char)('a' + i), 0 }, "1", &replaced), 0);
-                store_begin(s);
+                store_begin_list(s);
                 for (unsigned i = 0; i < 6; i++) {
                         const char name[] = { (char)('a' + i), 0 };
                         unsigned what = mask >> 2 * i & 3;
@@ -116,7 +116,7 @@ START_TEST(sweep_takes_what_was_not_seen)
                         if (what == 0)
                                 missing |= 1u << i;
                         else if (what == 1)
-                                ck_assert(store_mark(s, "n", name));
+                                ck_assert(store_mark_seen(s, "n", name));
                         else
                                 ck_assert_int_eq(put(s, "n", name, "2", &replaced), 0);
                 }
@@ -127,7 +127,7 @@ START_TEST(sweep_takes_what_was_not_seen)
                 }
                 ck_assert_uint_eq(swept, missing);
                 ck_assert_ptr_null(store_sweep(s));
-                ck_assert(!store_mark(s, "n", "unknown"));
+                ck_assert(!store_mark_seen(s, "n", "unknown"));
         }
 }
 END_TEST
@@ -149,7 +149,7 @@ START_TEST(many_objects_stay_small)
         ck_assert_uint_eq(store_count(s), 20000);
         for (unsigned i = 0; i < 20000; i += 2) {
                 (void)snprintf(name, sizeof(name), "object-%u", i);
-                (void)object_free(store_take(s, "some-namespace", name));
+                (void)object_free(store_remove(s, "some-namespace", name));
         }
         ck_assert_uint_eq(store_count(s), 10000);
         ck_assert_ptr_null(store_get(s, "some-namespace", "object-2"));

@@ -38,7 +38,7 @@ static int feed(struct stream *s, const char *text, size_t chunk)
 
                 ck_assert_ptr_nonnull(exact);
                 memcpy(exact, text + at, n);
-                r = stream_feed(s, exact, n);
+                r = stream_write(s, exact, n);
                 free(exact);
         }
         return r;
@@ -169,9 +169,9 @@ START_TEST(any_cut_gives_the_same)
                 int r;
 
                 ck_assert_int_eq(stream_new(&s, cases[_i].mode, cases[_i].max, on_object, &seen), 0);
-                r = stream_feed(s, cases[_i].text, cut);
+                r = stream_write(s, cases[_i].text, cut);
                 if (r == 0)
-                        r = stream_feed(s, cases[_i].text + cut, len - cut);
+                        r = stream_write(s, cases[_i].text + cut, len - cut);
                 ck_assert_int_eq(r, cases[_i].fed);
                 ck_assert_int_eq(stream_end(s), cases[_i].end);
                 ck_assert_str_eq(buf_str(&seen.text), cases[_i].objects);
@@ -195,7 +195,7 @@ START_TEST(a_cut_list_is_never_complete)
                 struct seen seen = { .n = 0 };
 
                 ck_assert_int_eq(stream_new(&s, STREAM_LIST, cases[_i].max, on_object, &seen), 0);
-                ck_assert_int_eq(stream_feed(s, cases[_i].text, cut), 0);
+                ck_assert_int_eq(stream_write(s, cases[_i].text, cut), 0);
                 ck_assert_int_eq(stream_end(s), ERR_MALFORMED);
                 buf_fini(&seen.text);
         }
@@ -208,8 +208,8 @@ START_TEST(errors_are_sticky)
         struct seen seen = { .stop_at = 2 };
 
         ck_assert_int_eq(stream_new(&s, STREAM_WATCH, 100, on_object, &seen), 0);
-        ck_assert_int_eq(stream_feed(s, "{}{}{}", 6), -EINTR);
-        ck_assert_int_eq(stream_feed(s, "{}", 2), -EINTR);
+        ck_assert_int_eq(stream_write(s, "{}{}{}", 6), -EINTR);
+        ck_assert_int_eq(stream_write(s, "{}", 2), -EINTR);
         ck_assert_int_eq(stream_end(s), -EINTR);
         ck_assert_uint_eq(seen.n, 2);
         buf_fini(&seen.text);
@@ -226,7 +226,7 @@ START_TEST(metadata_is_bounded)
         for (unsigned i = 0; i < STREAM_METADATA_MAX; i++)
                 buf_addc(&text, 'x');
         ck_assert_int_eq(stream_new(&s, STREAM_LIST, 100, on_object, &seen), 0);
-        ck_assert_int_eq(stream_feed(s, text.p, text.len), ERR_TOO_BIG);
+        ck_assert_int_eq(stream_write(s, text.p, text.len), ERR_TOO_BIG);
         ck_assert_int_eq(stream_end(s), ERR_TOO_BIG);
 }
 END_TEST
@@ -239,10 +239,10 @@ START_TEST(memory_is_bounded_by_the_limit)
 
         memset(chunk, 'x', sizeof(chunk));
         ck_assert_int_eq(stream_new(&s, STREAM_WATCH, 10000, on_object, &seen), 0);
-        ck_assert_int_eq(stream_feed(s, "{\"", 2), 0);
+        ck_assert_int_eq(stream_write(s, "{\"", 2), 0);
         for (unsigned i = 0; i < 1000; i++)
-                ck_assert_int_eq(stream_feed(s, chunk, sizeof(chunk)), 0);
-        ck_assert_int_eq(stream_feed(s, "\":1}{}", 6), 0);
+                ck_assert_int_eq(stream_write(s, chunk, sizeof(chunk)), 0);
+        ck_assert_int_eq(stream_write(s, "\":1}{}", 6), 0);
         ck_assert_int_eq(stream_end(s), 0);
         ck_assert_uint_eq(seen.n, 2);
         ck_assert_uint_eq(seen.text.len, 10000 + 2 + 3);
@@ -268,7 +268,7 @@ START_TEST(any_allocation_may_fail)
                 fault_arm(n);
                 r = stream_new(&s, STREAM_LIST, 100, count_object, &seen);
                 if (r == 0)
-                        r = stream_feed(s, text, sizeof(text) - 1);
+                        r = stream_write(s, text, sizeof(text) - 1);
                 if (!fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         ck_assert_uint_ge(n, 3);
