@@ -45,8 +45,8 @@ struct controller {
         struct tlsopt tls;
         char identity[256];
         uv_loop_t loop;
-        struct stop stop;
-        struct trim trim;
+        struct signals stop;
+        struct memtrim trim;
         uv_timer_t timer; /* Polls during shutdown, and retries a term that failed to start. */
         uint64_t ending_ms, release_until_ms;
         struct metrics *metrics;
@@ -229,8 +229,8 @@ static void on_kube_closed(void *ctx)
 
         c->kube = NULL;
         uv_close((uv_handle_t *)&c->timer, NULL);
-        trim_close(&c->trim);
-        stop_close(&c->stop);
+        memtrim_close(&c->trim);
+        signals_close(&c->stop);
 }
 
 static void on_part_closed(void *ctx)
@@ -351,8 +351,8 @@ static void on_trim(void *ctx)
 static int signals_open(struct controller *c)
 {
         (void)uv_timer_init(&c->loop, &c->timer); /* Cannot fail. */
-        trim_start(&c->trim, &c->loop, on_trim, c);
-        return stop_start(&c->stop, &c->loop, on_stop, c);
+        memtrim_start(&c->trim, &c->loop, on_trim, c);
+        return signals_start(&c->stop, &c->loop, on_stop, c);
 }
 
 /* Sets the identity for leader election. In a Pod it is the Pod's name, so that a restarted container resumes

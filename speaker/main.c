@@ -52,11 +52,11 @@ struct speaker {
         /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
         struct keyring_key next;
         uv_timer_t leave, rekey;
-        struct trim trim;
+        struct memtrim trim;
         bool leaving, left, has_secret;
         uint64_t leaving_ms;
         uv_loop_t loop;
-        struct stop stop;
+        struct signals stop;
         struct metrics *metrics;
         struct wire *wire;
         struct kube *kube;
@@ -76,10 +76,10 @@ static void on_kube_closed(void *ctx)
         struct speaker *s = ctx;
 
         s->kube = NULL;
-        stop_close(&s->stop);
+        signals_close(&s->stop);
         uv_close((uv_handle_t *)&s->leave, NULL);
         uv_close((uv_handle_t *)&s->rekey, NULL);
-        trim_close(&s->trim);
+        memtrim_close(&s->trim);
         OPENSSL_cleanse(&s->next, sizeof(s->next));
         if (s->has_secret)
                 uv_close((uv_handle_t *)&s->secret, NULL);
@@ -370,11 +370,11 @@ static void on_trim(void *ctx)
 
 static int open_all(struct speaker *s, struct err *e)
 {
-        int r = stop_start(&s->stop, &s->loop, on_stop, s);
+        int r = signals_start(&s->stop, &s->loop, on_stop, s);
 
         (void)uv_timer_init(&s->loop, &s->leave); /* Never fails. */
         (void)uv_timer_init(&s->loop, &s->rekey);
-        trim_start(&s->trim, &s->loop, on_trim, s);
+        memtrim_start(&s->trim, &s->loop, on_trim, s);
         if (r == 0)
                 r = open_wire(s, e);
         if (r == 0)

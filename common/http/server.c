@@ -420,7 +420,7 @@ static void register_metrics(struct http_server *s, struct metrics *reg, bool wi
                 [HTTP_DROP_TIMEOUT] = "timeout",
                 [HTTP_DROP_TLS] = "tls",
                 [HTTP_DROP_MALFORMED] = "malformed" };
-        struct family *f;
+        struct metrics_family *f;
 
         if (!reg)
                 return;

@@ -87,7 +87,7 @@ struct http_server {
         bool checking; /* A worker thread is checking the certificate files. */
         uint64_t next_check_ms;
         struct log_limit read_errors;
-        struct family *m_responses;
+        struct metrics_family *m_responses;
         struct series *m_drops[HTTP_N_DROPS], *m_reads, *m_read_errors, *m_expiry, *m_good;
 };
 

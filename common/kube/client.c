@@ -47,7 +47,7 @@ struct kube {
         struct curl_uv *cu;
         struct creds *creds;
         struct metrics *reg;
-        struct family *requests, *rest_client_requests;
+        struct metrics_family *requests, *rest_client_requests;
         struct series *probe_failures, *connections;
         uint64_t connections_reported;
 

@@ -224,7 +224,7 @@ static void send_due_events(struct events *ev)
 static int init_metrics(struct events *ev, struct metrics *reg)
 {
         static const char *const labels[] = { "result", NULL };
-        struct family *f;
+        struct metrics_family *f;
 
         if (!reg)
                 return 0;

@@ -13,9 +13,9 @@
 #include "common/base/buf.h"
 
 #define MAX_FIELDS 24 /* Maximum number of caller-supplied fields. */
-#define N_OWN      4 /* The fields caller, level, msg and ts. */
+#define N_STANDARD_FIELDS      4 /* The fields caller, level, msg and ts. */
 /* Bytes of a line that are reserved for the standard fields. The caller's fields share the rest. */
-#define OWN_ROOM  1024
+#define STANDARD_FIELDS_ROOM  1024
 #define VALUE_MAX 2048 /* Maximum bytes of a string value, before escaping. */
 
 static const char *const level_names[] = { "debug", "info", "warn", "error", "none" };
@@ -75,7 +75,7 @@ static void add_value(struct buf *b, const struct log_field *f, size_t max)
         }
 }
 
-static bool is_own(const struct log_field *f)
+static bool is_standard_field(const struct log_field *f)
 {
         static const char *const keys[] = { "caller", "level", "msg", "ts" };
 
@@ -117,17 +117,17 @@ static void sort_fields(struct log_field *v, size_t n)
         }
 }
 
-static void write_all(int fd, const char *p, size_t left)
+static void write_all(int fd, const char *p, size_t remaining)
 {
-        while (left > 0) {
-                ssize_t n = write(fd, p, left);
+        while (remaining > 0) {
+                ssize_t n = write(fd, p, remaining);
 
                 if (n < 0 && errno == EINTR)
                         continue;
                 if (n <= 0)
                         return; /* There is nowhere to report a failed log write. */
                 p += n;
-                left -= (size_t)n;
+                remaining -= (size_t)n;
         }
 }
 
@@ -137,7 +137,7 @@ void log_write(enum log_level level, const char *file, int line, const char *msg
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         char ts[32], caller[128];
         const char *base = strrchr(file, '/');
-        struct log_field all[N_OWN + MAX_FIELDS];
+        struct log_field all[N_STANDARD_FIELDS + MAX_FIELDS];
         time_t now = time(NULL);
         size_t n = 0;
         struct tm tm;
@@ -153,11 +153,11 @@ void log_write(enum log_level level, const char *file, int line, const char *msg
                 all[n++] = fields[i];
         sort_fields(all, n);
         for (size_t i = 0; i < n; i++) {
-                bool own = is_own(&all[i]);
+                bool standard = is_standard_field(&all[i]);
 
-                out.max = LOG_LINE_MAX - 2 - (own ? 0 : OWN_ROOM);
+                out.max = LOG_LINE_MAX - 2 - (standard ? 0 : STANDARD_FIELDS_ROOM);
                 if (out.len <= out.max)
-                        add_field(&out, &all[i], own ? OWN_ROOM / 2 : VALUE_MAX);
+                        add_field(&out, &all[i], standard ? STANDARD_FIELDS_ROOM / 2 : VALUE_MAX);
         }
         out.max = 0;
         buf_adds(&out, "}\n");
@@ -168,12 +168,12 @@ void log_write(enum log_level level, const char *file, int line, const char *msg
 bool log_limit_ok(struct log_limit *state, uint64_t now_ms, uint64_t period_ms, uint64_t *ret_suppressed)
 {
         if (now_ms < state->next_ms) {
-                state->held++;
+                state->suppressed++;
                 return false;
         }
         if (ret_suppressed)
-                *ret_suppressed = state->held;
-        state->held = 0;
+                *ret_suppressed = state->suppressed;
+        state->suppressed = 0;
         state->next_ms = now_ms + period_ms;
         return true;
 }

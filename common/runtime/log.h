@@ -68,6 +68,6 @@ void log_write(enum log_level level, const char *file, int line, const char *msg
  * is set to the number of calls that returned false since the previous true. */
 struct log_limit {
         uint64_t next_ms;
-        uint64_t held;
+        uint64_t suppressed;
 };
 bool log_limit_ok(struct log_limit *state, uint64_t now_ms, uint64_t period_ms, uint64_t *ret_suppressed);

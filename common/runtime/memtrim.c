@@ -10,7 +10,7 @@
 
 #include "common/runtime/procstat.h"
 
-static int drop(struct dl_phdr_info *info, size_t size UNUSED, void *ctx UNUSED)
+static int drop_readonly_pages(struct dl_phdr_info *info, size_t size UNUSED, void *ctx UNUSED)
 {
         uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
 
@@ -27,49 +27,49 @@ static int drop(struct dl_phdr_info *info, size_t size UNUSED, void *ctx UNUSED)
         return 0;
 }
 
-void trim_now(void)
+void memtrim_now(void)
 {
         (void)malloc_trim(0);
-        (void)dl_iterate_phdr(drop, NULL);
+        (void)dl_iterate_phdr(drop_readonly_pages, NULL);
 }
 
-bool trim_is_due(struct trim *t, uint64_t resident)
+bool memtrim_is_due(struct memtrim *t, uint64_t resident)
 {
-        bool quiet = t->seen > 0 && resident < t->seen + TRIM_QUIET;
+        bool quiet = t->last_resident > 0 && resident < t->last_resident + MEMTRIM_QUIET_GROWTH;
 
         if (resident == 0)
                 return false;
-        if (t->given)
-                t->needed = resident;
-        t->seen = resident;
-        t->given = quiet && resident >= t->needed + TRIM_GROWN;
-        return t->given;
+        if (t->just_trimmed)
+                t->baseline = resident;
+        t->last_resident = resident;
+        t->just_trimmed = quiet && resident >= t->baseline + MEMTRIM_MIN_GROWTH;
+        return t->just_trimmed;
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-        struct trim *t = timer->data;
+        struct memtrim *t = timer->data;
 
-        if (t->before)
-                t->before(t->ctx);
-        if (trim_is_due(t, procstat_resident()))
-                trim_now();
+        if (t->before_trim)
+                t->before_trim(t->ctx);
+        if (memtrim_is_due(t, procstat_resident()))
+                memtrim_now();
         /* Always trim the heap. Short-lived allocations gradually touch one free page after another, which
          * added 700 KiB in an hour of churn. */
         else
                 (void)malloc_trim(0);
 }
 
-void trim_start(struct trim *t, uv_loop_t *loop, void (*before)(void *ctx), void *ctx)
+void memtrim_start(struct memtrim *t, uv_loop_t *loop, void (*before_trim)(void *ctx), void *ctx)
 {
-        *t = (struct trim){ .before = before, .ctx = ctx };
+        *t = (struct memtrim){ .before_trim = before_trim, .ctx = ctx };
         (void)uv_timer_init(loop, &t->timer); /* Cannot fail. */
         t->timer.data = t;
-        (void)uv_timer_start(&t->timer, on_timer, TRIM_EVERY_MS, TRIM_EVERY_MS);
+        (void)uv_timer_start(&t->timer, on_timer, MEMTRIM_INTERVAL_MS, MEMTRIM_INTERVAL_MS);
         uv_unref((uv_handle_t *)&t->timer);
 }
 
-void trim_close(struct trim *t)
+void memtrim_close(struct memtrim *t)
 {
         uv_close((uv_handle_t *)&t->timer, NULL);
 }

@@ -12,30 +12,30 @@
 
 #include "common/base/base.h"
 
-#define TRIM_EVERY_MS 10000
+#define MEMTRIM_INTERVAL_MS 10000
 /* A full trim requires the resident size to be at least this many bytes above the baseline. */
-#define TRIM_GROWN (1u << 20)
+#define MEMTRIM_MIN_GROWTH (1u << 20)
 /* A full trim also requires the resident size to have grown by fewer bytes than this since the previous
  * check. */
-#define TRIM_QUIET (128u << 10)
+#define MEMTRIM_QUIET_GROWTH (128u << 10)
 
-struct trim {
+struct memtrim {
         uv_timer_t timer;
-        uint64_t needed; /* Resident bytes at the first check after the last full trim. */
-        uint64_t seen; /* Resident bytes at the previous check. */
-        void (*before)(void *ctx);
+        uint64_t baseline; /* Resident bytes at the first check after the last full trim. */
+        uint64_t last_resident; /* Resident bytes at the previous check. */
+        void (*before_trim)(void *ctx);
         void *ctx;
-        bool given; /* The previous check triggered a full trim, so the new baseline is not known yet. */
+        bool just_trimmed; /* The previous check triggered a full trim, so the new baseline is not known yet. */
 };
 
 /* Starts a timer that releases free heap every MEMTRIM_INTERVAL_MS, and also releases read-only pages when
  * memtrim_is_due() is true. The timer does not keep the loop alive. @before_trim (optional) is called on
  * every tick, so that the program can free memory that it keeps for busy periods. After memtrim_close() the
  * loop must run once more. */
-void trim_start(struct trim *t, uv_loop_t *loop, void (*before)(void *ctx), void *ctx);
-void trim_close(struct trim *t);
+void memtrim_start(struct memtrim *t, uv_loop_t *loop, void (*before_trim)(void *ctx), void *ctx);
+void memtrim_close(struct memtrim *t);
 
 /* True if a full trim is due. Call on every tick, because the function updates @t. A @resident size of 0
  * means unknown and always gives false. */
-bool trim_is_due(struct trim *t, uint64_t resident);
-void trim_now(void);
+bool memtrim_is_due(struct memtrim *t, uint64_t resident);
+void memtrim_now(void);

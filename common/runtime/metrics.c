@@ -23,15 +23,15 @@
 /* One time series. The key is stored after the buckets in the same allocation, to save memory: there are
  * several series per IP address. */
 struct series {
-        struct family *family;
+        struct metrics_family *family;
         _Atomic double value; /* For a histogram, the sum of all observations. */
         size_t key_len;
         /* Histograms only: one count per bound, then one for +Inf. The counts are not cumulative. */
         _Atomic uint64_t buckets[];
 };
 
-struct family {
-        struct family *next; /* The list is sorted by name. */
+struct metrics_family {
+        struct metrics_family *next; /* The list is sorted by name. */
         enum metric_type type;
         const char *name, *help;
         const char *const *labels;
@@ -45,7 +45,7 @@ struct family {
 
 struct metrics {
         pthread_mutex_t lock;
-        struct family *families;
+        struct metrics_family *families;
 };
 
 int metrics_new(struct metrics **ret)
@@ -59,7 +59,7 @@ int metrics_new(struct metrics **ret)
         return 0;
 }
 
-static struct family *family_free(struct family *f)
+static struct metrics_family *family_free(struct metrics_family *f)
 {
         if (!f)
                 return NULL;
@@ -70,15 +70,15 @@ static struct family *family_free(struct family *f)
         free(f);
         return NULL;
 }
-DEFINE_CLEANUP(struct family, family_free);
+DEFINE_CLEANUP(struct metrics_family, family_free);
 
 struct metrics *metrics_free(struct metrics *m)
 {
-        struct family *next;
+        struct metrics_family *next;
 
         if (!m)
                 return NULL;
-        for (struct family *f = m->families; f; f = next) {
+        for (struct metrics_family *f = m->families; f; f = next) {
                 next = f->next;
                 family_free(f);
         }
@@ -87,10 +87,10 @@ struct metrics *metrics_free(struct metrics *m)
         return NULL;
 }
 
-static struct family *family_new(
+static struct metrics_family *family_new(
         enum metric_type type, const char *name, const char *help, const char *const *labels)
 {
-        struct family *f = calloc(1, sizeof(*f));
+        struct metrics_family *f = calloc(1, sizeof(*f));
 
         if (!f)
                 return NULL;
@@ -106,9 +106,9 @@ static struct family *family_new(
 
 /* Inserts @f into the sorted list and returns @f. If the name is already registered, returns the existing
  * family instead, or NULL if that family has another type. */
-static struct family *family_insert(struct metrics *m, struct family *f)
+static struct metrics_family *family_insert(struct metrics *m, struct metrics_family *f)
 {
-        struct family **at;
+        struct metrics_family **at;
         int order = -1;
 
         pthread_mutex_lock(&m->lock);
@@ -127,11 +127,11 @@ static struct family *family_insert(struct metrics *m, struct family *f)
         return f;
 }
 
-struct family *metrics_family(struct metrics *m, enum metric_type type, const char *name, const char *help,
+struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, const char *name, const char *help,
         const char *const *labels, const double *bounds, size_t n_bounds)
 {
-        CLEANUP(family_freep) struct family *f = NULL;
-        struct family *got;
+        CLEANUP(family_freep) struct metrics_family *f = NULL;
+        struct metrics_family *registered;
 
         f = family_new(type, name, help, labels);
         if (!f)
@@ -145,14 +145,14 @@ struct family *metrics_family(struct metrics *m, enum metric_type type, const ch
          * the first event. */
         if (f->n_labels == 0 && !metrics_series(f, NULL))
                 return NULL;
-        got = family_insert(m, f);
-        if (got == f)
+        registered = family_insert(m, f);
+        if (registered == f)
                 f = NULL;
-        return got;
+        return registered;
 }
 
 /* Returns the size of a series in bytes, not counting its key. */
-static size_t series_size(const struct family *f)
+static size_t series_size(const struct metrics_family *f)
 {
         return sizeof(struct series) + f->n_buckets * sizeof(uint64_t);
 }
@@ -172,7 +172,7 @@ static int key_cmp(const char *a, size_t a_len, const char *b, size_t b_len)
 }
 
 /* Returns the index of the first series whose key is >= @key. The caller must hold the family's lock. */
-static size_t table_find(const struct family *f, const char *key, size_t len, bool *ret_equal)
+static size_t table_find(const struct metrics_family *f, const char *key, size_t len, bool *ret_equal)
 {
         size_t lo = 0, hi = f->n_series;
 
@@ -192,7 +192,7 @@ static size_t table_find(const struct family *f, const char *key, size_t len, bo
 }
 
 /* Makes room in the table for one more series. */
-static bool table_grow(struct family *f)
+static bool table_grow(struct metrics_family *f)
 {
         size_t cap = f->cap ? f->cap * 2 : 1;
         struct series **p;
@@ -209,7 +209,7 @@ static bool table_grow(struct family *f)
         return true;
 }
 
-static struct series *table_get(struct family *f, struct series *s)
+static struct series *table_get_or_insert(struct metrics_family *f, struct series *s)
 {
         bool equal;
         size_t at;
@@ -231,7 +231,7 @@ static struct series *table_get(struct family *f, struct series *s)
 
 /* Allocates a series without adding it to the table. Returns NULL if out of memory or if the number of values
  * differs from the number of labels. */
-static struct series *series_new(struct family *f, const char *const *values)
+static struct series *series_new(struct metrics_family *f, const char *const *values)
 {
         size_t n = 0, len = 0;
         struct series *s;
@@ -252,33 +252,33 @@ static struct series *series_new(struct family *f, const char *const *values)
         return s;
 }
 
-struct series *metrics_series(struct family *f, const char *const *values)
+struct series *metrics_series(struct metrics_family *f, const char *const *values)
 {
-        struct series *s = f ? series_new(f, values) : NULL, *got = s ? table_get(f, s) : NULL;
+        struct series *s = f ? series_new(f, values) : NULL, *registered = s ? table_get_or_insert(f, s) : NULL;
 
-        if (got != s)
+        if (registered != s)
                 free(s);
-        return got;
+        return registered;
 }
 
-void metrics_remove(struct family *f, const char *const *values)
+void metrics_remove(struct metrics_family *f, const char *const *values)
 {
-        CLEANUP(freep) struct series *like = f ? series_new(f, values) : NULL;
-        struct series *gone = NULL;
+        CLEANUP(freep) struct series *lookup_key = f ? series_new(f, values) : NULL;
+        struct series *removed = NULL;
         size_t at;
         bool equal;
 
-        if (!like)
+        if (!lookup_key)
                 return;
         pthread_mutex_lock(&f->lock);
-        at = table_find(f, key_of(like), like->key_len, &equal);
+        at = table_find(f, key_of(lookup_key), lookup_key->key_len, &equal);
         if (equal) {
-                gone = f->table[at];
+                removed = f->table[at];
                 f->n_series--;
                 memmove(f->table + at, f->table + at + 1, (f->n_series - at) * sizeof(struct series *));
         }
         pthread_mutex_unlock(&f->lock);
-        free(gone);
+        free(removed);
 }
 
 static void value_add(struct series *s, double by)
@@ -332,15 +332,15 @@ double series_value(const struct series *s)
 
 /* Formats an integer. Nearly all values are integers, and snprintf() would account for a third of the
  * printing time. Returns a pointer into @out, not necessarily to its start. */
-static const char *integer(long long v, char out[static NUMBER_LEN])
+static const char *format_integer(long long v, char out[static NUMBER_LEN])
 {
         char *p = out + NUMBER_LEN - 1;
-        long long left = llabs(v);
+        long long magnitude = llabs(v);
 
         *p = '\0';
         do
-                *--p = (char)('0' + left % 10);
-        while ((left /= 10) > 0);
+                *--p = (char)('0' + magnitude % 10);
+        while ((magnitude /= 10) > 0);
         if (v < 0)
                 *--p = '-';
         return p;
@@ -348,7 +348,7 @@ static const char *integer(long long v, char out[static NUMBER_LEN])
 
 /* Formats @v as the shortest text that parses back to @v. A double needs at most 17 digits. The search starts
  * at 15 digits, because at most one decimal of 15 or fewer digits parses to @v. */
-static const char *number(double v, char out[static NUMBER_LEN])
+static const char *format_number(double v, char out[static NUMBER_LEN])
 {
         if (isnan(v))
                 return "NaN";
@@ -356,7 +356,7 @@ static const char *number(double v, char out[static NUMBER_LEN])
                 return v > 0 ? "+Inf" : "-Inf";
         if (fabs(v) < 9007199254740992.0 && trunc(v) == v)
                 /* Integers below 2^53 have at most 16 digits. This path also avoids printing "-0". */
-                return integer((long long)v, out);
+                return format_integer((long long)v, out);
         for (int digits = 15; digits <= 17; digits++) {
                 (void)snprintf(out, NUMBER_LEN, "%.*g", digits, v);
                 if (strtod(out, NULL) == v)
@@ -380,12 +380,12 @@ static size_t plain_length(const unsigned char *p)
 static void print_escaped(struct buf *out, const char *text, bool quoted)
 {
         const unsigned char *p = (const unsigned char *)text;
-        size_t left = strlen(text), n;
+        size_t remaining = strlen(text), n;
 
-        for (; left > 0; p += n, left -= n) {
+        for (; remaining > 0; p += n, remaining -= n) {
                 size_t plain = plain_length(p);
 
-                n = plain > 0 ? plain : buf_utf8_len(p, left);
+                n = plain > 0 ? plain : buf_utf8_len(p, remaining);
                 if (n == 0) {
                         buf_adds(out, "\xef\xbf\xbd");
                         n = 1;
@@ -403,7 +403,7 @@ static void print_escaped(struct buf *out, const char *text, bool quoted)
 static void print_sample(
         struct buf *out, const struct series *s, const char *suffix, const char *le, double value)
 {
-        const struct family *f = s->family;
+        const struct metrics_family *f = s->family;
         const char *sep = "{", *v = key_of(s);
         char text[NUMBER_LEN];
 
@@ -426,14 +426,14 @@ static void print_sample(
         if (f->n_labels > 0 || le)
                 buf_addc(out, '}');
         buf_addc(out, ' ');
-        buf_adds(out, number(value, text));
+        buf_adds(out, format_number(value, text));
         buf_addc(out, '\n');
 }
 
 static void print_series(struct buf *out, const struct series *s)
 {
-        const struct family *f = s->family;
-        uint64_t below = 0;
+        const struct metrics_family *f = s->family;
+        uint64_t cumulative = 0;
         char le[NUMBER_LEN];
 
         if (f->type != METRIC_HISTOGRAM) {
@@ -441,15 +441,15 @@ static void print_series(struct buf *out, const struct series *s)
                 return;
         }
         for (size_t i = 0; i <= f->n_bounds; i++) {
-                below += atomic_load_explicit(&s->buckets[i], memory_order_relaxed);
-                print_sample(out, s, "_bucket", i < f->n_bounds ? number(f->bounds[i], le) : "+Inf",
-                        (double)below);
+                cumulative += atomic_load_explicit(&s->buckets[i], memory_order_relaxed);
+                print_sample(out, s, "_bucket", i < f->n_bounds ? format_number(f->bounds[i], le) : "+Inf",
+                        (double)cumulative);
         }
         print_sample(out, s, "_sum", NULL, atomic_load_explicit(&s->value, memory_order_relaxed));
-        print_sample(out, s, "_count", NULL, (double)below); /* The count always equals the +Inf bucket. */
+        print_sample(out, s, "_count", NULL, (double)cumulative); /* The count always equals the +Inf bucket. */
 }
 
-static void print_head(struct buf *out, const struct family *f)
+static void print_family_header(struct buf *out, const struct metrics_family *f)
 {
         static const char *const types[] = { "counter", "gauge", "histogram" };
 
@@ -466,7 +466,7 @@ static void print_head(struct buf *out, const struct family *f)
 
 /* Prints up to PRINT_BATCH series: from the start if *@first is set, otherwise after the key in @last.
  * Returns true if more series remain, and then stores the last printed key in @last. */
-static bool print_batch(struct buf *out, struct family *f, struct buf *last, bool *first)
+static bool print_batch(struct buf *out, struct metrics_family *f, struct buf *last, bool *first)
 {
         bool equal = false, more;
         size_t at = 0, end;
@@ -475,7 +475,7 @@ static bool print_batch(struct buf *out, struct family *f, struct buf *last, boo
         if (!*first)
                 at = table_find(f, last->p, last->len, &equal) + equal;
         if (*first && (f->n_series > 0 || f->n_labels == 0))
-                print_head(out, f);
+                print_family_header(out, f);
         *first = false;
         end = MIN(at + PRINT_BATCH, f->n_series);
         more = end < f->n_series;
@@ -494,7 +494,7 @@ static bool print_batch(struct buf *out, struct family *f, struct buf *last, boo
 void metrics_print(struct metrics *m, struct buf *out)
 {
         CLEANUP(buf_fini) struct buf last = BUF_INIT;
-        struct family *f;
+        struct metrics_family *f;
 
         pthread_mutex_lock(&m->lock);
         f = m->families;

@@ -10,7 +10,7 @@
 #include "common/base/buf.h"
 
 struct metrics;
-struct family;
+struct metrics_family;
 struct series;
 
 enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
@@ -23,15 +23,15 @@ DEFINE_CLEANUP(struct metrics, metrics_free);
  * of label names in output order, or NULL for no labels. @bounds holds the ascending bucket upper bounds of a
  * histogram, without +Inf. All strings must be static. Returns NULL if out of memory or if the name is
  * already registered with another type. */
-struct family *metrics_family(struct metrics *m, enum metric_type type, const char *name, const char *help,
+struct metrics_family *metrics_family(struct metrics *m, enum metric_type type, const char *name, const char *help,
         const char *const *labels, const double *bounds, size_t n_bounds);
 
 /* Returns the series with the given label values, and creates the series if needed. @values is
  * NULL-terminated, has one entry per label name, and is copied. Returns NULL if out of memory, if the family
  * would exceed 20,000 series, or if @f is NULL. */
-struct series *metrics_series(struct family *f, const char *const *values);
+struct series *metrics_series(struct metrics_family *f, const char *const *values);
 /* Removes the series with the given label values. Does nothing if there is no such series. */
-void metrics_remove(struct family *f, const char *const *values);
+void metrics_remove(struct metrics_family *f, const char *const *values);
 
 /* The series_* functions accept a NULL series and then do nothing. */
 void series_add(struct series *s, double by); /* For a counter, @by must be >= 0. */

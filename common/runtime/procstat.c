@@ -50,7 +50,7 @@ static int count_fds(void)
         return n - 1; /* Exclude the descriptor of the directory itself. */
 }
 
-static double seconds(clockid_t clock)
+static double clock_seconds(clockid_t clock)
 {
         struct timespec t = { 0 };
 
@@ -58,9 +58,9 @@ static double seconds(clockid_t clock)
         return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-static struct series *make(struct metrics *reg, enum metric_type type, const char *name, const char *help)
+static struct series *register_series(struct metrics *reg, enum metric_type type, const char *name, const char *help)
 {
-        struct family *f = metrics_family(reg, type, name, help, NULL, NULL, 0);
+        struct metrics_family *f = metrics_family(reg, type, name, help, NULL, NULL, 0);
 
         return f ? metrics_series(f, NULL) : NULL;
 }
@@ -70,29 +70,29 @@ void procstat_init(struct procstat *p, struct metrics *reg)
         char text[1024];
 
         p->resident =
-                make(reg, METRIC_GAUGE, "process_resident_memory_bytes", "Resident memory size in bytes.");
-        p->virtual = make(reg, METRIC_GAUGE, "process_virtual_memory_bytes", "Virtual memory size in bytes.");
-        p->open_fds = make(reg, METRIC_GAUGE, "process_open_fds", "Number of open file descriptors.");
-        p->max_fds = make(reg, METRIC_GAUGE, "process_max_fds", "Maximum number of open file descriptors.");
-        p->cpu = make(reg, METRIC_COUNTER, "process_cpu_seconds_total",
+                register_series(reg, METRIC_GAUGE, "process_resident_memory_bytes", "Resident memory size in bytes.");
+        p->virtual = register_series(reg, METRIC_GAUGE, "process_virtual_memory_bytes", "Virtual memory size in bytes.");
+        p->open_fds = register_series(reg, METRIC_GAUGE, "process_open_fds", "Number of open file descriptors.");
+        p->max_fds = register_series(reg, METRIC_GAUGE, "process_max_fds", "Maximum number of open file descriptors.");
+        p->cpu = register_series(reg, METRIC_COUNTER, "process_cpu_seconds_total",
                 "Total user and system CPU time spent in seconds.");
-        p->start = make(reg, METRIC_GAUGE, "process_start_time_seconds",
+        p->start = register_series(reg, METRIC_GAUGE, "process_start_time_seconds",
                 "Start time of the process since unix epoch in seconds.");
         if (read_proc("/proc/self/stat", text, sizeof(text)))
                 series_set(p->start,
-                        seconds(CLOCK_REALTIME) - seconds(CLOCK_BOOTTIME) +
+                        clock_seconds(CLOCK_REALTIME) - clock_seconds(CLOCK_BOOTTIME) +
                                 (double)stat_field(text, 22) / (double)sysconf(_SC_CLK_TCK));
 }
 
-static bool memory(uint64_t *ret_virtual, uint64_t *ret_resident)
+static bool read_memory_usage(uint64_t *ret_virtual, uint64_t *ret_resident)
 {
         uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
-        char text[128], *rest;
+        char text[128], *cursor;
 
         if (!read_proc("/proc/self/statm", text, sizeof(text)))
                 return false;
-        *ret_virtual = strtoull(text, &rest, 10) * page;
-        *ret_resident = strtoull(rest, NULL, 10) * page;
+        *ret_virtual = strtoull(text, &cursor, 10) * page;
+        *ret_resident = strtoull(cursor, NULL, 10) * page;
         return true;
 }
 
@@ -100,24 +100,24 @@ uint64_t procstat_resident(void)
 {
         uint64_t virtual, resident;
 
-        return memory(&virtual, &resident) ? resident : 0;
+        return read_memory_usage(&virtual, &resident) ? resident : 0;
 }
 
 void procstat_update(const struct procstat *p)
 {
         struct rlimit files;
-        struct rusage use;
+        struct rusage usage;
         uint64_t virtual, resident;
 
-        if (memory(&virtual, &resident)) {
+        if (read_memory_usage(&virtual, &resident)) {
                 series_set(p->virtual, (double)virtual);
                 series_set(p->resident, (double)resident);
         }
         series_set(p->open_fds, count_fds());
         if (getrlimit(RLIMIT_NOFILE, &files) == 0)
                 series_set(p->max_fds, (double)files.rlim_cur);
-        if (getrusage(RUSAGE_SELF, &use) == 0)
+        if (getrusage(RUSAGE_SELF, &usage) == 0)
                 series_set(p->cpu,
-                        (double)(use.ru_utime.tv_sec + use.ru_stime.tv_sec) +
-                                (double)(use.ru_utime.tv_usec + use.ru_stime.tv_usec) / 1e6);
+                        (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
+                                (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
 }

@@ -9,7 +9,7 @@
 #define PORT_PLAIN      7472
 #define PORT_PLAIN_TEXT "7472"
 
-static const void *field(const void *options, const struct flag_set *set, const char *name)
+static const void *option_field(const void *options, const struct flag_set *set, const char *name)
 {
         for (size_t i = 0; i < set->n_defs; i++)
                 if (strcmp(set->defs[i].name, name) == 0)
@@ -22,9 +22,9 @@ int progflags_parse(struct flags_result *ret, void *options, const struct flag_s
         char *const *argv, struct err *e)
 {
         struct flag_def defs[FLAGS_MAX];
-        const struct flag_set again = { .defs = defs, .n_defs = set->n_defs, .env = set->env };
-        const int *port = field(options, set, "port");
-        const bool *plain = field(options, set, "metrics-plain-http");
+        const struct flag_set adjusted_set = { .defs = defs, .n_defs = set->n_defs, .env = set->env };
+        const int *port = option_field(options, set, "port");
+        const bool *plain = option_field(options, set, "metrics-plain-http");
         int r = flags_parse(ret, options, set, argc, argv, e);
         bool was_plain;
 
@@ -40,5 +40,5 @@ int progflags_parse(struct flags_result *ret, void *options, const struct flag_s
                 if (!was_plain && strcmp(defs[i].name, "metrics-plain-http") == 0)
                         defs[i].default_value = "true";
         }
-        return flags_parse(ret, options, &again, argc, argv, e);
+        return flags_parse(ret, options, &adjusted_set, argc, argv, e);
 }

@@ -4,30 +4,30 @@
 
 #include <signal.h>
 
-static void on_signal(uv_signal_t *h, int number)
+static void on_signal(uv_signal_t *h, int signum)
 {
-        struct stop *s = h->data;
+        struct signals *s = h->data;
 
-        s->on_stop(s->ctx, number);
+        s->on_stop(s->ctx, signum);
 }
 
-int stop_start(struct stop *s, uv_loop_t *loop, void (*on_stop)(void *ctx, int number), void *ctx)
+int signals_start(struct signals *s, uv_loop_t *loop, void (*on_stop)(void *ctx, int signum), void *ctx)
 {
-        static const int numbers[ARRAY_LEN(s->v)] = { SIGTERM, SIGINT, SIGQUIT };
+        static const int numbers[ARRAY_LEN(s->handles)] = { SIGTERM, SIGINT, SIGQUIT };
         int r = 0;
 
-        *s = (struct stop){ .on_stop = on_stop, .ctx = ctx };
-        for (size_t i = 0; i < ARRAY_LEN(s->v); i++) {
-                (void)uv_signal_init(loop, &s->v[i]); /* Can fail only if uv_loop_init() failed. */
-                s->v[i].data = s;
+        *s = (struct signals){ .on_stop = on_stop, .ctx = ctx };
+        for (size_t i = 0; i < ARRAY_LEN(s->handles); i++) {
+                (void)uv_signal_init(loop, &s->handles[i]); /* Can fail only if uv_loop_init() failed. */
+                s->handles[i].data = s;
                 if (r == 0)
-                        r = uv_signal_start(&s->v[i], on_signal, numbers[i]);
+                        r = uv_signal_start(&s->handles[i], on_signal, numbers[i]);
         }
         return r;
 }
 
-void stop_close(struct stop *s)
+void signals_close(struct signals *s)
 {
-        for (size_t i = 0; i < ARRAY_LEN(s->v); i++)
-                uv_close((uv_handle_t *)&s->v[i], NULL);
+        for (size_t i = 0; i < ARRAY_LEN(s->handles); i++)
+                uv_close((uv_handle_t *)&s->handles[i], NULL);
 }

@@ -6,13 +6,13 @@
 
 #include "common/base/base.h"
 
-struct stop {
-        uv_signal_t v[3];
-        void (*on_stop)(void *ctx, int number);
+struct signals {
+        uv_signal_t handles[3];
+        void (*on_stop)(void *ctx, int signum);
         void *ctx;
 };
 
 /* Installs the handlers. Returns 0 or a libuv error code. In both cases the caller must call signals_close()
  * and then run the loop once more. */
-int stop_start(struct stop *s, uv_loop_t *loop, void (*on_stop)(void *ctx, int number), void *ctx) MUST_CHECK;
-void stop_close(struct stop *s);
+int signals_start(struct signals *s, uv_loop_t *loop, void (*on_stop)(void *ctx, int signum), void *ctx) MUST_CHECK;
+void signals_close(struct signals *s);

@@ -70,7 +70,7 @@ static struct series *of_service(struct metrics *m, enum metric_type type, const
         static const char *const of_controller[] = { "controller", NULL };
         static const char *const of_queue[] = { "controller", "name", NULL };
         bool is_queue = strncmp(name, "workqueue", strlen("workqueue")) == 0;
-        struct family *f = metrics_family(m, type, name, help, is_queue ? of_queue : of_controller,
+        struct metrics_family *f = metrics_family(m, type, name, help, is_queue ? of_queue : of_controller,
                 reconcile_bounds, ARRAY_LEN(reconcile_bounds));
 
         return metrics_with(f, "service", is_queue ? "service" : NULL);
@@ -80,7 +80,7 @@ static void init_theirs(struct tally *t, struct metrics *m, unsigned max_writing
 {
         static const char *const labels[] = { "controller", "result", NULL };
         static const char *const results[TALLY_RESULTS] = { "success", "error", "requeue", "requeue_after" };
-        struct family *f = metrics_family(m, METRIC_COUNTER, "controller_runtime_reconcile_total",
+        struct metrics_family *f = metrics_family(m, METRIC_COUNTER, "controller_runtime_reconcile_total",
                 "Looks at Services by how they ended.", labels, NULL, 0);
 
         for (int i = 0; i < TALLY_RESULTS; i++)

@@ -14,7 +14,7 @@ struct tally { /* A zeroed struct is valid and exports nothing. */
                 struct series *series;
         } words[TALLY_WORDS];
         int n_words;
-        struct family *pending;
+        struct metrics_family *pending;
         struct series *depth, *plans, *plan_errors, *flips, *reconcile;
         /* Metrics with the names of controller-runtime and client-go, which existing MetalLB dashboards
          * query. */

@@ -31,7 +31,7 @@ struct poolstatus {
         struct poolstatus_conf conf;
         struct keeper *keeper;
         struct tree all; /* Ordered by pool name. */
-        struct family *families[N_GAUGES];
+        struct metrics_family *families[N_GAUGES];
         struct series *stale;
         /* on_errors_changed() has been called. The first update always calls it, even if there are no
          * pools. */

@@ -66,7 +66,7 @@ struct writer {
         struct backoff pause;
         uint64_t pause_until_ms;
         struct patching patching[RESOURCE_MAX];
-        struct family *results;
+        struct metrics_family *results;
         bool stopped, closing, timer_closed;
         void (*closed)(void *ctx);
         void *closed_ctx;

@@ -71,7 +71,7 @@ struct webhook {
         struct awaited awaited[AWAITED_MAX];
         size_t n_awaited;
         struct log_limit say;
-        struct family *m_requests, *m_latency;
+        struct metrics_family *m_requests, *m_latency;
         bool closing;
         unsigned n_open;
         void (*closed)(void *ctx);

@@ -756,7 +756,7 @@ static void open_metrics(struct control *c, struct metrics *reg)
         };
 
         for (size_t i = 0; i < ARRAY_LEN(families); i++) {
-                struct family *f = metrics_family(
+                struct metrics_family *f = metrics_family(
                         reg, families[i].type, families[i].name, families[i].help, NULL, NULL, 0);
                 struct series **at = (struct series **)(void *)((char *)c + families[i].at);
 

@@ -26,7 +26,7 @@ enum { ASKED, MINE, ELSEWHERE, N_FATES };
 struct boot {
         struct boot_conf conf;
         char *path, *next_path, *node;
-        struct family *fates; /* The metric metallb_speaker_saved_addresses. */
+        struct metrics_family *fates; /* The metric metallb_speaker_saved_addresses. */
         struct series *is_on;
         enum state state;
         /* The parsed state file, kept until the CONVERGED phase; NULL if there is none. */

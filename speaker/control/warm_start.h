@@ -29,7 +29,7 @@ struct boot_conf { /* Copied by warm_start_new(), including the strings. */
         uint32_t wait_ms, save_ms; /* 0 selects WARM_START_WAIT_MS and WARM_START_SAVE_MS respectively. */
         const char *node; /* This node's name. A file written on another node is ignored. */
         struct metrics *reg;
-        struct family *announced; /* The metric metallb_speaker_announced; borrowed. */
+        struct metrics_family *announced; /* The metric metallb_speaker_announced; borrowed. */
         /* Takes ownership of a sealed desired set and sends the set to the dataplane thread. */
         void (*post)(void *ctx, struct desired *d);
         /* Must call state_file_add() for every VIP that this node announces. */

@@ -33,7 +33,7 @@ static struct series *alone(struct metrics *reg, enum metric_type type, const ch
 
 void wirestat_init(struct wirestat *s, struct metrics *reg)
 {
-        struct family *drops;
+        struct metrics_family *drops;
 
         *s = (struct wirestat){ .requests = NULL };
         if (!reg)

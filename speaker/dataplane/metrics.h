@@ -28,8 +28,8 @@ enum wire_drop {
 };
 
 struct wirestat {
-        struct family *requests, *responses, *gratuitous, *conflicts; /* Labeled by IP address. */
-        struct family *links, *selftests;
+        struct metrics_family *requests, *responses, *gratuitous, *conflicts; /* Labeled by IP address. */
+        struct metrics_family *links, *selftests;
         struct series *drops[2][WIRE_DROPS]; /* Indexed by [is IPv6][reason]. */
         struct series *latency, *stall, *reopened, *lost, *owned, *shared;
         double stall_max_s;

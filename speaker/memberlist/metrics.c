@@ -29,7 +29,7 @@ static const char *const by_reason[] = { "reason", NULL };
 static const char *const by_state[] = { "state", NULL };
 static const char *const by_result[] = { "result", NULL };
 
-static struct family *family(struct gossip *g, enum metric_type type, const char *name, const char *help,
+static struct metrics_family *family(struct gossip *g, enum metric_type type, const char *name, const char *help,
         const char *const *labels)
 {
         return metrics_family(g->stat.reg, type, name, help, labels, NULL, 0);
@@ -44,7 +44,7 @@ static void init_traffic(struct gossip *g)
 {
         static const char *const directions[] = { "in", "out" }, *const transports[] = { "udp", "tcp" };
         struct gossip_stat *s = &g->stat;
-        struct family *f = family(g, METRIC_COUNTER, "metallb_memberlist_messages_total",
+        struct metrics_family *f = family(g, METRIC_COUNTER, "metallb_memberlist_messages_total",
                 "Messages of the ring, those inside compounds one by one", by_type);
 
         for (int d = 0; d < 2; d++)
@@ -70,7 +70,7 @@ void gossip_stat_init(struct gossip *g)
 {
         static const char *const states[] = { "alive", "suspect", "dead", "left" };
         struct gossip_stat *s = &g->stat;
-        struct family *f;
+        struct metrics_family *f;
 
         s->reg = g->conf.reg;
         if (!s->reg)

@@ -14,7 +14,7 @@ void dutyreport_init(struct dutyreport *r, const char *node, struct metrics *reg
         static const char *const cause[] = { "cause", NULL }, *const none[] = { NULL };
         static const double seconds[] = { 0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.6, 1, 2, 5, 10, 30 };
         static const double gaps[] = { 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 5, 30 };
-        struct family *f;
+        struct metrics_family *f;
 
         *r = (struct dutyreport){ .node = node };
         r->taken = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_taken_total",

@@ -13,7 +13,7 @@ struct dutyreport {
         const char *node; /* Name of this node; borrowed. */
         /* Borrowed, and may be set after initialization. If NULL, no events are recorded. */
         struct events *events;
-        struct family *taken, *lost, *held; /* Counters labeled by cause. */
+        struct metrics_family *taken, *lost, *held; /* Counters labeled by cause. */
         struct series *conflicts, *detection, *takeover, *handover, *wrong;
         struct ip *wrong_ips; /* The VIPs that failed the self-test at the last report; owned. */
         size_t n_wrong;

@@ -9,9 +9,9 @@
 struct report {
         const char *node; /* Name of this node; borrowed. */
         struct events *events; /* Borrowed. If NULL, no events are recorded. */
-        struct family *announced; /* The metallb_speaker_announced gauge. */
-        struct family *addresses, *candidates;
-        struct family *withdrawn; /* Counter labeled by reason. */
+        struct metrics_family *announced; /* The metallb_speaker_announced gauge. */
+        struct metrics_family *addresses, *candidates;
+        struct metrics_family *withdrawn; /* Counter labeled by reason. */
 };
 
 /* Registers the metric families. No cleanup is needed. The events field may be set afterwards. */

@@ -130,7 +130,7 @@ void owner_stop(struct owner *o)
 double owner_counted(struct owner *o, const char *family, const char *label, const char *value)
 {
         const char *labels[] = { label, NULL };
-        struct family *f = metrics_family(o->reg, METRIC_COUNTER, family, "", label ? labels : NULL, NULL, 0);
+        struct metrics_family *f = metrics_family(o->reg, METRIC_COUNTER, family, "", label ? labels : NULL, NULL, 0);
 
         return series_value(metrics_series(f, label ? (const char *const[]){ value, NULL } : NULL));
 }

@@ -20,10 +20,10 @@ START_TEST(what_grew_is_given_back)
                 { 8 * M, true }, { 8 * M, false },
                 { 8 * M, false }, /* All trimmed memory was needed again. */
                 { 100 * M, false }, { 90 * M, true }, { 20 * M, false }, { 5 * M, false } };
-        struct trim t = { .given = false };
+        struct memtrim t = { .just_trimmed = false };
 
         for (size_t i = 0; i < ARRAY_LEN(looks); i++)
-                ck_assert_msg(trim_is_due(&t, looks[i].resident) == looks[i].due, "look %zu", i);
+                ck_assert_msg(memtrim_is_due(&t, looks[i].resident) == looks[i].due, "look %zu", i);
 }
 END_TEST
 
@@ -47,7 +47,7 @@ START_TEST(what_a_file_has_need_not_be_held)
         ck_assert_uint_eq(read_many(), 16);
         before = procstat_resident();
         ck_assert_uint_gt(before, sizeof(many));
-        trim_now();
+        memtrim_now();
         ck_assert_uint_lt(procstat_resident(), before - sizeof(many) / 2);
         ck_assert_uint_eq(read_many(), 16);
 }
@@ -67,18 +67,18 @@ START_TEST(by_the_loop)
 {
         unsigned n = 0;
         uv_timer_t work;
-        struct trim t;
+        struct memtrim t;
         uv_loop_t loop;
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        trim_start(&t, &loop, count, &n);
+        memtrim_start(&t, &loop, count, &n);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_NOWAIT), 0); /* The timer does not keep the loop alive. */
         ck_assert_int_eq(uv_timer_init(&loop, &work), 0);
-        ck_assert_int_eq(uv_timer_start(&work, nothing, 5 * TRIM_EVERY_MS + TRIM_EVERY_MS / 2, 0), 0);
+        ck_assert_int_eq(uv_timer_start(&work, nothing, 5 * MEMTRIM_INTERVAL_MS + MEMTRIM_INTERVAL_MS / 2, 0), 0);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_uint_eq(n, 5);
         uv_close((uv_handle_t *)&work, NULL);
-        trim_close(&t);
+        memtrim_close(&t);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }

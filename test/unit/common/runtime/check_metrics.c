@@ -97,7 +97,7 @@ END_TEST
 START_TEST(sorts_families_and_series)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
-        struct family *b, *a;
+        struct metrics_family *b, *a;
 
         ck_assert_int_eq(metrics_new(&m), 0);
         b = metrics_family(m, METRIC_GAUGE, "metallb_b", "Second.", two, NULL, 0);
@@ -180,7 +180,7 @@ END_TEST
 START_TEST(same_name_same_handle)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
-        struct family *f;
+        struct metrics_family *f;
 
         ck_assert_int_eq(metrics_new(&m), 0);
         f = metrics_family(m, METRIC_GAUGE, "g", "G.", one, NULL, 0);
@@ -197,7 +197,7 @@ END_TEST
 START_TEST(removes)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
-        struct family *f;
+        struct metrics_family *f;
 
         ck_assert_int_eq(metrics_new(&m), 0);
         f = metrics_family(m, METRIC_GAUGE, "g", "G.", one, NULL, 0);
@@ -238,7 +238,7 @@ START_TEST(many_series_print_in_order)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT, want = BUF_INIT;
-        struct family *f;
+        struct metrics_family *f;
 
         ck_assert_int_eq(metrics_new(&m), 0);
         f = metrics_family(m, METRIC_GAUGE, "g", "G.", one, NULL, 0);
@@ -258,7 +258,7 @@ END_TEST
 START_TEST(series_are_bounded)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
-        struct family *f;
+        struct metrics_family *f;
         char name[16];
 
         ck_assert_int_eq(metrics_new(&m), 0);
@@ -278,7 +278,7 @@ START_TEST(page_limit_is_reported)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct family *f;
+        struct metrics_family *f;
         char name[16];
 
         ck_assert_int_eq(metrics_new(&m), 0);
@@ -297,7 +297,7 @@ static int use_all(void)
 {
         CLEANUP(metrics_freep) struct metrics *m = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct family *f;
+        struct metrics_family *f;
         int r = metrics_new(&m);
 
         if (r < 0)
@@ -330,7 +330,7 @@ END_TEST
 
 struct shared {
         struct metrics *m;
-        struct family *counts, *churn, *times;
+        struct metrics_family *counts, *churn, *times;
         struct series *count;
 };
 

@@ -14,18 +14,18 @@ static void on_signal(void *ctx, int number)
 START_TEST(each_of_them)
 {
         static const int numbers[] = { SIGTERM, SIGINT, SIGQUIT };
-        struct stop s;
+        struct signals s;
         uv_loop_t loop;
         int got = 0;
 
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(stop_start(&s, &loop, on_signal, &got), 0);
+        ck_assert_int_eq(signals_start(&s, &loop, on_signal, &got), 0);
         for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
                 ck_assert_int_eq(raise(numbers[i]), 0);
                 while (got != numbers[i])
                         (void)uv_run(&loop, UV_RUN_ONCE);
         }
-        stop_close(&s);
+        signals_close(&s);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
 }

@@ -19,7 +19,7 @@ struct rig {
         uv_loop_t loop;
         struct boot *boot;
         struct metrics *reg;
-        struct family *announced;
+        struct metrics_family *announced;
         struct view *view;
         struct members members;
         char folder[32], path[64];
