@@ -31,41 +31,41 @@
 #include "controller/webhook/server.h"
 
 #define DRAIN_MS   2000 /* Shutdown: time allowed for writes in flight. */
-#define RELEASE_MS 1600 /* Shutdown: time allowed for releasing the Lease, after the writes. */
-#define EVENTS_MS  5000 /* Shutdown: time allowed for flushing events, counted from the first signal. */
-#define DRAIN_STEP 10
+#define LEASE_RELEASE_MS 1600 /* Shutdown: time allowed for releasing the Lease, after the writes. */
+#define EVENT_FLUSH_MS  5000 /* Shutdown: time allowed for flushing events, counted from the first signal. */
+#define DRAIN_POLL_MS 10
 /* Delay before checking for unsupported BGP objects and other controllers, so that the main work starts
  * first. */
-#define INERT_MS 5000
-#define IN_POD   "/var/run/secrets/kubernetes.io/serviceaccount"
+#define BACKGROUND_CHECK_DELAY_MS 5000
+#define SERVICE_ACCOUNT_DIR   "/var/run/secrets/kubernetes.io/serviceaccount"
 
 struct controller {
-        struct options opt;
+        struct controller_options opt;
         struct kube_conf kube_conf;
         struct tlsopt tls;
         char identity[256];
         uv_loop_t loop;
-        struct signals stop;
-        struct memtrim trim;
+        struct signals signals;
+        struct memtrim memtrim;
         uv_timer_t timer; /* Polls during shutdown, and retries a term that failed to start. */
-        uint64_t ending_ms, release_until_ms;
+        uint64_t shutdown_start_ms, release_until_ms;
         struct metrics *metrics;
         struct kube *kube;
         struct events *events;
         struct telemetry *telemetry;
-        struct secret *secret;
+        struct secret *memberlist_secret;
         struct ownpod *ownpod;
-        struct leader *leader;
+        struct leader *elector;
         struct confstate *confstate;
-        struct reconcile *reconcile;
-        struct inert *inert;
-        struct beside *beside;
+        struct manager *manager;
+        struct inert *bgp_unsupported;
+        struct beside *other_controllers;
         struct webhook *webhook;
-        char dns[512]; /* DNS name of the webhook Service. */
-        char uid[64]; /* UID of the controller's Pod; "" while unknown. */
-        unsigned term_open; /* Number of components of the term that are still closing. */
+        char webhook_dns_name[512]; /* DNS name of the webhook Service. */
+        char pod_uid[64]; /* UID of the controller's Pod; "" while unknown. */
+        unsigned n_term_closing; /* Number of components of the term that are still closing. */
         unsigned n_open; /* Number of other components that are still closing at shutdown. */
-        bool ending, releasing, released, closing;
+        bool shutting_down, releasing_lease, lease_released, closing;
 };
 
 static void term_begin(struct controller *c);
@@ -77,37 +77,37 @@ static void on_term_closed(void *ctx)
 {
         struct controller *c = ctx;
 
-        if (--c->term_open > 0)
+        if (--c->n_term_closing > 0)
                 return;
         /* The caches of the term were most of the heap, so return that memory to the system. */
         (void)malloc_trim(0);
         if (c->closing)
                 close_all(c);
-        else if (c->leader && leader_is_leading(c->leader))
+        else if (c->elector && leader_is_leading(c->elector))
                 term_begin(c);
 }
 
 static void term_end(struct controller *c)
 {
-        c->term_open += c->reconcile ? 1 : 0;
-        c->term_open += c->confstate ? 1 : 0;
-        c->term_open += c->inert ? 1 : 0;
-        c->term_open += c->beside ? 1 : 0;
-        if (c->reconcile)
-                reconcile_close(TAKE(c->reconcile), on_term_closed, c);
+        c->n_term_closing += c->manager ? 1 : 0;
+        c->n_term_closing += c->confstate ? 1 : 0;
+        c->n_term_closing += c->bgp_unsupported ? 1 : 0;
+        c->n_term_closing += c->other_controllers ? 1 : 0;
+        if (c->manager)
+                manager_close(TAKE(c->manager), on_term_closed, c);
         if (c->confstate)
                 confstate_close(TAKE(c->confstate), on_term_closed, c);
-        if (c->inert)
-                inert_close(TAKE(c->inert), on_term_closed, c);
-        if (c->beside)
-                beside_close(TAKE(c->beside), on_term_closed, c);
+        if (c->bgp_unsupported)
+                inert_close(TAKE(c->bgp_unsupported), on_term_closed, c);
+        if (c->other_controllers)
+                beside_close(TAKE(c->other_controllers), on_term_closed, c);
 }
 
 static bool may_write(void *ctx, unsigned for_ms)
 {
         const struct controller *c = ctx;
 
-        return leader_may_write(c->leader, for_ms);
+        return leader_may_write(c->elector, for_ms);
 }
 
 static void on_timer(uv_timer_t *t);
@@ -115,35 +115,35 @@ static void on_timer(uv_timer_t *t);
 static int confstate_begin(struct controller *c)
 {
         const struct confstate_conf conf = {
-                .kube = c->kube, .ns = c->opt.ns, .skips_validation = c->opt.webhook_mode == WEBHOOK_ONLY
+                .kube = c->kube, .ns = c->opt.ns, .skips_validation = c->opt.webhook_mode == CONTROLLER_WEBHOOK_ONLY
         };
         int r = confstate_new(&c->confstate, &c->loop, &conf);
 
-        if (r == 0 && c->uid[0] != '\0')
-                confstate_set_owner(c->confstate, c->opt.pod_name, c->uid);
+        if (r == 0 && c->pod_uid[0] != '\0')
+                confstate_set_owner(c->confstate, c->opt.pod_name, c->pod_uid);
         /* Record in the ConfigurationState that the Lease decides leadership, for replicas that lack the
          * permission to use Leases. */
-        if (r == 0 && c->leader && leader_has_lease(c->leader))
+        if (r == 0 && c->elector && leader_has_lease(c->elector))
                 confstate_annotate(c->confstate, LOCKS_ANNOTATION, LOCKS_BY_LEASE);
         return r;
 }
 
-static int beside_begin(struct controller *c)
+static int other_controllers_begin(struct controller *c)
 {
         const struct beside_conf conf = { .kube = c->kube,
                 .events = c->events,
                 .reg = c->metrics,
                 .ns = c->opt.ns,
                 .pod = c->identity, /* In a Pod, the identity is the Pod's name. */
-                .uid = c->uid,
-                .first_ms = INERT_MS };
+                .uid = c->pod_uid,
+                .first_ms = BACKGROUND_CHECK_DELAY_MS };
 
-        return beside_new(&c->beside, &conf);
+        return beside_new(&c->other_controllers, &conf);
 }
 
 static void term_begin(struct controller *c)
 {
-        struct reconcile_conf conf = { .kube = c->kube,
+        struct manager_conf conf = { .kube = c->kube,
                 .events = c->events,
                 .ns = c->opt.ns,
                 .lb_class = c->opt.lb_class,
@@ -152,18 +152,18 @@ static void term_begin(struct controller *c)
                 .ctx = c };
         int r;
 
-        if (c->ending || c->reconcile || c->term_open > 0)
+        if (c->shutting_down || c->manager || c->n_term_closing > 0)
                 return;
         r = uv_random(NULL, NULL, &conf.seed, sizeof(conf.seed), 0, NULL);
         if (r == 0)
                 r = confstate_begin(c);
         conf.confstate = c->confstate;
         if (r == 0)
-                r = reconcile_new(&c->reconcile, &conf);
+                r = manager_new(&c->manager, &conf);
         if (r == 0)
-                r = inert_new(&c->inert, c->kube, c->events, c->opt.ns, INERT_MS);
+                r = inert_new(&c->bgp_unsupported, c->kube, c->events, c->opt.ns, BACKGROUND_CHECK_DELAY_MS);
         if (r == 0)
-                r = beside_begin(c);
+                r = other_controllers_begin(c);
         if (r == 0)
                 return;
         log_error("cannot begin to work, retrying", F_ERR(r));
@@ -171,7 +171,7 @@ static void term_begin(struct controller *c)
         uv_timer_start(&c->timer, on_timer, 1000, 0);
 }
 
-static void on_lead(void *ctx, bool leading)
+static void on_leadership_change(void *ctx, bool leading)
 {
         struct controller *c = ctx;
 
@@ -187,38 +187,38 @@ static void on_own_pod(void *ctx, const char *uid)
 
         if (!uid)
                 return; /* The lookup keeps retrying. */
-        (void)snprintf(c->uid, sizeof(c->uid), "%s", uid);
+        (void)snprintf(c->pod_uid, sizeof(c->pod_uid), "%s", uid);
         if (c->confstate)
-                confstate_set_owner(c->confstate, c->opt.pod_name, c->uid);
+                confstate_set_owner(c->confstate, c->opt.pod_name, c->pod_uid);
 }
 
 /* ---- readiness ---- */
 
-static bool is_ready(void *ctx, struct buf *why)
+static bool is_ready(void *ctx, struct buf *reason)
 {
         struct controller *c = ctx;
 
-        if (c->ending) {
-                buf_adds(why, "ending");
+        if (c->shutting_down) {
+                buf_adds(reason, "ending");
                 return false;
         }
-        if (c->webhook && !webhook_is_ready(c->webhook, why))
+        if (c->webhook && !webhook_is_ready(c->webhook, reason))
                 return false;
-        if (c->opt.webhook_mode == WEBHOOK_ONLY)
+        if (c->opt.webhook_mode == CONTROLLER_WEBHOOK_ONLY)
                 return true;
-        if (!leader_is_well(c->leader)) {
-                buf_adds(why, "the API server does not answer");
+        if (!leader_is_well(c->elector)) {
+                buf_adds(reason, "the API server does not answer");
                 return false;
         }
-        if (!leader_is_leading(c->leader)) {
-                buf_adds(why, leader_words(c->leader));
-                return strncmp(leader_words(c->leader), "standby", strlen("standby")) == 0;
+        if (!leader_is_leading(c->elector)) {
+                buf_adds(reason, leader_words(c->elector));
+                return strncmp(leader_words(c->elector), "standby", strlen("standby")) == 0;
         }
-        if (!c->reconcile) {
-                buf_adds(why, "beginning to lead");
+        if (!c->manager) {
+                buf_adds(reason, "beginning to lead");
                 return false;
         }
-        return reconcile_is_ready(c->reconcile, why);
+        return manager_is_ready(c->manager, reason);
 }
 
 /* ---- shutdown ---- */
@@ -229,11 +229,11 @@ static void on_kube_closed(void *ctx)
 
         c->kube = NULL;
         uv_close((uv_handle_t *)&c->timer, NULL);
-        memtrim_close(&c->trim);
-        signals_close(&c->stop);
+        memtrim_close(&c->memtrim);
+        signals_close(&c->signals);
 }
 
-static void on_part_closed(void *ctx)
+static void on_child_closed(void *ctx)
 {
         struct controller *c = ctx;
 
@@ -245,21 +245,21 @@ static void on_part_closed(void *ctx)
 static void close_all(struct controller *c)
 {
         c->n_open = 1;
-        c->n_open += (c->telemetry ? 1 : 0) + (c->secret ? 1 : 0) + (c->ownpod ? 1 : 0) +
-                (c->leader ? 1 : 0) + (c->events ? 1 : 0) + (c->webhook ? 1 : 0);
+        c->n_open += (c->telemetry ? 1 : 0) + (c->memberlist_secret ? 1 : 0) + (c->ownpod ? 1 : 0) +
+                (c->elector ? 1 : 0) + (c->events ? 1 : 0) + (c->webhook ? 1 : 0);
         if (c->telemetry)
-                telemetry_close(TAKE(c->telemetry), on_part_closed, c);
+                telemetry_close(TAKE(c->telemetry), on_child_closed, c);
         if (c->webhook)
-                webhook_close(TAKE(c->webhook), on_part_closed, c);
-        if (c->secret)
-                secret_close(TAKE(c->secret), on_part_closed, c);
+                webhook_close(TAKE(c->webhook), on_child_closed, c);
+        if (c->memberlist_secret)
+                secret_close(TAKE(c->memberlist_secret), on_child_closed, c);
         if (c->ownpod)
-                ownpod_close(TAKE(c->ownpod), on_part_closed, c);
-        if (c->leader)
-                leader_close(TAKE(c->leader), on_part_closed, c);
+                ownpod_close(TAKE(c->ownpod), on_child_closed, c);
+        if (c->elector)
+                leader_close(TAKE(c->elector), on_child_closed, c);
         if (c->events)
-                events_close(TAKE(c->events), on_part_closed, c);
-        on_part_closed(c);
+                events_close(TAKE(c->events), on_child_closed, c);
+        on_child_closed(c);
 }
 
 static void close_begin(struct controller *c)
@@ -268,18 +268,18 @@ static void close_begin(struct controller *c)
                 return;
         c->closing = true;
         uv_timer_stop(&c->timer);
-        c->term_open++; /* Take an extra reference, so that shutdown also continues if no term is running. */
+        c->n_term_closing++; /* Take an extra reference, so that shutdown also continues if no term is running. */
         term_end(c);
         on_term_closed(c);
 }
 
 static void drain(struct controller *c);
 
-static void on_released(void *ctx)
+static void on_lease_released(void *ctx)
 {
         struct controller *c = ctx;
 
-        c->released = true;
+        c->lease_released = true;
         if (!c->closing)
                 drain(c);
 }
@@ -290,22 +290,22 @@ static bool is_draining(struct controller *c)
 {
         uint64_t now_ms = uv_now(&c->loop);
 
-        if (c->reconcile && !reconcile_is_idle(c->reconcile) && now_ms < c->ending_ms + DRAIN_MS)
+        if (c->manager && !manager_is_idle(c->manager) && now_ms < c->shutdown_start_ms + DRAIN_MS)
                 return true;
-        if (c->leader && !c->releasing) {
-                c->releasing = true;
-                c->release_until_ms = now_ms + RELEASE_MS;
-                leader_release(c->leader, on_released, c);
+        if (c->elector && !c->releasing_lease) {
+                c->releasing_lease = true;
+                c->release_until_ms = now_ms + LEASE_RELEASE_MS;
+                leader_release(c->elector, on_lease_released, c);
         }
-        if (c->leader && !c->released && now_ms < c->release_until_ms)
+        if (c->elector && !c->lease_released && now_ms < c->release_until_ms)
                 return true;
-        return c->events && !events_is_idle(c->events) && now_ms < c->ending_ms + EVENTS_MS;
+        return c->events && !events_is_idle(c->events) && now_ms < c->shutdown_start_ms + EVENT_FLUSH_MS;
 }
 
 static void drain(struct controller *c)
 {
         if (is_draining(c))
-                uv_timer_start(&c->timer, on_timer, DRAIN_STEP, 0);
+                uv_timer_start(&c->timer, on_timer, DRAIN_POLL_MS, 0);
         else
                 close_begin(c);
 }
@@ -314,25 +314,25 @@ static void on_timer(uv_timer_t *t)
 {
         struct controller *c = container_of(t, struct controller, timer);
 
-        if (c->ending)
+        if (c->shutting_down)
                 drain(c);
-        else if (c->leader && leader_is_leading(c->leader))
+        else if (c->elector && leader_is_leading(c->elector))
                 term_begin(c);
 }
 
-static void on_stop(void *ctx, int number)
+static void on_signal(void *ctx, int number)
 {
         struct controller *c = ctx;
 
-        if (c->ending) {
+        if (c->shutting_down) {
                 log_error("second signal, ending at once", F_INT("signal", number));
                 _exit(1);
         }
         log_info("ending: the writes that are on their way are waited for", F_INT("signal", number));
-        c->ending = true;
-        c->ending_ms = uv_now(&c->loop);
-        if (c->reconcile)
-                reconcile_stop(c->reconcile);
+        c->shutting_down = true;
+        c->shutdown_start_ms = uv_now(&c->loop);
+        if (c->manager)
+                manager_stop(c->manager);
         if (c->events)
                 events_flush(c->events);
         drain(c);
@@ -351,8 +351,8 @@ static void on_trim(void *ctx)
 static int signals_open(struct controller *c)
 {
         (void)uv_timer_init(&c->loop, &c->timer); /* Cannot fail. */
-        memtrim_start(&c->trim, &c->loop, on_trim, c);
-        return signals_start(&c->stop, &c->loop, on_stop, c);
+        memtrim_start(&c->memtrim, &c->loop, on_trim, c);
+        return signals_start(&c->signals, &c->loop, on_signal, c);
 }
 
 /* Sets the identity for leader election. In a Pod it is the Pod's name, so that a restarted container resumes
@@ -361,7 +361,7 @@ static void make_identity(struct controller *c)
 {
         char host[HOST_NAME_MAX + 1] = "controller";
         bool in_pod =
-                c->kube_conf.token_file && strncmp(c->kube_conf.token_file, IN_POD, strlen(IN_POD)) == 0;
+                c->kube_conf.token_file && strncmp(c->kube_conf.token_file, SERVICE_ACCOUNT_DIR, strlen(SERVICE_ACCOUNT_DIR)) == 0;
 
         (void)gethostname(host, sizeof(host) - 1); /* On failure the default name is kept. */
         if (c->opt.pod_name[0] != '\0')
@@ -391,7 +391,7 @@ static int open_telemetry(struct controller *c, struct err *e)
 
 /* Gives the webhook access to the leader's informer caches. Returns NULL on a standby replica, whose webhook
  * lists objects on demand. */
-static const struct informer *cache(void *ctx, enum admit_kind kind)
+static const struct informer *get_cache(void *ctx, enum admit_kind kind)
 {
         const struct controller *c = ctx;
         const char *resource = kind == ADMIT_SERVICES ? "services"
@@ -399,7 +399,7 @@ static const struct informer *cache(void *ctx, enum admit_kind kind)
                 : kind == ADMIT_NODES                 ? "nodes"
                                                       : NULL;
 
-        return c->reconcile && resource ? reconcile_cache(c->reconcile, resource) : NULL;
+        return c->manager && resource ? manager_cache(c->manager, resource) : NULL;
 }
 
 static int open_webhook(struct controller *c)
@@ -412,29 +412,29 @@ static int open_webhook(struct controller *c)
                 .rotate = !c->opt.disable_cert_rotation,
                 .cert_dir = c->opt.cert_dir,
                 .secret = c->opt.webhook_secret,
-                .dns = c->dns,
+                .dns = c->webhook_dns_name,
                 .cert_life_s = (int64_t)(c->opt.cert_life_ms / 1000),
-                .cache = cache,
+                .cache = get_cache,
                 .ctx = c };
 
-        (void)snprintf(c->dns, sizeof(c->dns), "%s.%s.svc", c->opt.cert_service_name, c->opt.ns);
+        (void)snprintf(c->webhook_dns_name, sizeof(c->webhook_dns_name), "%s.%s.svc", c->opt.cert_service_name, c->opt.ns);
         return webhook_new(&c->webhook, &conf);
 }
 
-static int open_parts(struct controller *c, struct err *e)
+static int open_components(struct controller *c, struct err *e)
 {
         /* The status writer alone has up to 16 requests in flight, and a Lease renewal must never queue
          * behind them. */
         const struct kube_limits limits = { .max_in_flight = 32 };
-        struct leader_conf lead = {
-                .ns = c->opt.ns, .identity = c->identity, .on_change = on_lead, .ctx = c
+        struct leader_conf elector_conf = {
+                .ns = c->opt.ns, .identity = c->identity, .on_change = on_leadership_change, .ctx = c
         };
-        struct ownpod_conf own = { .ns = c->opt.ns, .pod = c->opt.pod_name, .on_uid = on_own_pod, .ctx = c };
+        struct ownpod_conf ownpod_conf = { .ns = c->opt.ns, .pod = c->opt.pod_name, .on_uid = on_own_pod, .ctx = c };
         int r = kube_new(&c->kube, &c->loop, &c->kube_conf, &limits, c->metrics, e);
 
         if (r < 0)
                 return r;
-        lead.kube = own.kube = c->kube;
+        elector_conf.kube = ownpod_conf.kube = c->kube;
         r = open_telemetry(c, e);
         if (r == 0)
                 r = events_new(&c->events, c->kube, "metallb-controller", c->identity, c->metrics);
@@ -444,16 +444,16 @@ static int open_parts(struct controller *c, struct err *e)
                         .name = c->opt.ml_secret,
                         .deployment = c->opt.deployment };
 
-                r = secret_new(&c->secret, &conf);
+                r = secret_new(&c->memberlist_secret, &conf);
         }
         if (r == 0 && c->opt.pod_name[0] != '\0')
-                r = ownpod_new(&c->ownpod, &own);
-        if (r == 0 && c->opt.webhook_mode != WEBHOOK_DISABLED)
+                r = ownpod_new(&c->ownpod, &ownpod_conf);
+        if (r == 0 && c->opt.webhook_mode != CONTROLLER_WEBHOOK_DISABLED)
                 r = open_webhook(c);
-        if (r == 0 && c->opt.webhook_mode == WEBHOOK_ONLY)
+        if (r == 0 && c->opt.webhook_mode == CONTROLLER_WEBHOOK_ONLY)
                 r = confstate_begin(c);
         else if (r == 0)
-                r = leader_new(&c->leader, &lead);
+                r = leader_new(&c->elector, &elector_conf);
         return r;
 }
 
@@ -470,7 +470,7 @@ static int run(struct controller *c)
         }
         r = signals_open(c);
         if (r == 0)
-                r = open_parts(c, &e);
+                r = open_components(c, &e);
         if (r < 0)
                 log_error("cannot start", F_STR("error", e.text[0] != '\0' ? e.text : err_name(r)));
         if (r < 0 && c->kube)
@@ -495,7 +495,7 @@ static int configure(struct controller *c)
         }
         log_info("MetalLB controller starting version " VERSION, F_STR("version", VERSION),
                 F_STR("implementation", "metallb-c"));
-        r = options_check(&c->opt, &e);
+        r = controller_options_check(&c->opt, &e);
         if (r == 0)
                 r = tlsopt_parse(
                         &c->tls, c->opt.tls_min_version, c->opt.tls_cipher_suites, c->opt.tls_curves, &e);
@@ -517,15 +517,15 @@ static int configure(struct controller *c)
         return 0;
 }
 
-static int usage(const char *words)
+static int usage(const char *message)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
-        if (words)
-                (void)fprintf(stderr, "%s\n", words);
-        flags_usage(&text, &options_flags, "controller");
+        if (message)
+                (void)fprintf(stderr, "%s\n", message);
+        flags_usage(&text, &controller_options_flags, "controller");
         (void)fputs(buf_str(&text), stderr);
-        return words ? 2 : 0;
+        return message ? 2 : 0;
 }
 
 int main(int argc, char **argv)
@@ -537,7 +537,7 @@ int main(int argc, char **argv)
 
         if (argc > 1 && strcmp(argv[1], "explain") == 0)
                 return cli_main("controller explain", argc - 1, argv + 1);
-        if (options_parse(&c.opt, &found, argc, argv, getenv, &e) < 0)
+        if (controller_options_parse(&c.opt, &found, argc, argv, getenv, &e) < 0)
                 return usage(e.text);
         if (found.help)
                 return usage(NULL);

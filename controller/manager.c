@@ -24,48 +24,48 @@
 #include "controller/status/pool.h"
 #include "controller/status/writer.h"
 
-#define NODES_LIST_MS  60000 /* Interval for listing Nodes if they cannot be watched. */
-#define NODES_AGAIN_MS 600000 /* Retry interval if Nodes cannot be listed. */
+#define NODES_RELIST_MS  60000 /* Interval for listing Nodes if they cannot be watched. */
+#define NODES_DENIED_RETRY_MS 600000 /* Retry interval if Nodes cannot be listed. */
 #define RETRY_MS       500
-#define SAY_MS         60000
+#define LOG_INTERVAL_MS         60000
 /* Batches changes, so that a thousand new Services make a thousand pools recheck their selectors only
  * once. */
-#define SELECTED_MS 500
+#define SELECTOR_DEBOUNCE_MS 500
 /* Covers the gap while a pool is split or replaced. The speaker's grace period is longer. */
-#define ORPHAN_MS 3000
+#define ORPHAN_GRACE_MS 3000
 
-enum kind { SERVICES, POOLS, NAMESPACES, NODES, ADS, N_KINDS };
+enum watched_kind { SERVICES, POOLS, NAMESPACES, NODES, L2ADVS, N_KINDS };
 
-struct source { /* One informer and its health. */
-        struct reconcile *r;
-        enum kind kind;
+struct watched_resource { /* One informer and its health. */
+        struct manager *mgr;
+        enum watched_kind kind;
         struct informer *inf; /* NULL while no informer is running, which happens only for Nodes. */
-        bool known; /* The initial list is complete, or startup does not wait for it. */
-        bool failing, told;
-        bool refused; /* The API server denies access, but the denial may still be temporary. */
-        char words[128]; /* The error, while @failing is set. */
+        bool initialized; /* The initial list is complete, or startup does not wait for it. */
+        bool failing, failure_logged;
+        bool maybe_denied; /* The API server denies access, but the denial may still be temporary. */
+        char error_message[128]; /* The error, while @failing is set. */
 };
 
-struct reconcile {
-        struct reconcile_conf conf;
-        struct source sources[N_KINDS];
+struct manager {
+        struct manager_conf conf;
+        struct watched_resource resources[N_KINDS];
         struct ipam *ipam;
         struct writer *writer;
-        struct services *services;
-        struct poolstatus *poolstatus;
-        struct adstatus *adstatus;
-        struct announcer *announcer;
+        struct services *reconciler;
+        struct poolstatus *pool_status;
+        struct adstatus *l2adv_status;
+        struct announcer *announced_status;
         uv_timer_t timer;
         bool pools_dirty, nodes_dirty;
         /* When pools and L2Advertisements recheck their Service and namespace selectors; UINT64_MAX if no
          * check is pending. */
-        uint64_t selected_ms;
+        uint64_t selectors_due_ms;
         struct ip *node_ips; /* Node addresses from the last complete list. */
         size_t n_node_ips;
-        uint64_t nodes_ms; /* When Nodes are listed again; UINT64_MAX while they are watched. */
-        bool told_nodes; /* The missing permission for Nodes has been logged. */
-        struct log_limit say;
-        struct series *loaded;
+        uint64_t nodes_relist_ms; /* When Nodes are listed again; UINT64_MAX while they are watched. */
+        bool nodes_denial_logged; /* The missing permission for Nodes has been logged. */
+        struct log_limit failure_log_limit;
+        struct series *config_loaded;
         bool stopped, closing;
         unsigned n_open;
         void (*closed)(void *ctx);
@@ -75,67 +75,67 @@ struct reconcile {
 static const struct {
         const char *group, *version, *resource;
         bool own_namespace;
-        bool is_nicety; /* The manager also works without this resource. */
+        bool is_optional; /* The manager also works without this resource. */
         object_decode_fn decode;
 } kinds[N_KINDS] = {
         [SERVICES] = { "", "v1", "services", false, false, service_decode },
         [POOLS] = { "metallb.io", "v1beta1", "ipaddresspools", true, false, pool_decode },
         [NAMESPACES] = { "", "v1", "namespaces", false, false, metadata_decode },
         [NODES] = { "", "v1", "nodes", false, true, node_decode },
-        [ADS] = { "metallb.io", "v1beta1", "l2advertisements", true, true, l2adv_decode },
+        [L2ADVS] = { "metallb.io", "v1beta1", "l2advertisements", true, true, l2adv_decode },
 };
 
 static void on_timer(uv_timer_t *t);
-static int source_open(struct source *s);
+static int resource_open(struct watched_resource *s);
 
-static uint64_t now(const struct reconcile *r)
+static uint64_t now(const struct manager *mgr)
 {
-        return uv_now(kube_loop(r->conf.kube));
+        return uv_now(kube_loop(mgr->conf.kube));
 }
 
-static void arm(struct reconcile *r, uint64_t at_ms)
+static void arm_timer(struct manager *mgr, uint64_t at_ms)
 {
-        if (r->closing)
+        if (mgr->closing)
                 return;
-        at_ms = MIN(MIN(at_ms, r->selected_ms), MIN(r->nodes_ms, ipam_deadline(r->ipam)));
-        if (services_started(r->services) && (r->pools_dirty || r->nodes_dirty))
-                at_ms = MIN(at_ms, now(r));
+        at_ms = MIN(MIN(at_ms, mgr->selectors_due_ms), MIN(mgr->nodes_relist_ms, ipam_deadline(mgr->ipam)));
+        if (services_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
+                at_ms = MIN(at_ms, now(mgr));
         if (at_ms != UINT64_MAX)
-                timer_at(&r->timer, on_timer, at_ms);
+                timer_at(&mgr->timer, on_timer, at_ms);
 }
 
 /* ---- applying pools and nodes to the allocator ---- */
 
-struct pools_view {
+struct collected_pools {
         const struct pool **v;
         size_t n;
 };
 
-static int gather_pool(void *ctx, const struct object *o)
+static int collect_pool(void *ctx, const struct object *o)
 {
-        struct pools_view *g = ctx;
+        struct collected_pools *g = ctx;
 
         g->v[g->n++] = pool_of(o);
         return 0;
 }
 
-static int take_pools(struct reconcile *r)
+static int apply_pools(struct manager *mgr)
 {
-        const struct informer *inf = r->sources[POOLS].inf;
+        const struct informer *inf = mgr->resources[POOLS].inf;
         CLEANUP(freep) const struct pool **v = calloc(informer_count(inf) + 1, sizeof(const struct pool *));
-        struct pools_view g = { .v = v };
+        struct collected_pools g = { .v = v };
         int code;
 
         if (!v)
                 return -ENOMEM;
-        (void)informer_each(inf, gather_pool, &g); /* collect_pool() always returns 0. */
-        code = ipam_set_pools(r->ipam, v, g.n, now(r));
+        (void)informer_each(inf, collect_pool, &g); /* collect_pool() always returns 0. */
+        code = ipam_set_pools(mgr->ipam, v, g.n, now(mgr));
         if (code >= 0)
-                r->pools_dirty = false;
+                mgr->pools_dirty = false;
         return code;
 }
 
-struct ips_view {
+struct collected_ips {
         struct ip *v;
         size_t n;
 };
@@ -146,9 +146,9 @@ static int count_ips(void *ctx, const struct object *o)
         return 0;
 }
 
-static int gather_ips(void *ctx, const struct object *o)
+static int collect_ips(void *ctx, const struct object *o)
 {
-        struct ips_view *g = ctx;
+        struct collected_ips *g = ctx;
         const struct node *n = node_of(o);
 
         for (size_t i = 0; i < n->n_addresses; i++)
@@ -158,10 +158,10 @@ static int gather_ips(void *ctx, const struct object *o)
 
 /* Passes the node addresses to the allocator. If Nodes are only listed periodically, the addresses from the
  * last list stay in effect. */
-static int take_nodes(struct reconcile *r)
+static int apply_nodes(struct manager *mgr)
 {
-        const struct informer *inf = r->sources[NODES].inf;
-        struct ips_view g = { .n = 0 };
+        const struct informer *inf = mgr->resources[NODES].inf;
+        struct collected_ips g = { .n = 0 };
         size_t n = 0;
         int code;
 
@@ -170,111 +170,111 @@ static int take_nodes(struct reconcile *r)
                 g.v = calloc(n + 1, sizeof(*g.v));
                 if (!g.v)
                         return -ENOMEM;
-                (void)informer_each(inf, gather_ips, &g);
-                free(r->node_ips);
-                r->node_ips = g.v;
-                r->n_node_ips = g.n;
+                (void)informer_each(inf, collect_ips, &g);
+                free(mgr->node_ips);
+                mgr->node_ips = g.v;
+                mgr->n_node_ips = g.n;
         }
-        code = ipam_set_nodes(r->ipam, r->node_ips, r->n_node_ips);
+        code = ipam_set_nodes(mgr->ipam, mgr->node_ips, mgr->n_node_ips);
         if (code >= 0)
-                r->nodes_dirty = false;
+                mgr->nodes_dirty = false;
         return code;
 }
 
 /* Runs once all initial lists are complete: claims the existing addresses, then starts planning. */
-static int start(struct reconcile *r)
+static int start(struct manager *mgr)
 {
-        int code = take_pools(r);
+        int code = apply_pools(mgr);
 
         if (code >= 0)
-                code = take_nodes(r);
+                code = apply_nodes(mgr);
         if (code >= 0)
-                code = services_start(r->services);
+                code = services_start(mgr->reconciler);
         if (code < 0)
                 return code;
-        series_set(r->loaded, 1);
+        series_set(mgr->config_loaded, 1);
         log_info("caches are complete, holders of addresses are claimed", F_STR("event", "configLoaded"),
-                F_UINT("services", informer_count(r->sources[SERVICES].inf)),
-                F_UINT("pools", informer_count(r->sources[POOLS].inf)));
-        poolstatus_update(r->poolstatus);
-        adstatus_touch_all(r->adstatus);
+                F_UINT("services", informer_count(mgr->resources[SERVICES].inf)),
+                F_UINT("pools", informer_count(mgr->resources[POOLS].inf)));
+        poolstatus_update(mgr->pool_status);
+        adstatus_touch_all(mgr->l2adv_status);
         return 0;
 }
 
-static void take_changes(struct reconcile *r)
+static void apply_changes(struct manager *mgr)
 {
-        int pools = r->pools_dirty ? take_pools(r) : 0;
-        int nodes = r->nodes_dirty ? take_nodes(r) : 0;
+        int pools = mgr->pools_dirty ? apply_pools(mgr) : 0;
+        int nodes = mgr->nodes_dirty ? apply_nodes(mgr) : 0;
 
         if (pools < 0 || nodes < 0)
                 log_error("no memory for a change of pools or nodes, retrying", F_ERR(MIN(pools, nodes)));
         if (pools > 0)
                 log_info("pools changed", F_STR("event", "config reloaded"));
-        services_woken(r->services);
-        poolstatus_update(r->poolstatus);
+        services_woken(mgr->reconciler);
+        poolstatus_update(mgr->pool_status);
 }
 
 /* Starts the reconciler if all initial lists are complete. Returns the time of the next attempt, or
  * UINT64_MAX if no timer is needed. */
-static uint64_t maybe_start(struct reconcile *r)
+static uint64_t maybe_start(struct manager *mgr)
 {
         int code;
 
         for (size_t i = 0; i < N_KINDS; i++) {
-                if (!r->sources[i].known)
+                if (!mgr->resources[i].initialized)
                         return UINT64_MAX;
         }
-        code = start(r);
+        code = start(mgr);
         if (code >= 0)
                 return UINT64_MAX;
         log_error("no memory to begin with, retrying", F_ERR(code));
-        return now(r) + RETRY_MS;
+        return now(mgr) + RETRY_MS;
 }
 
-static void nodes_again(struct reconcile *r)
+static void relist_nodes_if_due(struct manager *mgr)
 {
-        if (now(r) < r->nodes_ms)
+        if (now(mgr) < mgr->nodes_relist_ms)
                 return;
-        r->nodes_ms = UINT64_MAX;
-        if (!r->sources[NODES].inf && source_open(&r->sources[NODES]) < 0)
-                r->nodes_ms = now(r) + RETRY_MS;
+        mgr->nodes_relist_ms = UINT64_MAX;
+        if (!mgr->resources[NODES].inf && resource_open(&mgr->resources[NODES]) < 0)
+                mgr->nodes_relist_ms = now(mgr) + RETRY_MS;
 }
 
 /* Rechecks the conditions of pools and L2Advertisements that report whether their selectors match any
  * object. */
-static void tell_selecting(struct reconcile *r)
+static void recheck_selectors_if_due(struct manager *mgr)
 {
-        if (now(r) < r->selected_ms)
+        if (now(mgr) < mgr->selectors_due_ms)
                 return;
-        r->selected_ms = UINT64_MAX;
-        adstatus_touch_selecting(r->adstatus);
-        poolstatus_touch_selecting(r->poolstatus);
+        mgr->selectors_due_ms = UINT64_MAX;
+        adstatus_touch_selecting(mgr->l2adv_status);
+        poolstatus_touch_selecting(mgr->pool_status);
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct reconcile *r = container_of(t, struct reconcile, timer);
+        struct manager *mgr = container_of(t, struct manager, timer);
         uint64_t at_ms = UINT64_MAX;
 
-        if (r->closing || r->stopped)
+        if (mgr->closing || mgr->stopped)
                 return;
-        nodes_again(r);
-        tell_selecting(r);
-        if (!services_started(r->services)) {
-                at_ms = maybe_start(r);
-        } else if (r->pools_dirty || r->nodes_dirty) {
-                take_changes(r);
-                if (r->pools_dirty || r->nodes_dirty) { /* The flags are still set only if memory ran out. */
-                        uv_timer_start(&r->timer, on_timer, RETRY_MS, 0);
+        relist_nodes_if_due(mgr);
+        recheck_selectors_if_due(mgr);
+        if (!services_started(mgr->reconciler)) {
+                at_ms = maybe_start(mgr);
+        } else if (mgr->pools_dirty || mgr->nodes_dirty) {
+                apply_changes(mgr);
+                if (mgr->pools_dirty || mgr->nodes_dirty) { /* The flags are still set only if memory ran out. */
+                        uv_timer_start(&mgr->timer, on_timer, RETRY_MS, 0);
                         return;
                 }
         }
-        if (ipam_deadline(r->ipam) <= now(r)) {
-                ipam_tick(r->ipam, now(r));
-                services_woken(r->services);
-                poolstatus_update(r->poolstatus);
+        if (ipam_deadline(mgr->ipam) <= now(mgr)) {
+                ipam_tick(mgr->ipam, now(mgr));
+                services_woken(mgr->reconciler);
+                poolstatus_update(mgr->pool_status);
         }
-        arm(r, at_ms);
+        arm_timer(mgr, at_ms);
 }
 
 /* ---- informer callbacks ---- */
@@ -298,36 +298,36 @@ static bool same_spec(const struct object *old, const struct object *o)
                 strcmp(old->uid, o->uid) == 0;
 }
 
-static void on_pool(struct reconcile *r, const struct object *old, const struct object *o)
+static void on_pool(struct manager *mgr, const struct object *old, const struct object *o)
 {
         bool same = same_spec(old, o);
 
         if (!same || !kv_list_equal(&old->annotations, &o->annotations))
-                r->pools_dirty = true;
-        if (!services_started(r->services))
+                mgr->pools_dirty = true;
+        if (!services_started(mgr->reconciler))
                 return;
         if (!same || !kv_list_equal(&old->labels, &o->labels))
-                announcer_touch(r->announcer, true);
-        poolstatus_touch(r->poolstatus, o ? o->name : old->name, !same);
+                announcer_touch(mgr->announced_status, true);
+        poolstatus_touch(mgr->pool_status, o ? o->name : old->name, !same);
         if (!old || !o)
-                adstatus_touch_all(r->adstatus);
+                adstatus_touch_all(mgr->l2adv_status);
         if (old && o && !kv_list_equal(&old->labels, &o->labels)) {
-                adstatus_touch_all(r->adstatus);
-                poolstatus_touch_all(r->poolstatus);
+                adstatus_touch_all(mgr->l2adv_status);
+                poolstatus_touch_all(mgr->pool_status);
         }
 }
 
-static void on_ad(struct reconcile *r, const struct object *old, const struct object *o)
+static void on_l2adv(struct manager *mgr, const struct object *old, const struct object *o)
 {
         bool same = same_spec(old, o);
 
-        if (!services_started(r->services))
+        if (!services_started(mgr->reconciler))
                 return;
-        adstatus_touch(r->adstatus, o ? o->name : old->name, !same);
+        adstatus_touch(mgr->l2adv_status, o ? o->name : old->name, !same);
         if (same)
                 return;
-        poolstatus_touch_all(r->poolstatus);
-        announcer_touch(r->announcer, true);
+        poolstatus_touch_all(mgr->pool_status);
+        announcer_touch(mgr->announced_status, true);
 }
 
 /* Kubelets update their Node every few minutes. Updates that leave these fields unchanged do not affect which
@@ -338,544 +338,544 @@ static bool same_health(const struct node *a, const struct node *b)
                 a->network_unavailable == b->network_unavailable;
 }
 
-static void on_node(struct reconcile *r, const struct object *old, const struct object *o)
+static void on_node(struct manager *mgr, const struct object *old, const struct object *o)
 {
         bool same = old && o && kv_list_equal(&old->labels, &o->labels);
 
         if (!old || !o || !same_addresses(node_of(old), node_of(o)))
-                r->nodes_dirty = true;
-        if (!services_started(r->services))
+                mgr->nodes_dirty = true;
+        if (!services_started(mgr->reconciler))
                 return;
         if (!same || !same_health(node_of(old), node_of(o)))
-                announcer_touch(r->announcer, false);
+                announcer_touch(mgr->announced_status, false);
         if (same)
                 return;
-        adstatus_touch_all(r->adstatus);
-        poolstatus_touch_all(r->poolstatus);
+        adstatus_touch_all(mgr->l2adv_status);
+        poolstatus_touch_all(mgr->pool_status);
 }
 
-static void on_selected(struct reconcile *r)
+static void schedule_selector_check(struct manager *mgr)
 {
-        if (!services_started(r->services) || r->selected_ms != UINT64_MAX)
+        if (!services_started(mgr->reconciler) || mgr->selectors_due_ms != UINT64_MAX)
                 return;
-        r->selected_ms = now(r) + SELECTED_MS;
-        arm(r, UINT64_MAX);
+        mgr->selectors_due_ms = now(mgr) + SELECTOR_DEBOUNCE_MS;
+        arm_timer(mgr, UINT64_MAX);
 }
 
-static bool is_wanted(const struct object *o)
+static bool is_load_balancer(const struct object *o)
 {
         return o && service_of(o)->is_load_balancer;
 }
 
-static void on_service(struct reconcile *r, const struct object *old, const struct object *o)
+static void on_service(struct manager *mgr, const struct object *old, const struct object *o)
 {
-        services_touch(r->services, (o ? o : old)->ns, (o ? o : old)->name);
-        if (is_wanted(old) != is_wanted(o) || (is_wanted(o) && !kv_list_equal(&old->labels, &o->labels)))
-                on_selected(r);
+        services_touch(mgr->reconciler, (o ? o : old)->ns, (o ? o : old)->name);
+        if (is_load_balancer(old) != is_load_balancer(o) || (is_load_balancer(o) && !kv_list_equal(&old->labels, &o->labels)))
+                schedule_selector_check(mgr);
 }
 
-static void on_namespace(struct reconcile *r, const struct object *old, const struct object *o)
+static void on_namespace(struct manager *mgr, const struct object *old, const struct object *o)
 {
         if (old && o && kv_list_equal(&old->labels, &o->labels))
                 return;
-        services_touch_namespace(r->services, (o ? o : old)->name);
-        on_selected(r);
+        services_touch_namespace(mgr->reconciler, (o ? o : old)->name);
+        schedule_selector_check(mgr);
 }
 
 static void on_change(void *ctx, const struct object *old, const struct object *o)
 {
-        struct source *s = ctx;
-        struct reconcile *r = s->r;
+        struct watched_resource *s = ctx;
+        struct manager *mgr = s->mgr;
 
-        if (r->closing)
+        if (mgr->closing)
                 return;
         switch (s->kind) {
-        case SERVICES: on_service(r, old, o); break;
-        case POOLS: on_pool(r, old, o); break;
-        case NAMESPACES: on_namespace(r, old, o); break;
-        case NODES: on_node(r, old, o); break;
-        case ADS: on_ad(r, old, o); break;
+        case SERVICES: on_service(mgr, old, o); break;
+        case POOLS: on_pool(mgr, old, o); break;
+        case NAMESPACES: on_namespace(mgr, old, o); break;
+        case NODES: on_node(mgr, old, o); break;
+        case L2ADVS: on_l2adv(mgr, old, o); break;
         case N_KINDS: break;
         }
-        if (services_started(r->services) && (r->pools_dirty || r->nodes_dirty))
-                arm(r, UINT64_MAX);
+        if (services_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
+                arm_timer(mgr, UINT64_MAX);
 }
 
-static void on_text(void *ctx, const char *rv, const char *bytes, size_t len)
+static void on_raw_event(void *ctx, const char *rv, const char *bytes, size_t len)
 {
-        const struct source *s = ctx;
+        const struct watched_resource *s = ctx;
 
-        if (!s->r->closing && s->kind == SERVICES)
-                writer_saw(s->r->writer, kinds[s->kind].resource, rv, bytes, len);
+        if (!s->mgr->closing && s->kind == SERVICES)
+                writer_saw(s->mgr->writer, kinds[s->kind].resource, rv, bytes, len);
 }
 
 static void on_synced(void *ctx)
 {
-        struct source *s = ctx;
-        struct reconcile *r = s->r;
+        struct watched_resource *s = ctx;
+        struct manager *mgr = s->mgr;
 
-        if (r->closing)
+        if (mgr->closing)
                 return;
-        s->known = true;
+        s->initialized = true;
         if (s->kind == NODES)
-                r->nodes_dirty = true;
-        if (kinds[s->kind].is_nicety && services_started(r->services)) {
+                mgr->nodes_dirty = true;
+        if (kinds[s->kind].is_optional && services_started(mgr->reconciler)) {
                 /* The list arrived after startup, or was repeated. */
-                announcer_touch(r->announcer, s->kind == ADS);
-                adstatus_touch_all(r->adstatus);
-                poolstatus_touch_all(r->poolstatus);
+                announcer_touch(mgr->announced_status, s->kind == L2ADVS);
+                adstatus_touch_all(mgr->l2adv_status);
+                poolstatus_touch_all(mgr->pool_status);
         }
         /* Starting the reconciler is a lot of work, so do it from the event loop and not inside the informer
          * callback. */
-        arm(r, now(r));
+        arm_timer(mgr, now(mgr));
 }
 
-static void source_closed(void *ctx);
+static void on_child_closed(void *ctx);
 
 /* Handles a missing permission to watch Nodes, and possibly to list them. It is called only once the denial
  * is known to be permanent. Until then startup waits for the list, so that a temporary denial cannot cause a
  * node's address to be allocated. If Services cannot be listed either, the RBAC roles may not exist yet, and
  * startup keeps waiting. */
-static void nodes_denied(struct source *s, const char *words)
+static void on_nodes_denied(struct watched_resource *s, const char *message)
 {
-        struct reconcile *r = s->r;
+        struct manager *mgr = s->mgr;
         bool listed = informer_is_synced(s->inf);
-        bool is_known = listed || r->told_nodes || r->sources[SERVICES].known;
+        bool is_known = listed || mgr->nodes_denial_logged || mgr->resources[SERVICES].initialized;
 
-        if (!r->told_nodes && listed)
+        if (!mgr->nodes_denial_logged && listed)
                 log_warn("this role may not watch nodes; listing them every minute instead",
-                        F_STR("error", words));
-        else if (!r->told_nodes && is_known)
+                        F_STR("error", message));
+        else if (!mgr->nodes_denial_logged && is_known)
                 log_warn("this role may not list nodes; their addresses are not withheld",
-                        F_STR("error", words));
-        r->told_nodes = s->known = is_known;
-        if (listed && take_nodes(r) < 0)
-                r->nodes_dirty = true; /* Out of memory; retry with the next list. */
-        r->nodes_ms = now(r) + (r->node_ips ? NODES_LIST_MS : is_known ? NODES_AGAIN_MS : RETRY_MS);
-        informer_close(TAKE(s->inf), source_closed, r);
-        arm(r, now(r));
+                        F_STR("error", message));
+        mgr->nodes_denial_logged = s->initialized = is_known;
+        if (listed && apply_nodes(mgr) < 0)
+                mgr->nodes_dirty = true; /* Out of memory; retry with the next list. */
+        mgr->nodes_relist_ms = now(mgr) + (mgr->node_ips ? NODES_RELIST_MS : is_known ? NODES_DENIED_RETRY_MS : RETRY_MS);
+        informer_close(TAKE(s->inf), on_child_closed, mgr);
+        arm_timer(mgr, now(mgr));
 }
 
-static void on_state(void *ctx, bool ok, int code, const char *words)
+static void on_state(void *ctx, bool ok, int code, const char *message)
 {
-        struct source *s = ctx;
-        struct reconcile *r = s->r;
-        bool was_refused = s->refused;
-        uint64_t held = 0;
+        struct watched_resource *s = ctx;
+        struct manager *mgr = s->mgr;
+        bool was_maybe_denied = s->maybe_denied;
+        uint64_t n_suppressed = 0;
 
-        if (r->closing)
+        if (mgr->closing)
                 return;
         s->failing = !ok;
-        s->refused = code == -EAGAIN;
-        (void)snprintf(s->words, sizeof(s->words), "%s", ok ? "" : words);
-        if (ok && s->told)
+        s->maybe_denied = code == -EAGAIN;
+        (void)snprintf(s->error_message, sizeof(s->error_message), "%s", ok ? "" : message);
+        if (ok && s->failure_logged)
                 log_info("the API server answers again", F_STR("resource", kinds[s->kind].resource));
         if (ok) {
-                s->told = false;
-                if (was_refused)
+                s->failure_logged = false;
+                if (was_maybe_denied)
                         on_synced(s); /* Treat the end of a denial like a newly completed list. */
                 return;
         }
         if (s->kind == NODES && code == ERR_DENIED) {
-                nodes_denied(s, words);
+                on_nodes_denied(s, message);
                 return;
         }
         /* If the API server is unreachable, all informers fail together, so the log message below is
          * rate-limited. */
-        if (s->kind == ADS && !s->known) {
+        if (s->kind == L2ADVS && !s->initialized) {
                 /* Startup does not wait for L2Advertisements that cannot be listed. */
-                s->known = true;
-                arm(r, now(r));
+                s->initialized = true;
+                arm_timer(mgr, now(mgr));
         }
-        s->told = code == ERR_DENIED || code == ERR_MISSING || log_limit_ok(&r->say, now(r), SAY_MS, &held);
-        if (s->told)
+        s->failure_logged = code == ERR_DENIED || code == ERR_MISSING || log_limit_ok(&mgr->failure_log_limit, now(mgr), LOG_INTERVAL_MS, &n_suppressed);
+        if (s->failure_logged)
                 log_warn("cannot list or watch, retrying", F_STR("resource", kinds[s->kind].resource),
-                        F_STR("server", kube_server(r->conf.kube)), F_STR("error", words),
-                        F_STR("mend", kube_error_hint(code)), F_UINT("more", held));
+                        F_STR("server", kube_server(mgr->conf.kube)), F_STR("error", message),
+                        F_STR("mend", kube_error_hint(code)), F_UINT("more", n_suppressed));
 }
 
-static void on_bad(void *ctx, const char *ns, const char *name, const char *words)
+static void on_decode_error(void *ctx, const char *ns, const char *name, const char *message)
 {
-        const struct source *s = ctx;
+        const struct watched_resource *s = ctx;
 
         log_error("an object cannot be read and is ignored as it is now",
                 F_STR("resource", kinds[s->kind].resource), F_STR("namespace", ns), F_STR("name", name),
-                F_STR("error", words));
+                F_STR("error", message));
 }
 
-static int source_open(struct source *s)
+static int resource_open(struct watched_resource *s)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        struct reconcile *r = s->r;
+        struct manager *mgr = s->mgr;
         struct informer_conf conf = { .resource = kinds[s->kind].resource,
                 .decode = kinds[s->kind].decode,
                 .on_change = on_change,
-                .on_raw_event = on_text,
+                .on_raw_event = on_raw_event,
                 .on_synced = on_synced,
                 .on_state = on_state,
                 /* Once Nodes are known to be denied, each periodic list should end at the first denial. */
-                .debounce_denials = s->kind != NODES || !r->told_nodes,
-                .on_bad_object = on_bad,
+                .debounce_denials = s->kind != NODES || !mgr->nodes_denial_logged,
+                .on_bad_object = on_decode_error,
                 .ctx = s };
         int code;
 
         kube_path(&path, kinds[s->kind].group, kinds[s->kind].version,
-                kinds[s->kind].own_namespace ? r->conf.ns : NULL, kinds[s->kind].resource, NULL, NULL);
+                kinds[s->kind].own_namespace ? mgr->conf.ns : NULL, kinds[s->kind].resource, NULL, NULL);
         if (!buf_ok(&path))
                 return -ENOMEM;
         conf.path = buf_str(&path);
-        code = informer_new(&s->inf, r->conf.kube, &conf);
+        code = informer_new(&s->inf, mgr->conf.kube, &conf);
         if (code == 0)
-                r->n_open++;
+                mgr->n_open++;
         return code;
 }
 
 /* ---- callbacks that connect the components, and closing ---- */
 
-static const struct informer *synced(const struct source *s)
+static const struct informer *synced_informer(const struct watched_resource *s)
 {
         return s->inf && informer_is_synced(s->inf) ? s->inf : NULL;
 }
 
-static const struct informer *ads_of(void *ctx)
+static const struct informer *get_l2advs(void *ctx)
 {
-        return synced(&((struct reconcile *)ctx)->sources[ADS]);
+        return synced_informer(&((struct manager *)ctx)->resources[L2ADVS]);
 }
 
 /* Returns NULL while access is denied: without watch events the cache may be stale, so it must not be used to
  * diagnose a node. */
-static const struct informer *nodes_of(void *ctx)
+static const struct informer *get_nodes(void *ctx)
 {
-        const struct source *s = &((struct reconcile *)ctx)->sources[NODES];
+        const struct watched_resource *s = &((struct manager *)ctx)->resources[NODES];
 
-        return s->refused ? NULL : synced(s);
+        return s->maybe_denied ? NULL : synced_informer(s);
 }
 
 /* Applies pool and node changes before the Services that were received in the same read. Otherwise a Service
  * could permanently get an address that the next event shows to be a node's. */
-static void before_turn(void *ctx)
+static void before_batch(void *ctx)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        if (!r->closing && !r->stopped && services_started(r->services) && (r->pools_dirty || r->nodes_dirty))
-                take_changes(r); /* The timer is already armed and retries on failure. */
+        if (!mgr->closing && !mgr->stopped && services_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
+                apply_changes(mgr); /* The timer is already armed and retries on failure. */
 }
 
-static void on_turn(void *ctx)
+static void after_batch(void *ctx)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        if (r->closing || !services_started(r->services))
+        if (mgr->closing || !services_started(mgr->reconciler))
                 return;
-        poolstatus_update(r->poolstatus);
-        if (ipam_deadline(r->ipam) != UINT64_MAX)
-                arm(r, UINT64_MAX);
+        poolstatus_update(mgr->pool_status);
+        if (ipam_deadline(mgr->ipam) != UINT64_MAX)
+                arm_timer(mgr, UINT64_MAX);
 }
 
-static void on_announcer_news(void *ctx, const char *ns, const char *name)
+static void on_announced_changed(void *ctx, const char *ns, const char *name)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        if (!r->closing)
-                services_touch(r->services, ns, name);
+        if (!mgr->closing)
+                services_touch(mgr->reconciler, ns, name);
 }
 
-static void on_links(void *ctx)
+static void on_links_changed(void *ctx)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        if (!r->closing && services_started(r->services) && adstatus_touch_links(r->adstatus))
-                poolstatus_touch_all(r->poolstatus);
+        if (!mgr->closing && services_started(mgr->reconciler) && adstatus_touch_links(mgr->l2adv_status))
+                poolstatus_touch_all(mgr->pool_status);
 }
 
-static const struct announced_speakers *said_of(void *ctx)
+static const struct announced_speakers *get_speaker_reports(void *ctx)
 {
-        return announcer_speakers(((struct reconcile *)ctx)->announcer);
+        return announcer_speakers(((struct manager *)ctx)->announced_status);
 }
 
-static bool is_asking(void *ctx)
+static bool is_loading_speakers(void *ctx)
 {
-        return announcer_is_asking(((struct reconcile *)ctx)->announcer);
+        return announcer_is_asking(((struct manager *)ctx)->announced_status);
 }
 
-static struct patch_announced announced(void *ctx, const char *ns, const char *name, const struct service *s)
+static struct patch_announced desired_announced_condition(void *ctx, const char *ns, const char *name, const struct service *s)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        return announcer_want(r->announcer, ns, name, s);
+        return announcer_want(mgr->announced_status, ns, name, s);
 }
 
 static bool may_send(void *ctx, unsigned for_ms)
 {
-        const struct reconcile *r = ctx;
+        const struct manager *mgr = ctx;
 
-        return !r->conf.may_write || r->conf.may_write(r->conf.ctx, for_ms);
+        return !mgr->conf.may_write || mgr->conf.may_write(mgr->conf.ctx, for_ms);
 }
 
-static void on_room(void *ctx)
+static void on_writer_ready(void *ctx)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        if (!r->closing && !r->stopped)
-                services_kick(r->services);
+        if (!mgr->closing && !mgr->stopped)
+                services_kick(mgr->reconciler);
 }
 
-static void on_verdict(void *ctx)
+static void on_pools_validated(void *ctx)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
         size_t n;
 
-        if (!r->conf.confstate || r->closing)
+        if (!mgr->conf.confstate || mgr->closing)
                 return;
-        n = poolstatus_errors(r->poolstatus, &text);
-        confstate_report(r->conf.confstate, n > 0 ? CONFSTATE_INVALID : CONFSTATE_VALID, buf_str(&text));
+        n = poolstatus_errors(mgr->pool_status, &text);
+        confstate_report(mgr->conf.confstate, n > 0 ? CONFSTATE_INVALID : CONFSTATE_VALID, buf_str(&text));
 }
 
-static void finish(struct reconcile *r)
+static void free_and_notify(struct manager *mgr)
 {
-        void (*closed)(void *ctx) = r->closed;
-        void *ctx = r->closed_ctx;
+        void (*closed)(void *ctx) = mgr->closed;
+        void *ctx = mgr->closed_ctx;
 
-        ipam_free(r->ipam);
-        free(r->node_ips);
-        free(r);
+        ipam_free(mgr->ipam);
+        free(mgr->node_ips);
+        free(mgr);
         if (closed)
                 closed(ctx);
 }
 
-static void source_closed(void *ctx)
+static void on_child_closed(void *ctx)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        if (--r->n_open == 0)
-                finish(r);
+        if (--mgr->n_open == 0)
+                free_and_notify(mgr);
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        source_closed(container_of(h, struct reconcile, timer));
+        on_child_closed(container_of(h, struct manager, timer));
 }
 
 /* Third closing step: the informers and the timer. */
-static void close_sources(struct reconcile *r)
+static void close_informers(struct manager *mgr)
 {
         for (size_t i = 0; i < N_KINDS; i++) {
-                if (r->sources[i].inf)
-                        informer_close(TAKE(r->sources[i].inf), source_closed, r);
+                if (mgr->resources[i].inf)
+                        informer_close(TAKE(mgr->resources[i].inf), on_child_closed, mgr);
         }
-        if (r->announcer)
-                announcer_close(TAKE(r->announcer), source_closed, r);
-        uv_close((uv_handle_t *)&r->timer, on_timer_closed);
+        if (mgr->announced_status)
+                announcer_close(TAKE(mgr->announced_status), on_child_closed, mgr);
+        uv_close((uv_handle_t *)&mgr->timer, on_timer_closed);
 }
 
-static void on_adstatus_closed(void *ctx)
+static void on_l2adv_status_closed(void *ctx)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        r->adstatus = NULL;
-        close_sources(r);
+        mgr->l2adv_status = NULL;
+        close_informers(mgr);
 }
 
-static void on_poolstatus_closed(void *ctx)
+static void on_pool_status_closed(void *ctx)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        r->poolstatus = NULL;
-        if (r->adstatus)
-                adstatus_close(r->adstatus, on_adstatus_closed, r);
+        mgr->pool_status = NULL;
+        if (mgr->l2adv_status)
+                adstatus_close(mgr->l2adv_status, on_l2adv_status_closed, mgr);
         else
-                close_sources(r);
+                close_informers(mgr);
 }
 
-static void on_services_closed(void *ctx)
+static void on_reconciler_closed(void *ctx)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        r->services = NULL;
-        if (r->poolstatus)
-                poolstatus_close(r->poolstatus, on_poolstatus_closed, r);
+        mgr->reconciler = NULL;
+        if (mgr->pool_status)
+                poolstatus_close(mgr->pool_status, on_pool_status_closed, mgr);
         else
-                on_poolstatus_closed(r);
+                on_pool_status_closed(mgr);
 }
 
 /* Second closing step: the reconciler and the status controllers. */
 static void on_writer_closed(void *ctx)
 {
-        struct reconcile *r = ctx;
+        struct manager *mgr = ctx;
 
-        r->writer = NULL;
-        if (r->services)
-                services_close(r->services, on_services_closed, r);
+        mgr->writer = NULL;
+        if (mgr->reconciler)
+                services_close(mgr->reconciler, on_reconciler_closed, mgr);
         else
-                on_services_closed(r);
+                on_reconciler_closed(mgr);
 }
 
-void reconcile_close(struct reconcile *r, void (*closed)(void *ctx), void *ctx)
+void manager_close(struct manager *mgr, void (*closed)(void *ctx), void *ctx)
 {
-        if (r->closing)
+        if (mgr->closing)
                 return;
-        r->closing = true;
-        r->closed = closed;
-        r->closed_ctx = ctx;
-        if (r->poolstatus)
-                poolstatus_stop(r->poolstatus);
-        if (r->adstatus)
-                adstatus_stop(r->adstatus);
-        if (r->announcer)
-                announcer_stop(r->announcer);
-        if (r->writer)
-                writer_close(r->writer, on_writer_closed, r);
+        mgr->closing = true;
+        mgr->closed = closed;
+        mgr->closed_ctx = ctx;
+        if (mgr->pool_status)
+                poolstatus_stop(mgr->pool_status);
+        if (mgr->l2adv_status)
+                adstatus_stop(mgr->l2adv_status);
+        if (mgr->announced_status)
+                announcer_stop(mgr->announced_status);
+        if (mgr->writer)
+                writer_close(mgr->writer, on_writer_closed, mgr);
         else
-                on_writer_closed(r);
+                on_writer_closed(mgr);
 }
 
-static int make_parts(struct reconcile *r)
+static int create_components(struct manager *mgr)
 {
-        const struct ipam_conf ipam_conf = { .reuse_delay_ms = r->conf.reuse_delay_ms,
-                .orphan_grace_ms = ORPHAN_MS };
+        const struct ipam_conf ipam_conf = { .reuse_delay_ms = mgr->conf.reuse_delay_ms,
+                .orphan_grace_ms = ORPHAN_GRACE_MS };
         const struct writer_conf writer_conf = {
-                .may_send = may_send, .on_room = on_room, .ctx = r, .seed = r->conf.seed
+                .may_send = may_send, .on_room = on_writer_ready, .ctx = mgr, .seed = mgr->conf.seed
         };
-        struct services_conf services_conf = { .kube = r->conf.kube,
-                .events = r->conf.events,
-                .lb_class = r->conf.lb_class,
-                .before_turn = before_turn,
-                .on_turn = on_turn,
-                .announced = announced,
-                .ctx = r,
-                .seed = r->conf.seed + 1 };
-        struct poolstatus_conf pools_conf = { .kube = r->conf.kube,
-                .events = r->conf.events,
-                .ns = r->conf.ns,
-                .on_verdict = on_verdict,
-                .ctx = r };
-        struct adstatus_conf ads_conf = { .kube = r->conf.kube,
-                .events = r->conf.events,
-                .ns = r->conf.ns,
-                .ads = ads_of,
-                .nodes = nodes_of,
-                .said = said_of,
-                .is_asking = is_asking,
-                .ctx = r };
-        struct announcer_conf announcer_conf = { .kube = r->conf.kube,
-                .ns = r->conf.ns,
-                .lb_class = r->conf.lb_class,
-                .ads = ads_of,
-                .nodes = nodes_of,
-                .on_news = on_announcer_news,
-                .on_links = on_links,
-                .ctx = r };
-        int code = ipam_new(&r->ipam, &ipam_conf);
+        struct services_conf reconciler_conf = { .kube = mgr->conf.kube,
+                .events = mgr->conf.events,
+                .lb_class = mgr->conf.lb_class,
+                .before_turn = before_batch,
+                .on_turn = after_batch,
+                .announced = desired_announced_condition,
+                .ctx = mgr,
+                .seed = mgr->conf.seed + 1 };
+        struct poolstatus_conf pools_conf = { .kube = mgr->conf.kube,
+                .events = mgr->conf.events,
+                .ns = mgr->conf.ns,
+                .on_verdict = on_pools_validated,
+                .ctx = mgr };
+        struct adstatus_conf l2adv_conf = { .kube = mgr->conf.kube,
+                .events = mgr->conf.events,
+                .ns = mgr->conf.ns,
+                .ads = get_l2advs,
+                .nodes = get_nodes,
+                .said = get_speaker_reports,
+                .is_asking = is_loading_speakers,
+                .ctx = mgr };
+        struct announcer_conf announced_conf = { .kube = mgr->conf.kube,
+                .ns = mgr->conf.ns,
+                .lb_class = mgr->conf.lb_class,
+                .ads = get_l2advs,
+                .nodes = get_nodes,
+                .on_news = on_announced_changed,
+                .on_links = on_links_changed,
+                .ctx = mgr };
+        int code = ipam_new(&mgr->ipam, &ipam_conf);
 
         if (code == 0)
-                code = writer_new(&r->writer, r->conf.kube, &writer_conf);
+                code = writer_new(&mgr->writer, mgr->conf.kube, &writer_conf);
         for (size_t i = 0; i < N_KINDS && code == 0; i++)
-                code = source_open(&r->sources[i]);
+                code = resource_open(&mgr->resources[i]);
         if (code < 0)
                 return code;
-        services_conf.writer = pools_conf.writer = ads_conf.writer = r->writer;
-        services_conf.ipam = r->ipam;
-        pools_conf.ipam = r->ipam;
-        services_conf.services = r->sources[SERVICES].inf;
-        services_conf.namespaces = r->sources[NAMESPACES].inf;
-        pools_conf.pools = ads_conf.pools = announcer_conf.pools = r->sources[POOLS].inf;
-        announcer_conf.services = ads_conf.services = r->sources[SERVICES].inf;
-        pools_conf.namespaces = r->sources[NAMESPACES].inf;
-        code = announcer_new(&r->announcer, &announcer_conf);
+        reconciler_conf.writer = pools_conf.writer = l2adv_conf.writer = mgr->writer;
+        reconciler_conf.ipam = mgr->ipam;
+        pools_conf.ipam = mgr->ipam;
+        reconciler_conf.services = mgr->resources[SERVICES].inf;
+        reconciler_conf.namespaces = mgr->resources[NAMESPACES].inf;
+        pools_conf.pools = l2adv_conf.pools = announced_conf.pools = mgr->resources[POOLS].inf;
+        announced_conf.services = l2adv_conf.services = mgr->resources[SERVICES].inf;
+        pools_conf.namespaces = mgr->resources[NAMESPACES].inf;
+        code = announcer_new(&mgr->announced_status, &announced_conf);
         if (code < 0)
                 return code;
-        r->n_open++;
-        code = services_new(&r->services, &services_conf);
+        mgr->n_open++;
+        code = services_new(&mgr->reconciler, &reconciler_conf);
         if (code == 0)
-                code = adstatus_new(&r->adstatus, &ads_conf);
-        pools_conf.ads = r->adstatus;
+                code = adstatus_new(&mgr->l2adv_status, &l2adv_conf);
+        pools_conf.ads = mgr->l2adv_status;
         if (code == 0)
-                code = poolstatus_new(&r->poolstatus, &pools_conf);
+                code = poolstatus_new(&mgr->pool_status, &pools_conf);
         return code;
 }
 
-int reconcile_new(struct reconcile **ret, const struct reconcile_conf *conf)
+int manager_new(struct manager **ret, const struct manager_conf *conf)
 {
         struct metrics *m = kube_metrics(conf->kube);
-        struct reconcile *r = calloc(1, sizeof(*r));
+        struct manager *mgr = calloc(1, sizeof(*mgr));
         int code;
 
-        if (!r)
+        if (!mgr)
                 return -ENOMEM;
-        r->conf = *conf;
-        r->nodes_ms = r->selected_ms = UINT64_MAX;
+        mgr->conf = *conf;
+        mgr->nodes_relist_ms = mgr->selectors_due_ms = UINT64_MAX;
         for (size_t i = 0; i < N_KINDS; i++)
-                r->sources[i] = (struct source){ .r = r, .kind = (enum kind)i };
-        code = uv_timer_init(kube_loop(conf->kube), &r->timer);
+                mgr->resources[i] = (struct watched_resource){ .mgr = mgr, .kind = (enum watched_kind)i };
+        code = uv_timer_init(kube_loop(conf->kube), &mgr->timer);
         if (code < 0) {
-                free(r);
+                free(mgr);
                 return code;
         }
-        r->n_open = 1;
-        code = make_parts(r);
+        mgr->n_open = 1;
+        code = create_components(mgr);
         if (code < 0) {
-                reconcile_close(r, NULL, NULL); /* The manager is freed later, from the event loop. */
+                manager_close(mgr, NULL, NULL); /* The manager is freed later, from the event loop. */
                 return code;
         }
         if (m)
-                r->loaded = metrics_series(
+                mgr->config_loaded = metrics_series(
                         metrics_family(m, METRIC_GAUGE, "metallb_k8s_client_config_loaded_bool",
                                 "1 if the MetalLB configuration was successfully loaded at least once.", NULL,
                                 NULL, 0),
                         NULL);
-        *ret = r;
+        *ret = mgr;
         return 0;
 }
 
-void reconcile_stop(struct reconcile *r)
+void manager_stop(struct manager *mgr)
 {
-        r->stopped = true;
-        if (r->writer)
-                writer_stop(r->writer);
+        mgr->stopped = true;
+        if (mgr->writer)
+                writer_stop(mgr->writer);
 }
 
-bool reconcile_is_idle(const struct reconcile *r)
+bool manager_is_idle(const struct manager *mgr)
 {
-        return !r->writer || writer_is_idle(r->writer);
+        return !mgr->writer || writer_is_idle(mgr->writer);
 }
 
-bool reconcile_is_ready(const struct reconcile *r, struct buf *words)
+bool manager_is_ready(const struct manager *mgr, struct buf *message)
 {
         bool ready = true;
 
         for (size_t i = 0; i < N_KINDS; i++) {
-                const struct source *s = &r->sources[i];
+                const struct watched_resource *s = &mgr->resources[i];
 
-                if (s->known && !s->failing)
+                if (s->initialized && !s->failing)
                         continue;
-                if (kinds[i].is_nicety && s->known)
+                if (kinds[i].is_optional && s->initialized)
                         continue;
-                if (words)
-                        buf_addf(words, "%s%s: %s", ready ? "" : "; ", kinds[i].resource,
-                                s->failing ? s->words : "not listed yet");
+                if (message)
+                        buf_addf(message, "%s%s: %s", ready ? "" : "; ", kinds[i].resource,
+                                s->failing ? s->error_message : "not listed yet");
                 ready = false;
         }
-        if (ready && !services_started(r->services)) {
-                if (words)
-                        buf_adds(words, "services are not claimed yet");
+        if (ready && !services_started(mgr->reconciler)) {
+                if (message)
+                        buf_adds(message, "services are not claimed yet");
                 ready = false;
         }
         return ready;
 }
 
-const struct informer *reconcile_cache(const struct reconcile *r, const char *resource)
+const struct informer *manager_cache(const struct manager *mgr, const char *resource)
 {
         for (size_t i = 0; i < N_KINDS; i++) {
-                const struct informer *inf = r->sources[i].inf;
+                const struct informer *inf = mgr->resources[i].inf;
 
-                if (!r->closing && strcmp(kinds[i].resource, resource) == 0)
+                if (!mgr->closing && strcmp(kinds[i].resource, resource) == 0)
                         return inf && informer_is_synced(inf) ? inf : NULL;
         }
         return NULL;
 }
 
-size_t reconcile_busy(const struct reconcile *r)
+size_t manager_pending_count(const struct manager *mgr)
 {
-        return r->services ? services_busy(r->services) : 0;
+        return mgr->reconciler ? services_busy(mgr->reconciler) : 0;
 }

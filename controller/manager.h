@@ -15,12 +15,12 @@
 #include "common/kube/event.h"
 #include "common/kube/kube.h"
 
-struct reconcile;
+struct manager;
 struct buf;
 struct informer;
 
 /* All pointers and strings are borrowed and must stay valid until @closed is called. */
-struct reconcile_conf {
+struct manager_conf {
         struct kube *kube;
         struct events *events;
         struct confstate *confstate; /* Receives the result of pool validation; may be NULL. */
@@ -33,19 +33,19 @@ struct reconcile_conf {
         uint64_t seed;
 };
 
-int reconcile_new(struct reconcile **ret, const struct reconcile_conf *conf) MUST_CHECK;
+int manager_new(struct manager **ret, const struct manager_conf *conf) MUST_CHECK;
 /* Cancels all requests in flight and closes the manager asynchronously. */
-void reconcile_close(struct reconcile *r, void (*closed)(void *ctx), void *ctx);
+void manager_close(struct manager *mgr, void (*closed)(void *ctx), void *ctx);
 
 /* Starts no new work. Requests that were already sent may complete. */
-void reconcile_stop(struct reconcile *r);
-bool reconcile_is_idle(const struct reconcile *r); /* True if no write is in flight. */
+void manager_stop(struct manager *mgr);
+bool manager_is_idle(const struct manager *mgr); /* True if no write is in flight. */
 
 /* True if the initial lists are complete, existing addresses are claimed, and the API server responds.
  * Otherwise appends the reason to @message, which may be NULL. */
-bool reconcile_is_ready(const struct reconcile *r, struct buf *words);
+bool manager_is_ready(const struct manager *mgr, struct buf *message);
 /* Returns the synced informer for "services", "namespaces" or "nodes", or NULL if it is not available at the
  * moment. */
-const struct informer *reconcile_cache(const struct reconcile *r, const char *resource);
+const struct informer *manager_cache(const struct manager *mgr, const char *resource);
 /* Returns the number of Services that are queued or being written. Used by tests. */
-size_t reconcile_busy(const struct reconcile *r);
+size_t manager_pending_count(const struct manager *mgr);

@@ -12,42 +12,42 @@
 #define DURATION_MAX_MS  (366ULL * 24 * 3600 * 1000)
 
 static const struct flag_def defs[] = {
-        PROGFLAGS(struct options, ""),
-        FLAG_STRING("ml-secret-name", struct options, ml_secret, "", "METALLB_ML_SECRET_NAME",
+        PROGFLAGS(struct controller_options, ""),
+        FLAG_STRING("ml-secret-name", struct controller_options, ml_secret, "", "METALLB_ML_SECRET_NAME",
                 "memberlist Secret that is made when missing; none when empty"),
-        FLAG_STRING("deployment", struct options, deployment, "", "METALLB_DEPLOYMENT",
+        FLAG_STRING("deployment", struct controller_options, deployment, "", "METALLB_DEPLOYMENT",
                 "Deployment that will own the memberlist Secret"),
-        FLAG_STRING("pod-name", struct options, pod_name, "", "METALLB_POD_NAME",
+        FLAG_STRING("pod-name", struct controller_options, pod_name, "", "METALLB_POD_NAME",
                 "own Pod: owner of the ConfigurationState, and the name under which the lease is held"),
-        FLAG_STRING("lb-class", struct options, lb_class, "", NULL,
+        FLAG_STRING("lb-class", struct controller_options, lb_class, "", NULL,
                 "spec.loadBalancerClass of the Services to handle; when empty those without a class"),
-        FLAG_STRING("reuse-delay", struct options, reuse_delay_text, "0", NULL,
+        FLAG_STRING("reuse-delay", struct controller_options, reuse_delay_text, "0", NULL,
                 "how long a freed address rests before another Service may get it, as 30s or 5m"),
-        FLAG_STRING("webhook-mode", struct options, webhook_mode_text, "enabled", NULL,
+        FLAG_STRING("webhook-mode", struct controller_options, webhook_mode_text, "enabled", NULL,
                 "enabled, disabled, or onlywebhook: then no address is given out"),
-        FLAG_BOOL("disable-cert-rotation", struct options, disable_cert_rotation, NULL, NULL,
+        FLAG_BOOL("disable-cert-rotation", struct controller_options, disable_cert_rotation, NULL, NULL,
                 "neither make nor inject webhook certificates"),
-        FLAG_STRING("cert-dir", struct options, cert_dir, "/tmp/k8s-webhook-server/serving-certs", NULL,
+        FLAG_STRING("cert-dir", struct controller_options, cert_dir, "/tmp/k8s-webhook-server/serving-certs", NULL,
                 "where webhook certificates are mounted"),
-        FLAG_STRING("cert-service-name", struct options, cert_service_name, "metallb-webhook-service", NULL,
+        FLAG_STRING("cert-service-name", struct controller_options, cert_service_name, "metallb-webhook-service", NULL,
                 "Service name in the webhook certificate"),
-        FLAG_STRING("webhook-secret", struct options, webhook_secret, "metallb-webhook-cert", NULL,
+        FLAG_STRING("webhook-secret", struct controller_options, webhook_secret, "metallb-webhook-cert", NULL,
                 "Secret with the webhook certificates"),
-        FLAG_INT("webhook-port", struct options, webhook_port, "9443", NULL, 0, 65535,
+        FLAG_INT("webhook-port", struct controller_options, webhook_port, "9443", NULL, 0, 65535,
                 "port for webhooks (HTTPS); 0: any free one"),
-        FLAG_STRING("cert-life", struct options, cert_life_text, "8760h", NULL,
+        FLAG_STRING("cert-life", struct controller_options, cert_life_text, "8760h", NULL,
                 "how long a webhook certificate lives; it is renewed when a quarter of that is left"),
-        FLAG_BOOL("webhook-http2", struct options, webhook_http2, NULL, NULL,
+        FLAG_BOOL("webhook-http2", struct controller_options, webhook_http2, NULL, NULL,
                 "accepted; webhooks are served by HTTP/1.1, which every API server speaks"),
 };
 
-const struct flag_set options_flags = { .defs = defs, .n_defs = ARRAY_LEN(defs) };
+const struct flag_set controller_options_flags = { .defs = defs, .n_defs = ARRAY_LEN(defs) };
 
-int options_parse(struct options *ret, struct flags_result *ret_found, int argc, char *const *argv,
+int controller_options_parse(struct controller_options *ret, struct flags_result *ret_found, int argc, char *const *argv,
         char *(*env)(const char *name), struct err *e)
 {
         const struct flag_set set = { .defs = defs, .n_defs = ARRAY_LEN(defs), .env = env };
-        struct options o = { .port = 0 };
+        struct controller_options o = { .port = 0 };
         struct flags_result found;
         int r = progflags_parse(&found, &o, &set, argc, argv, e);
 
@@ -58,7 +58,7 @@ int options_parse(struct options *ret, struct flags_result *ret_found, int argc,
         return 0;
 }
 
-int duration_parse(uint64_t *ret_ms, const char *text, struct err *e)
+int controller_options_parse_duration(uint64_t *ret_ms, const char *text, struct err *e)
 {
         static const struct {
                 const char *unit;
@@ -95,7 +95,7 @@ int duration_parse(uint64_t *ret_ms, const char *text, struct err *e)
         return 0;
 }
 
-int options_check(struct options *o, struct err *e)
+int controller_options_check(struct controller_options *o, struct err *e)
 {
         static const char *const modes[] = { "enabled", "disabled", "onlywebhook" };
         int r;
@@ -107,13 +107,13 @@ int options_check(struct options *o, struct err *e)
                                 o->webhook_mode_text);
                 if (strcmp(o->webhook_mode_text, modes[i]) != 0)
                         continue;
-                o->webhook_mode = (enum webhook_mode)i;
+                o->webhook_mode = (enum controller_webhook_mode)i;
                 break;
         }
-        r = duration_parse(&o->reuse_delay_ms, o->reuse_delay_text, e);
+        r = controller_options_parse_duration(&o->reuse_delay_ms, o->reuse_delay_text, e);
         if (r < 0)
                 return err_wrap(e, r, "--reuse-delay");
-        r = duration_parse(&o->cert_life_ms, o->cert_life_text, e);
+        r = controller_options_parse_duration(&o->cert_life_ms, o->cert_life_text, e);
         if (r == 0 && o->cert_life_ms < CERT_LIFE_MIN_MS)
                 r = err_set(e, -EINVAL, "\"%.40s\" is shorter than ten seconds", o->cert_life_text);
         if (r < 0)

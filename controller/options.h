@@ -4,9 +4,9 @@
  * plus a few additions. Pure: no I/O, clock or logging. */
 #include "common/base/flags.h"
 
-enum webhook_mode { WEBHOOK_ENABLED, WEBHOOK_DISABLED, WEBHOOK_ONLY };
+enum controller_webhook_mode { CONTROLLER_WEBHOOK_ENABLED, CONTROLLER_WEBHOOK_DISABLED, CONTROLLER_WEBHOOK_ONLY };
 
-struct options { /* Strings are borrowed from argv and the environment, and are never NULL. */
+struct controller_options { /* Strings are borrowed from argv and the environment, and are never NULL. */
         /* Options that MetalLB also has. */
         int port; /* Metrics port; 0 disables metrics. */
         int health_port;
@@ -30,20 +30,20 @@ struct options { /* Strings are borrowed from argv and the environment, and are 
         const char *cert_life_text;
 
         /* Parsed from the _text fields by controller_options_check(). */
-        enum webhook_mode webhook_mode;
+        enum controller_webhook_mode webhook_mode;
         uint64_t reuse_delay_ms, cert_life_ms;
 };
 
-extern const struct flag_set options_flags;
+extern const struct flag_set controller_options_flags;
 
 /* Parses the flags and the environment. Returns 0, or -EINVAL with a message in @e; the caller then prints
  * the usage text and exits with status 2. */
-int options_parse(struct options *ret, struct flags_result *ret_found, int argc, char *const *argv,
+int controller_options_parse(struct controller_options *ret, struct flags_result *ret_found, int argc, char *const *argv,
         char *(*env)(const char *name), struct err *e) MUST_CHECK;
 /* Validates values that Go's flag package would accept but the controller rejects. Returns 0, or -EINVAL with
  * a message in @e; the caller then logs it and exits with status 1. */
-int options_check(struct options *o, struct err *e) MUST_CHECK;
+int controller_options_check(struct controller_options *o, struct err *e) MUST_CHECK;
 
 /* Parses a duration such as "30", "30s", "5m", "1h30m" or "250ms". A number without a unit means seconds.
  * Returns 0, or -EINVAL with a message in @e. */
-int duration_parse(uint64_t *ret_ms, const char *text, struct err *e) MUST_CHECK;
+int controller_options_parse_duration(uint64_t *ret_ms, const char *text, struct err *e) MUST_CHECK;

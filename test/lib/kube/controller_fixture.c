@@ -24,14 +24,14 @@ static int fault(void *ctx, const struct fakecluster_request *q)
 
 void scene_open(struct scene *s)
 {
-        const struct reconcile_conf conf = { .kube = s->k,
+        const struct manager_conf conf = { .kube = s->k,
                 .events = s->events,
                 .ns = "lb",
                 .lb_class = "",
                 .reuse_delay_ms = s->reuse_delay_ms,
                 .seed = 7 };
 
-        ck_assert_int_eq(reconcile_new(&s->r, &conf), 0);
+        ck_assert_int_eq(manager_new(&s->r, &conf), 0);
 }
 
 void scene_init(struct scene *s)
@@ -80,7 +80,7 @@ static void on_reconcile_closed(void *ctx)
 
 void scene_fini(struct scene *s)
 {
-        reconcile_close(s->r, on_reconcile_closed, s);
+        manager_close(s->r, on_reconcile_closed, s);
         fake_finish(&s->loop);
         ck_assert(s->closed);
         metrics_free(s->m);
@@ -98,7 +98,7 @@ static bool is_gone(void *ctx)
 
 void scene_restart(struct scene *s)
 {
-        reconcile_close(s->r, on_restart_closed, s);
+        manager_close(s->r, on_restart_closed, s);
         ck_assert(fake_run_until(&s->loop, is_gone, s));
         scene_open(s);
 }
@@ -147,7 +147,7 @@ bool scene_is_settled(void *ctx)
 {
         struct scene *s = ctx;
 
-        return s->r && reconcile_is_ready(s->r, NULL) && reconcile_busy(s->r) == 0;
+        return s->r && manager_is_ready(s->r, NULL) && manager_pending_count(s->r) == 0;
 }
 
 void scene_settle(struct scene *s)

@@ -14,7 +14,7 @@ struct scene {
         struct kube *k;
         struct metrics *m;
         struct events *events;
-        struct reconcile *r;
+        struct manager *r;
         uint64_t reuse_delay_ms; /* Set this before controller_fixture_start(). */
         bool closed;
         int fault, faults_left;

@@ -28,7 +28,7 @@ static char *pod_env(const char *name)
 }
 
 /* Splits @line at spaces and parses it. The strings in @o point into @store. */
-static int parse(struct options *o, struct flags_result *found, char *store, const char *line,
+static int parse(struct controller_options *o, struct flags_result *found, char *store, const char *line,
         char *(*env)(const char *), struct err *e)
 {
         char *argv[ARGS_MAX] = { NULL };
@@ -44,12 +44,12 @@ static int parse(struct options *o, struct flags_result *found, char *store, con
                 if (*p != '\0')
                         *p++ = '\0';
         }
-        return options_parse(o, found, argc, argv, env, e);
+        return controller_options_parse(o, found, argc, argv, env, e);
 }
 
 START_TEST(defaults_are_those_of_metallb)
 {
-        struct options o;
+        struct controller_options o;
         struct flags_result found;
         struct err e = { "" };
         char store[1024];
@@ -67,8 +67,8 @@ START_TEST(defaults_are_those_of_metallb)
         ck_assert_str_eq(o.kubeconfig, "");
         ck_assert(!o.metrics_plain);
         ck_assert_str_eq(found.ignored, "");
-        ck_assert_int_eq(options_check(&o, &e), 0);
-        ck_assert_int_eq(o.webhook_mode, WEBHOOK_ENABLED);
+        ck_assert_int_eq(controller_options_check(&o, &e), 0);
+        ck_assert_int_eq(o.webhook_mode, CONTROLLER_WEBHOOK_ENABLED);
         ck_assert_uint_eq(o.reuse_delay_ms, 0);
         ck_assert_int_eq(o.webhook_port, 9443);
         ck_assert_uint_eq(o.cert_life_ms, 365ULL * 24 * 3600 * 1000);
@@ -84,13 +84,13 @@ START_TEST(bounds_the_life_of_certificates)
                 { "controller --cert-life=", -EINVAL }, { "controller --cert-life=400d", -EINVAL } };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                struct options o;
+                struct controller_options o;
                 struct flags_result found;
                 struct err e = { "" };
                 char store[1024];
 
                 ck_assert_int_eq(parse(&o, &found, store, rows[i].line, no_env, &e), 0);
-                ck_assert_int_eq(options_check(&o, &e), rows[i].want);
+                ck_assert_int_eq(controller_options_check(&o, &e), rows[i].want);
                 ck_assert_int_eq(strncmp(e.text, "--cert-life", 11) == 0, rows[i].want < 0);
         }
 }
@@ -98,7 +98,7 @@ END_TEST
 
 START_TEST(reads_the_environment)
 {
-        struct options o;
+        struct controller_options o;
         struct flags_result found;
         struct err e = { "" };
         char store[1024];
@@ -149,7 +149,7 @@ static const struct {
 
 START_TEST(takes_command_lines)
 {
-        struct options o;
+        struct controller_options o;
         struct flags_result found = { .help = false };
         struct err e = { "" };
         char store[1024];
@@ -161,7 +161,7 @@ START_TEST(takes_command_lines)
                 return;
         }
         ck_assert_str_eq(found.ignored, line_cases[_i].inert);
-        r = options_check(&o, &e);
+        r = controller_options_check(&o, &e);
         ck_assert_msg(r == line_cases[_i].want_check, "%s: %d %s", line_cases[_i].line, r, e.text);
         ck_assert((r < 0) == (e.text[0] != '\0'));
 }
@@ -186,7 +186,7 @@ static const struct {
 
 START_TEST(plain_metrics_and_their_port)
 {
-        struct options o;
+        struct controller_options o;
         struct flags_result found;
         char store[1024];
 
@@ -228,7 +228,7 @@ START_TEST(parses_durations)
 {
         struct err e = { "" };
         uint64_t ms = 77;
-        int r = duration_parse(&ms, duration_cases[_i].text, &e);
+        int r = controller_options_parse_duration(&ms, duration_cases[_i].text, &e);
 
         ck_assert_msg(r == duration_cases[_i].want, "\"%s\": %d", duration_cases[_i].text, r);
         ck_assert_uint_eq(ms, r < 0 ? 77 : duration_cases[_i].ms);

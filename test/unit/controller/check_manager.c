@@ -737,7 +737,7 @@ START_TEST(a_bad_service_hurts_only_itself)
         assign(&s, 20);
         fake_run_for(&s.loop, 1500);
         ck_assert_uint_le(fakecluster_requests(s.api, "PATCH", "services/status"), 20 + 12);
-        ck_assert(reconcile_is_ready(s.r, NULL));
+        ck_assert(manager_is_ready(s.r, NULL));
         s.faults_left = 0;
         s.want_name = "bad";
         ck_assert(fake_run_until(&s.loop, has_ip, &s));
@@ -810,7 +810,7 @@ START_TEST(closes_at_every_step)
                 for (int i = 0; i < steps; i++)
                         (void)uv_run(&s.loop, UV_RUN_NOWAIT);
                 if (steps % 3 == 0)
-                        reconcile_stop(s.r);
+                        manager_stop(s.r);
                 scene_fini(&s);
         }
 }
@@ -818,7 +818,7 @@ END_TEST
 
 static bool is_idle(void *ctx)
 {
-        return reconcile_is_idle(((struct scene *)ctx)->r);
+        return manager_is_idle(((struct scene *)ctx)->r);
 }
 
 START_TEST(stop_ends_what_was_begun)
@@ -834,7 +834,7 @@ START_TEST(stop_ends_what_was_begun)
         }
         scene_open(&s);
         assign(&s, 20);
-        reconcile_stop(s.r);
+        manager_stop(s.r);
         ck_assert(fake_run_until(&s.loop, is_idle, &s));
         ck_assert_uint_eq(n_assigned(&s), fakecluster_requests(s.api, "PATCH", "services/status"));
         ck_assert_uint_lt(n_assigned(&s), 100);

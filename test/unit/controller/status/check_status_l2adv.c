@@ -394,7 +394,7 @@ START_TEST(without_advertisements)
         o = fakecluster_get(s.api, "ipaddresspools", "lb", "one");
         ck_assert_str_eq(condition_of(o, "metallb.io/Valid", "status"), "True");
         ck_assert_str_eq(condition_of(o, "metallb.io/Advertised", "status"), "");
-        ck_assert(reconcile_is_ready(s.r, NULL));
+        ck_assert(manager_is_ready(s.r, NULL));
         put_ad(&s, "a", "{}");
         s.faults_left = _i == 0 ? 0 : 1000; /* In case 0, the permission is now granted. */
         if (_i == 0) {
