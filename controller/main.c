@@ -55,7 +55,7 @@ struct controller {
         struct telemetry *telemetry;
         struct secret *memberlist_secret;
         struct ownpod *ownpod;
-        struct leader *elector;
+        struct elector *elector;
         struct confstate *confstate;
         struct manager *manager;
         struct inert *bgp_unsupported;
@@ -83,7 +83,7 @@ static void on_term_closed(void *ctx)
         (void)malloc_trim(0);
         if (c->closing)
                 close_all(c);
-        else if (c->elector && leader_is_leading(c->elector))
+        else if (c->elector && elector_is_leading(c->elector))
                 term_begin(c);
 }
 
@@ -107,7 +107,7 @@ static bool may_write(void *ctx, unsigned for_ms)
 {
         const struct controller *c = ctx;
 
-        return leader_may_write(c->elector, for_ms);
+        return elector_may_write(c->elector, for_ms);
 }
 
 static void on_timer(uv_timer_t *t);
@@ -123,8 +123,8 @@ static int confstate_begin(struct controller *c)
                 confstate_set_owner(c->confstate, c->opt.pod_name, c->pod_uid);
         /* Record in the ConfigurationState that the Lease decides leadership, for replicas that lack the
          * permission to use Leases. */
-        if (r == 0 && c->elector && leader_has_lease(c->elector))
-                confstate_annotate(c->confstate, LOCKS_ANNOTATION, LOCKS_BY_LEASE);
+        if (r == 0 && c->elector && elector_has_lease(c->elector))
+                confstate_annotate(c->confstate, LEADER_LOCK_ANNOTATION, LEADER_LOCK_LEASE_MARKER);
         return r;
 }
 
@@ -206,13 +206,13 @@ static bool is_ready(void *ctx, struct buf *reason)
                 return false;
         if (c->opt.webhook_mode == CONTROLLER_WEBHOOK_ONLY)
                 return true;
-        if (!leader_is_well(c->elector)) {
+        if (!elector_is_healthy(c->elector)) {
                 buf_adds(reason, "the API server does not answer");
                 return false;
         }
-        if (!leader_is_leading(c->elector)) {
-                buf_adds(reason, leader_words(c->elector));
-                return strncmp(leader_words(c->elector), "standby", strlen("standby")) == 0;
+        if (!elector_is_leading(c->elector)) {
+                buf_adds(reason, elector_status_text(c->elector));
+                return strncmp(elector_status_text(c->elector), "standby", strlen("standby")) == 0;
         }
         if (!c->manager) {
                 buf_adds(reason, "beginning to lead");
@@ -256,7 +256,7 @@ static void close_all(struct controller *c)
         if (c->ownpod)
                 ownpod_close(TAKE(c->ownpod), on_child_closed, c);
         if (c->elector)
-                leader_close(TAKE(c->elector), on_child_closed, c);
+                elector_close(TAKE(c->elector), on_child_closed, c);
         if (c->events)
                 events_close(TAKE(c->events), on_child_closed, c);
         on_child_closed(c);
@@ -295,7 +295,7 @@ static bool is_draining(struct controller *c)
         if (c->elector && !c->releasing_lease) {
                 c->releasing_lease = true;
                 c->release_until_ms = now_ms + LEASE_RELEASE_MS;
-                leader_release(c->elector, on_lease_released, c);
+                elector_release(c->elector, on_lease_released, c);
         }
         if (c->elector && !c->lease_released && now_ms < c->release_until_ms)
                 return true;
@@ -316,7 +316,7 @@ static void on_timer(uv_timer_t *t)
 
         if (c->shutting_down)
                 drain(c);
-        else if (c->elector && leader_is_leading(c->elector))
+        else if (c->elector && elector_is_leading(c->elector))
                 term_begin(c);
 }
 
@@ -426,7 +426,7 @@ static int open_components(struct controller *c, struct err *e)
         /* The status writer alone has up to 16 requests in flight, and a Lease renewal must never queue
          * behind them. */
         const struct kube_limits limits = { .max_in_flight = 32 };
-        struct leader_conf elector_conf = {
+        struct elector_conf elector_conf = {
                 .ns = c->opt.ns, .identity = c->identity, .on_change = on_leadership_change, .ctx = c
         };
         struct ownpod_conf ownpod_conf = { .ns = c->opt.ns, .pod = c->opt.pod_name, .on_uid = on_own_pod, .ctx = c };
@@ -453,7 +453,7 @@ static int open_components(struct controller *c, struct err *e)
         if (r == 0 && c->opt.webhook_mode == CONTROLLER_WEBHOOK_ONLY)
                 r = confstate_begin(c);
         else if (r == 0)
-                r = leader_new(&c->elector, &elector_conf);
+                r = elector_new(&c->elector, &elector_conf);
         return r;
 }
 

@@ -15,48 +15,48 @@
 #include "common/runtime/timer.h"
 #include "controller/leader/lock.h"
 
-#define READ_MS 3000
+#define READ_TIMEOUT_MS 3000
 /* Two write timeouts fit into one lease duration. A write that takes up to a second longer is still detected
  * by the next read. */
-#define WRITE_MS   4500
-#define RELEASE_MS 1500
+#define WRITE_TIMEOUT_MS   4500
+#define RELEASE_TIMEOUT_MS 1500
 #define RETRY_MS   1000 /* Delay before retrying a request that could not be sent at all. */
-#define SAY_MS     60000
+#define LOG_INTERVAL_MS     60000
 
-struct leader {
+struct elector {
         struct kube *k;
         char *ns, *identity;
         void (*on_change)(void *ctx, bool leading);
         void *ctx;
-        struct locks locks;
+        struct leader_lock lock;
         uv_timer_t timer;
         struct kube_request *request;
-        struct locks_ask doing; /* What the request in flight does. */
-        bool leading; /* The value last passed to on_change. */
-        bool told_by_record, told_unguarded;
-        bool well;
+        struct leader_lock_op current_op; /* What the request in flight does. */
+        bool notified_leading; /* The value last passed to on_change. */
+        bool annotation_logged, lockless_logged;
+        bool healthy;
         /* HTTP status of the last response about the Lease if that response was a denial or rejection;
          * otherwise 0. */
-        int refused;
-        struct err refusal; /* The API server's message from the most recent denial of the Lease. */
+        int denied_status;
+        struct err denial; /* The API server's message from the most recent denial of the Lease. */
         bool closing, timer_closed;
-        struct log_limit say;
-        char words[64 + LEASE_IDENTITY_MAX];
+        struct log_limit log_limit;
+        char status_text[64 + LEASE_IDENTITY_MAX];
         struct series *gauge, *changes;
-        void (*released)(void *ctx);
+        void (*on_released)(void *ctx);
         void *released_ctx;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-static void step(struct leader *l);
+static void step(struct elector *l);
 
-static uint64_t now(const struct leader *l)
+static uint64_t now(const struct elector *l)
 {
         return uv_now(kube_loop(l->k));
 }
 
-static void maybe_closed(struct leader *l)
+static void free_if_closed(struct elector *l)
 {
         void (*closed)(void *ctx) = l->closed;
         void *ctx = l->closed_ctx;
@@ -71,20 +71,20 @@ static void maybe_closed(struct leader *l)
 
 static void on_timer(uv_timer_t *t)
 {
-        struct leader *l = container_of(t, struct leader, timer);
+        struct elector *l = container_of(t, struct elector, timer);
 
         if (!l->closing)
                 step(l);
 }
 
-static void tell(struct leader *l)
+static void notify_if_changed(struct elector *l)
 {
-        bool leading = locks_may_write(&l->locks, now(l), 0);
-        const char *lock = l->locks.unguarded ? "none" : l->locks.by_record ? LOCKS_ANNOTATION : LOCKS_LEASE;
+        bool leading = leader_lock_may_write(&l->lock, now(l), 0);
+        const char *lock = l->lock.lockless ? "none" : l->lock.uses_annotation ? LEADER_LOCK_ANNOTATION : LEADER_LOCK_LEASE_NAME;
 
-        if (l->leading == leading || l->locks.ending)
+        if (l->notified_leading == leading || l->lock.releasing)
                 return;
-        l->leading = leading;
+        l->notified_leading = leading;
         series_set(l->gauge, leading);
         series_add(l->changes, 1);
         if (leading)
@@ -92,38 +92,38 @@ static void tell(struct leader *l)
                         F_STR("lease", lock), F_STR("identity", l->identity));
         else
                 log_warn("not leading any more: this controller assigns nothing", F_STR("event", "leader"),
-                        F_STR("identity", l->identity), F_STR("holder", locks_holder(&l->locks, now(l))));
+                        F_STR("identity", l->identity), F_STR("holder", leader_lock_holder(&l->lock, now(l))));
         l->on_change(l->ctx, leading);
 }
 
-static void tell_of_lock(struct leader *l)
+static void log_fallback_once(struct elector *l)
 {
-        bool by_record = l->locks.by_record && !l->told_by_record;
-        const char *instead = by_record ? "an annotation of the ConfigurationState says who leads"
+        bool is_new_fallback = l->lock.uses_annotation && !l->annotation_logged;
+        const char *instead = is_new_fallback ? "an annotation of the ConfigurationState says who leads"
                                         : "it leads without a lock: never run two of these controllers";
 
-        if (!by_record && (!l->locks.unguarded || l->told_unguarded))
+        if (!is_new_fallback && (!l->lock.lockless || l->lockless_logged))
                 return;
-        l->told_by_record |= l->locks.by_record;
-        l->told_unguarded |= l->locks.unguarded;
-        if (permission_is_rbac_denial(l->refusal.text))
+        l->annotation_logged |= l->lock.uses_annotation;
+        l->lockless_logged |= l->lock.lockless;
+        if (permission_is_rbac_denial(l->denial.text))
                 log_warn("this role may not use Leases", F_STR("instead", instead),
-                        F_STR("error", l->refusal.text));
+                        F_STR("error", l->denial.text));
         else
                 log_warn("the API server refuses the Lease", F_STR("instead", instead),
-                        F_STR("error", l->refusal.text));
+                        F_STR("error", l->denial.text));
 }
 
-static void failed(struct leader *l, const struct kube_response *res)
+static void log_failure(struct elector *l, const struct kube_response *res)
 {
-        uint64_t held = 0;
+        uint64_t suppressed = 0;
 
-        if (log_limit_ok(&l->say, now(l), SAY_MS, &held))
+        if (log_limit_ok(&l->log_limit, now(l), LOG_INTERVAL_MS, &suppressed))
                 log_warn("the API server does not serve the lease, retrying",
-                        F_STR("server", kube_server(l->k)), F_STR("error", res->error), F_UINT("more", held));
+                        F_STR("server", kube_server(l->k)), F_STR("error", res->error), F_UINT("more", suppressed));
 }
 
-static enum lease_result result_of(const struct leader *l, const struct kube_response *res)
+static enum lease_result classify_response(const struct elector *l, const struct kube_response *res)
 {
         int code = kube_response_code(res);
 
@@ -132,124 +132,124 @@ static enum lease_result result_of(const struct leader *l, const struct kube_res
         if (code == ERR_CONFLICT)
                 return LEASE_CONFLICT;
         /* On create, a 404 means that the namespace is missing, not the object. */
-        if (code == ERR_MISSING && l->doing.what != LEASE_CREATE)
+        if (code == ERR_MISSING && l->current_op.action != LEASE_CREATE)
                 return LEASE_MISSING;
         /* 422 counts as a denial: an admission policy that sets no reason responds with 422, and the objects
          * written here are never invalid. */
-        return res->status == 403 || res->status == 422 ? LEASE_REFUSED : LEASE_FAILED;
+        return res->status == 403 || res->status == 422 ? LEASE_DENIED : LEASE_FAILED;
 }
 
 static void on_done(void *ctx, const struct kube_response *res)
 {
-        struct leader *l = ctx;
+        struct elector *l = ctx;
         CLEANUP(json_deletep) cJSON *object = NULL;
-        enum lease_result result = result_of(l, res);
+        enum lease_result result = classify_response(l, res);
         int code = kube_response_code(res);
 
         l->request = NULL;
         if (l->closing) {
-                maybe_closed(l);
+                free_if_closed(l);
                 return;
         }
-        l->well = res->status > 0 && code != ERR_BUSY;
-        if (l->doing.on == LOCKS_ON_LEASE)
-                l->refused =
+        l->healthy = res->status > 0 && code != ERR_BUSY;
+        if (l->current_op.target == LEADER_LOCK_ON_LEASE)
+                l->denied_status =
                         code == ERR_DENIED || code == ERR_UNAUTHENTICATED || code == ERR_REJECTED ? res->status : 0;
-        if (l->doing.on == LOCKS_ON_LEASE && result == LEASE_REFUSED)
-                (void)err_set(&l->refusal, 0, "%s", res->error);
+        if (l->current_op.target == LEADER_LOCK_ON_LEASE && result == LEASE_DENIED)
+                (void)err_set(&l->denial, 0, "%s", res->error);
         if (result == LEASE_DONE)
                 /* On a parse error, object stays NULL and the lock is read again. */
                 (void)!json_parse(&object, res->body, res->len);
-        locks_took(&l->locks, l->doing, result, object, now(l));
-        if (result == LEASE_FAILED || (l->refused && !l->locks.by_record && !l->locks.unguarded))
-                failed(l, res);
-        tell_of_lock(l);
+        leader_lock_handle_result(&l->lock, l->current_op, result, object, now(l));
+        if (result == LEASE_FAILED || (l->denied_status && !l->lock.uses_annotation && !l->lock.lockless))
+                log_failure(l, res);
+        log_fallback_once(l);
         step(l);
 }
 
-static void build_path(const struct leader *l, struct locks_ask ask, struct buf *path)
+static void build_path(const struct elector *l, struct leader_lock_op op, struct buf *path)
 {
-        bool create = ask.what == LEASE_CREATE;
+        bool create = op.action == LEASE_CREATE;
 
-        if (ask.on == LOCKS_ON_LEASE) {
-                kube_path(path, "coordination.k8s.io", "v1", l->ns, "leases", create ? NULL : LOCKS_LEASE,
+        if (op.target == LEADER_LOCK_ON_LEASE) {
+                kube_path(path, "coordination.k8s.io", "v1", l->ns, "leases", create ? NULL : LEADER_LOCK_LEASE_NAME,
                         NULL);
-        } else if (ask.on == LOCKS_ON_POOLS) {
+        } else if (op.target == LEADER_LOCK_ON_POOLS) {
                 kube_path(path, "metallb.io", "v1beta1", l->ns, "ipaddresspools", NULL, NULL);
                 buf_adds(path, "?limit=1");
         } else {
                 kube_path(path, "metallb.io", "v1beta1", l->ns, "configurationstates",
-                        ask.what == LEASE_UPDATE ? LOCKS_STATE : NULL, NULL);
-                if (ask.what == LEASE_READ)
-                        buf_adds(path, "?fieldSelector=metadata.name%3D" LOCKS_STATE);
+                        op.action == LEASE_UPDATE ? LEADER_LOCK_CONFSTATE_NAME : NULL, NULL);
+                if (op.action == LEASE_READ)
+                        buf_adds(path, "?fieldSelector=metadata.name%3D" LEADER_LOCK_CONFSTATE_NAME);
         }
 }
 
-static int request(struct leader *l, struct locks_ask ask)
+static int send_op(struct elector *l, struct leader_lock_op op)
 {
         static const char *const resources[] = { "leases", "configurationstates", "ipaddresspools" };
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        bool on_lease = ask.on == LOCKS_ON_LEASE;
-        struct kube_call call = { .on_done = on_done, .ctx = l, .resource = resources[ask.on] };
+        bool on_lease = op.target == LEADER_LOCK_ON_LEASE;
+        struct kube_call call = { .on_done = on_done, .ctx = l, .resource = resources[op.target] };
         uv_timeval64_t wall = { 0 };
 
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
-        build_path(l, ask, &path);
-        if (ask.what == LEASE_READ) {
+        build_path(l, op, &path);
+        if (op.action == LEASE_READ) {
                 call.method = "GET";
                 call.verb = on_lease ? "get" : "list";
-                call.timeout_ms = READ_MS;
+                call.timeout_ms = READ_TIMEOUT_MS;
         } else {
-                call.method = ask.what == LEASE_CREATE ? "POST" : on_lease ? "PUT" : "PATCH";
-                call.verb = ask.what == LEASE_CREATE ? "create" : on_lease ? "update" : "patch";
-                call.content_type = ask.what == LEASE_UPDATE && !on_lease ? KUBE_MERGE_PATCH : NULL;
-                call.timeout_ms = l->locks.ending ? RELEASE_MS : WRITE_MS;
-                locks_body(&l->locks, ask, &body, l->ns, now(l), wall.tv_sec * 1000000 + wall.tv_usec);
+                call.method = op.action == LEASE_CREATE ? "POST" : on_lease ? "PUT" : "PATCH";
+                call.verb = op.action == LEASE_CREATE ? "create" : on_lease ? "update" : "patch";
+                call.content_type = op.action == LEASE_UPDATE && !on_lease ? KUBE_MERGE_PATCH : NULL;
+                call.timeout_ms = l->lock.releasing ? RELEASE_TIMEOUT_MS : WRITE_TIMEOUT_MS;
+                leader_lock_format_body(&l->lock, op, &body, l->ns, now(l), wall.tv_sec * 1000000 + wall.tv_usec);
                 call.body = buf_str(&body);
         }
         if (!buf_ok(&path) || !buf_ok(&body))
                 return -ENOMEM;
         call.path = buf_str(&path);
         call.body_len = body.len;
-        l->doing = ask;
+        l->current_op = op;
         return kube_send(l->k, &l->request, &call);
 }
 
-static void released(struct leader *l)
+static void finish_release(struct elector *l)
 {
-        void (*done)(void *ctx) = l->released;
+        void (*done)(void *ctx) = l->on_released;
 
-        l->released = NULL;
+        l->on_released = NULL;
         if (done)
                 done(l->released_ctx);
 }
 
-static void step(struct leader *l)
+static void step(struct elector *l)
 {
-        struct locks_ask ask;
+        struct leader_lock_op op;
         uint64_t at_ms, now_ms = now(l);
 
-        tell(l); /* The on_change callback may close the elector. */
+        notify_if_changed(l); /* The on_change callback may close the elector. */
         if (l->closing || l->request)
                 return;
-        ask = locks_next(&l->locks, now_ms, &at_ms);
-        if (ask.what != LEASE_WAIT) {
-                if (request(l, ask) == 0)
+        op = leader_lock_next(&l->lock, now_ms, &at_ms);
+        if (op.action != LEASE_WAIT) {
+                if (send_op(l, op) == 0)
                         return;
-                locks_took(&l->locks, ask, LEASE_FAILED, NULL, now_ms);
+                leader_lock_handle_result(&l->lock, op, LEASE_FAILED, NULL, now_ms);
                 at_ms = now_ms + RETRY_MS;
         }
-        if (l->locks.ending)
-                released(l);
+        if (l->lock.releasing)
+                finish_release(l);
         else if (at_ms != UINT64_MAX)
                 timer_at(&l->timer, on_timer, at_ms);
 }
 
-int leader_new(struct leader **ret, const struct leader_conf *conf)
+int elector_new(struct elector **ret, const struct elector_conf *conf)
 {
         struct metrics *m = kube_metrics(conf->kube);
-        struct leader *l = calloc(1, sizeof(*l));
+        struct elector *l = calloc(1, sizeof(*l));
         int r;
 
         if (!l)
@@ -259,7 +259,7 @@ int leader_new(struct leader **ret, const struct leader_conf *conf)
         l->ctx = conf->ctx;
         l->ns = strdup(conf->ns);
         l->identity = strdup(conf->identity);
-        r = l->ns && l->identity ? locks_init(&l->locks, conf->identity, now(l)) : -ENOMEM;
+        r = l->ns && l->identity ? leader_lock_init(&l->lock, conf->identity, now(l)) : -ENOMEM;
         if (r == 0)
                 r = uv_timer_init(kube_loop(l->k), &l->timer);
         if (r < 0) {
@@ -282,53 +282,53 @@ int leader_new(struct leader **ret, const struct leader_conf *conf)
         return 0;
 }
 
-bool leader_is_leading(const struct leader *l)
+bool elector_is_leading(const struct elector *l)
 {
-        return leader_may_write(l, 0);
+        return elector_may_write(l, 0);
 }
 
-bool leader_may_write(const struct leader *l, unsigned for_ms)
+bool elector_may_write(const struct elector *l, unsigned for_ms)
 {
-        return locks_may_write(&l->locks, now(l), for_ms);
+        return leader_lock_may_write(&l->lock, now(l), for_ms);
 }
 
-bool leader_has_lease(const struct leader *l)
+bool elector_has_lease(const struct elector *l)
 {
-        return l->locks.is_clear;
+        return l->lock.leads_by_lease;
 }
 
-bool leader_is_well(const struct leader *l)
+bool elector_is_healthy(const struct elector *l)
 {
-        return l->well;
+        return l->healthy;
 }
 
-const char *leader_words(struct leader *l)
+const char *elector_status_text(struct elector *l)
 {
-        const char *holder = locks_holder(&l->locks, now(l));
+        const char *holder = leader_lock_holder(&l->lock, now(l));
 
-        if (l->locks.ending)
+        if (l->lock.releasing)
                 return "ending";
-        if (l->locks.unguarded)
+        if (l->lock.lockless)
                 return "leading without a lease";
-        if (leader_is_leading(l))
+        if (elector_is_leading(l))
                 return "leading";
-        if (l->refused && !l->locks.by_record) {
+        if (l->denied_status && !l->lock.uses_annotation) {
                 (void)snprintf(
-                        l->words, sizeof(l->words), "the API server refuses the lease (%d)", l->refused);
-                return l->words;
+                        l->status_text, sizeof(l->status_text), "the API server refuses the lease (%d)", l->denied_status);
+                return l->status_text;
         }
         if (holder[0] == '\0')
                 return "looking for the lease";
-        (void)snprintf(l->words, sizeof(l->words), "standby, %s leads", holder);
-        return l->words;
+        (void)snprintf(l->status_text, sizeof(l->status_text), "standby, %s leads", holder);
+        return l->status_text;
 }
 
-void leader_release(struct leader *l, void (*done)(void *ctx), void *ctx)
+void elector_release(struct elector *l, void (*done)(void *ctx), void *ctx)
 {
-        l->released = done;
+        l->on_released = done;
         l->released_ctx = ctx;
-        l->leading = false;
-        locks_end(&l->locks);
+        l->notified_leading = false;
+        leader_lock_release(&l->lock);
         series_set(l->gauge, 0);
         /* Deferred, so that @done is not called before this function returns. */
         timer_soon(&l->timer, on_timer);
@@ -336,13 +336,13 @@ void leader_release(struct leader *l, void (*done)(void *ctx), void *ctx)
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        struct leader *l = container_of(h, struct leader, timer);
+        struct elector *l = container_of(h, struct elector, timer);
 
         l->timer_closed = true;
-        maybe_closed(l);
+        free_if_closed(l);
 }
 
-void leader_close(struct leader *l, void (*closed)(void *ctx), void *ctx)
+void elector_close(struct elector *l, void (*closed)(void *ctx), void *ctx)
 {
         if (l->closing)
                 return;

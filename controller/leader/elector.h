@@ -7,9 +7,9 @@
  * use the Lease, the reason is logged once. */
 #include "common/kube/kube.h"
 
-struct leader;
+struct elector;
 
-struct leader_conf { /* Copied by elector_new(). */
+struct elector_conf { /* Copied by elector_new(). */
         struct kube *kube;
         const char *ns, *identity;
         /* Called from the event loop when this process starts or stops leading. Initially, the process is not
@@ -18,24 +18,24 @@ struct leader_conf { /* Copied by elector_new(). */
         void *ctx;
 };
 
-int leader_new(struct leader **ret, const struct leader_conf *conf) MUST_CHECK;
+int elector_new(struct elector **ret, const struct elector_conf *conf) MUST_CHECK;
 /* Closes asynchronously, without releasing the lock. */
-void leader_close(struct leader *l, void (*closed)(void *ctx), void *ctx);
+void elector_close(struct elector *l, void (*closed)(void *ctx), void *ctx);
 
-bool leader_is_leading(const struct leader *l);
+bool elector_is_leading(const struct elector *l);
 /* True if this process is the leader and would still be the leader at the end of a request that takes up to
  * @for_ms. */
-bool leader_may_write(const struct leader *l, unsigned for_ms);
+bool elector_may_write(const struct elector *l, unsigned for_ms);
 /* True if this process leads by holding the Lease, as opposed to the fallback annotation or no lock. */
-bool leader_has_lease(const struct leader *l);
+bool elector_has_lease(const struct elector *l);
 /* True if the API server responded to the elector's last request, other than with 429 or 5xx. A standby that
  * cannot see the Lease is not ready. */
-bool leader_is_well(const struct leader *l);
+bool elector_is_healthy(const struct elector *l);
 /* Describes the current state: "leading", "leading without a lease", "standby, NAME leads", "looking for the
  * lease", "the API server refuses the lease (403)" or "ending". The string is valid until the next loop
  * iteration. A process that is neither the leader nor a standby is not ready. */
-const char *leader_words(struct leader *l);
+const char *elector_status_text(struct elector *l);
 
 /* Releases the lock so that a standby can take over immediately. The process stops leading as of this call,
  * and on_change is not called. @done is called once, even if the release failed or the lock was not held. */
-void leader_release(struct leader *l, void (*done)(void *ctx), void *ctx);
+void elector_release(struct elector *l, void (*done)(void *ctx), void *ctx);

@@ -10,7 +10,7 @@
 /* Upper limit on another holder's leaseDurationSeconds. A longer duration than this process's own is honored,
  * but a duration of hours (from an edited object) must not block a takeover. */
 #define DURATION_MAX_S 60
-#define SOMEBODY       "another" /* Placeholder identity for a process that may still hold a deleted lease. */
+#define UNKNOWN_HOLDER       "another" /* Placeholder identity for a process that may still hold a deleted lease. */
 
 static void copy_text(char *out, size_t cap, const char *text)
 {
@@ -42,44 +42,44 @@ int lease_init(struct lease *l, const struct lease_conf *conf, uint64_t now_ms)
 }
 
 /* True if the observed Lease has this process's identity and the acquireTime of its current term. */
-static bool is_ours(const struct lease *l)
+static bool is_own_term(const struct lease *l)
 {
-        return l->token[0] != '\0' && strcmp(l->seen.holder, l->identity) == 0 &&
-                strcmp(l->seen.acquired, l->token) == 0;
+        return l->own_acquire_time[0] != '\0' && strcmp(l->observed.holder, l->identity) == 0 &&
+                strcmp(l->observed.acquire_time, l->own_acquire_time) == 0;
 }
 
 /* True if this process may acquire or renew the Lease now. Otherwise *ret_at_ms is the time at which the
  * holder's lease expires. */
-static bool is_free(const struct lease *l, uint64_t now_ms, uint64_t *ret_at_ms)
+static bool can_acquire(const struct lease *l, uint64_t now_ms, uint64_t *ret_at_ms)
 {
-        int64_t s = l->seen.duration_s;
-        uint64_t over_ms;
+        int64_t s = l->observed.duration_s;
+        uint64_t expiry_ms;
 
-        if (l->seen.holder[0] == '\0' || l->heir || is_ours(l))
+        if (l->observed.holder[0] == '\0' || l->is_inherited || is_own_term(l))
                 return true;
         if (s <= 0)
                 s = (int64_t)(l->duration_ms / 1000);
-        over_ms = l->seen_ms + (uint64_t)MIN(s, DURATION_MAX_S) * 1000;
-        *ret_at_ms = over_ms;
-        return now_ms >= over_ms;
+        expiry_ms = l->observed_ms + (uint64_t)MIN(s, DURATION_MAX_S) * 1000;
+        *ret_at_ms = expiry_ms;
+        return now_ms >= expiry_ms;
 }
 
-enum lease_do lease_next(const struct lease *l, uint64_t now_ms, uint64_t *ret_at_ms)
+enum lease_action lease_next(const struct lease *l, uint64_t now_ms, uint64_t *ret_at_ms)
 {
-        uint64_t over_ms = UINT64_MAX;
+        uint64_t expiry_ms = UINT64_MAX;
 
         if (now_ms < l->next_ms) {
                 *ret_at_ms = l->next_ms;
                 return LEASE_WAIT;
         }
-        if (l->must_read || !l->known)
+        if (l->must_read || !l->has_observed)
                 return LEASE_READ;
         if (!l->exists)
                 return LEASE_CREATE;
         /* Write if the Lease is free, belongs to this process, or has not changed for a whole lease duration.
          * If the holder has renewed since the last read, the resourceVersion precondition makes the write
          * fail. */
-        if (is_free(l, now_ms, &over_ms))
+        if (can_acquire(l, now_ms, &expiry_ms))
                 return LEASE_UPDATE;
         return LEASE_READ;
 }
@@ -92,14 +92,14 @@ static void read_text(char *out, size_t cap, const cJSON *spec, const char *key)
         copy_text(out, cap, text);
 }
 
-static void seen_from(struct lease_seen *s, const cJSON *json)
+static void parse_record(struct lease_record *s, const cJSON *json)
 {
         const cJSON *spec = json_at(json, "spec");
 
-        *s = (struct lease_seen){ .duration_s = 0 };
+        *s = (struct lease_record){ .duration_s = 0 };
         read_text(s->holder, sizeof(s->holder), spec, "holderIdentity");
-        read_text(s->renewed, sizeof(s->renewed), spec, "renewTime");
-        read_text(s->acquired, sizeof(s->acquired), spec, "acquireTime");
+        read_text(s->renew_time, sizeof(s->renew_time), spec, "renewTime");
+        read_text(s->acquire_time, sizeof(s->acquire_time), spec, "acquireTime");
         (void)json_int(spec, "leaseDurationSeconds", &s->duration_s); /* Stays 0 if absent or invalid. */
         (void)json_int(spec, "leaseTransitions", &s->transitions); /* Stays 0 if absent or invalid. */
         copy_text(s->rv, sizeof(s->rv), json_str_at(json, "metadata.resourceVersion", ""));
@@ -107,72 +107,72 @@ static void seen_from(struct lease_seen *s, const cJSON *json)
 
 /* Called when l->observed is up to date. Determines whether this process holds the lease, and when to send
  * the next request. */
-static void settle(struct lease *l, uint64_t now_ms)
+static void evaluate_observed(struct lease *l, uint64_t now_ms)
 {
-        uint64_t over_ms = UINT64_MAX;
+        uint64_t expiry_ms = UINT64_MAX;
 
         l->must_read = false;
-        if (!l->exists || !is_ours(l)) {
+        if (!l->exists || !is_own_term(l)) {
                 l->held = false; /* Another process wrote the Lease, or the Lease was deleted. */
-        } else if (strcmp(l->seen.renewed, l->sent) == 0) {
+        } else if (strcmp(l->observed.renew_time, l->sent_renew_time) == 0) {
                 /* The last write was applied, although its response never arrived. */
                 l->held = true;
-                l->until_ms = l->sent_ms + l->duration_ms;
+                l->expiry_ms = l->sent_ms + l->duration_ms;
         }
         /* Once another process has held the Lease, no delayed write from this process can succeed, so the
          * next acquisition starts a new term. */
-        if (l->exists && l->seen.holder[0] != '\0' && !is_ours(l) && !l->heir)
-                l->token[0] = '\0';
-        if (!l->exists || is_free(l, now_ms, &over_ms))
+        if (l->exists && l->observed.holder[0] != '\0' && !is_own_term(l) && !l->is_inherited)
+                l->own_acquire_time[0] = '\0';
+        if (!l->exists || can_acquire(l, now_ms, &expiry_ms))
                 l->next_ms = now_ms;
         else
-                l->next_ms = MIN(now_ms + l->poll_ms, over_ms);
+                l->next_ms = MIN(now_ms + l->poll_ms, expiry_ms);
 }
 
-void lease_saw(struct lease *l, const cJSON *json, uint64_t now_ms)
+void lease_observe(struct lease *l, const cJSON *json, uint64_t now_ms)
 {
-        struct lease_seen seen = { .duration_s = 0 };
+        struct lease_record record = { .duration_s = 0 };
         bool exists = json != NULL, changed;
-        uint64_t over_ms;
+        uint64_t expiry_ms;
 
-        if (!exists && l->seen.renewed[0] != '\0') {
+        if (!exists && l->observed.renew_time[0] != '\0') {
                 /* The Lease is gone, but may have been renewed since the last read, so restart its expiry
                  * timer once. */
-                l->seen.renewed[0] = '\0';
-                l->seen_ms = now_ms;
+                l->observed.renew_time[0] = '\0';
+                l->observed_ms = now_ms;
         }
-        if (!exists && !is_free(l, now_ms, &over_ms)) {
+        if (!exists && !can_acquire(l, now_ms, &expiry_ms)) {
                 /* The holder may not know about the deletion yet, so keep the old record until it expires. */
-                settle(l, now_ms);
+                evaluate_observed(l, now_ms);
                 return;
         }
         if (exists)
-                seen_from(&seen, json);
+                parse_record(&record, json);
         /* Also compare renewTime and the holder, because a record stored in another object has no
          * resourceVersion of its own. */
-        changed = !l->known || exists != l->exists || strcmp(seen.rv, l->seen.rv) != 0 ||
-                strcmp(seen.renewed, l->seen.renewed) != 0 || strcmp(seen.holder, l->seen.holder) != 0;
+        changed = !l->has_observed || exists != l->exists || strcmp(record.rv, l->observed.rv) != 0 ||
+                strcmp(record.renew_time, l->observed.renew_time) != 0 || strcmp(record.holder, l->observed.holder) != 0;
         if (changed)
-                l->seen_ms = now_ms;
-        l->heir = strcmp(seen.holder, l->identity) == 0 && (!l->known || (l->heir && !changed));
-        l->known = true;
+                l->observed_ms = now_ms;
+        l->is_inherited = strcmp(record.holder, l->identity) == 0 && (!l->has_observed || (l->is_inherited && !changed));
+        l->has_observed = true;
         l->exists = exists;
-        l->seen = seen;
-        settle(l, now_ms);
+        l->observed = record;
+        evaluate_observed(l, now_ms);
 }
 
-void lease_gone(struct lease *l, uint64_t now_ms)
+void lease_observe_deleted(struct lease *l, uint64_t now_ms)
 {
-        if (!lease_is_held(l, now_ms) && strcmp(l->seen.holder, SOMEBODY) != 0) {
-                l->seen = (struct lease_seen){ .holder = SOMEBODY, .transitions = l->seen.transitions };
-                l->seen_ms = now_ms;
-                l->heir = false;
-                l->token[0] = '\0';
+        if (!lease_is_held(l, now_ms) && strcmp(l->observed.holder, UNKNOWN_HOLDER) != 0) {
+                l->observed = (struct lease_record){ .holder = UNKNOWN_HOLDER, .transitions = l->observed.transitions };
+                l->observed_ms = now_ms;
+                l->is_inherited = false;
+                l->own_acquire_time[0] = '\0';
         }
-        settle(l, now_ms);
+        evaluate_observed(l, now_ms);
 }
 
-void lease_read_at(struct lease *l, uint64_t at_ms)
+void lease_schedule_read(struct lease *l, uint64_t at_ms)
 {
         l->must_read = true;
         l->next_ms = at_ms;
@@ -180,7 +180,7 @@ void lease_read_at(struct lease *l, uint64_t at_ms)
 
 void lease_read_failed(struct lease *l, uint64_t now_ms)
 {
-        lease_read_at(l, now_ms + l->retry_ms);
+        lease_schedule_read(l, now_ms + l->retry_ms);
 }
 
 /* Formats a meta/v1 MicroTime, which is RFC 3339 with microseconds. Unlike Time, MicroTime requires exactly
@@ -197,31 +197,31 @@ static void micro_time(char out[static LEASE_TIME_MAX], int64_t wall_us)
         snprintf(out, LEASE_TIME_MAX, "%.20s.%06dZ", day, (int)(wall_us % 1000000));
 }
 
-void lease_spec(struct lease *l, struct buf *out, uint64_t now_ms, int64_t wall_us, bool release)
+void lease_format_spec(struct lease *l, struct buf *out, uint64_t now_ms, int64_t wall_us, bool release)
 {
-        bool ours = l->exists && is_ours(l);
+        bool is_renewal = l->exists && is_own_term(l);
         char now[LEASE_TIME_MAX];
 
         micro_time(now, wall_us);
-        if (l->token[0] == '\0')
-                copy_text(l->token, sizeof(l->token), now);
+        if (l->own_acquire_time[0] == '\0')
+                copy_text(l->own_acquire_time, sizeof(l->own_acquire_time), now);
         buf_adds(out, "{\"holderIdentity\":");
         buf_add_json(out, release ? "" : l->identity);
         buf_addf(out, ",\"leaseDurationSeconds\":%" PRIu64, release ? 1 : l->duration_ms / 1000);
-        buf_addf(out, ",\"leaseTransitions\":%" PRId64, l->seen.transitions + (ours || !l->exists ? 0 : 1));
+        buf_addf(out, ",\"leaseTransitions\":%" PRId64, l->observed.transitions + (is_renewal || !l->exists ? 0 : 1));
         buf_adds(out, ",\"acquireTime\":");
-        buf_add_json(out, l->token);
+        buf_add_json(out, l->own_acquire_time);
         buf_adds(out, ",\"renewTime\":");
         buf_add_json(out, now);
         buf_adds(out, "}");
         l->sent_ms = now_ms;
-        copy_text(l->sent, sizeof(l->sent), now);
+        copy_text(l->sent_renew_time, sizeof(l->sent_renew_time), now);
         l->releasing = release;
         if (release)
                 l->held = false;
 }
 
-void lease_body(struct lease *l, struct buf *out, const char *ns, const char *name, uint64_t now_ms,
+void lease_format_object(struct lease *l, struct buf *out, const char *ns, const char *name, uint64_t now_ms,
         int64_t wall_us, bool release)
 {
         buf_adds(
@@ -231,33 +231,33 @@ void lease_body(struct lease *l, struct buf *out, const char *ns, const char *na
         buf_add_json(out, ns);
         if (l->exists) {
                 buf_adds(out, ",\"resourceVersion\":");
-                buf_add_json(out, l->seen.rv);
+                buf_add_json(out, l->observed.rv);
         }
         buf_adds(out, "},\"spec\":");
-        lease_spec(l, out, now_ms, wall_us, release);
+        lease_format_spec(l, out, now_ms, wall_us, release);
         buf_adds(out, "}");
 }
 
-static void on_done(struct lease *l, const cJSON *json, uint64_t now_ms)
+static void on_write_succeeded(struct lease *l, const cJSON *json, uint64_t now_ms)
 {
-        l->known = l->exists = true;
-        l->heir = false;
-        l->seen_ms = now_ms;
+        l->has_observed = l->exists = true;
+        l->is_inherited = false;
+        l->observed_ms = now_ms;
         l->must_read = !json;
         if (json) {
-                seen_from(&l->seen, json);
+                parse_record(&l->observed, json);
                 /* Use the server's formatting of the time, so that later comparisons match. */
-                copy_text(l->token, sizeof(l->token), l->seen.acquired);
+                copy_text(l->own_acquire_time, sizeof(l->own_acquire_time), l->observed.acquire_time);
         }
         l->held = !l->releasing;
-        l->until_ms = l->sent_ms + l->duration_ms;
+        l->expiry_ms = l->sent_ms + l->duration_ms;
         l->next_ms = l->sent_ms + l->renew_ms;
 }
 
-void lease_wrote(struct lease *l, enum lease_result result, const cJSON *json, uint64_t now_ms)
+void lease_write_done(struct lease *l, enum lease_result result, const cJSON *json, uint64_t now_ms)
 {
         if (result == LEASE_DONE) {
-                on_done(l, json, now_ms);
+                on_write_succeeded(l, json, now_ms);
                 return;
         }
         /* A write that got no response may still have been applied, and only a read can tell. */
@@ -267,15 +267,15 @@ void lease_wrote(struct lease *l, enum lease_result result, const cJSON *json, u
 
 bool lease_is_held(const struct lease *l, uint64_t now_ms)
 {
-        return l->held && now_ms < l->until_ms;
+        return l->held && now_ms < l->expiry_ms;
 }
 
 bool lease_may_write(const struct lease *l, uint64_t now_ms, unsigned request_ms)
 {
-        return lease_is_held(l, now_ms) && l->until_ms - now_ms > request_ms;
+        return lease_is_held(l, now_ms) && l->expiry_ms - now_ms > request_ms;
 }
 
-uint64_t lease_until(const struct lease *l)
+uint64_t lease_expiry(const struct lease *l)
 {
-        return l->held ? l->until_ms : UINT64_MAX;
+        return l->held ? l->expiry_ms : UINT64_MAX;
 }

@@ -8,114 +8,114 @@
 #include <string.h>
 
 /* Interval between reads of the Lease while the annotation lock or no lock is in use. */
-#define LOOK_MS 60000
+#define LEASE_RECHECK_MS 60000
 /* Until a fallback is chosen, a denied request is retried after as long as the denial has lasted, within
  * these two bounds. */
-#define PAUSE_MS     1000
-#define PAUSE_MAX_MS 4000
+#define DENIED_RETRY_MIN_MS     1000
+#define DENIED_RETRY_MAX_MS 4000
 /* Denial time after which a process falls back if there is no Lease marker; see note_denial(). */
-#define UNSAID_MS 5000
+#define FAST_FALLBACK_MS 5000
 
-int locks_init(struct locks *l, const char *identity, uint64_t now_ms)
+int leader_lock_init(struct leader_lock *l, const char *identity, uint64_t now_ms)
 {
         const struct lease_conf conf = { .identity = identity };
         int r;
 
-        *l = (struct locks){ .refused = &l->reading };
+        *l = (struct leader_lock){ .last_denied = &l->lease_read_perm };
         r = lease_init(&l->lease, &conf, now_ms);
-        return r < 0 ? r : lease_init(&l->record, &conf, now_ms);
+        return r < 0 ? r : lease_init(&l->annotation, &conf, now_ms);
 }
 
 /* True if another process holds @lock. Only valid directly after @lock was read. */
-static bool is_taken(const struct lease *lock, uint64_t now_ms)
+static bool is_held_by_other(const struct lease *lock, uint64_t now_ms)
 {
         uint64_t at_ms;
 
         return lock->exists && lease_next(lock, now_ms, &at_ms) == LEASE_WAIT;
 }
 
-static void forget_record(struct locks *l, uint64_t now_ms)
+static void reset_annotation_lock(struct leader_lock *l, uint64_t now_ms)
 {
         const struct lease_conf conf = { .identity = l->lease.identity };
 
         /* Cannot fail, because the same identity was accepted before. */
-        (void)!lease_init(&l->record, &conf, now_ms);
-        l->by_record = false;
+        (void)!lease_init(&l->annotation, &conf, now_ms);
+        l->uses_annotation = false;
 }
 
-static void lead_by_lease(struct locks *l, uint64_t now_ms)
+static void lead_by_lease(struct leader_lock *l, uint64_t now_ms)
 {
-        forget_record(l, now_ms);
-        l->is_clear = true;
-        l->unguarded = false;
+        reset_annotation_lock(l, now_ms);
+        l->leads_by_lease = true;
+        l->lockless = false;
 }
 
 /* Restarts the denial timers of the Lease. Called on evidence that another process with the same role can use
  * the Lease, which means that any denial is transient. */
-static void others_may_lease(struct locks *l)
+static void reset_lease_denials(struct leader_lock *l)
 {
-        l->reading.denied_for_ms = l->reading.last_denied_ms = 0;
-        l->writing.denied_for_ms = l->writing.last_denied_ms = 0;
+        l->lease_read_perm.denied_for_ms = l->lease_read_perm.last_denied_ms = 0;
+        l->lease_write_perm.denied_for_ms = l->lease_write_perm.last_denied_ms = 0;
 }
 
 /* Called when other requests fail too, so that the recent denials are no evidence about individual
  * permissions. */
-static void doubt(struct locks *l)
+static void mark_denials_inconclusive(struct leader_lock *l)
 {
-        permission_note_inconclusive(&l->reading);
-        permission_note_inconclusive(&l->writing);
-        permission_note_inconclusive(&l->states);
+        permission_note_inconclusive(&l->lease_read_perm);
+        permission_note_inconclusive(&l->lease_write_perm);
+        permission_note_inconclusive(&l->confstate_perm);
 }
 
 /* Returns the time at which to retry a denied request. */
-static uint64_t again_ms(const struct permission_state *r, uint64_t now_ms)
+static uint64_t denied_retry_at(const struct permission_state *r, uint64_t now_ms)
 {
-        return now_ms + MIN(MAX(r->denied_for_ms, (uint64_t)PAUSE_MS), (uint64_t)PAUSE_MAX_MS);
+        return now_ms + MIN(MAX(r->denied_for_ms, (uint64_t)DENIED_RETRY_MIN_MS), (uint64_t)DENIED_RETRY_MAX_MS);
 }
 
 /* Records that @r was denied while other requests of the same role were granted, and returns true if the
  * permission should be treated as missing. Without the Lease marker, no process is known to lead by the
  * Lease, so a few seconds of denials are enough. That lets a controller that starts under upstream MetalLB's
  * roles assign IPs soon. */
-static bool lacks(const struct locks *l, struct permission_state *r, uint64_t now_ms)
+static bool note_denial(const struct leader_lock *l, struct permission_state *r, uint64_t now_ms)
 {
-        return permission_note_denied(r, now_ms) || (!l->lease_counts && !r->was_granted && r->denied_for_ms >= UNSAID_MS);
+        return permission_note_denied(r, now_ms) || (!l->has_lease_marker && !r->was_granted && r->denied_for_ms >= FAST_FALLBACK_MS);
 }
 
 /* ---- Lease ---- */
 
-static void lease_refused(struct locks *l, struct permission_state *right, uint64_t now_ms)
+static void on_lease_denied(struct leader_lock *l, struct permission_state *permission, uint64_t now_ms)
 {
-        bool is_other = l->by_record || l->unguarded;
+        bool uses_fallback = l->uses_annotation || l->lockless;
 
-        l->refused = right;
-        lease_read_at(&l->lease, is_other ? now_ms + LOOK_MS : again_ms(right, now_ms));
+        l->last_denied = permission;
+        lease_schedule_read(&l->lease, uses_fallback ? now_ms + LEASE_RECHECK_MS : denied_retry_at(permission, now_ms));
         /* Check the annotation next, unless it is already the lock or this process holds the Lease. A holder
          * needs its remaining time for retrying the renewal. */
-        if (!l->by_record && !lease_is_held(&l->lease, now_ms))
-                l->question = LOCKS_ON_STATE;
+        if (!l->uses_annotation && !lease_is_held(&l->lease, now_ms))
+                l->pending_check = LEADER_LOCK_ON_CONFSTATE;
 }
 
-static void took_lease(
-        struct locks *l, enum lease_do what, enum lease_result result, const cJSON *json, uint64_t now_ms)
+static void on_lease_result(
+        struct leader_lock *l, enum lease_action action, enum lease_result result, const cJSON *json, uint64_t now_ms)
 {
-        struct permission_state *right = what == LEASE_READ ? &l->reading : &l->writing;
+        struct permission_state *permission = action == LEASE_READ ? &l->lease_read_perm : &l->lease_write_perm;
 
-        if (result == LEASE_REFUSED) {
-                lease_refused(l, right, now_ms);
+        if (result == LEASE_DENIED) {
+                on_lease_denied(l, permission, now_ms);
                 return;
         }
         if (result < LEASE_FAILED)
-                permission_note_granted(right);
+                permission_note_granted(permission);
         else
-                permission_note_inconclusive(right);
-        if (what != LEASE_READ) {
-                lease_wrote(&l->lease, result, json, now_ms);
+                permission_note_inconclusive(permission);
+        if (action != LEASE_READ) {
+                lease_write_done(&l->lease, result, json, now_ms);
         } else if (result == LEASE_MISSING || (result == LEASE_DONE && json)) {
-                lease_saw(&l->lease, result == LEASE_DONE ? json : NULL, now_ms);
-                if (is_taken(&l->lease, now_ms)) {
-                        l->by_record = l->unguarded = false;
-                        others_may_lease(l);
+                lease_observe(&l->lease, result == LEASE_DONE ? json : NULL, now_ms);
+                if (is_held_by_other(&l->lease, now_ms)) {
+                        l->uses_annotation = l->lockless = false;
+                        reset_lease_denials(l);
                 }
         } else {
                 lease_read_failed(&l->lease, now_ms);
@@ -124,28 +124,28 @@ static void took_lease(
 
 /* ---- annotation lock ---- */
 
-static const cJSON *find_state(const cJSON *list)
+static const cJSON *find_confstate(const cJSON *list)
 {
         const cJSON *o;
 
         cJSON_ArrayForEach (o, json_at(list, "items"))
-                if (strcmp(json_str_at(o, "metadata.name", ""), LOCKS_STATE) == 0)
+                if (strcmp(json_str_at(o, "metadata.name", ""), LEADER_LOCK_CONFSTATE_NAME) == 0)
                         return o;
         return NULL;
 }
 
 /* Parses the annotation of @confstate. *ret is the leader record wrapped as a Lease object, or NULL if the
  * annotation is absent or holds the Lease marker. Returns 0 or -ENOMEM. */
-static int record_of(cJSON **ret, const cJSON *state, bool *ret_lease_counts)
+static int parse_annotation(cJSON **ret, const cJSON *confstate, bool *ret_has_marker)
 {
-        const cJSON *all = json_at(state, "metadata.annotations");
-        const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(all, LOCKS_ANNOTATION));
+        const cJSON *all = json_at(confstate, "metadata.annotations");
+        const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(all, LEADER_LOCK_ANNOTATION));
         CLEANUP(json_deletep) cJSON *lease = NULL;
         cJSON *spec = NULL;
 
         *ret = NULL;
-        *ret_lease_counts = text && strcmp(text, LOCKS_BY_LEASE) == 0;
-        if (!text || *ret_lease_counts)
+        *ret_has_marker = text && strcmp(text, LEADER_LOCK_LEASE_MARKER) == 0;
+        if (!text || *ret_has_marker)
                 return 0;
         lease = cJSON_CreateObject();
         if (!lease || json_parse(&spec, text, strlen(text)) == -ENOMEM)
@@ -156,176 +156,176 @@ static int record_of(cJSON **ret, const cJSON *state, bool *ret_lease_counts)
         return 0;
 }
 
-static void keep_version(struct locks *l, const cJSON *state)
+static void save_rv(struct leader_lock *l, const cJSON *confstate)
 {
-        (void)snprintf(l->rv, sizeof(l->rv), "%s", json_str_at(state, "metadata.resourceVersion", ""));
+        (void)snprintf(l->rv, sizeof(l->rv), "%s", json_str_at(confstate, "metadata.resourceVersion", ""));
 }
 
-static void lead_without_lease(struct locks *l, bool by_record, uint64_t now_ms)
+static void lead_without_lease(struct leader_lock *l, bool use_annotation, uint64_t now_ms)
 {
         /* The Lease was requested a moment ago, so postpone the next attempt. */
-        if (!l->by_record && !l->unguarded)
-                lease_read_at(&l->lease, now_ms + LOOK_MS);
-        l->by_record = by_record;
-        l->unguarded |= !by_record; /* Stays set until this or another process holds the annotation lock. */
+        if (!l->uses_annotation && !l->lockless)
+                lease_schedule_read(&l->lease, now_ms + LEASE_RECHECK_MS);
+        l->uses_annotation = use_annotation;
+        l->lockless |= !use_annotation; /* Stays set until this or another process holds the annotation lock. */
 }
 
-static void saw_record(struct locks *l, const cJSON *record, uint64_t now_ms)
+static void observe_annotation(struct leader_lock *l, const cJSON *record, uint64_t now_ms)
 {
-        if (record || !l->record.exists)
-                lease_saw(&l->record, record, now_ms);
+        if (record || !l->annotation.exists)
+                lease_observe(&l->annotation, record, now_ms);
         /* The record has vanished: the ConfigurationState is garbage-collected with the last Pod that owns
          * it. */
         else
-                lease_gone(&l->record, now_ms);
-        if (is_taken(&l->record, now_ms))
-                l->unguarded = false;
+                lease_observe_deleted(&l->annotation, now_ms);
+        if (is_held_by_other(&l->annotation, now_ms))
+                l->lockless = false;
 }
 
 /* Handles the read after a conflicting release. If this process still holds the annotation lock, the release
  * is sent again. */
-static void read_at_end(struct locks *l, const cJSON *state)
+static void on_read_while_releasing(struct leader_lock *l, const cJSON *confstate)
 {
         CLEANUP(json_deletep) cJSON *record = NULL;
-        bool lease_counts;
+        bool has_marker;
 
-        l->owes = false;
-        keep_version(l, state);
-        l->record.held = record_of(&record, state, &lease_counts) == 0 &&
-                strcmp(json_str_at(record, "spec.holderIdentity", ""), l->record.identity) == 0;
+        l->release_conflicted = false;
+        save_rv(l, confstate);
+        l->annotation.held = parse_annotation(&record, confstate, &has_marker) == 0 &&
+                strcmp(json_str_at(record, "spec.holderIdentity", ""), l->annotation.identity) == 0;
 }
 
 /* Handles the result of reading the ConfigurationState. @lease_was_denied is true if this read follows a
  * denied request for the Lease. */
-static void read_state(
-        struct locks *l, bool is_refused, enum lease_result result, const cJSON *json, uint64_t now_ms)
+static void on_confstate_read(
+        struct leader_lock *l, bool lease_was_denied, enum lease_result result, const cJSON *json, uint64_t now_ms)
 {
         CLEANUP(json_deletep) cJSON *record = NULL;
-        bool is_served = result != LEASE_MISSING, lease_counts = false;
-        const cJSON *state = find_state(json);
+        bool is_served = result != LEASE_MISSING, has_marker = false;
+        const cJSON *confstate = find_confstate(json);
 
-        if (!l->by_record && !lease_is_held(&l->lease, now_ms))
-                forget_record(l, now_ms); /* The earlier observations of the annotation are stale. */
-        if (result == LEASE_REFUSED) {
-                l->question = LOCKS_ON_POOLS;
-                lease_read_at(&l->record, again_ms(&l->states, now_ms));
+        if (!l->uses_annotation && !lease_is_held(&l->lease, now_ms))
+                reset_annotation_lock(l, now_ms); /* The earlier observations of the annotation are stale. */
+        if (result == LEASE_DENIED) {
+                l->pending_check = LEADER_LOCK_ON_POOLS;
+                lease_schedule_read(&l->annotation, denied_retry_at(&l->confstate_perm, now_ms));
                 return;
         }
-        if ((is_served && (result != LEASE_DONE || !json)) || record_of(&record, state, &lease_counts) < 0) {
-                doubt(l);
-                lease_read_failed(&l->record, now_ms);
+        if ((is_served && (result != LEASE_DONE || !json)) || parse_annotation(&record, confstate, &has_marker) < 0) {
+                mark_denials_inconclusive(l);
+                lease_read_failed(&l->annotation, now_ms);
                 return;
         }
-        if (lease_counts && !l->lease_counts)
-                others_may_lease(l);
-        l->lease_counts = lease_counts;
-        if (lease_counts || !is_served)
-                forget_record(l, now_ms);
-        keep_version(l, state);
-        saw_record(l, record, now_ms);
+        if (has_marker && !l->has_lease_marker)
+                reset_lease_denials(l);
+        l->has_lease_marker = has_marker;
+        if (has_marker || !is_served)
+                reset_annotation_lock(l, now_ms);
+        save_rv(l, confstate);
+        observe_annotation(l, record, now_ms);
         if (lease_is_held(&l->lease, now_ms)) {
-                if (!l->record.exists)
+                if (!l->annotation.exists)
                         lead_by_lease(l, now_ms);
-        } else if ((is_refused && lacks(l, l->refused, now_ms)) || record) {
+        } else if ((lease_was_denied && note_denial(l, l->last_denied, now_ms)) || record) {
                 lead_without_lease(l, is_served, now_ms);
         }
 }
 
-static void wrote_state(struct locks *l, enum lease_result result, const cJSON *json, uint64_t now_ms)
+static void on_confstate_written(struct leader_lock *l, enum lease_result result, const cJSON *json, uint64_t now_ms)
 {
         CLEANUP(json_deletep) cJSON *record = NULL;
-        bool lease_counts;
+        bool has_marker;
 
         if (result == LEASE_DONE) {
-                permission_note_granted(&l->states);
-                keep_version(l, json);
-                if (l->removes) {
+                permission_note_granted(&l->confstate_perm);
+                save_rv(l, json);
+                if (l->writes_marker) {
                         lead_by_lease(l, now_ms);
                         return;
                 }
-                l->unguarded = false;
+                l->lockless = false;
                 /* If this fails, record stays NULL and the annotation is read again. */
-                (void)!record_of(&record, json, &lease_counts);
+                (void)!parse_annotation(&record, json, &has_marker);
         }
-        l->owes = l->ending && result == LEASE_CONFLICT;
-        lease_wrote(&l->record, result, record, now_ms);
-        if (result == LEASE_REFUSED) {
-                l->question = LOCKS_ON_POOLS;
-                lease_read_at(&l->record, again_ms(&l->states, now_ms));
+        l->release_conflicted = l->releasing && result == LEASE_CONFLICT;
+        lease_write_done(&l->annotation, result, record, now_ms);
+        if (result == LEASE_DENIED) {
+                l->pending_check = LEADER_LOCK_ON_POOLS;
+                lease_schedule_read(&l->annotation, denied_retry_at(&l->confstate_perm, now_ms));
         }
 }
 
 /* Handles the result of listing pools after the ConfigurationState was denied. The result shows whether the
  * API server denies everything or only this permission is missing. */
-static void took_pools(struct locks *l, enum lease_result result, uint64_t now_ms)
+static void on_pools_result(struct leader_lock *l, enum lease_result result, uint64_t now_ms)
 {
         bool is_missing;
 
         if (result != LEASE_DONE && result != LEASE_MISSING)
-                doubt(l);
-        is_missing = lacks(l, &l->states, now_ms);
+                mark_denials_inconclusive(l);
+        is_missing = note_denial(l, &l->confstate_perm, now_ms);
         if (lease_is_held(&l->lease, now_ms)) {
                 if (is_missing)
                         lead_by_lease(l, now_ms);
-        } else if (l->by_record) {
+        } else if (l->uses_annotation) {
                 if (is_missing)
-                        forget_record(l, now_ms);
-        } else if (lacks(l, l->refused, now_ms) && is_missing) {
+                        reset_annotation_lock(l, now_ms);
+        } else if (note_denial(l, l->last_denied, now_ms) && is_missing) {
                 lead_without_lease(l, false, now_ms);
         }
 }
 
 /* ---- public functions ---- */
 
-static struct locks_ask ask(enum locks_on on, enum lease_do what)
+static struct leader_lock_op make_op(enum leader_lock_target target, enum lease_action action)
 {
-        return (struct locks_ask){ on, what };
+        return (struct leader_lock_op){ target, action };
 }
 
-static struct locks_ask write_state(const struct locks *l)
+static struct leader_lock_op confstate_write_op(const struct leader_lock *l)
 {
-        return ask(LOCKS_ON_STATE, l->rv[0] != '\0' ? LEASE_UPDATE : LEASE_CREATE);
+        return make_op(LEADER_LOCK_ON_CONFSTATE, l->rv[0] != '\0' ? LEASE_UPDATE : LEASE_CREATE);
 }
 
 /* Returns the next request for the annotation lock. */
-static struct locks_ask next_of_record(const struct locks *l, uint64_t now_ms, uint64_t *ret_at_ms)
+static struct leader_lock_op next_annotation_op(const struct leader_lock *l, uint64_t now_ms, uint64_t *ret_at_ms)
 {
-        enum lease_do what = lease_next(&l->record, now_ms, ret_at_ms);
+        enum lease_action action = lease_next(&l->annotation, now_ms, ret_at_ms);
 
-        return what == LEASE_WAIT || what == LEASE_READ ? ask(LOCKS_ON_STATE, what) : write_state(l);
+        return action == LEASE_WAIT || action == LEASE_READ ? make_op(LEADER_LOCK_ON_CONFSTATE, action) : confstate_write_op(l);
 }
 
-struct locks_ask locks_next(struct locks *l, uint64_t now_ms, uint64_t *ret_at_ms)
+struct leader_lock_op leader_lock_next(struct leader_lock *l, uint64_t now_ms, uint64_t *ret_at_ms)
 {
         bool held = lease_is_held(&l->lease, now_ms);
-        uint64_t lease_ms = UINT64_MAX, record_ms = UINT64_MAX;
-        struct locks_ask next = ask(l->question, LEASE_READ);
+        uint64_t lease_ms = UINT64_MAX, annotation_ms = UINT64_MAX;
+        struct leader_lock_op next = make_op(l->pending_check, LEASE_READ);
 
         *ret_at_ms = UINT64_MAX;
-        if (l->ending && l->lease.held)
-                return ask(LOCKS_ON_LEASE, LEASE_UPDATE);
-        if (l->record.held && (l->ending || (!l->by_record && !held)))
-                return write_state(l); /* Release the annotation lock. */
-        if (l->ending)
-                return l->owes ? ask(LOCKS_ON_STATE, LEASE_READ) : ask(LOCKS_ON_LEASE, LEASE_WAIT);
-        if (l->question != LOCKS_ON_LEASE)
+        if (l->releasing && l->lease.held)
+                return make_op(LEADER_LOCK_ON_LEASE, LEASE_UPDATE);
+        if (l->annotation.held && (l->releasing || (!l->uses_annotation && !held)))
+                return confstate_write_op(l); /* Release the annotation lock. */
+        if (l->releasing)
+                return l->release_conflicted ? make_op(LEADER_LOCK_ON_CONFSTATE, LEASE_READ) : make_op(LEADER_LOCK_ON_LEASE, LEASE_WAIT);
+        if (l->pending_check != LEADER_LOCK_ON_LEASE)
                 return next;
-        l->is_clear &= held;
-        next.what = LEASE_WAIT;
+        l->leads_by_lease &= held;
+        next.action = LEASE_WAIT;
         /* Deal with the annotation before the next renewal, because on a slow server the renewals take up all
          * the time. */
-        if (held && !l->is_clear)
-                next = next_of_record(l, now_ms, &record_ms);
-        if (next.what == LEASE_WAIT)
-                next = ask(LOCKS_ON_LEASE, lease_next(&l->lease, now_ms, &lease_ms));
-        if (next.what == LEASE_WAIT && !held && l->by_record)
-                next = next_of_record(l, now_ms, &record_ms);
-        if (next.what != LEASE_WAIT)
+        if (held && !l->leads_by_lease)
+                next = next_annotation_op(l, now_ms, &annotation_ms);
+        if (next.action == LEASE_WAIT)
+                next = make_op(LEADER_LOCK_ON_LEASE, lease_next(&l->lease, now_ms, &lease_ms));
+        if (next.action == LEASE_WAIT && !held && l->uses_annotation)
+                next = next_annotation_op(l, now_ms, &annotation_ms);
+        if (next.action != LEASE_WAIT)
                 return next;
-        *ret_at_ms = MIN(lease_ms, record_ms);
+        *ret_at_ms = MIN(lease_ms, annotation_ms);
         for (int i = 0; i < 2; i++) {
                 /* Also wake up when either lock expires, because leadership may end then. */
-                uint64_t until_ms = lease_until(i ? &l->record : &l->lease);
+                uint64_t until_ms = lease_expiry(i ? &l->annotation : &l->lease);
 
                 if (until_ms > now_ms)
                         *ret_at_ms = MIN(*ret_at_ms, until_ms);
@@ -333,71 +333,71 @@ struct locks_ask locks_next(struct locks *l, uint64_t now_ms, uint64_t *ret_at_m
         return next;
 }
 
-void locks_body(struct locks *l, struct locks_ask to, struct buf *out, const char *ns, uint64_t now_ms,
+void leader_lock_format_body(struct leader_lock *l, struct leader_lock_op op, struct buf *out, const char *ns, uint64_t now_ms,
         int64_t wall_us)
 {
         CLEANUP(buf_fini) struct buf record = BUF_INIT;
 
-        if (to.on == LOCKS_ON_LEASE) {
-                lease_body(&l->lease, out, ns, LOCKS_LEASE, now_ms, wall_us, l->ending);
+        if (op.target == LEADER_LOCK_ON_LEASE) {
+                lease_format_object(&l->lease, out, ns, LEADER_LOCK_LEASE_NAME, now_ms, wall_us, l->releasing);
                 return;
         }
-        l->removes = !l->ending && lease_is_held(&l->lease, now_ms);
-        if (l->removes)
-                buf_adds(&record, LOCKS_BY_LEASE);
+        l->writes_marker = !l->releasing && lease_is_held(&l->lease, now_ms);
+        if (l->writes_marker)
+                buf_adds(&record, LEADER_LOCK_LEASE_MARKER);
         else
-                lease_spec(&l->record, &record, now_ms, wall_us, l->ending || !l->by_record);
+                lease_format_spec(&l->annotation, &record, now_ms, wall_us, l->releasing || !l->uses_annotation);
         buf_adds(
                 out, "{\"apiVersion\":\"metallb.io/v1beta1\",\"kind\":\"ConfigurationState\",\"metadata\":{");
-        if (to.what == LEASE_UPDATE) {
+        if (op.action == LEASE_UPDATE) {
                 buf_adds(out, "\"resourceVersion\":");
                 buf_add_json(out, l->rv);
         } else {
-                buf_adds(out, "\"name\":\"" LOCKS_STATE "\",\"namespace\":");
+                buf_adds(out, "\"name\":\"" LEADER_LOCK_CONFSTATE_NAME "\",\"namespace\":");
                 buf_add_json(out, ns);
         }
-        buf_adds(out, ",\"annotations\":{\"" LOCKS_ANNOTATION "\":");
+        buf_adds(out, ",\"annotations\":{\"" LEADER_LOCK_ANNOTATION "\":");
         buf_add_json(out, buf_str(&record));
         buf_adds(out, "}}}");
         out->failed |= record.failed;
 }
 
-void locks_took(
-        struct locks *l, struct locks_ask to, enum lease_result result, const cJSON *json, uint64_t now_ms)
+void leader_lock_handle_result(
+        struct leader_lock *l, struct leader_lock_op op, enum lease_result result, const cJSON *json, uint64_t now_ms)
 {
-        bool is_question = to.on == l->question;
+        bool is_pending_check = op.target == l->pending_check;
 
-        if (is_question)
-                l->question = LOCKS_ON_LEASE;
-        if (to.on == LOCKS_ON_LEASE)
-                took_lease(l, to.what, result, json, now_ms);
-        else if (to.on == LOCKS_ON_POOLS)
-                took_pools(l, result, now_ms);
-        else if (to.what == LEASE_READ && l->ending)
-                read_at_end(l, find_state(json));
-        else if (to.what == LEASE_READ)
-                read_state(l, is_question, result, json, now_ms);
+        if (is_pending_check)
+                l->pending_check = LEADER_LOCK_ON_LEASE;
+        if (op.target == LEADER_LOCK_ON_LEASE)
+                on_lease_result(l, op.action, result, json, now_ms);
+        else if (op.target == LEADER_LOCK_ON_POOLS)
+                on_pools_result(l, result, now_ms);
+        else if (op.action == LEASE_READ && l->releasing)
+                on_read_while_releasing(l, find_confstate(json));
+        else if (op.action == LEASE_READ)
+                on_confstate_read(l, is_pending_check, result, json, now_ms);
         else
-                wrote_state(l, result, json, now_ms);
+                on_confstate_written(l, result, json, now_ms);
 }
 
-bool locks_may_write(const struct locks *l, uint64_t now_ms, unsigned for_ms)
+bool leader_lock_may_write(const struct leader_lock *l, uint64_t now_ms, unsigned for_ms)
 {
-        return !l->ending &&
-                (l->unguarded || (l->by_record && lease_may_write(&l->record, now_ms, for_ms)) ||
-                        (l->is_clear && lease_may_write(&l->lease, now_ms, for_ms)));
+        return !l->releasing &&
+                (l->lockless || (l->uses_annotation && lease_may_write(&l->annotation, now_ms, for_ms)) ||
+                        (l->leads_by_lease && lease_may_write(&l->lease, now_ms, for_ms)));
 }
 
-const char *locks_holder(const struct locks *l, uint64_t now_ms)
+const char *leader_lock_holder(const struct leader_lock *l, uint64_t now_ms)
 {
-        const struct lease *lock = l->by_record || lease_is_held(&l->lease, now_ms) ? &l->record : &l->lease;
+        const struct lease *lock = l->uses_annotation || lease_is_held(&l->lease, now_ms) ? &l->annotation : &l->lease;
 
-        return lock->known && lock->exists && strcmp(lock->seen.holder, lock->identity) != 0
-                ? lock->seen.holder
+        return lock->has_observed && lock->exists && strcmp(lock->observed.holder, lock->identity) != 0
+                ? lock->observed.holder
                 : "";
 }
 
-void locks_end(struct locks *l)
+void leader_lock_release(struct leader_lock *l)
 {
-        l->ending = true;
+        l->releasing = true;
 }

@@ -25,61 +25,61 @@
 #include "common/kube/permission.h"
 #include "controller/leader/lease.h"
 
-#define LOCKS_LEASE      "metallb-controller"
-#define LOCKS_STATE      "controller" /* Name of the ConfigurationState that carries the annotation. */
-#define LOCKS_ANNOTATION "metallb.io/leader"
+#define LEADER_LOCK_LEASE_NAME      "metallb-controller"
+#define LEADER_LOCK_CONFSTATE_NAME      "controller" /* Name of the ConfigurationState that carries the annotation. */
+#define LEADER_LOCK_ANNOTATION "metallb.io/leader"
 /* Annotation value that says that the Lease is the lock in use. Any other value is a leader record: a Lease
  * spec in JSON. */
-#define LOCKS_BY_LEASE "leases/" LOCKS_LEASE
+#define LEADER_LOCK_LEASE_MARKER "leases/" LEADER_LOCK_LEASE_NAME
 
-enum locks_on {
-        LOCKS_ON_LEASE, /* The Lease: GET, POST or PUT. */
+enum leader_lock_target {
+        LEADER_LOCK_ON_LEASE, /* The Lease: GET, POST or PUT. */
         /* The ConfigurationState: list by name, POST or PATCH. This project's own role allows these verbs
          * too. */
-        LOCKS_ON_STATE,
-        LOCKS_ON_POOLS, /* List one IPAddressPool, to test whether the API server grants any request. */
+        LEADER_LOCK_ON_CONFSTATE,
+        LEADER_LOCK_ON_POOLS, /* List one IPAddressPool, to test whether the API server grants any request. */
 };
 
-struct locks_ask {
-        enum locks_on on;
-        enum lease_do what;
+struct leader_lock_op {
+        enum leader_lock_target target;
+        enum lease_action action;
 };
 
-struct locks { /* Callers may read the fields but must not change them. */
-        struct lease lease, record;
-        struct permission_state reading, writing; /* Denial history for reading and for writing the Lease. */
-        struct permission_state *refused; /* Whichever of those two permissions was denied most recently. */
-        struct permission_state states;
+struct leader_lock { /* Callers may read the fields but must not change them. */
+        struct lease lease, annotation;
+        struct permission_state lease_read_perm, lease_write_perm; /* Denial history for reading and for writing the Lease. */
+        struct permission_state *last_denied; /* Whichever of those two permissions was denied most recently. */
+        struct permission_state confstate_perm;
         char rv[64]; /* resourceVersion of the ConfigurationState; "" if the object did not exist. */
         /* Resource to read next in order to diagnose a denial; LEADER_LOCK_ON_LEASE if there is none. */
-        enum locks_on question;
-        bool lease_counts; /* The annotation held the Lease marker at the last read. */
-        bool by_record; /* The annotation is the lock in use. */
-        bool is_clear; /* This process holds the Lease, and the annotation holds no competing record. */
-        bool unguarded; /* This process leads without a lock. */
-        bool removes; /* The write in flight sets the annotation to the Lease marker. */
-        bool ending;
-        bool owes; /* Releasing the annotation lock conflicted with another write and must be retried. */
+        enum leader_lock_target pending_check;
+        bool has_lease_marker; /* The annotation held the Lease marker at the last read. */
+        bool uses_annotation; /* The annotation is the lock in use. */
+        bool leads_by_lease; /* This process holds the Lease, and the annotation holds no competing record. */
+        bool lockless; /* This process leads without a lock. */
+        bool writes_marker; /* The write in flight sets the annotation to the Lease marker. */
+        bool releasing;
+        bool release_conflicted; /* Releasing the annotation lock conflicted with another write and must be retried. */
 };
 
 /* Returns the same codes as lease_init(). */
-int locks_init(struct locks *l, const char *identity, uint64_t now_ms) MUST_CHECK;
+int leader_lock_init(struct leader_lock *l, const char *identity, uint64_t now_ms) MUST_CHECK;
 
 /* Returns the request to send now. If the action is LEASE_WAIT, there is nothing to send before
  * *ret_at_ms. */
-struct locks_ask locks_next(struct locks *l, uint64_t now_ms, uint64_t *ret_at_ms);
+struct leader_lock_op leader_lock_next(struct leader_lock *l, uint64_t now_ms, uint64_t *ret_at_ms);
 /* Appends the body for the write @op. @now_ms and @wall_us are as for lease_format_object(). */
-void locks_body(struct locks *l, struct locks_ask ask, struct buf *out, const char *ns, uint64_t now_ms,
+void leader_lock_format_body(struct leader_lock *l, struct leader_lock_op op, struct buf *out, const char *ns, uint64_t now_ms,
         int64_t wall_us);
 /* Processes the response to @op. @json is the response body, or NULL if there is none or it cannot be
  * parsed. */
-void locks_took(
-        struct locks *l, struct locks_ask ask, enum lease_result result, const cJSON *json, uint64_t now_ms);
+void leader_lock_handle_result(
+        struct leader_lock *l, struct leader_lock_op op, enum lease_result result, const cJSON *json, uint64_t now_ms);
 
 /* True if this process leads now and will still lead after @for_ms. */
-bool locks_may_write(const struct locks *l, uint64_t now_ms, unsigned for_ms);
+bool leader_lock_may_write(const struct leader_lock *l, uint64_t now_ms, unsigned for_ms);
 /* Returns the identity of the other process that was last seen holding the lock, or "" if none is known. */
-const char *locks_holder(const struct locks *l, uint64_t now_ms);
+const char *leader_lock_holder(const struct leader_lock *l, uint64_t now_ms);
 /* Stops leading. leader_lock_next() then returns the requests that release any held lock, and after that
  * LEASE_WAIT forever. */
-void locks_end(struct locks *l);
+void leader_lock_release(struct leader_lock *l);

@@ -21,7 +21,7 @@ struct scene {
         uv_loop_t loop;
         struct fakecluster *api;
         struct kube *k;
-        struct leader *a, *b;
+        struct elector *a, *b;
         struct secret *secret;
         bool a_leads, b_leads, released;
         unsigned changes, n_open;
@@ -74,14 +74,14 @@ static void on_b(void *ctx, bool leading)
         s->changes++;
 }
 
-static struct leader *lead(struct scene *s, const char *identity, void (*on_change)(void *, bool))
+static struct elector *lead(struct scene *s, const char *identity, void (*on_change)(void *, bool))
 {
-        const struct leader_conf conf = {
+        const struct elector_conf conf = {
                 .kube = s->k, .ns = "lb", .identity = identity, .on_change = on_change, .ctx = s
         };
-        struct leader *l = NULL;
+        struct elector *l = NULL;
 
-        ck_assert_int_eq(leader_new(&l, &conf), 0);
+        ck_assert_int_eq(elector_new(&l, &conf), 0);
         s->n_open++;
         return l;
 }
@@ -104,9 +104,9 @@ static void on_part_closed(void *ctx)
 static void scene_fini(struct scene *s)
 {
         if (s->a)
-                leader_close(s->a, on_part_closed, s);
+                elector_close(s->a, on_part_closed, s);
         if (s->b)
-                leader_close(s->b, on_part_closed, s);
+                elector_close(s->b, on_part_closed, s);
         if (s->secret)
                 secret_close(s->secret, on_part_closed, s);
         s->a = s->b = NULL;
@@ -127,7 +127,7 @@ static bool b_leads(void *ctx)
 
 static bool b_knows(void *ctx)
 {
-        return strcmp(leader_words(((struct scene *)ctx)->b), "standby, pod-a leads") == 0;
+        return strcmp(elector_status_text(((struct scene *)ctx)->b), "standby, pod-a leads") == 0;
 }
 
 static bool is_released(void *ctx)
@@ -150,19 +150,19 @@ START_TEST(leads_then_hands_over)
 
         scene_init(&s);
         s.a = lead(&s, "pod-a", on_a);
-        ck_assert(!leader_is_leading(s.a));
-        ck_assert_str_eq(leader_words(s.a), "looking for the lease");
+        ck_assert(!elector_is_leading(s.a));
+        ck_assert_str_eq(elector_status_text(s.a), "looking for the lease");
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
-        ck_assert_str_eq(leader_words(s.a), "leading");
-        ck_assert(leader_may_write(s.a, 5000) && !leader_may_write(s.a, 12000));
+        ck_assert_str_eq(elector_status_text(s.a), "leading");
+        ck_assert(elector_may_write(s.a, 5000) && !elector_may_write(s.a, 12000));
         ck_assert_str_eq(
-                json_str_at(fakecluster_get(s.api, "leases", "lb", LOCKS_LEASE), "spec.holderIdentity", ""),
+                json_str_at(fakecluster_get(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME), "spec.holderIdentity", ""),
                 "pod-a");
         s.b = lead(&s, "pod-b", on_b);
         ck_assert(fake_run_until(&s.loop, b_knows, &s));
-        ck_assert(!leader_may_write(s.b, 0) && leader_is_well(s.b));
-        leader_release(s.a, on_released, &s);
-        ck_assert(!s.released && !leader_may_write(s.a, 0));
+        ck_assert(!elector_may_write(s.b, 0) && elector_is_healthy(s.b));
+        elector_release(s.a, on_released, &s);
+        ck_assert(!s.released && !elector_may_write(s.a, 0));
         ck_assert(fake_run_until(&s.loop, is_released, &s));
         began = uv_now(&s.loop);
         ck_assert(fake_run_until(&s.loop, b_leads, &s));
@@ -192,7 +192,7 @@ START_TEST(a_standby_that_ends_leaves_the_lease)
         s.fault = FAKECLUSTER_HOLD;
         s.faults_left = 1;
         ck_assert(fake_run_until(&s.loop, no_faults_left, &s));
-        leader_release(s.b, on_released, &s); /* Release while a read of the Lease is in flight. */
+        elector_release(s.b, on_released, &s); /* Release while a read of the Lease is in flight. */
         fakecluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, is_released, &s));
         ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 0);
@@ -240,7 +240,7 @@ static const char *record(const struct scene *s)
 {
         const cJSON *all = json_at(
                 fakecluster_get(s->api, "configurationstates", "lb", "controller"), "metadata.annotations");
-        const char *text = cJSON_GetStringValue(cJSON_GetObjectItem(all, LOCKS_ANNOTATION));
+        const char *text = cJSON_GetStringValue(cJSON_GetObjectItem(all, LEADER_LOCK_ANNOTATION));
 
         return text ? text : "";
 }
@@ -257,9 +257,9 @@ START_TEST(leads_without_the_right_to_leases)
         fake_run_for(&s.loop, 4000);
         ck_assert(!s.a_leads);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
-        ck_assert_str_eq(leader_words(s.a), by_record ? "leading" : "leading without a lease");
-        ck_assert(!leader_has_lease(s.a) && leader_may_write(s.a, 5000));
-        ck_assert(leader_may_write(s.a, 1000000) == !by_record);
+        ck_assert_str_eq(elector_status_text(s.a), by_record ? "leading" : "leading without a lease");
+        ck_assert(!elector_has_lease(s.a) && elector_may_write(s.a, 5000));
+        ck_assert(elector_may_write(s.a, 1000000) == !by_record);
         if (by_record) {
                 s.b = lead(&s, "pod-b", on_b);
                 ck_assert(fake_run_until(&s.loop, b_knows, &s));
@@ -267,7 +267,7 @@ START_TEST(leads_without_the_right_to_leases)
                 fake_run_for(&s.loop, 60000);
                 ck_assert_uint_eq(s.changes, 1);
         }
-        leader_release(s.a, on_released, &s);
+        elector_release(s.a, on_released, &s);
         ck_assert(fake_run_until(&s.loop, is_released, &s));
         ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 0);
         if (by_record) {
@@ -276,8 +276,8 @@ START_TEST(leads_without_the_right_to_leases)
                 role.method = "none"; /* Grant the Lease permission. */
                 fake_run_for(&s.loop, 70000);
                 ck_assert_uint_eq(s.changes, 2);
-                ck_assert(leader_has_lease(s.b));
-                ck_assert_str_eq(record(&s), LOCKS_BY_LEASE);
+                ck_assert(elector_has_lease(s.b));
+                ck_assert_str_eq(record(&s), LEADER_LOCK_LEASE_MARKER);
         }
         scene_fini(&s);
 }
@@ -340,7 +340,7 @@ START_TEST(a_passing_denial_makes_no_unguarded_leader)
                 ck_assert(!s.b_leads);
         }
         ck_assert(fake_run_until(&s.loop, b_leads, &s));
-        ck_assert_str_eq(leader_words(s.b), "leading");
+        ck_assert_str_eq(elector_status_text(s.b), "leading");
         scene_fini(&s);
 }
 END_TEST
@@ -355,7 +355,7 @@ START_TEST(a_long_denial_makes_no_second_leader)
         fakecluster_put(s.api, "leases", LEASE_OF_A);
         fakecluster_put(s.api, "configurationstates",
                 "{\"metadata\":{\"namespace\":\"lb\",\"name\":\"controller\","
-                "\"annotations\":{\"" LOCKS_ANNOTATION "\":\"" LOCKS_BY_LEASE "\"}}}");
+                "\"annotations\":{\"" LEADER_LOCK_ANNOTATION "\":\"" LEADER_LOCK_LEASE_MARKER "\"}}}");
         s.fault = 403;
         s.fault_method = passing_methods[_i];
         s.fault_resource = "leases";
@@ -367,7 +367,7 @@ START_TEST(a_long_denial_makes_no_second_leader)
         s.faults_left = 0;
         fake_run_for(&s.loop, 10000);
         ck_assert(!s.b_leads);
-        ck_assert_str_eq(leader_words(s.b), "standby, pod-a leads");
+        ck_assert_str_eq(elector_status_text(s.b), "standby, pod-a leads");
         scene_fini(&s);
 }
 END_TEST
@@ -379,7 +379,7 @@ static bool a_ended(void *ctx)
 
 static bool b_is_refused(void *ctx)
 {
-        return strstr(leader_words(((struct scene *)ctx)->b), "refuses the lease") != NULL;
+        return strstr(elector_status_text(((struct scene *)ctx)->b), "refuses the lease") != NULL;
 }
 
 static const int refusals[] = { 401, 403 };
@@ -395,14 +395,14 @@ START_TEST(a_refused_leader_is_no_standby_of_itself)
         s.faults_left = 1000;
         ck_assert(fake_run_until(&s.loop, a_ended, &s));
         fake_run_for(&s.loop, 1500);
-        ck_assert_msg(strncmp(leader_words(s.a), "the API server refuses the lease", 32) == 0, "%s",
-                leader_words(s.a));
+        ck_assert_msg(strncmp(elector_status_text(s.a), "the API server refuses the lease", 32) == 0, "%s",
+                elector_status_text(s.a));
         s.fault_method = "PUT"; /* Reads work again, and the Lease shows this process's own identity. */
         fake_run_for(&s.loop, 1500);
-        ck_assert_msg(strncmp(leader_words(s.a), "standby", 7) != 0, "%s", leader_words(s.a));
+        ck_assert_msg(strncmp(elector_status_text(s.a), "standby", 7) != 0, "%s", elector_status_text(s.a));
         s.faults_left = 0;
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
-        ck_assert_str_eq(leader_words(s.a), "leading");
+        ck_assert_str_eq(elector_status_text(s.a), "leading");
         scene_fini(&s);
 }
 END_TEST
@@ -454,10 +454,10 @@ START_TEST(an_unwell_server_makes_no_leader)
         s.faults_left = 1000;
         s.a = lead(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, asked_often, &s));
-        ck_assert(!s.a_leads && !leader_is_well(s.a));
+        ck_assert(!s.a_leads && !elector_is_healthy(s.a));
         s.faults_left = 0;
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
-        ck_assert(leader_is_well(s.a));
+        ck_assert(elector_is_healthy(s.a));
         scene_fini(&s);
 }
 END_TEST
@@ -504,7 +504,7 @@ START_TEST(a_deleted_lease_is_noticed)
         scene_init(&s);
         s.a = lead(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
-        fakecluster_delete(s.api, "leases", "lb", LOCKS_LEASE);
+        fakecluster_delete(s.api, "leases", "lb", LEADER_LOCK_LEASE_NAME);
         while (s.a_leads)
                 (void)uv_run(&s.loop, UV_RUN_ONCE);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
@@ -527,7 +527,7 @@ START_TEST(leader_closes_at_every_step)
                 for (int i = 0; i < steps; i++)
                         (void)uv_run(&s.loop, UV_RUN_NOWAIT);
                 if (steps % 2)
-                        leader_release(s.a, on_released, &s);
+                        elector_release(s.a, on_released, &s);
                 if (steps % 5 == 0)
                         (void)uv_run(&s.loop, UV_RUN_NOWAIT);
                 scene_fini(&s);

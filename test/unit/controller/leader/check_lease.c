@@ -69,7 +69,7 @@ static bool act(struct lease *l, struct server *s, uint64_t now_ms)
         CLEANUP(json_deletep) cJSON *seen = NULL;
         enum lease_result r;
         uint64_t at_ms = 0;
-        enum lease_do what = lease_next(l, now_ms, &at_ms);
+        enum lease_action what = lease_next(l, now_ms, &at_ms);
 
         if (what == LEASE_WAIT) {
                 ck_assert_uint_gt(at_ms, now_ms);
@@ -77,14 +77,14 @@ static bool act(struct lease *l, struct server *s, uint64_t now_ms)
         }
         if (what == LEASE_READ) {
                 seen = server_get(s);
-                lease_saw(l, seen, now_ms);
+                lease_observe(l, seen, now_ms);
                 return true;
         }
-        lease_body(l, &body, "n", "l", now_ms, WALL_US + (int64_t)now_ms * 1000, false);
+        lease_format_object(l, &body, "n", "l", now_ms, WALL_US + (int64_t)now_ms * 1000, false);
         ck_assert(buf_ok(&body));
         r = server_put(s, buf_str(&body), what == LEASE_CREATE);
         seen = r == LEASE_DONE ? server_get(s) : NULL;
-        lease_wrote(l, r, seen, now_ms);
+        lease_write_done(l, r, seen, now_ms);
         return true;
 }
 
@@ -135,7 +135,7 @@ START_TEST(takes_a_missing_lease)
         ck_assert_int_eq(json_at(s.lease, "spec.leaseDurationSeconds")->valueint, 12);
         ck_assert_int_eq(json_at(s.lease, "spec.leaseTransitions")->valueint, 0);
         ck_assert_str_eq(json_str_at(s.lease, "spec.renewTime", ""), "2025-11-22T01:46:41.123456Z");
-        ck_assert_uint_eq(lease_until(&l), 13000);
+        ck_assert_uint_eq(lease_expiry(&l), 13000);
         ck_assert(lease_may_write(&l, 7999, 5000));
         ck_assert(!lease_may_write(&l, 8000, 5000));
         ck_assert(lease_is_held(&l, 12999));
@@ -226,11 +226,11 @@ START_TEST(release_hands_over_at_once)
                 (void)run(&a, &s, t, t);
                 (void)run(&b, &s, t, t);
         }
-        lease_body(&a, &body, "n", "l", 10000, WALL_US, true);
+        lease_format_object(&a, &body, "n", "l", 10000, WALL_US, true);
         ck_assert(!lease_is_held(&a, 10000));
         ck_assert_int_eq(server_put(&s, buf_str(&body), false), LEASE_DONE);
         seen = server_get(&s);
-        lease_wrote(&a, LEASE_DONE, seen, 10000);
+        lease_write_done(&a, LEASE_DONE, seen, 10000);
         ck_assert(!lease_is_held(&a, 10000));
         taken_ms = run(&b, &s, 10000, 20000);
         ck_assert_uint_le(taken_ms, 12000);
@@ -274,14 +274,14 @@ START_TEST(answer_lost_but_carried_out)
         start(&l, "a", 0);
         (void)run(&l, &s, 0, 3990);
         ck_assert_int_eq(lease_next(&l, 4000, &at_ms), LEASE_UPDATE);
-        lease_body(&l, &body, "n", "l", 4000, WALL_US + 4000000, false);
+        lease_format_object(&l, &body, "n", "l", 4000, WALL_US + 4000000, false);
         ck_assert_int_eq(server_put(&s, buf_str(&body), false), LEASE_DONE);
-        lease_wrote(&l, LEASE_FAILED, NULL, 7000);
-        ck_assert_uint_eq(lease_until(&l), 12000); /* An unconfirmed write does not extend the lease. */
+        lease_write_done(&l, LEASE_FAILED, NULL, 7000);
+        ck_assert_uint_eq(lease_expiry(&l), 12000); /* An unconfirmed write does not extend the lease. */
         ck_assert_int_eq(lease_next(&l, 7999, &at_ms), LEASE_WAIT);
         ck_assert_uint_eq(at_ms, 8000);
         ck_assert(act(&l, &s, 8000)); /* The read shows that the write was applied. */
-        ck_assert_uint_eq(lease_until(&l), 16000);
+        ck_assert_uint_eq(lease_expiry(&l), 16000);
         for (uint64_t t = 8000; t <= 30000; t += 10) {
                 (void)run(&l, &s, t, t);
                 ck_assert_msg(lease_is_held(&l, t), "lost its own lease at %" PRIu64, t);
@@ -299,11 +299,11 @@ START_TEST(runs_from_the_sending_not_the_answer)
 
         start(&l, "a", 0);
         (void)run(&l, &s, 0, 3990);
-        lease_body(&l, &body, "n", "l", 4000, WALL_US, false);
+        lease_format_object(&l, &body, "n", "l", 4000, WALL_US, false);
         ck_assert_int_eq(server_put(&s, buf_str(&body), false), LEASE_DONE);
         seen = server_get(&s);
-        lease_wrote(&l, LEASE_DONE, seen, 6900);
-        ck_assert_uint_eq(lease_until(&l), 16000);
+        lease_write_done(&l, LEASE_DONE, seen, 6900);
+        ck_assert_uint_eq(lease_expiry(&l), 16000);
         server_fini(&s);
 }
 END_TEST
@@ -374,7 +374,7 @@ START_TEST(unreachable_server_is_asked_calmly)
         (void)run(&l, &s, 0, 100);
         for (uint64_t t = 110; t < 60000; t += 10) {
                 CLEANUP(buf_fini) struct buf body = BUF_INIT;
-                enum lease_do what = lease_next(&l, t, &at_ms);
+                enum lease_action what = lease_next(&l, t, &at_ms);
 
                 ck_assert(lease_is_held(&l, t) == (t < 12000));
                 if (what == LEASE_WAIT)
@@ -384,8 +384,8 @@ START_TEST(unreachable_server_is_asked_calmly)
                         lease_read_failed(&l, t);
                         continue;
                 }
-                lease_body(&l, &body, "n", "l", t, WALL_US, false);
-                lease_wrote(&l, LEASE_FAILED, NULL, t);
+                lease_format_object(&l, &body, "n", "l", t, WALL_US, false);
+                lease_write_done(&l, LEASE_FAILED, NULL, t);
         }
         ck_assert_uint_ge(n, 50);
         ck_assert_uint_le(n, 60);
@@ -401,7 +401,7 @@ END_TEST
 
 struct flight { /* One request in flight. */
         bool on;
-        enum lease_do what;
+        enum lease_action what;
         char *body;
         uint64_t apply_ms, answer_ms; /* UINT64_MAX means that the request or the response is lost. */
         bool applied;
@@ -437,13 +437,13 @@ static void flight_begin(struct process *p, struct rng *rng, uint64_t now_ms)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         uint64_t at_ms;
-        enum lease_do what = lease_next(&p->l, now_ms, &at_ms);
+        enum lease_action what = lease_next(&p->l, now_ms, &at_ms);
         bool slow = rng_below(rng, 100) < 10;
 
         if (what == LEASE_WAIT)
                 return;
         if (what != LEASE_READ)
-                lease_body(&p->l, &body, "n", "l", now_ms, WALL_US + (int64_t)now_ms * 1000, false);
+                lease_format_object(&p->l, &body, "n", "l", now_ms, WALL_US + (int64_t)now_ms * 1000, false);
         p->f = (struct flight){
                 .on = true,
                 .what = what,
@@ -462,13 +462,13 @@ static void flight_end(struct process *p, uint64_t now_ms)
         if (p->f.answer_ms > now_ms && p->timeout_ms > now_ms)
                 return;
         if (p->f.answer_ms <= now_ms && p->f.applied && p->f.what == LEASE_READ)
-                lease_saw(&p->l, p->f.seen, now_ms);
+                lease_observe(&p->l, p->f.seen, now_ms);
         else if (p->f.answer_ms <= now_ms && p->f.applied)
-                lease_wrote(&p->l, p->f.result, p->f.seen, now_ms);
+                lease_write_done(&p->l, p->f.result, p->f.seen, now_ms);
         else if (p->f.what == LEASE_READ)
                 lease_read_failed(&p->l, now_ms);
         else
-                lease_wrote(&p->l, LEASE_FAILED, NULL, now_ms);
+                lease_write_done(&p->l, LEASE_FAILED, NULL, now_ms);
         if (!p->f.applied && p->f.what != LEASE_READ && p->f.apply_ms != UINT64_MAX) {
                 flight_drop(&p->late);
                 p->late = p->f;

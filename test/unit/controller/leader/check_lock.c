@@ -30,7 +30,7 @@ struct server {
 
 struct flight {
         bool on, applied;
-        struct locks_ask ask;
+        struct leader_lock_op ask;
         char *body;
         enum lease_result result;
         cJSON *json;
@@ -40,7 +40,7 @@ struct flight {
 
 struct process {
         const char *name;
-        struct locks l;
+        struct leader_lock l;
         struct flight f, late;
         uint64_t down_until_ms; /* UINT64_MAX means that the process is not running and will not restart. */
 };
@@ -72,7 +72,7 @@ static enum lease_result put(struct server *s, cJSON **at, const struct flight *
         cJSON *o = NULL, *annotations, *item;
 
         ck_assert_int_eq(json_parse(&o, f->body, strlen(f->body)), 0);
-        if ((f->ask.what == LEASE_CREATE) == (*at != NULL)) {
+        if ((f->ask.action == LEASE_CREATE) == (*at != NULL)) {
                 cJSON_Delete(o);
                 return *at ? LEASE_CONFLICT : LEASE_MISSING;
         }
@@ -82,13 +82,13 @@ static enum lease_result put(struct server *s, cJSON **at, const struct flight *
                 cJSON_Delete(o);
                 return LEASE_CONFLICT;
         }
-        if (*at && f->ask.on == LOCKS_ON_STATE) {
+        if (*at && f->ask.target == LEADER_LOCK_ON_CONFSTATE) {
                 annotations = cJSON_GetObjectItem(cJSON_GetObjectItem(*at, "metadata"), "annotations");
                 item = cJSON_DetachItemFromObject(
                         cJSON_GetObjectItem(cJSON_GetObjectItem(o, "metadata"), "annotations"),
-                        LOCKS_ANNOTATION);
-                cJSON_DeleteItemFromObject(annotations, LOCKS_ANNOTATION);
-                cJSON_AddItemToObject(annotations, LOCKS_ANNOTATION, item);
+                        LEADER_LOCK_ANNOTATION);
+                cJSON_DeleteItemFromObject(annotations, LEADER_LOCK_ANNOTATION);
+                cJSON_AddItemToObject(annotations, LEADER_LOCK_ANNOTATION, item);
                 cJSON_Delete(o);
         } else {
                 cJSON_Delete(*at);
@@ -107,12 +107,12 @@ static cJSON *list_of(const cJSON *o)
         return list;
 }
 
-static bool is_refused(struct server *s, enum locks_on on)
+static bool is_refused(struct server *s, enum leader_lock_target on)
 {
         switch (s->role) {
-        case OURS: return on == LOCKS_ON_LEASE && rng_below(&s->rng, 100) < s->refuses;
-        case METALLB: return on == LOCKS_ON_LEASE;
-        case OLD_METALLB: return on != LOCKS_ON_POOLS;
+        case OURS: return on == LEADER_LOCK_ON_LEASE && rng_below(&s->rng, 100) < s->refuses;
+        case METALLB: return on == LEADER_LOCK_ON_LEASE;
+        case OLD_METALLB: return on != LEADER_LOCK_ON_POOLS;
         case NONE: break;
         }
         return true;
@@ -120,22 +120,22 @@ static bool is_refused(struct server *s, enum locks_on on)
 
 static void apply(struct server *s, struct flight *f)
 {
-        cJSON **at = f->ask.on == LOCKS_ON_LEASE ? &s->lease : &s->state;
+        cJSON **at = f->ask.target == LEADER_LOCK_ON_LEASE ? &s->lease : &s->state;
 
         f->applied = true;
         f->result = LEASE_DONE;
-        if (is_refused(s, f->ask.on)) {
-                f->result = LEASE_REFUSED;
+        if (is_refused(s, f->ask.target)) {
+                f->result = LEASE_DENIED;
                 s->n_refused++;
-        } else if (f->ask.on == LOCKS_ON_POOLS) {
+        } else if (f->ask.target == LEADER_LOCK_ON_POOLS) {
                 f->json = list_of(NULL);
-        } else if (f->ask.on == LOCKS_ON_STATE && s->has_no_states) {
+        } else if (f->ask.target == LEADER_LOCK_ON_CONFSTATE && s->has_no_states) {
                 f->result = LEASE_MISSING;
-        } else if (f->ask.what != LEASE_READ) {
+        } else if (f->ask.action != LEASE_READ) {
                 f->result = put(s, at, f);
-                s->n_state_writes += f->ask.on == LOCKS_ON_STATE;
+                s->n_state_writes += f->ask.target == LEADER_LOCK_ON_CONFSTATE;
                 f->json = f->result == LEASE_DONE ? cJSON_Duplicate(*at, true) : NULL;
-        } else if (f->ask.on == LOCKS_ON_STATE) {
+        } else if (f->ask.target == LEADER_LOCK_ON_CONFSTATE) {
                 f->json = list_of(*at);
         } else {
                 f->result = *at ? LEASE_DONE : LEASE_MISSING;
@@ -158,7 +158,7 @@ static void touch_state(struct server *s, bool remove)
 static const char *said(const struct server *s)
 {
         const cJSON *all = json_at(s->state, "metadata.annotations");
-        const char *text = cJSON_GetStringValue(cJSON_GetObjectItem(all, LOCKS_ANNOTATION));
+        const char *text = cJSON_GetStringValue(cJSON_GetObjectItem(all, LEADER_LOCK_ANNOTATION));
 
         return text ? text : "";
 }
@@ -168,17 +168,17 @@ static void say_lease(struct server *s)
 {
         cJSON *meta, *all;
 
-        if (s->role == NONE || strcmp(said(s), LOCKS_BY_LEASE) == 0)
+        if (s->role == NONE || strcmp(said(s), LEADER_LOCK_LEASE_MARKER) == 0)
                 return;
         if (!s->state) {
                 s->state = cJSON_CreateObject();
                 meta = cJSON_AddObjectToObject(s->state, "metadata");
-                cJSON_AddStringToObject(meta, "name", LOCKS_STATE);
+                cJSON_AddStringToObject(meta, "name", LEADER_LOCK_CONFSTATE_NAME);
                 cJSON_AddObjectToObject(meta, "annotations");
         }
         all = cJSON_GetObjectItem(cJSON_GetObjectItem(s->state, "metadata"), "annotations");
-        cJSON_DeleteItemFromObject(all, LOCKS_ANNOTATION);
-        cJSON_AddStringToObject(all, LOCKS_ANNOTATION, LOCKS_BY_LEASE);
+        cJSON_DeleteItemFromObject(all, LEADER_LOCK_ANNOTATION);
+        cJSON_AddStringToObject(all, LEADER_LOCK_ANNOTATION, LEADER_LOCK_LEASE_MARKER);
         set_rv(s, s->state);
 }
 
@@ -196,23 +196,23 @@ static void begin(struct world *w, struct process *p)
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         struct rng *rng = &w->s.rng;
         uint64_t at_ms, t = w->now_ms;
-        struct locks_ask ask = locks_next(&p->l, t, &at_ms);
+        struct leader_lock_op ask = leader_lock_next(&p->l, t, &at_ms);
         bool slow = rng_below(rng, 100) < w->bad;
 
-        if (ask.what == LEASE_WAIT) {
+        if (ask.action == LEASE_WAIT) {
                 /* Avoid ck_assert in this hot loop: libcheck sends a message even for an assertion that
                  * passes. */
                 if (at_ms <= t)
                         ck_abort_msg("%s waits for the past", p->name);
                 return;
         }
-        if (ask.what != LEASE_READ)
-                locks_body(&p->l, ask, &body, "n", t, WALL_US + (int64_t)t * 1000);
+        if (ask.action != LEASE_READ)
+                leader_lock_format_body(&p->l, ask, &body, "n", t, WALL_US + (int64_t)t * 1000);
         p->f = (struct flight){ .on = true,
                 .ask = ask,
-                .body = ask.what == LEASE_READ ? NULL : buf_take(&body),
+                .body = ask.action == LEASE_READ ? NULL : buf_take(&body),
                 .apply_ms = rng_below(rng, 100) < w->bad ? UINT64_MAX : t + rng_below(rng, slow ? 20000 : 50),
-                .timeout_ms = t + (ask.what == LEASE_READ ? 3000 : 4500) };
+                .timeout_ms = t + (ask.action == LEASE_READ ? 3000 : 4500) };
         p->f.answer_ms = p->f.apply_ms == UINT64_MAX || rng_below(rng, 100) < w->bad
                 ? UINT64_MAX
                 : p->f.apply_ms + rng_below(rng, slow ? 5000 : 50);
@@ -224,7 +224,7 @@ static void end(struct process *p, uint64_t now_ms)
 
         if (!is_answered && p->f.timeout_ms > now_ms)
                 return;
-        locks_took(&p->l, p->f.ask, is_answered ? p->f.result : LEASE_FAILED, is_answered ? p->f.json : NULL,
+        leader_lock_handle_result(&p->l, p->f.ask, is_answered ? p->f.result : LEASE_FAILED, is_answered ? p->f.json : NULL,
                 now_ms);
         if (!p->f.applied && p->f.body && p->f.apply_ms != UINT64_MAX) {
                 /* The write has timed out at the client but will still reach the server. */
@@ -241,7 +241,7 @@ static void start(struct world *w, int i, const char *name)
         drop(&w->p[i].f);
         w->p[i].name = name;
         w->p[i].down_until_ms = 0;
-        ck_assert_int_eq(locks_init(&w->p[i].l, name, w->now_ms), 0);
+        ck_assert_int_eq(leader_lock_init(&w->p[i].l, name, w->now_ms), 0);
 }
 
 static void kill_it(struct world *w, int i, uint64_t until_ms)
@@ -274,7 +274,7 @@ static void step(struct world *w)
         w->leads = -1;
         for (int i = 0; i < N; i++) {
                 turn(w, &w->p[i]);
-                if (w->now_ms < w->p[i].down_until_ms || !locks_may_write(&w->p[i].l, w->now_ms, 0))
+                if (w->now_ms < w->p[i].down_until_ms || !leader_lock_may_write(&w->p[i].l, w->now_ms, 0))
                         continue;
                 if (w->leads >= 0)
                         ck_abort_msg("%s and %s at %" PRIu64, w->p[w->leads].name, w->p[i].name, w->now_ms);
@@ -342,8 +342,8 @@ START_TEST(starts_alone)
         took_ms = run(&w, 0, 300000);
         ck_assert_msg(took_ms >= starts[_i].least_ms && took_ms <= starts[_i].most_ms, "%s: %" PRIu64,
                 starts[_i].name, took_ms);
-        ck_assert_int_eq(w.p[0].l.by_record, starts[_i].by_record);
-        ck_assert_int_eq(w.p[0].l.unguarded, starts[_i].unguarded);
+        ck_assert_int_eq(w.p[0].l.uses_annotation, starts[_i].by_record);
+        ck_assert_int_eq(w.p[0].l.lockless, starts[_i].unguarded);
         if (starts[_i].role != NONE) {
                 w.s.n_refused = 0;
                 w.led_ms = 0;
@@ -366,7 +366,7 @@ START_TEST(knows_the_roles_late)
         ck_assert_uint_eq(run(&w, 0, 180000), UINT64_MAX);
         w.s.role = OURS;
         ck_assert_uint_le(run(&w, 0, 10000), 5000);
-        ck_assert(!w.p[0].l.by_record);
+        ck_assert(!w.p[0].l.uses_annotation);
         world_fini(&w);
 }
 END_TEST
@@ -381,14 +381,14 @@ START_TEST(two_of_them)
         ck_assert_uint_lt(run(&w, 0, 60000), 60000);
         start(&w, 1, "b");
         ck_assert_uint_eq(run(&w, 1, 100000), UINT64_MAX);
-        ck_assert_str_eq(locks_holder(&w.p[1].l, w.now_ms), "a");
+        ck_assert_str_eq(leader_lock_holder(&w.p[1].l, w.now_ms), "a");
 
         kill_it(&w, 0, w.now_ms + 100); /* The leader's container is restarted. */
         ck_assert_uint_le(run(&w, 0, 60000), 1000);
 
         /* The ConfigurationState's status is written frequently, so the release hits a conflict. */
         touch_state(&w.s, false);
-        locks_end(&w.p[0].l);
+        leader_lock_release(&w.p[0].l);
         ck_assert_uint_le(run(&w, 1, 60000), 2000);
         kill_it(&w, 0, UINT64_MAX);
         touch_state(&w.s, true); /* The ConfigurationState is garbage-collected with the old leader's Pod. */
@@ -420,11 +420,11 @@ START_TEST(roles_are_replaced)
                 w.s.role = roles[i];
                 start(&w, i, names[i]);
                 (void)run(&w, -1, 500 + rng_below(&w.s.rng, 100000));
-                locks_end(&w.p[i - 1].l);
+                leader_lock_release(&w.p[i - 1].l);
                 (void)run(&w, -1, 500);
                 kill_it(&w, i - 1, UINT64_MAX);
                 ck_assert_uint_le(run(&w, i, 60000), roles[i] == OURS ? 15000 : 40000);
-                ck_assert_int_eq(w.p[i].l.by_record, roles[i] == METALLB);
+                ck_assert_int_eq(w.p[i].l.uses_annotation, roles[i] == METALLB);
                 if (roles[i] == OURS)
                         ck_assert_str_eq(said(&w.s), "leases/metallb-controller");
         }
@@ -444,7 +444,7 @@ START_TEST(gets_the_right_while_it_leads)
         w.led_ms = 0;
         (void)run(&w, -1, 70000);
         ck_assert_uint_eq(w.led_ms, 70000);
-        ck_assert(!w.p[0].l.by_record && !w.p[0].l.unguarded && w.p[0].l.is_clear);
+        ck_assert(!w.p[0].l.uses_annotation && !w.p[0].l.lockless && w.p[0].l.leads_by_lease);
         world_fini(&w);
 }
 END_TEST
@@ -459,7 +459,7 @@ START_TEST(loses_the_right_for_good)
         w.s.role = METALLB;
         (void)run(&w, -1, 12000);
         ck_assert_uint_ge(run(&w, 0, 700000), 580000);
-        ck_assert(w.p[0].l.by_record);
+        ck_assert(w.p[0].l.uses_annotation);
         world_fini(&w);
 }
 END_TEST
@@ -474,7 +474,7 @@ static bool has_owner(const struct world *w)
 
         for (int i = 0; i < N; i++)
                 found |=
-                        w->now_ms >= w->p[i].down_until_ms && (w->p[i].l.record.held || w->p[i].l.lease.held);
+                        w->now_ms >= w->p[i].down_until_ms && (w->p[i].l.annotation.held || w->p[i].l.lease.held);
         return found;
 }
 
@@ -504,7 +504,7 @@ START_TEST(never_two_at_once)
                         touch_state(&w.s, !has_owner(&w) && rng_below(&rng, 2) == 0);
                 w.s.role = w.now_ms < young_until_ms ? NONE : role;
                 step(&w);
-                if (w.leads >= 0 && w.p[w.leads].l.is_clear && rng_below(&rng, 100) == 0)
+                if (w.leads >= 0 && w.p[w.leads].l.leads_by_lease && rng_below(&rng, 100) == 0)
                         say_lease(&w.s);
         }
         /* The threshold is low, because a process that once had the Lease permission takes a long time to
