@@ -51,7 +51,7 @@ struct manager {
         struct watched_resource resources[N_KINDS];
         struct ipam *ipam;
         struct writer *writer;
-        struct services *reconciler;
+        struct reconciler *reconciler;
         struct poolstatus *pool_status;
         struct adstatus *l2adv_status;
         struct announcer *announced_status;
@@ -98,7 +98,7 @@ static void arm_timer(struct manager *mgr, uint64_t at_ms)
         if (mgr->closing)
                 return;
         at_ms = MIN(MIN(at_ms, mgr->selectors_due_ms), MIN(mgr->nodes_relist_ms, ipam_deadline(mgr->ipam)));
-        if (services_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
+        if (reconciler_is_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
                 at_ms = MIN(at_ms, now(mgr));
         if (at_ms != UINT64_MAX)
                 timer_at(&mgr->timer, on_timer, at_ms);
@@ -189,7 +189,7 @@ static int start(struct manager *mgr)
         if (code >= 0)
                 code = apply_nodes(mgr);
         if (code >= 0)
-                code = services_start(mgr->reconciler);
+                code = reconciler_start(mgr->reconciler);
         if (code < 0)
                 return code;
         series_set(mgr->config_loaded, 1);
@@ -210,7 +210,7 @@ static void apply_changes(struct manager *mgr)
                 log_error("no memory for a change of pools or nodes, retrying", F_ERR(MIN(pools, nodes)));
         if (pools > 0)
                 log_info("pools changed", F_STR("event", "config reloaded"));
-        services_woken(mgr->reconciler);
+        reconciler_notify_runnable(mgr->reconciler);
         poolstatus_update(mgr->pool_status);
 }
 
@@ -260,7 +260,7 @@ static void on_timer(uv_timer_t *t)
                 return;
         relist_nodes_if_due(mgr);
         recheck_selectors_if_due(mgr);
-        if (!services_started(mgr->reconciler)) {
+        if (!reconciler_is_started(mgr->reconciler)) {
                 at_ms = maybe_start(mgr);
         } else if (mgr->pools_dirty || mgr->nodes_dirty) {
                 apply_changes(mgr);
@@ -271,7 +271,7 @@ static void on_timer(uv_timer_t *t)
         }
         if (ipam_deadline(mgr->ipam) <= now(mgr)) {
                 ipam_tick(mgr->ipam, now(mgr));
-                services_woken(mgr->reconciler);
+                reconciler_notify_runnable(mgr->reconciler);
                 poolstatus_update(mgr->pool_status);
         }
         arm_timer(mgr, at_ms);
@@ -304,7 +304,7 @@ static void on_pool(struct manager *mgr, const struct object *old, const struct 
 
         if (!same || !kv_list_equal(&old->annotations, &o->annotations))
                 mgr->pools_dirty = true;
-        if (!services_started(mgr->reconciler))
+        if (!reconciler_is_started(mgr->reconciler))
                 return;
         if (!same || !kv_list_equal(&old->labels, &o->labels))
                 announcer_touch(mgr->announced_status, true);
@@ -321,7 +321,7 @@ static void on_l2adv(struct manager *mgr, const struct object *old, const struct
 {
         bool same = same_spec(old, o);
 
-        if (!services_started(mgr->reconciler))
+        if (!reconciler_is_started(mgr->reconciler))
                 return;
         adstatus_touch(mgr->l2adv_status, o ? o->name : old->name, !same);
         if (same)
@@ -344,7 +344,7 @@ static void on_node(struct manager *mgr, const struct object *old, const struct 
 
         if (!old || !o || !same_addresses(node_of(old), node_of(o)))
                 mgr->nodes_dirty = true;
-        if (!services_started(mgr->reconciler))
+        if (!reconciler_is_started(mgr->reconciler))
                 return;
         if (!same || !same_health(node_of(old), node_of(o)))
                 announcer_touch(mgr->announced_status, false);
@@ -356,7 +356,7 @@ static void on_node(struct manager *mgr, const struct object *old, const struct 
 
 static void schedule_selector_check(struct manager *mgr)
 {
-        if (!services_started(mgr->reconciler) || mgr->selectors_due_ms != UINT64_MAX)
+        if (!reconciler_is_started(mgr->reconciler) || mgr->selectors_due_ms != UINT64_MAX)
                 return;
         mgr->selectors_due_ms = now(mgr) + SELECTOR_DEBOUNCE_MS;
         arm_timer(mgr, UINT64_MAX);
@@ -369,7 +369,7 @@ static bool is_load_balancer(const struct object *o)
 
 static void on_service(struct manager *mgr, const struct object *old, const struct object *o)
 {
-        services_touch(mgr->reconciler, (o ? o : old)->ns, (o ? o : old)->name);
+        reconciler_enqueue(mgr->reconciler, (o ? o : old)->ns, (o ? o : old)->name);
         if (is_load_balancer(old) != is_load_balancer(o) || (is_load_balancer(o) && !kv_list_equal(&old->labels, &o->labels)))
                 schedule_selector_check(mgr);
 }
@@ -378,7 +378,7 @@ static void on_namespace(struct manager *mgr, const struct object *old, const st
 {
         if (old && o && kv_list_equal(&old->labels, &o->labels))
                 return;
-        services_touch_namespace(mgr->reconciler, (o ? o : old)->name);
+        reconciler_enqueue_namespace(mgr->reconciler, (o ? o : old)->name);
         schedule_selector_check(mgr);
 }
 
@@ -397,7 +397,7 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         case L2ADVS: on_l2adv(mgr, old, o); break;
         case N_KINDS: break;
         }
-        if (services_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
+        if (reconciler_is_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
                 arm_timer(mgr, UINT64_MAX);
 }
 
@@ -419,7 +419,7 @@ static void on_synced(void *ctx)
         s->initialized = true;
         if (s->kind == NODES)
                 mgr->nodes_dirty = true;
-        if (kinds[s->kind].is_optional && services_started(mgr->reconciler)) {
+        if (kinds[s->kind].is_optional && reconciler_is_started(mgr->reconciler)) {
                 /* The list arrived after startup, or was repeated. */
                 announcer_touch(mgr->announced_status, s->kind == L2ADVS);
                 adstatus_touch_all(mgr->l2adv_status);
@@ -557,7 +557,7 @@ static void before_batch(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        if (!mgr->closing && !mgr->stopped && services_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
+        if (!mgr->closing && !mgr->stopped && reconciler_is_started(mgr->reconciler) && (mgr->pools_dirty || mgr->nodes_dirty))
                 apply_changes(mgr); /* The timer is already armed and retries on failure. */
 }
 
@@ -565,7 +565,7 @@ static void after_batch(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        if (mgr->closing || !services_started(mgr->reconciler))
+        if (mgr->closing || !reconciler_is_started(mgr->reconciler))
                 return;
         poolstatus_update(mgr->pool_status);
         if (ipam_deadline(mgr->ipam) != UINT64_MAX)
@@ -577,14 +577,14 @@ static void on_announced_changed(void *ctx, const char *ns, const char *name)
         struct manager *mgr = ctx;
 
         if (!mgr->closing)
-                services_touch(mgr->reconciler, ns, name);
+                reconciler_enqueue(mgr->reconciler, ns, name);
 }
 
 static void on_links_changed(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        if (!mgr->closing && services_started(mgr->reconciler) && adstatus_touch_links(mgr->l2adv_status))
+        if (!mgr->closing && reconciler_is_started(mgr->reconciler) && adstatus_touch_links(mgr->l2adv_status))
                 poolstatus_touch_all(mgr->pool_status);
 }
 
@@ -617,7 +617,7 @@ static void on_writer_ready(void *ctx)
         struct manager *mgr = ctx;
 
         if (!mgr->closing && !mgr->stopped)
-                services_kick(mgr->reconciler);
+                reconciler_resume(mgr->reconciler);
 }
 
 static void on_pools_validated(void *ctx)
@@ -706,7 +706,7 @@ static void on_writer_closed(void *ctx)
 
         mgr->writer = NULL;
         if (mgr->reconciler)
-                services_close(mgr->reconciler, on_reconciler_closed, mgr);
+                reconciler_close(mgr->reconciler, on_reconciler_closed, mgr);
         else
                 on_reconciler_closed(mgr);
 }
@@ -737,12 +737,12 @@ static int create_components(struct manager *mgr)
         const struct writer_conf writer_conf = {
                 .may_send = may_send, .on_room = on_writer_ready, .ctx = mgr, .seed = mgr->conf.seed
         };
-        struct services_conf reconciler_conf = { .kube = mgr->conf.kube,
+        struct reconciler_conf reconciler_conf = { .kube = mgr->conf.kube,
                 .events = mgr->conf.events,
                 .lb_class = mgr->conf.lb_class,
-                .before_turn = before_batch,
-                .on_turn = after_batch,
-                .announced = desired_announced_condition,
+                .before_batch = before_batch,
+                .after_batch = after_batch,
+                .announced_condition = desired_announced_condition,
                 .ctx = mgr,
                 .seed = mgr->conf.seed + 1 };
         struct poolstatus_conf pools_conf = { .kube = mgr->conf.kube,
@@ -786,7 +786,7 @@ static int create_components(struct manager *mgr)
         if (code < 0)
                 return code;
         mgr->n_open++;
-        code = services_new(&mgr->reconciler, &reconciler_conf);
+        code = reconciler_new(&mgr->reconciler, &reconciler_conf);
         if (code == 0)
                 code = adstatus_new(&mgr->l2adv_status, &l2adv_conf);
         pools_conf.ads = mgr->l2adv_status;
@@ -856,7 +856,7 @@ bool manager_is_ready(const struct manager *mgr, struct buf *message)
                                 s->failing ? s->error_message : "not listed yet");
                 ready = false;
         }
-        if (ready && !services_started(mgr->reconciler)) {
+        if (ready && !reconciler_is_started(mgr->reconciler)) {
                 if (message)
                         buf_adds(message, "services are not claimed yet");
                 ready = false;
@@ -877,5 +877,5 @@ const struct informer *manager_cache(const struct manager *mgr, const char *reso
 
 size_t manager_pending_count(const struct manager *mgr)
 {
-        return mgr->reconciler ? services_busy(mgr->reconciler) : 0;
+        return mgr->reconciler ? reconciler_pending_count(mgr->reconciler) : 0;
 }

@@ -6,16 +6,16 @@
 
 #include "common/base/fnv.h"
 
-#define FLIPS_FREE   3 /* Number of times that the same content is rewritten without delay. */
-#define CHANGES_FREE 30 /* Number of other writes allowed without delay in WINDOW_MS. */
-#define CALM_MS      60000 /* A status that stays unchanged for this long is no longer in conflict. */
+#define REVERTS_ALLOWED   3 /* Number of times that the same content is rewritten without delay. */
+#define CHANGES_ALLOWED 30 /* Number of other writes allowed without delay in WINDOW_MS. */
+#define WINDOW_MS      60000 /* A status that stays unchanged for this long is no longer in conflict. */
 
 static uint64_t hash_text(uint64_t h, const char *text)
 {
         return fnv_text(h, text ? text : "\1"); /* NULL must hash differently from "". */
 }
 
-uint64_t content_of_plan(const struct plan *p, const struct patch_announced *w)
+uint64_t drift_hash_plan(const struct plan *p, const struct patch_announced *w)
 {
         uint64_t h = hash_text(FNV_BASIS, p->pool);
 
@@ -39,7 +39,7 @@ static uint64_t hash_kv(uint64_t h, const struct kv_list *l)
         return h;
 }
 
-uint64_t content_of_owner(const struct service *v, const struct patch_announced *w)
+uint64_t drift_hash_inputs(const struct service *v, const struct patch_announced *w)
 {
         uint64_t h = hash_kv(hash_kv(FNV_BASIS, &v->meta.annotations), &v->meta.labels);
 
@@ -53,7 +53,7 @@ uint64_t content_of_owner(const struct service *v, const struct patch_announced 
         return hash_text(h, w->wish == PATCH_SET ? w->message : NULL);
 }
 
-uint64_t content_of_addresses(const struct service_ingress *v, size_t n)
+uint64_t drift_hash_ingress(const struct service_ingress *v, size_t n)
 {
         uint64_t h = FNV_BASIS;
 
@@ -62,11 +62,11 @@ uint64_t content_of_addresses(const struct service_ingress *v, size_t n)
         return h;
 }
 
-bool content_is_given(const struct service *v, uint64_t saw, const struct ipam *m, const char *key)
+bool drift_is_late_write(const struct service *v, uint64_t replaced_hash, const struct ipam *m, const char *key)
 {
         struct ip ip;
 
-        if (saw == 0 || saw == content_of_addresses(v->ingress, v->n_ingress))
+        if (replaced_hash == 0 || replaced_hash == drift_hash_ingress(v->ingress, v->n_ingress))
                 return false;
         for (size_t i = 0; i < v->n_ingress; i++)
                 if (ip_parse(&ip, v->ingress[i].ip) == 0 && !ipam_is_assigned(m, key, &ip) && ipam_covers(m, &ip) &&
@@ -77,54 +77,54 @@ bool content_is_given(const struct service *v, uint64_t saw, const struct ipam *
 
 /* True if @v still has the content whose drift_hash_plan() is @written, with or without the condition that is
  * derived from the speakers' reports. */
-static bool has_still(const struct service *v, uint64_t wrote)
+static bool still_matches(const struct service *v, uint64_t written)
 {
         const struct condition *c = condition_get(&v->conditions, PLAN_CONDITION),
-                               *said = condition_get(&v->conditions, ANNOUNCED_CONDITION);
-        const struct plan_condition there = { c ? c->status : "", "", c ? c->message : "" };
+                               *announced = condition_get(&v->conditions, ANNOUNCED_CONDITION);
+        const struct plan_condition existing = { c ? c->status : "", "", c ? c->message : "" };
         const struct plan p = { .ingress = v->ingress,
                 .n_ingress = v->n_ingress,
                 .pool = kv_get(&v->meta.annotations, PLAN_POOL_ANNOTATION),
-                .condition = c ? &there : NULL };
-        struct patch_announced w = { .wish = PATCH_KEEP, .message = said ? said->message : "" };
-        bool has = content_of_plan(&p, &w) == wrote;
+                .condition = c ? &existing : NULL };
+        struct patch_announced w = { .wish = PATCH_KEEP, .message = announced ? announced->message : "" };
+        bool has = drift_hash_plan(&p, &w) == written;
 
         w.wish = PATCH_SET;
-        return has || content_of_plan(&p, &w) == wrote;
+        return has || drift_hash_plan(&p, &w) == written;
 }
 
-unsigned content_fight_next(struct content_fight *f, const struct service *v, const struct patch_announced *w,
+unsigned drift_check_write(struct drift_tracker *f, const struct service *v, const struct patch_announced *w,
         uint64_t hash, uint64_t now_ms)
 {
-        uint64_t owner = content_of_owner(v, w);
-        bool is_flip = owner == f->owner &&
-                (hash == f->wrote[0] || (hash == f->wrote[1] && !has_still(v, f->wrote[0])));
+        uint64_t inputs_hash = drift_hash_inputs(v, w);
+        bool is_revert = inputs_hash == f->inputs_hash &&
+                (hash == f->written[0] || (hash == f->written[1] && !still_matches(v, f->written[0])));
 
-        if (now_ms - f->wrote_ms > CALM_MS || owner != f->owner)
-                f->flips = 0;
-        if (now_ms - f->changes_ms > CALM_MS) {
-                f->changes = 0;
-                f->changes_ms = now_ms;
+        if (now_ms - f->last_write_ms > WINDOW_MS || inputs_hash != f->inputs_hash)
+                f->n_reverts = 0;
+        if (now_ms - f->window_start_ms > WINDOW_MS) {
+                f->n_changes = 0;
+                f->window_start_ms = now_ms;
         }
-        f->owner = owner;
-        if (is_flip) {
-                f->flips += f->flips < UINT8_MAX;
-                return f->flips > FLIPS_FREE ? f->flips - FLIPS_FREE : 0;
+        f->inputs_hash = inputs_hash;
+        if (is_revert) {
+                f->n_reverts += f->n_reverts < UINT8_MAX;
+                return f->n_reverts > REVERTS_ALLOWED ? f->n_reverts - REVERTS_ALLOWED : 0;
         }
-        f->changes += f->changes < UINT8_MAX;
-        return f->changes > CHANGES_FREE ? f->changes - CHANGES_FREE : 0;
+        f->n_changes += f->n_changes < UINT8_MAX;
+        return f->n_changes > CHANGES_ALLOWED ? f->n_changes - CHANGES_ALLOWED : 0;
 }
 
-void content_fight_wrote(struct content_fight *f, uint64_t hash, uint64_t now_ms)
+void drift_record_write(struct drift_tracker *f, uint64_t hash, uint64_t now_ms)
 {
-        f->wrote_ms = now_ms;
-        if (hash == f->wrote[0])
+        f->last_write_ms = now_ms;
+        if (hash == f->written[0])
                 return;
-        f->wrote[1] = f->wrote[0];
-        f->wrote[0] = hash;
+        f->written[1] = f->written[0];
+        f->written[0] = hash;
 }
 
-bool content_fight_is_on(const struct content_fight *f)
+bool drift_is_conflict(const struct drift_tracker *f)
 {
-        return f->flips > FLIPS_FREE;
+        return f->n_reverts > REVERTS_ALLOWED;
 }

@@ -6,33 +6,33 @@
 
 /* Hashes the content that the Service would have after applying the plan, independently of its current
  * content. */
-uint64_t content_of_plan(const struct plan *p, const struct patch_announced *w);
+uint64_t drift_hash_plan(const struct plan *p, const struct patch_announced *w);
 /* Hashes the inputs that the Service's owner and the speakers control. After a change to these inputs,
  * writing the same content again does not count as a write conflict. */
-uint64_t content_of_owner(const struct service *v, const struct patch_announced *w);
+uint64_t drift_hash_inputs(const struct service *v, const struct patch_announced *w);
 
-uint64_t content_of_addresses(const struct service_ingress *v, size_t n);
+uint64_t drift_hash_ingress(const struct service_ingress *v, size_t n);
 /* True if an address from a pool appeared in the status of @v before the controller could write its own
  * choice. @replaced_hash is the drift_hash_ingress() of the status that the pending update was planned from,
  * or 0 if no update is pending. This happens if a controller sent an update just before it was killed, and
  * its successor planned the Service before the update was stored. */
-bool content_is_given(const struct service *v, uint64_t saw, const struct ipam *m, const char *key);
+bool drift_is_late_write(const struct service *v, uint64_t replaced_hash, const struct ipam *m, const char *key);
 
-struct content_fight { /* Write history of one Service. Initialize it to zero. */
-        uint8_t flips; /* Consecutive writes that repeated reverted content. */
-        uint8_t changes; /* Other writes since @window_start_ms. */
-        uint64_t changes_ms, wrote_ms;
-        uint64_t owner; /* drift_hash_inputs() at the last attempt to write. */
-        uint64_t wrote[2]; /* Hashes of the last two different contents written, newest first. */
+struct drift_tracker { /* Write history of one Service. Initialize it to zero. */
+        uint8_t n_reverts; /* Consecutive writes that repeated reverted content. */
+        uint8_t n_changes; /* Other writes since @window_start_ms. */
+        uint64_t window_start_ms, last_write_ms;
+        uint64_t inputs_hash; /* drift_hash_inputs() at the last attempt to write. */
+        uint64_t written[2]; /* Hashes of the last two different contents written, newest first. */
 };
 
 /* Call before writing the content with @hash to @v. Returns 0 if the write may proceed, and otherwise the
  * number of consecutive writes by which the limit is exceeded. Writing different content while the last write
  * is still intact is the controller's own change, and does not count as a revert. */
-unsigned content_fight_next(struct content_fight *f, const struct service *v, const struct patch_announced *w,
+unsigned drift_check_write(struct drift_tracker *f, const struct service *v, const struct patch_announced *w,
         uint64_t hash, uint64_t now_ms);
 /* Records that the content with @hash was written. */
-void content_fight_wrote(struct content_fight *f, uint64_t hash, uint64_t now_ms);
+void drift_record_write(struct drift_tracker *f, uint64_t hash, uint64_t now_ms);
 /* True if the limit is exceeded because another client reverts the writes, and not because the desired
  * content keeps changing. */
-bool content_fight_is_on(const struct content_fight *f);
+bool drift_is_conflict(const struct drift_tracker *f);

@@ -11,117 +11,117 @@
 #include "controller/service/pending_events.h"
 #include "controller/service/reconciler.h"
 
-enum state { IDLE, QUEUED, WRITING, WAITING };
+enum reconciler_item_state { RECONCILER_IDLE, RECONCILER_QUEUED, RECONCILER_WRITING, RECONCILER_WAITING };
 
 /* Every wait ends at its timeout or when the Service is deleted. Each constant names the event that ends the
  * wait earlier. */
-enum wait {
-        FOR_TIME, /* No other event. */
+enum reconciler_wait_reason {
+        RECONCILER_WAIT_TIMEOUT, /* No other event. */
         /* The cache has a newer version of the Service than the one that the last write was based on. */
-        FOR_ECHO,
-        FOR_NAMESPACE, /* The Service's namespace, which was missing, appears in the cache. */
-        FOR_STATUS, /* An address is removed from another Service's status, or this Service changes. */
+        RECONCILER_WAIT_OBSERVED,
+        RECONCILER_WAIT_NAMESPACE, /* The Service's namespace, which was missing, appears in the cache. */
+        RECONCILER_WAIT_RELEASE, /* An address is removed from another Service's status, or this Service changes. */
         /* The user edits the Service. Changes by the client that reverts the status do not count. */
-        FOR_OWNER,
+        RECONCILER_WAIT_USER_EDIT,
         /* The Service changes, after which the API server may accept the update that it rejected. */
-        FOR_CHANGE,
+        RECONCILER_WAIT_CHANGE,
 };
 
-struct record { /* The work item for one Service that the controller manages. */
+struct reconciler_item { /* The work item for one Service that the controller manages. */
         struct tree_node node; /* Node in reconciler.items, sorted by key. */
         union {
                 struct { /* In state RECONCILER_QUEUED. */
-                        TAILQ_ENTRY(record) next;
+                        TAILQ_ENTRY(reconciler_item) next;
                         uint64_t queued_ms;
                 };
                 struct { /* In state RECONCILER_WRITING. */
                         struct writer_job *job;
-                        uint64_t writing; /* drift_hash_plan() of the write in flight. */
-                        bool takes_out; /* The write may remove an address from the status. */
+                        uint64_t content_hash; /* drift_hash_plan() of the write in flight. */
+                        bool may_remove_ip; /* The write may remove an address from the status. */
                 };
                 struct { /* In state RECONCILER_WAITING. */
-                        struct tree_node place;
+                        struct tree_node by_due;
                         /* For RECONCILER_WAIT_RELEASE: the Service whose status still has the address. */
-                        struct record *awaits;
+                        struct reconciler_item *blocked_by;
                 };
         };
-        struct services *s;
+        struct reconciler *reconciler;
         const char *ns, *name; /* Both point into @key. */
-        enum state state;
+        enum reconciler_item_state state;
         /* This field and @due_ms keep their values while the item is queued after the wait. */
-        enum wait wait;
+        enum reconciler_wait_reason wait_reason;
         uint64_t due_ms;
         uint64_t since_ms; /* When the item last left the idle state. */
-        uint64_t refusal_ms; /* If n_rejections > 0: when to record an event about the rejected writes. */
-        struct content_fight fight;
-        uint64_t owner; /* reconciler_hash_user_inputs() at the last attempt to write. */
-        uint64_t version; /* Hash of the resourceVersion that the last write was based on. */
-        struct said *said; /* Events to record once the write has succeeded. */
-        uint64_t gives; /* drift_hash_ingress() of the last plan. */
+        uint64_t rejection_event_ms; /* If n_rejections > 0: when to record an event about the rejected writes. */
+        struct drift_tracker drift;
+        uint64_t inputs_hash; /* reconciler_hash_user_inputs() at the last attempt to write. */
+        uint64_t base_rv_hash; /* Hash of the resourceVersion that the last write was based on. */
+        struct pending_events *pending_events; /* Events to record once the write has succeeded. */
+        uint64_t planned_ingress_hash; /* drift_hash_ingress() of the last plan. */
         /* Hash of status.loadBalancer.ingress when the pending update was planned; 0 once the planned
          * addresses have been in the status. Detects a late write by the previous leader. */
-        uint64_t saw;
-        uint16_t tries; /* Consecutive writes that the API server rejected. */
-        uint8_t conflicts; /* Consecutive resourceVersion conflicts. */
+        uint64_t replaced_ingress_hash;
+        uint16_t n_rejections; /* Consecutive writes that the API server rejected. */
+        uint8_t n_conflicts; /* Consecutive resourceVersion conflicts. */
         /* The last write was postponed because of too many writes, so it may proceed when its wait has
          * expired. */
-        bool waited;
-        int8_t word; /* State for reconciler_metrics_set_pending(). */
-        uint8_t n_shows;
+        bool was_throttled;
+        int8_t pending_label; /* State for reconciler_metrics_set_pending(). */
+        uint8_t n_written_ips;
         /* The addresses in the status after the last write. Valid while that write is in flight or not yet
          * observed. */
-        struct ip shows[2];
+        struct ip written_ips[2];
         char key[]; /* "ns/name" */
 };
 
-struct services {
-        struct services_conf conf;
+struct reconciler {
+        struct reconciler_conf conf;
         uv_timer_t timer;
-        struct tree all;
-        TAILQ_HEAD(records, record) queue;
+        struct tree items;
+        TAILQ_HEAD(reconciler_queue, reconciler_item) queue;
         /* Waiting items by @due_ms: those with RECONCILER_WAIT_RELEASE, and all others. */
-        struct tree awaiting, waiting;
+        struct tree waiting_for_release, waiting;
         size_t n_queued, n_writing;
         uint64_t second; /* The current second, by reconciler_now(). */
-        unsigned plans, plans_before; /* Number of plans in the current second and in the previous second. */
-        bool started, woken, in_turn, closing;
+        unsigned n_plans, n_plans_previous; /* Number of plans in the current second and in the previous second. */
+        bool started, check_runnable, in_batch, closing;
         struct rng rng;
-        struct tally tally;
+        struct reconciler_metrics metrics;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-static inline uint64_t now(const struct services *s)
+static inline uint64_t reconciler_now(const struct reconciler *s)
 {
         return uv_now(kube_loop(s->conf.kube));
 }
 
-static inline bool record_waits(const struct record *r, enum wait what)
+static inline bool reconciler_item_waits_for(const struct reconciler_item *item, enum reconciler_wait_reason reason)
 {
-        return r->state == WAITING && r->wait == what;
+        return item->state == RECONCILER_WAITING && item->wait_reason == reason;
 }
 
 /* ---- reconciler.c ---- */
-struct record *record_find(struct services *s, const char *key);
+struct reconciler_item *reconciler_item_find(struct reconciler *s, const char *key);
 /* Returns the cached Service, or NULL if it was deleted. */
-const struct service *record_cached(const struct record *r);
+const struct service *reconciler_item_service(const struct reconciler_item *item);
 /* To enter RECONCILER_WAITING, use reconciler_item_wait() instead. */
-void record_move(struct record *r, enum state to);
-void record_wait(struct record *r, enum wait what, uint64_t for_ms);
+void reconciler_item_set_state(struct reconciler_item *item, enum reconciler_item_state to);
+void reconciler_item_wait(struct reconciler_item *item, enum reconciler_wait_reason reason, uint64_t for_ms);
 /* Call when an address was removed from a status, or when its removal has failed. */
-void services_wake_awaiting(struct services *s);
-void services_turn(struct services *s);
+void reconciler_wake_release_waiters(struct reconciler *s);
+void reconciler_run_batch(struct reconciler *s);
 
 /* ---- update.c ---- */
-int record_act(struct record *r, const struct service *now_service, const struct plan *p) MUST_CHECK;
+int reconciler_apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
 /* True if the cached Service is deleted or newer than the version that the last write was based on. */
-bool record_is_newer(const struct record *r);
+bool reconciler_cache_is_newer(const struct reconciler_item *item);
 /* Hashes the fields that the Service's owner controls. */
-uint64_t record_owner(const struct service *now_service);
+uint64_t reconciler_hash_user_inputs(const struct service *service);
 
 /* ---- release.c; functions that return int return 0 or -ENOMEM ---- */
-int leaving_set(struct record *r, const struct ip *ips, size_t n);
-int leaving_note(struct record *r, const struct service *now_service, const struct plan *p) MUST_CHECK;
-int leaving_note_moved(struct services *s) MUST_CHECK;
-void leaving_end(struct record *r, const struct writer_answer *a);
-bool leaving_awaits(struct record *r, const struct service *now_service, const struct plan *p);
+int reconciler_release_set(struct reconciler_item *item, const struct ip *ips, size_t n);
+int reconciler_release_track(struct reconciler_item *item, const struct service *service, const struct plan *p) MUST_CHECK;
+int reconciler_release_track_swapped(struct reconciler *s) MUST_CHECK;
+void reconciler_release_on_written(struct reconciler_item *item, const struct writer_answer *a);
+bool reconciler_release_blocks_write(struct reconciler_item *item, const struct service *service, const struct plan *p);

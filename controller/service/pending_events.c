@@ -8,19 +8,19 @@
 #include "common/base/buf.h"
 #include "common/runtime/log.h"
 
-struct said {
+struct pending_events {
         struct arena *arena; /* Also contains this struct. */
-        struct event_object on;
+        struct event_object object;
         const struct plan_event *v;
         size_t n;
 };
 
-static struct plan_event copy_of(struct arena *a, const struct plan_event *e)
+static struct plan_event copy_event(struct arena *a, const struct plan_event *e)
 {
         return (struct plan_event){ e->is_warning, arena_dup(a, e->reason), arena_dup(a, e->message) };
 }
 
-static const struct plan_event *cleared(const struct plan_event *v, size_t n)
+static const struct plan_event *find_clear_event(const struct plan_event *v, size_t n)
 {
         for (size_t i = 0; i < n; i++)
                 if (strcmp(v[i].reason, "ClearAssignment") == 0)
@@ -28,25 +28,25 @@ static const struct plan_event *cleared(const struct plan_event *v, size_t n)
         return NULL;
 }
 
-int said_new(struct said **ret, const struct said *old, const char *ns, const char *name, const char *uid,
+int pending_events_new(struct pending_events **ret, const struct pending_events *old, const char *ns, const char *name, const char *uid,
         const struct plan *p)
 {
         const struct plan_event *lost =
-                old && strcmp(old->on.uid, uid) == 0 && !cleared(p->events, p->n_events)
-                ? cleared(old->v, old->n)
+                old && strcmp(old->object.uid, uid) == 0 && !find_clear_event(p->events, p->n_events)
+                ? find_clear_event(old->v, old->n)
                 : NULL;
         size_t kept = lost != NULL;
         struct arena *a = arena_new(512);
-        struct said *s = a ? arena_calloc(a, 1, sizeof(*s)) : NULL;
+        struct pending_events *s = a ? arena_calloc(a, 1, sizeof(*s)) : NULL;
         struct plan_event *v = a ? arena_calloc(a, kept + p->n_events + 1, sizeof(*v)) : NULL;
 
         if (v && lost)
-                v[0] = copy_of(a, lost);
+                v[0] = copy_event(a, lost);
         for (size_t i = 0; v && i < p->n_events; i++)
-                v[kept + i] = copy_of(a, &p->events[i]);
+                v[kept + i] = copy_event(a, &p->events[i]);
         if (s)
-                *s = (struct said){ .arena = a,
-                        .on = { "v1", "Service", arena_dup(a, ns), arena_dup(a, name), arena_dup(a, uid) },
+                *s = (struct pending_events){ .arena = a,
+                        .object = { "v1", "Service", arena_dup(a, ns), arena_dup(a, name), arena_dup(a, uid) },
                         .v = v,
                         .n = kept + p->n_events };
         if (!a || !arena_ok(a)) {
@@ -57,21 +57,21 @@ int said_new(struct said **ret, const struct said *old, const char *ns, const ch
         return 0;
 }
 
-struct said *said_free(struct said *s)
+struct pending_events *pending_events_free(struct pending_events *s)
 {
         if (s)
                 arena_free(s->arena);
         return NULL;
 }
 
-void said_say(const struct said *s, struct events *events)
+void pending_events_record(const struct pending_events *s, struct events *events)
 {
         for (size_t i = 0; s && i < s->n; i++)
-                events_record(events, &s->on, s->v[i].is_warning ? EVENT_WARNING : EVENT_NORMAL, s->v[i].reason,
+                events_record(events, &s->object, s->v[i].is_warning ? EVENT_WARNING : EVENT_NORMAL, s->v[i].reason,
                         "%s", s->v[i].message);
 }
 
-void said_log(const char *service, const struct plan *p)
+void pending_events_log_plan(const char *service, const struct plan *p)
 {
         static const enum log_level levels[] = { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR };
 

@@ -5,15 +5,15 @@
 #include "common/ipam/plan.h"
 #include "common/kube/event.h"
 
-struct said;
+struct pending_events;
 
 /* Copies the events of @p. @old (may be NULL) has the events of an earlier plan that was never written. Its
  * ClearAssignment event is carried over, because later plans no longer know that an address was taken away.
  * Returns 0 or -ENOMEM. */
-int said_new(struct said **ret, const struct said *old, const char *ns, const char *name, const char *uid,
+int pending_events_new(struct pending_events **ret, const struct pending_events *old, const char *ns, const char *name, const char *uid,
         const struct plan *p) MUST_CHECK;
-struct said *said_free(struct said *s); /* Accepts NULL. Always returns NULL. */
+struct pending_events *pending_events_free(struct pending_events *s); /* Accepts NULL. Always returns NULL. */
 /* Records the events. Does nothing if @s is NULL. */
-void said_say(const struct said *s, struct events *events);
+void pending_events_record(const struct pending_events *s, struct events *events);
 /* Writes the log entries of the plan for @service ("namespace/name"). */
-void said_log(const char *service, const struct plan *p);
+void pending_events_log_plan(const char *service, const struct plan *p);

@@ -10,160 +10,160 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define TURN_PLANS   64 /* Maximum number of plans per event loop iteration. */
-#define FLOOD_PLANS  64 /* Plans per second from which watch reads are batched. */
-#define NO_MEMORY_MS 200
-#define YIELD_MS     300 /* Time for which Kubernetes events are postponed when the writer is full. */
-#define NAMESPACE_MS 3000 /* Maximum wait for the namespace of a Service that arrived before its namespace. */
-#define CHANGED_MS   1000 /* Retry delay for a rejected write once the Service has changed. */
+#define BATCH_PLANS   64 /* Maximum number of plans per event loop iteration. */
+#define HIGH_RATE_PLANS  64 /* Plans per second from which watch reads are batched. */
+#define NO_MEMORY_RETRY_MS 200
+#define EVENT_PAUSE_MS     300 /* Time for which Kubernetes events are postponed when the writer is full. */
+#define NAMESPACE_WAIT_MS 3000 /* Maximum wait for the namespace of a Service that arrived before its namespace. */
+#define CHANGED_RETRY_MS   1000 /* Retry delay for a rejected write once the Service has changed. */
 
 /* ---- work items and their queues ---- */
 
-static struct record *first_of(const struct tree *list)
+static struct reconciler_item *first_waiting(const struct tree *list)
 {
         struct tree_node *n = tree_first(list);
 
-        return n ? container_of(n, struct record, place) : NULL;
+        return n ? container_of(n, struct reconciler_item, by_due) : NULL;
 }
 
-static uint64_t due_of(const struct tree *list)
+static uint64_t first_due_ms(const struct tree *list)
 {
-        const struct record *r = first_of(list);
+        const struct reconciler_item *item = first_waiting(list);
 
-        return r ? r->due_ms : UINT64_MAX;
+        return item ? item->due_ms : UINT64_MAX;
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        services_turn(container_of(t, struct services, timer));
+        reconciler_run_batch(container_of(t, struct reconciler, timer));
 }
 
-static void arm(struct services *s)
+static void arm_timer(struct reconciler *s)
 {
-        uint64_t at_ms = MIN(due_of(&s->waiting), due_of(&s->awaiting));
+        uint64_t at_ms = MIN(first_due_ms(&s->waiting), first_due_ms(&s->waiting_for_release));
 
-        if (s->closing || s->in_turn)
+        if (s->closing || s->in_batch)
                 return;
-        if (s->started && (s->woken || !TAILQ_EMPTY(&s->queue)) && writer_has_room(s->conf.writer))
-                at_ms = now(s);
+        if (s->started && (s->check_runnable || !TAILQ_EMPTY(&s->queue)) && writer_has_room(s->conf.writer))
+                at_ms = reconciler_now(s);
         if (at_ms != UINT64_MAX)
                 timer_at(&s->timer, on_timer, at_ms);
 }
 
-static struct tree *list_of(const struct record *r)
+static struct tree *wait_list_of(const struct reconciler_item *item)
 {
-        return r->wait == FOR_STATUS ? &r->s->awaiting : &r->s->waiting;
+        return item->wait_reason == RECONCILER_WAIT_RELEASE ? &item->reconciler->waiting_for_release : &item->reconciler->waiting;
 }
 
 /* Never returns 0, so that a new item sorts after existing items with the same due time. */
-static int by_due(struct tree_node *a, struct tree_node *b)
+static int due_cmp(struct tree_node *a, struct tree_node *b)
 {
-        return container_of(a, struct record, place)->due_ms < container_of(b, struct record, place)->due_ms
+        return container_of(a, struct reconciler_item, by_due)->due_ms < container_of(b, struct reconciler_item, by_due)->due_ms
                 ? -1
                 : 1;
 }
 
-void record_move(struct record *r, enum state to)
+void reconciler_item_set_state(struct reconciler_item *item, enum reconciler_item_state to)
 {
-        struct services *s = r->s;
+        struct reconciler *s = item->reconciler;
 
-        if (r->state == to)
+        if (item->state == to)
                 return;
-        if (r->state == QUEUED)
-                TAILQ_REMOVE(&s->queue, r, next);
-        else if (r->state == WAITING)
-                tree_remove(list_of(r), &r->place);
-        else if (r->state == IDLE)
-                r->since_ms = now(s);
-        s->n_queued += (size_t)(to == QUEUED) - (r->state == QUEUED);
-        s->n_writing += (size_t)(to == WRITING) - (r->state == WRITING);
-        r->state = to;
-        if (to == QUEUED) {
-                TAILQ_INSERT_TAIL(&s->queue, r, next);
-                r->queued_ms = now(s);
-                series_add(s->tally.adds, 1);
+        if (item->state == RECONCILER_QUEUED)
+                TAILQ_REMOVE(&s->queue, item, next);
+        else if (item->state == RECONCILER_WAITING)
+                tree_remove(wait_list_of(item), &item->by_due);
+        else if (item->state == RECONCILER_IDLE)
+                item->since_ms = reconciler_now(s);
+        s->n_queued += (size_t)(to == RECONCILER_QUEUED) - (item->state == RECONCILER_QUEUED);
+        s->n_writing += (size_t)(to == RECONCILER_WRITING) - (item->state == RECONCILER_WRITING);
+        item->state = to;
+        if (to == RECONCILER_QUEUED) {
+                TAILQ_INSERT_TAIL(&s->queue, item, next);
+                item->queued_ms = reconciler_now(s);
+                series_add(s->metrics.adds, 1);
         } else {
-                r->wait = FOR_TIME;
+                item->wait_reason = RECONCILER_WAIT_TIMEOUT;
         }
 }
 
-void record_wait(struct record *r, enum wait what, uint64_t for_ms)
+void reconciler_item_wait(struct reconciler_item *item, enum reconciler_wait_reason reason, uint64_t for_ms)
 {
-        record_move(r, IDLE);
-        r->state = WAITING;
-        r->wait = what;
-        r->due_ms = now(r->s) + for_ms;
-        (void)tree_insert(list_of(r), &r->place, by_due); /* Cannot collide; see due_cmp(). */
+        reconciler_item_set_state(item, RECONCILER_IDLE);
+        item->state = RECONCILER_WAITING;
+        item->wait_reason = reason;
+        item->due_ms = reconciler_now(item->reconciler) + for_ms;
+        (void)tree_insert(wait_list_of(item), &item->by_due, due_cmp); /* Cannot collide; see due_cmp(). */
 }
 
-static void wake(struct tree *list, uint64_t due_ms)
+static void enqueue_due(struct tree *list, uint64_t due_ms)
 {
-        for (struct record *r; (r = first_of(list)) && r->due_ms <= due_ms;)
-                record_move(r, QUEUED);
+        for (struct reconciler_item *item; (item = first_waiting(list)) && item->due_ms <= due_ms;)
+                reconciler_item_set_state(item, RECONCILER_QUEUED);
 }
 
-void services_wake_awaiting(struct services *s)
+void reconciler_wake_release_waiters(struct reconciler *s)
 {
-        wake(&s->awaiting, UINT64_MAX);
-        s->woken = true;
+        enqueue_due(&s->waiting_for_release, UINT64_MAX);
+        s->check_runnable = true;
 }
 
-static int by_key(const void *key, struct tree_node *node)
+static int key_cmp(const void *key, struct tree_node *node)
 {
-        return strcmp(key, container_of(node, struct record, node)->key);
+        return strcmp(key, container_of(node, struct reconciler_item, node)->key);
 }
 
-static int by_record(struct tree_node *a, struct tree_node *b)
+static int item_cmp(struct tree_node *a, struct tree_node *b)
 {
-        return by_key(container_of(a, struct record, node)->key, b);
+        return key_cmp(container_of(a, struct reconciler_item, node)->key, b);
 }
 
-struct record *record_find(struct services *s, const char *key)
+struct reconciler_item *reconciler_item_find(struct reconciler *s, const char *key)
 {
-        struct tree_node *n = tree_find(&s->all, key, by_key);
+        struct tree_node *n = tree_find(&s->items, key, key_cmp);
 
-        return n ? container_of(n, struct record, node) : NULL;
+        return n ? container_of(n, struct reconciler_item, node) : NULL;
 }
 
-static struct record *record_get(struct services *s, const char *ns, const char *name)
+static struct reconciler_item *item_get(struct reconciler *s, const char *ns, const char *name)
 {
         size_t n_ns = strlen(ns) + 1, n_name = strlen(name) + 1;
-        struct record *r = calloc(1, sizeof(*r) + n_ns + n_name + n_ns);
+        struct reconciler_item *item = calloc(1, sizeof(*item) + n_ns + n_name + n_ns);
         struct tree_node *old;
         char *copy;
 
-        if (!r)
+        if (!item)
                 return NULL;
-        memcpy(r->key, ns, n_ns);
-        r->key[n_ns - 1] = '/';
-        memcpy(r->key + n_ns, name, n_name);
-        copy = r->key + n_ns + n_name; /* A second, NUL-terminated copy of the namespace. */
+        memcpy(item->key, ns, n_ns);
+        item->key[n_ns - 1] = '/';
+        memcpy(item->key + n_ns, name, n_name);
+        copy = item->key + n_ns + n_name; /* A second, NUL-terminated copy of the namespace. */
         memcpy(copy, ns, n_ns);
-        old = tree_insert(&s->all, &r->node, by_record);
+        old = tree_insert(&s->items, &item->node, item_cmp);
         if (old) {
-                free(r);
-                return container_of(old, struct record, node);
+                free(item);
+                return container_of(old, struct reconciler_item, node);
         }
-        r->s = s;
-        r->ns = copy;
-        r->name = r->key + n_ns;
-        r->word = -1;
-        return r;
+        item->reconciler = s;
+        item->ns = copy;
+        item->name = item->key + n_ns;
+        item->pending_label = -1;
+        return item;
 }
 
 /* The item must already be removed from reconciler.items. */
-static void record_free(struct record *r)
+static void item_free(struct reconciler_item *item)
 {
-        record_move(r, IDLE);
-        (void)leaving_set(r, NULL, 0); /* Cannot fail: clearing allocates nothing. */
-        tally_pending(&r->s->tally, &r->word, "");
-        said_free(r->said);
-        free(r);
+        reconciler_item_set_state(item, RECONCILER_IDLE);
+        (void)reconciler_release_set(item, NULL, 0); /* Cannot fail: clearing allocates nothing. */
+        reconciler_metrics_set_pending(&item->reconciler->metrics, &item->pending_label, "");
+        pending_events_free(item->pending_events);
+        free(item);
 }
 
-const struct service *record_cached(const struct record *r)
+const struct service *reconciler_item_service(const struct reconciler_item *item)
 {
-        const struct object *o = informer_get(r->s->conf.services, r->ns, r->name);
+        const struct object *o = informer_get(item->reconciler->conf.services, item->ns, item->name);
 
         return o ? service_of(o) : NULL;
 }
@@ -172,82 +172,82 @@ const struct service *record_cached(const struct record *r)
 
 /* Postpones the Service and returns true if its namespace is not cached yet and some pool selects namespaces
  * by label. Without the labels, the Service could permanently get an address from a different pool. */
-static bool awaits_namespace(struct record *r, const struct service *now_service)
+static bool wait_for_namespace(struct reconciler_item *item, const struct service *service)
 {
-        if ((r->wait == FOR_NAMESPACE && now(r->s) >= r->due_ms) || !now_service ||
-                !now_service->is_load_balancer || informer_get(r->s->conf.namespaces, "", r->ns) ||
-                !ipam_uses_namespace_selectors(r->s->conf.ipam))
+        if ((item->wait_reason == RECONCILER_WAIT_NAMESPACE && reconciler_now(item->reconciler) >= item->due_ms) || !service ||
+                !service->is_load_balancer || informer_get(item->reconciler->conf.namespaces, "", item->ns) ||
+                !ipam_uses_namespace_selectors(item->reconciler->conf.ipam))
                 return false;
-        record_wait(r, FOR_NAMESPACE, NAMESPACE_MS);
+        reconciler_item_wait(item, RECONCILER_WAIT_NAMESPACE, NAMESPACE_WAIT_MS);
         return true;
 }
 
-static void plan_one(struct record *r)
+static void plan_one(struct reconciler_item *item)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
-        struct services *s = r->s;
+        struct reconciler *s = item->reconciler;
         const struct plan_conf conf = { .lb_class = s->conf.lb_class };
-        const struct service *now_service = record_cached(r);
-        const struct object *ns = informer_get(s->conf.namespaces, "", r->ns);
-        const struct plan_input in = { .service = now_service, .ns_labels = ns ? &ns->labels : NULL };
+        const struct service *service = reconciler_item_service(item);
+        const struct object *ns = informer_get(s->conf.namespaces, "", item->ns);
+        const struct plan_input in = { .service = service, .ns_labels = ns ? &ns->labels : NULL };
         struct plan p;
         int code = -ENOMEM;
 
-        if (awaits_namespace(r, now_service))
+        if (wait_for_namespace(item, service))
                 return;
-        tally_planned(&s->tally, now(s) - r->queued_ms);
-        if (now_service && content_is_given(now_service, r->saw, s->conf.ipam, r->key))
+        reconciler_metrics_count_plan(&s->metrics, reconciler_now(s) - item->queued_ms);
+        if (service && drift_is_late_write(service, item->replaced_ingress_hash, s->conf.ipam, item->key))
                 /* Forget the planned address, so that the status takes precedence, as it does at startup. */
-                (void)ipam_release(s->conf.ipam, r->key, now(s));
-        if (a && now_service)
-                code = plan_service(&p, a, s->conf.ipam, &conf, &in, now(s));
+                (void)ipam_release(s->conf.ipam, item->key, reconciler_now(s));
+        if (a && service)
+                code = plan_service(&p, a, s->conf.ipam, &conf, &in, reconciler_now(s));
         else if (a)
-                code = plan_deleted(&p, a, s->conf.ipam, r->key, now(s));
-        s->woken = true;
-        if (leaving_note_moved(s) < 0) /* A swap may have happened even if planning failed afterwards. */
+                code = plan_deleted(&p, a, s->conf.ipam, item->key, reconciler_now(s));
+        s->check_runnable = true;
+        if (reconciler_release_track_swapped(s) < 0) /* A swap may have happened even if planning failed afterwards. */
                 code = -ENOMEM;
         if (code == 0)
-                code = record_act(r, now_service, &p);
+                code = reconciler_apply_plan(item, service, &p);
         if (code < 0) {
-                log_error("no memory for a service, retrying", F_STR("service", r->key), F_ERR(code));
-                tally_ended(&s->tally, TALLY_ERROR, 0);
-                record_wait(r, FOR_TIME, NO_MEMORY_MS);
-        } else if (r->state == IDLE && (!now_service || p.state == PLAN_UNMANAGED)) {
-                tree_remove(&s->all, &r->node);
-                record_free(r);
+                log_error("no memory for a service, retrying", F_STR("service", item->key), F_ERR(code));
+                reconciler_metrics_count_result(&s->metrics, RECONCILER_ERROR, 0);
+                reconciler_item_wait(item, RECONCILER_WAIT_TIMEOUT, NO_MEMORY_RETRY_MS);
+        } else if (item->state == RECONCILER_IDLE && (!service || p.state == PLAN_UNMANAGED)) {
+                tree_remove(&s->items, &item->node);
+                item_free(item);
         }
 }
 
 /* Allocates for a Service that cannot be planned yet. This keeps a newer Service from taking the address that
  * was released for it, or from publishing an address that it has lost. */
-static void reserve(struct record *r)
+static void allocate_only(struct reconciler_item *item)
 {
-        struct services *s = r->s;
+        struct reconciler *s = item->reconciler;
         const struct plan_conf conf = { .lb_class = s->conf.lb_class };
-        const struct object *ns = informer_get(s->conf.namespaces, "", r->ns);
-        const struct plan_input in = { .service = record_cached(r), .ns_labels = ns ? &ns->labels : NULL };
+        const struct object *ns = informer_get(s->conf.namespaces, "", item->ns);
+        const struct plan_input in = { .service = reconciler_item_service(item), .ns_labels = ns ? &ns->labels : NULL };
 
         /* Out of memory: the Service has to wait for the next released address. */
         if (in.service &&
-                (plan_allocate_only(s->conf.ipam, &conf, &in, now(s)) < 0 || leaving_note_moved(s) < 0 ||
-                        leaving_note(r, in.service, NULL) < 0))
-                series_add(s->tally.plan_errors, 1);
+                (plan_allocate_only(s->conf.ipam, &conf, &in, reconciler_now(s)) < 0 || reconciler_release_track_swapped(s) < 0 ||
+                        reconciler_release_track(item, in.service, NULL) < 0))
+                series_add(s->metrics.plan_errors, 1);
 }
 
 /* Returns the next item to plan. Services that wait for an address which is now free come before the
  * queue. */
-static struct record *pick(struct services *s)
+static struct reconciler_item *next_item(struct reconciler *s)
 {
-        while (s->woken) {
+        while (s->check_runnable) {
                 const char *key = ipam_next_runnable(s->conf.ipam);
-                struct record *r = key ? record_find(s, key) : NULL;
+                struct reconciler_item *item = key ? reconciler_item_find(s, key) : NULL;
 
                 if (!key)
-                        s->woken = false;
-                else if (r && (r->state == IDLE || r->state == QUEUED || record_waits(r, FOR_STATUS)))
-                        return r;
-                else if (r)
-                        reserve(r);
+                        s->check_runnable = false;
+                else if (item && (item->state == RECONCILER_IDLE || item->state == RECONCILER_QUEUED || reconciler_item_waits_for(item, RECONCILER_WAIT_RELEASE)))
+                        return item;
+                else if (item)
+                        allocate_only(item);
         }
         return TAILQ_FIRST(&s->queue);
 }
@@ -255,170 +255,170 @@ static struct record *pick(struct services *s)
 /* Batches watch reads from HIGH_RATE_PLANS plans per second upwards; the higher the rate, the more this
  * saves. Does not batch at low rates, where it only adds latency, or while the writer is full, where it slows
  * the backlog. */
-static void pace_reading(struct services *s, unsigned n_planned)
+static void update_watch_batching(struct reconciler *s, unsigned n_planned)
 {
-        uint64_t second = now(s) / 1000;
+        uint64_t second = reconciler_now(s) / 1000;
 
         if (second != s->second) {
-                s->plans_before = second == s->second + 1 ? s->plans : 0;
-                s->plans = 0;
+                s->n_plans_previous = second == s->second + 1 ? s->n_plans : 0;
+                s->n_plans = 0;
                 s->second = second;
         }
-        s->plans += n_planned;
+        s->n_plans += n_planned;
         kube_set_read_batching(s->conf.kube,
-                MAX(s->plans, s->plans_before) >= FLOOD_PLANS && writer_has_room(s->conf.writer));
+                MAX(s->n_plans, s->n_plans_previous) >= HIGH_RATE_PLANS && writer_has_room(s->conf.writer));
 }
 
-void services_turn(struct services *s)
+void reconciler_run_batch(struct reconciler *s)
 {
-        struct record *r;
+        struct reconciler_item *item;
         unsigned n = 0;
 
-        if (s->closing || s->in_turn)
+        if (s->closing || s->in_batch)
                 return;
-        wake(&s->waiting, now(s));
-        wake(&s->awaiting, now(s));
-        s->in_turn = true;
-        s->conf.before_turn(s->conf.ctx);
-        while (s->started && n < TURN_PLANS && writer_has_room(s->conf.writer) && (r = pick(s))) {
-                record_move(r, QUEUED);
-                plan_one(r);
+        enqueue_due(&s->waiting, reconciler_now(s));
+        enqueue_due(&s->waiting_for_release, reconciler_now(s));
+        s->in_batch = true;
+        s->conf.before_batch(s->conf.ctx);
+        while (s->started && n < BATCH_PLANS && writer_has_room(s->conf.writer) && (item = next_item(s))) {
+                reconciler_item_set_state(item, RECONCILER_QUEUED);
+                plan_one(item);
                 n++;
         }
-        s->in_turn = false;
-        tally_load(&s->tally, s->n_queued, s->n_writing);
-        arm(s);
-        pace_reading(s, n);
+        s->in_batch = false;
+        reconciler_metrics_set_load(&s->metrics, s->n_queued, s->n_writing);
+        arm_timer(s);
+        update_watch_batching(s, n);
         if (n > 0 && !writer_has_room(s->conf.writer))
-                events_defer(s->conf.events, YIELD_MS);
+                events_defer(s->conf.events, EVENT_PAUSE_MS);
         if (n > 0)
-                s->conf.on_turn(s->conf.ctx);
+                s->conf.after_batch(s->conf.ctx);
 }
 
 /* ---- external events and lifecycle ---- */
 
 /* Called when the Service has changed. Returns true if the change ends the item's wait. */
-static bool is_wait_over(const struct record *r)
+static bool is_wait_over(const struct reconciler_item *item)
 {
-        const struct service *now_service = record_cached(r);
+        const struct service *service = reconciler_item_service(item);
 
-        if (!now_service)
+        if (!service)
                 return true;
-        switch (r->wait) {
-        case FOR_ECHO: return record_is_newer(r);
-        case FOR_NAMESPACE: return informer_get(r->s->conf.namespaces, "", r->ns) != NULL;
-        case FOR_STATUS: return true;
-        case FOR_OWNER: return r->owner != record_owner(now_service);
-        case FOR_CHANGE:
-        case FOR_TIME: break;
+        switch (item->wait_reason) {
+        case RECONCILER_WAIT_OBSERVED: return reconciler_cache_is_newer(item);
+        case RECONCILER_WAIT_NAMESPACE: return informer_get(item->reconciler->conf.namespaces, "", item->ns) != NULL;
+        case RECONCILER_WAIT_RELEASE: return true;
+        case RECONCILER_WAIT_USER_EDIT: return item->inputs_hash != reconciler_hash_user_inputs(service);
+        case RECONCILER_WAIT_CHANGE:
+        case RECONCILER_WAIT_TIMEOUT: break;
         }
         return false;
 }
 
-void services_touch(struct services *s, const char *ns, const char *name)
+void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name)
 {
-        struct record *r;
+        struct reconciler_item *item;
 
         if (s->closing || !s->started)
                 return; /* reconciler_start() will queue all existing Services. */
-        r = record_get(s, ns, name);
-        if (!r) {
+        item = item_get(s, ns, name);
+        if (!item) {
                 log_error("no memory for a service; it is looked at when it changes next",
                         F_STR("service", name));
                 return;
         }
-        ipam_invalidate_request(s->conf.ipam, r->key);
-        if (r->state == IDLE || (r->state == WAITING && is_wait_over(r)) ||
-                (r->state == WRITING && record_is_newer(r) && writer_drop(s->conf.writer, r->job)))
-                record_move(r, QUEUED);
-        else if (record_waits(r, FOR_CHANGE) && r->due_ms > now(s) + CHANGED_MS)
-                record_wait(r, FOR_CHANGE, CHANGED_MS);
-        arm(s);
+        ipam_invalidate_request(s->conf.ipam, item->key);
+        if (item->state == RECONCILER_IDLE || (item->state == RECONCILER_WAITING && is_wait_over(item)) ||
+                (item->state == RECONCILER_WRITING && reconciler_cache_is_newer(item) && writer_drop(s->conf.writer, item->job)))
+                reconciler_item_set_state(item, RECONCILER_QUEUED);
+        else if (reconciler_item_waits_for(item, RECONCILER_WAIT_CHANGE) && item->due_ms > reconciler_now(s) + CHANGED_RETRY_MS)
+                reconciler_item_wait(item, RECONCILER_WAIT_CHANGE, CHANGED_RETRY_MS);
+        arm_timer(s);
 }
 
-static int touch_in(void *ctx, const struct object *o)
+static int enqueue_if_in_namespace(void *ctx, const struct object *o)
 {
-        struct record **r = ctx;
+        struct reconciler_item **item = ctx;
 
-        if (strcmp((*r)->ns, o->ns) == 0)
-                services_touch((*r)->s, o->ns, o->name);
+        if (strcmp((*item)->ns, o->ns) == 0)
+                reconciler_enqueue((*item)->reconciler, o->ns, o->name);
         return 0;
 }
 
-void services_touch_namespace(struct services *s, const char *ns)
+void reconciler_enqueue_namespace(struct reconciler *s, const char *ns)
 {
-        struct record probe = { .s = s, .ns = ns }, *at = &probe;
+        struct reconciler_item probe = { .reconciler = s, .ns = ns }, *at = &probe;
 
         if (s->started)
-                (void)informer_each(s->conf.services, touch_in, &at); /* The callback always returns 0. */
+                (void)informer_each(s->conf.services, enqueue_if_in_namespace, &at); /* The callback always returns 0. */
 }
 
-void services_kick(struct services *s)
+void reconciler_resume(struct reconciler *s)
 {
-        arm(s);
+        arm_timer(s);
 }
 
-void services_woken(struct services *s)
+void reconciler_notify_runnable(struct reconciler *s)
 {
-        s->woken = true;
-        arm(s);
+        s->check_runnable = true;
+        arm_timer(s);
 }
 
-struct gather {
-        struct services *s;
+struct collected_services {
+        struct reconciler *s;
         struct plan_input *v;
         size_t n;
 };
 
-static int gather_one(void *ctx, const struct object *o)
+static int collect_service(void *ctx, const struct object *o)
 {
-        struct gather *g = ctx;
+        struct collected_services *g = ctx;
         const struct object *ns = informer_get(g->s->conf.namespaces, "", o->ns);
 
         g->v[g->n++] = (struct plan_input){ .service = service_of(o), .ns_labels = ns ? &ns->labels : NULL };
         return 0;
 }
 
-int services_start(struct services *s)
+int reconciler_start(struct reconciler *s)
 {
         const struct plan_conf conf = { .lb_class = s->conf.lb_class };
         size_t n = informer_count(s->conf.services);
         CLEANUP(freep) struct plan_input *v = calloc(n + 1, sizeof(*v));
-        struct gather g = { .s = s, .v = v };
+        struct collected_services g = { .s = s, .v = v };
         int r;
 
         if (!v)
                 return -ENOMEM;
-        (void)informer_each(s->conf.services, gather_one, &g); /* The callback always returns 0. */
-        r = plan_claim_all(s->conf.ipam, &conf, v, g.n, now(s));
+        (void)informer_each(s->conf.services, collect_service, &g); /* The callback always returns 0. */
+        r = plan_claim_all(s->conf.ipam, &conf, v, g.n, reconciler_now(s));
         if (r < 0)
                 return r;
         for (size_t i = 0; i < g.n; i++) {
-                struct record *rec = record_get(s, v[i].service->meta.ns, v[i].service->meta.name);
+                struct reconciler_item *item = item_get(s, v[i].service->meta.ns, v[i].service->meta.name);
 
-                r = rec ? leaving_note(rec, v[i].service, NULL) : -ENOMEM;
+                r = item ? reconciler_release_track(item, v[i].service, NULL) : -ENOMEM;
                 if (r < 0)
                         return r;
-                record_move(rec, QUEUED);
+                reconciler_item_set_state(item, RECONCILER_QUEUED);
         }
-        s->started = s->woken = true;
-        arm(s);
+        s->started = s->check_runnable = true;
+        arm_timer(s);
         return 0;
 }
 
-bool services_started(const struct services *s)
+bool reconciler_is_started(const struct reconciler *s)
 {
         return s->started;
 }
 
-size_t services_busy(const struct services *s)
+size_t reconciler_pending_count(const struct reconciler *s)
 {
         return s->n_queued + s->n_writing;
 }
 
-int services_new(struct services **ret, const struct services_conf *conf)
+int reconciler_new(struct reconciler **ret, const struct reconciler_conf *conf)
 {
-        struct services *s = calloc(1, sizeof(*s));
+        struct reconciler *s = calloc(1, sizeof(*s));
         int r;
 
         if (!s)
@@ -431,26 +431,26 @@ int services_new(struct services **ret, const struct services_conf *conf)
         s->conf = *conf;
         s->rng.state = conf->seed;
         TAILQ_INIT(&s->queue);
-        tally_init(&s->tally, kube_metrics(conf->kube), WRITER_IN_FLIGHT);
+        reconciler_metrics_init(&s->metrics, kube_metrics(conf->kube), WRITER_IN_FLIGHT);
         *ret = s;
         return 0;
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        struct services *s = container_of(h, struct services, timer);
+        struct reconciler *s = container_of(h, struct reconciler, timer);
         void (*closed)(void *ctx) = s->closed;
         void *ctx = s->closed_ctx;
         struct tree_node *n;
 
-        while ((n = tree_pop_any(&s->all)))
-                record_free(container_of(n, struct record, node));
-        tally_load(&s->tally, 0, 0);
+        while ((n = tree_pop_any(&s->items)))
+                item_free(container_of(n, struct reconciler_item, node));
+        reconciler_metrics_set_load(&s->metrics, 0, 0);
         free(s);
         closed(ctx);
 }
 
-void services_close(struct services *s, void (*closed)(void *ctx), void *ctx)
+void reconciler_close(struct reconciler *s, void (*closed)(void *ctx), void *ctx)
 {
         if (s->closing)
                 return;

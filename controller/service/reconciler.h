@@ -18,46 +18,46 @@
 #include "controller/status/patch.h"
 #include "controller/status/writer.h"
 
-struct services;
+struct reconciler;
 
-struct services_conf { /* All pointers are borrowed and must stay valid until @closed is called. */
+struct reconciler_conf { /* All pointers are borrowed and must stay valid until @closed is called. */
         struct kube *kube;
         struct writer *writer;
         struct events *events;
         struct ipam *ipam;
         const struct informer *services, *namespaces;
         const char *lb_class;
-        void (*before_turn)(void *ctx); /* Must apply all known pool and node changes to the allocator. */
+        void (*before_batch)(void *ctx); /* Must apply all known pool and node changes to the allocator. */
         /* Called after Services were planned, because pool counters may have changed. */
-        void (*on_turn)(void *ctx);
+        void (*after_batch)(void *ctx);
         /* Returns the desired ANNOUNCED_CONDITION of a Service. @s is NULL if the Service is deleted, has no
          * address, or is not managed by this controller. If the callback is NULL, the condition is left
          * unchanged. */
-        struct patch_announced (*announced)(
+        struct patch_announced (*announced_condition)(
                 void *ctx, const char *ns, const char *name, const struct service *s);
         void *ctx;
         uint64_t seed;
 };
 
-int services_new(struct services **ret, const struct services_conf *conf) MUST_CHECK;
+int reconciler_new(struct reconciler **ret, const struct reconciler_conf *conf) MUST_CHECK;
 /* Closes the reconciler asynchronously. Close the writer first, because all write jobs must have
  * completed. */
-void services_close(struct services *s, void (*closed)(void *ctx), void *ctx);
+void reconciler_close(struct reconciler *s, void (*closed)(void *ctx), void *ctx);
 
 /* Claims the addresses in all statuses, then plans all Services, oldest first. Call it once the caches are
  * synced and the allocator has the pools and nodes; nothing is planned before. Returns 0 or -ENOMEM. */
-int services_start(struct services *s) MUST_CHECK;
-bool services_started(const struct services *s);
+int reconciler_start(struct reconciler *s) MUST_CHECK;
+bool reconciler_is_started(const struct reconciler *s);
 
 /* Call when a Service has changed or was deleted. */
-void services_touch(struct services *s, const char *ns, const char *name);
+void reconciler_enqueue(struct reconciler *s, const char *ns, const char *name);
 /* Call when the labels of a namespace have changed. */
-void services_touch_namespace(struct services *s, const char *ns);
+void reconciler_enqueue_namespace(struct reconciler *s, const char *ns);
 /* Call when ipam_next_runnable() may have Services to return. */
-void services_woken(struct services *s);
+void reconciler_notify_runnable(struct reconciler *s);
 
 /* Call when the writer has capacity again. */
-void services_kick(struct services *s);
+void reconciler_resume(struct reconciler *s);
 
 /* Returns the number of Services that are queued or being written. */
-size_t services_busy(const struct services *s);
+size_t reconciler_pending_count(const struct reconciler *s);

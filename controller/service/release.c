@@ -6,58 +6,58 @@
 
 #include "controller/service/internal.h"
 
-#define LEAVING_MS   10000 /* Time to wait for another Service's status update before reporting the delay. */
-#define SAY_AGAIN_MS 600000
+#define RELEASE_WAIT_MS   10000 /* Time to wait for another Service's status update before reporting the delay. */
+#define EVENT_REPEAT_MS 600000
 /* Maximum number of addresses tracked per status. The controller itself writes at most two. */
-#define SHOWN_MAX 4
+#define TRACKED_IPS_MAX 4
 
 /* Sets the addresses that the Service has lost but that are still in its status. */
-int leaving_set(struct record *r, const struct ip *ips, size_t n)
+int reconciler_release_set(struct reconciler_item *item, const struct ip *ips, size_t n)
 {
-        int code = ipam_set_pending_release(r->s->conf.ipam, r->key, ips, n);
+        int code = ipam_set_pending_release(item->reconciler->conf.ipam, item->key, ips, n);
 
         if (code > 0)
-                services_wake_awaiting(r->s);
+                reconciler_wake_release_waiters(item->reconciler);
         return MIN(code, 0);
 }
 
-static bool will_show(const struct record *r, const struct plan *p, const struct ip *ip)
+static bool stays_in_status(const struct reconciler_item *item, const struct plan *p, const struct ip *ip)
 {
         return p ? service_find_ingress(p->ingress, p->n_ingress, ip) != NULL
-                 : ipam_is_assigned(r->s->conf.ipam, r->key, ip);
+                 : ipam_is_assigned(item->reconciler->conf.ipam, item->key, ip);
 }
 
 /* Marks as pending release the addresses that are in the Service's status but will not stay there. With a
  * plan, these are the addresses that the plan removes. Without a plan (@p is NULL), they are the addresses
  * that the Service no longer owns, whether they are already in the status or are just being written. */
-int leaving_note(struct record *r, const struct service *now_service, const struct plan *p)
+int reconciler_release_track(struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
-        const struct service_ingress *v = now_service ? now_service->ingress : NULL;
-        size_t n = 0, n_ingress = now_service && !(p && !p->ingress_differs) ? now_service->n_ingress : 0;
+        const struct service_ingress *v = service ? service->ingress : NULL;
+        size_t n = 0, n_ingress = service && !(p && !p->ingress_differs) ? service->n_ingress : 0;
         /* The cache does not show the last write yet. */
-        bool is_ahead = r->state == WRITING || record_waits(r, FOR_ECHO);
-        struct ip ips[SHOWN_MAX];
+        bool write_not_observed = item->state == RECONCILER_WRITING || reconciler_item_waits_for(item, RECONCILER_WAIT_OBSERVED);
+        struct ip ips[TRACKED_IPS_MAX];
 
-        for (size_t i = 0; i < n_ingress && n < SHOWN_MAX; i++)
-                if (ip_parse(&ips[n], v[i].ip) == 0 && !will_show(r, p, &ips[n]))
+        for (size_t i = 0; i < n_ingress && n < TRACKED_IPS_MAX; i++)
+                if (ip_parse(&ips[n], v[i].ip) == 0 && !stays_in_status(item, p, &ips[n]))
                         n++;
-        for (size_t i = 0; !p && is_ahead && i < r->n_shows && n < SHOWN_MAX; i++)
-                if (!will_show(r, p, &r->shows[i]) && !service_find_ingress(v, n_ingress, &r->shows[i]))
-                        ips[n++] = r->shows[i];
-        return leaving_set(r, ips, n);
+        for (size_t i = 0; !p && write_not_observed && i < item->n_written_ips && n < TRACKED_IPS_MAX; i++)
+                if (!stays_in_status(item, p, &item->written_ips[i]) && !service_find_ingress(v, n_ingress, &item->written_ips[i]))
+                        ips[n++] = item->written_ips[i];
+        return reconciler_release_set(item, ips, n);
 }
 
 /* Marks the old addresses of all members of a swap as pending release, so that no other Service publishes one
  * of them before it is gone from the old status. */
-int leaving_note_moved(struct services *s)
+int reconciler_release_track_swapped(struct reconciler *s)
 {
         const char *key;
         int code = 0;
 
         while ((key = ipam_next_swapped(s->conf.ipam))) {
-                struct record *r = record_find(s, key);
+                struct reconciler_item *item = reconciler_item_find(s, key);
 
-                if (r && leaving_note(r, record_cached(r), NULL) < 0)
+                if (item && reconciler_release_track(item, reconciler_item_service(item), NULL) < 0)
                         code = -ENOMEM;
         }
         return code;
@@ -66,78 +66,78 @@ int leaving_note_moved(struct services *s)
 /* Updates the pending releases after a successful write. Addresses that are not in the stored status are
  * released. Addresses stay pending if the Service lost them during the write, or if an admission policy put
  * them back. If memory runs out, the pending releases stay unchanged until the next plan. */
-void leaving_end(struct record *r, const struct writer_answer *a)
+void reconciler_release_on_written(struct reconciler_item *item, const struct writer_answer *a)
 {
         CLEANUP(object_freep) struct object *stored = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
 
-        if (r->takes_out &&
+        if (item->may_remove_ip &&
                 (json_parse(&json, a->text, a->len) < 0 || service_decode_announced(&stored, json) < 0))
                 return;
-        (void)!leaving_note(r, service_of(stored), NULL);
+        (void)!reconciler_release_track(item, service_of(stored), NULL);
 }
 
 /* Records a warning event, because the wait has become long enough for the user to notice. */
-static void say_awaits(
-        struct record *r, const struct service *now_service, const struct ip *ip, const char *who)
+static void record_blocked_event(
+        struct reconciler_item *item, const struct service *service, const struct ip *ip, const char *blocker_key)
 {
-        const struct event_object on = { "v1", "Service", r->ns, r->name, now_service->meta.uid };
+        const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
         char text[IP_TEXT_MAX];
 
-        events_record(r->s->conf.events, &on, EVENT_WARNING, "AddressStillShown",
+        events_record(item->reconciler->conf.events, &object, EVENT_WARNING, "AddressStillShown",
                 "%s is given to this Service, but still stands in the status of Service %s",
-                ip_format(ip, text), who);
+                ip_format(ip, text), blocker_key);
 }
 
 /* True if a chain of Services, each waiting for the next one's status update, leads from @other back to
  * @item. */
-static bool is_round(const struct record *r, const struct record *o)
+static bool is_wait_cycle(const struct reconciler_item *item, const struct reconciler_item *other)
 {
-        for (int i = 0; i < 32 && o && o != r; i++)
-                o = record_waits(o, FOR_STATUS) ? o->awaits : NULL;
-        return o == r;
+        for (int i = 0; i < 32 && other && other != item; i++)
+                other = reconciler_item_waits_for(other, RECONCILER_WAIT_RELEASE) ? other->blocked_by : NULL;
+        return other == item;
 }
 
-static void await_status(struct record *r, struct record *other, uint64_t for_ms)
+static void wait_for_release(struct reconciler_item *item, struct reconciler_item *other, uint64_t for_ms)
 {
-        record_wait(r, FOR_STATUS, for_ms);
-        r->awaits = other;
+        reconciler_item_wait(item, RECONCILER_WAIT_RELEASE, for_ms);
+        item->blocked_by = other;
 }
 
 /* Postpones the write and returns true if an address that the plan adds, or that the Service requests, is
  * still in another Service's status. */
-bool leaving_awaits(struct record *r, const struct service *now_service, const struct plan *p)
+bool reconciler_release_blocks_write(struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
-        struct services *s = r->s;
-        uint64_t now_ms = now(s), due_ms = r->wait == FOR_STATUS ? r->due_ms : now_ms + LEAVING_MS;
+        struct reconciler *s = item->reconciler;
+        uint64_t now_ms = reconciler_now(s), due_ms = item->wait_reason == RECONCILER_WAIT_RELEASE ? item->due_ms : now_ms + RELEASE_WAIT_MS;
         uint64_t left_ms = due_ms - MIN(due_ms, now_ms);
-        struct record *asked = p->blocked_by ? record_find(s, p->blocked_by) : NULL;
+        struct reconciler_item *blocker = p->blocked_by ? reconciler_item_find(s, p->blocked_by) : NULL;
         struct ip ip;
 
-        r->wait = FOR_TIME;
-        if (asked && left_ms > 0)
-                await_status(r, asked, left_ms);
-        else if (asked) /* The wait has expired. The next plan runs immediately and reports the rejection. */
-                ipam_set_release_stuck(s->conf.ipam, asked->key);
-        if (asked)
+        item->wait_reason = RECONCILER_WAIT_TIMEOUT;
+        if (blocker && left_ms > 0)
+                wait_for_release(item, blocker, left_ms);
+        else if (blocker) /* The wait has expired. The next plan runs immediately and reports the rejection. */
+                ipam_set_release_stuck(s->conf.ipam, blocker->key);
+        if (blocker)
                 return true;
         for (size_t i = 0; p->ingress_differs && i < p->n_ingress; i++) {
-                const char *who = ip_parse(&ip, p->ingress[i].ip) == 0 &&
-                                !service_find_ingress(now_service->ingress, now_service->n_ingress, &ip)
-                        ? ipam_pending_release_owner(s->conf.ipam, &ip, r->key)
+                const char *blocker_key = ip_parse(&ip, p->ingress[i].ip) == 0 &&
+                                !service_find_ingress(service->ingress, service->n_ingress, &ip)
+                        ? ipam_pending_release_owner(s->conf.ipam, &ip, item->key)
                         : NULL;
-                struct record *other = who ? record_find(s, who) : NULL;
+                struct reconciler_item *other = blocker_key ? reconciler_item_find(s, blocker_key) : NULL;
 
                 if (!other)
                         continue;
-                if (is_round(r, other)) {
+                if (is_wait_cycle(item, other)) {
                         /* Break the deadlock: the next plan clears this Service's status temporarily. */
-                        ipam_require_status_clear(s->conf.ipam, r->key);
+                        ipam_require_status_clear(s->conf.ipam, item->key);
                         return true;
                 }
                 if (left_ms == 0)
-                        say_awaits(r, now_service, &ip, who);
-                await_status(r, other, left_ms ? left_ms : SAY_AGAIN_MS);
+                        record_blocked_event(item, service, &ip, blocker_key);
+                wait_for_release(item, other, left_ms ? left_ms : EVENT_REPEAT_MS);
                 return true;
         }
         return false;

@@ -8,268 +8,268 @@
 #include "controller/service/internal.h"
 
 /* Time to wait for a write to come back through the watch. Afterwards the Service is planned anyway. */
-#define ECHO_MS       30000
-#define RIVAL_MS      2000 /* Time to wait for the newer version of the Service after a conflict. */
+#define OBSERVE_TIMEOUT_MS       30000
+#define CONFLICT_WAIT_MS      2000 /* Time to wait for the newer version of the Service after a conflict. */
 #define CONFLICTS_MAX 3 /* Consecutive conflicts allowed before backing off. */
-#define LASTING_MS    30000 /* Writes must be rejected for this long before an event is recorded. */
-#define EVENT_MS      3600000 /* The API server keeps events for an hour. */
-#define FLIPS_MS      60000 /* Maximum interval between writes that another client keeps reverting. */
-#define CHANGES_MS    2000 /* Interval between other writes, once there are too many. */
+#define REJECTION_EVENT_DELAY_MS    30000 /* Writes must be rejected for this long before an event is recorded. */
+#define REJECTION_EVENT_REPEAT_MS      3600000 /* The API server keeps events for an hour. */
+#define REVERT_BACKOFF_MAX_MS      60000 /* Maximum interval between writes that another client keeps reverting. */
+#define THROTTLE_MS    2000 /* Interval between other writes, once there are too many. */
 
 /* ---- handling the response ---- */
 
-static bool is_version(const struct record *r, const char *rv)
+static bool is_base_version(const struct reconciler_item *item, const char *rv)
 {
-        return r->version == fnv_text(FNV_BASIS, rv);
+        return item->base_rv_hash == fnv_text(FNV_BASIS, rv);
 }
 
-bool record_is_newer(const struct record *r)
+bool reconciler_cache_is_newer(const struct reconciler_item *item)
 {
-        const struct service *now_service = record_cached(r);
+        const struct service *service = reconciler_item_service(item);
 
-        return !now_service || !is_version(r, now_service->meta.resource_version);
+        return !service || !is_base_version(item, service->meta.resource_version);
 }
 
-static void await_newer(struct record *r, uint64_t for_ms)
+static void wait_for_newer_version(struct reconciler_item *item, uint64_t for_ms)
 {
-        if (record_is_newer(r))
-                record_move(r, QUEUED);
+        if (reconciler_cache_is_newer(item))
+                reconciler_item_set_state(item, RECONCILER_QUEUED);
         else
-                record_wait(r, FOR_ECHO, for_ms);
+                reconciler_item_wait(item, RECONCILER_WAIT_OBSERVED, for_ms);
 }
 
-static void slow_down(struct record *r, enum wait what, uint64_t base_ms, unsigned step, uint64_t cap_ms)
+static void back_off(struct reconciler_item *item, enum reconciler_wait_reason reason, uint64_t base_ms, unsigned step, uint64_t cap_ms)
 {
         uint64_t ms = base_ms << MIN(step, 16U);
 
-        record_wait(r, what, rng_jitter(&r->s->rng, MIN(ms, cap_ms), 20));
+        reconciler_item_wait(item, reason, rng_jitter(&item->reconciler->rng, MIN(ms, cap_ms), 20));
 }
 
 /* Call when the status is up to date. Counts the success and records the pending events. */
-static void come_true(struct record *r)
+static void finish_successfully(struct reconciler_item *item)
 {
-        r->tries = 0;
-        tally_ended(&r->s->tally, TALLY_SUCCESS, now(r->s) - r->since_ms);
-        said_say(r->said, r->s->conf.events);
-        r->said = said_free(r->said);
+        item->n_rejections = 0;
+        reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_SUCCESS, reconciler_now(item->reconciler) - item->since_ms);
+        pending_events_record(item->pending_events, item->reconciler->conf.events);
+        item->pending_events = pending_events_free(item->pending_events);
 }
 
-static void on_conflict(struct record *r)
+static void on_conflict(struct reconciler_item *item)
 {
-        tally_ended(&r->s->tally, TALLY_REQUEUE, 0);
-        if (r->conflicts < UINT8_MAX)
-                r->conflicts++;
-        if (r->conflicts > CONFLICTS_MAX)
-                slow_down(r, FOR_TIME, 100, r->conflicts - CONFLICTS_MAX, 10000);
+        reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_REQUEUE, 0);
+        if (item->n_conflicts < UINT8_MAX)
+                item->n_conflicts++;
+        if (item->n_conflicts > CONFLICTS_MAX)
+                back_off(item, RECONCILER_WAIT_TIMEOUT, 100, item->n_conflicts - CONFLICTS_MAX, 10000);
         else
-                await_newer(r, RIVAL_MS);
+                wait_for_newer_version(item, CONFLICT_WAIT_MS);
 }
 
 /* Reports the rejection as an event on the Service, where its owner will see it. */
-static void say_refused(struct record *r, const struct service *now_service, const char *words)
+static void record_rejection_event(struct reconciler_item *item, const struct service *service, const char *message)
 {
-        const struct event_object on = { "v1", "Service", r->ns, r->name, now_service->meta.uid };
+        const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
 
-        r->refusal_ms = now(r->s) + EVENT_MS;
-        events_record(r->s->conf.events, &on, EVENT_WARNING, "StatusRefused",
-                "the status is out of date, since the API server refuses a new one: %s", words);
+        item->rejection_event_ms = reconciler_now(item->reconciler) + REJECTION_EVENT_REPEAT_MS;
+        events_record(item->reconciler->conf.events, &object, EVENT_WARNING, "StatusRefused",
+                "the status is out of date, since the API server refuses a new one: %s", message);
 }
 
-static void on_refused(struct record *r, int status, const char *words)
+static void on_rejected(struct reconciler_item *item, int status, const char *message)
 {
-        const struct service *now_service = record_cached(r);
+        const struct service *service = reconciler_item_service(item);
 
-        if (r->tries == 0)
-                r->refusal_ms = now(r->s) + LASTING_MS;
-        else if (now_service && now(r->s) >= r->refusal_ms)
-                say_refused(r, now_service, words);
-        log_warn("the API server refused the status of a service, retrying later", F_STR("service", r->key),
-                F_INT("code", status), F_STR("error", words));
-        tally_ended(&r->s->tally, TALLY_ERROR, 0);
-        slow_down(r, FOR_CHANGE, 1000, r->tries, 300000);
-        if (r->tries < UINT16_MAX)
-                r->tries++;
-        ipam_set_release_stuck(r->s->conf.ipam, r->key);
-        services_wake_awaiting(r->s);
+        if (item->n_rejections == 0)
+                item->rejection_event_ms = reconciler_now(item->reconciler) + REJECTION_EVENT_DELAY_MS;
+        else if (service && reconciler_now(item->reconciler) >= item->rejection_event_ms)
+                record_rejection_event(item, service, message);
+        log_warn("the API server refused the status of a service, retrying later", F_STR("service", item->key),
+                F_INT("code", status), F_STR("error", message));
+        reconciler_metrics_count_result(&item->reconciler->metrics, RECONCILER_ERROR, 0);
+        back_off(item, RECONCILER_WAIT_CHANGE, 1000, item->n_rejections, 300000);
+        if (item->n_rejections < UINT16_MAX)
+                item->n_rejections++;
+        ipam_set_release_stuck(item->reconciler->conf.ipam, item->key);
+        reconciler_wake_release_waiters(item->reconciler);
 }
 
 /* Handles a successful response. If the write changed nothing, the API server keeps the resourceVersion and
  * sends no watch event, so that case is treated as a rejection. */
-static void on_done(struct record *r, const struct writer_answer *a)
+static void on_accepted(struct reconciler_item *item, const struct writer_answer *a)
 {
         struct peek stored;
 
         peek_names(&stored, a->text, a->len);
-        if (is_version(r, stored.rv)) {
-                on_refused(r, a->status,
+        if (is_base_version(item, stored.rv)) {
+                on_rejected(item, a->status,
                         "it is accepted but not stored: a mutating webhook or policy undoes it");
                 return;
         }
-        r->saw = 0;
-        content_fight_wrote(&r->fight, r->writing, now(r->s));
-        leaving_end(r, a);
-        come_true(r);
-        await_newer(r, ECHO_MS);
+        item->replaced_ingress_hash = 0;
+        drift_record_write(&item->drift, item->content_hash, reconciler_now(item->reconciler));
+        reconciler_release_on_written(item, a);
+        finish_successfully(item);
+        wait_for_newer_version(item, OBSERVE_TIMEOUT_MS);
 }
 
 static void on_written(void *ctx, const struct writer_answer *a)
 {
-        struct record *r = ctx;
+        struct reconciler_item *item = ctx;
 
         if (a->result != WRITER_CONFLICT && a->result != WRITER_REFUSED)
-                r->conflicts = 0;
+                item->n_conflicts = 0;
         switch (a->result) {
-        case WRITER_DONE: on_done(r, a); break;
-        case WRITER_CONFLICT: on_conflict(r); break;
+        case WRITER_DONE: on_accepted(item, a); break;
+        case WRITER_CONFLICT: on_conflict(item); break;
         /* Wait until the cache shows the deletion or a recreated Service. */
-        case WRITER_GONE: await_newer(r, ECHO_MS); break;
-        case WRITER_REFUSED: on_refused(r, a->status, a->text); break;
-        case WRITER_CANCELED: record_move(r, IDLE); break;
+        case WRITER_GONE: wait_for_newer_version(item, OBSERVE_TIMEOUT_MS); break;
+        case WRITER_REFUSED: on_rejected(item, a->status, a->text); break;
+        case WRITER_CANCELED: reconciler_item_set_state(item, RECONCILER_IDLE); break;
         }
-        services_turn(r->s);
+        reconciler_run_batch(item->reconciler);
 }
 
 /* ---- sending the update ---- */
 
-uint64_t record_owner(const struct service *now_service)
+uint64_t reconciler_hash_user_inputs(const struct service *service)
 {
-        return content_of_owner(now_service, &(struct patch_announced){ .wish = PATCH_KEEP });
+        return drift_hash_inputs(service, &(struct patch_announced){ .wish = PATCH_KEEP });
 }
 
 /* Postpones the write and returns true if another client keeps reverting the controller's writes, or if two
  * clients keep changing the request. */
-static bool is_fought_over(
-        struct record *r, const struct service *now_service, const struct patch_announced *w, uint64_t hash)
+static bool throttle_write(
+        struct reconciler_item *item, const struct service *service, const struct patch_announced *w, uint64_t hash)
 {
-        const struct event_object on = { "v1", "Service", r->ns, r->name, now_service->meta.uid };
-        struct services *s = r->s;
+        const struct event_object object = { "v1", "Service", item->ns, item->name, service->meta.uid };
+        struct reconciler *s = item->reconciler;
         /* If the wait ended early, the user has edited the Service. */
-        bool is_due = r->waited && now(s) >= r->due_ms;
-        uint64_t owner_before = r->owner;
+        bool is_due = item->was_throttled && reconciler_now(s) >= item->due_ms;
+        uint64_t previous_inputs_hash = item->inputs_hash;
         unsigned n;
 
-        r->owner = record_owner(now_service);
-        r->waited = false;
-        if (is_due || r->tries > 0) /* Retrying a rejected write does not count as a revert. */
+        item->inputs_hash = reconciler_hash_user_inputs(service);
+        item->was_throttled = false;
+        if (is_due || item->n_rejections > 0) /* Retrying a rejected write does not count as a revert. */
                 return false;
-        n = content_fight_next(&r->fight, now_service, w, hash, now(s));
+        n = drift_check_write(&item->drift, service, w, hash, reconciler_now(s));
         if (n == 0)
                 return false;
-        series_add(s->tally.flips, 1);
-        tally_ended(&s->tally, TALLY_REQUEUE_AFTER, 0);
-        if (n == 1 && (content_fight_is_on(&r->fight) || r->owner != owner_before)) {
+        series_add(s->metrics.writes_throttled, 1);
+        reconciler_metrics_count_result(&s->metrics, RECONCILER_REQUEUE_AFTER, 0);
+        if (n == 1 && (drift_is_conflict(&item->drift) || item->inputs_hash != previous_inputs_hash)) {
                 CLEANUP(arena_freep) struct arena *a = arena_new(256);
                 /* Without a write conflict, the status may just be the controller's own earlier write. */
-                bool is_theirs = a && content_fight_is_on(&r->fight);
-                const char *theirs = is_theirs ? plan_describe_foreign_ips(a, s->conf.ipam, r->key, now_service) : "";
+                bool is_foreign = a && drift_is_conflict(&item->drift);
+                const char *description = is_foreign ? plan_describe_foreign_ips(a, s->conf.ipam, item->key, service) : "";
 
                 log_warn("somebody else keeps changing a service or its status back, writing it less often",
-                        F_STR("service", r->key));
-                events_record(s->conf.events, &on, EVENT_WARNING, "StatusConflict",
+                        F_STR("service", item->key));
+                events_record(s->conf.events, &object, EVENT_WARNING, "StatusConflict",
                         "somebody keeps changing this Service or its load balancer status back; writing it less often%s%s",
-                        *theirs ? ". " : "", theirs);
+                        *description ? ". " : "", description);
         }
-        if (content_fight_is_on(&r->fight))
-                slow_down(r, FOR_OWNER, 500, n, FLIPS_MS);
+        if (drift_is_conflict(&item->drift))
+                back_off(item, RECONCILER_WAIT_USER_EDIT, 500, n, REVERT_BACKOFF_MAX_MS);
         else
-                record_wait(r, FOR_TIME, CHANGES_MS);
-        r->waited = true;
+                reconciler_item_wait(item, RECONCILER_WAIT_TIMEOUT, THROTTLE_MS);
+        item->was_throttled = true;
         return true;
 }
 
 /* Builds the patch and submits it to the writer. */
-static int write_plan(struct record *r, const struct service *now_service, const struct plan *p,
+static int write_plan(struct reconciler_item *item, const struct service *service, const struct plan *p,
         const struct patch_announced *w)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         struct writer_call call = { .group = "",
                 .version = "v1",
                 .resource = "services",
-                .ns = r->ns,
-                .name = r->name,
-                .rv = now_service->meta.resource_version,
+                .ns = item->ns,
+                .name = item->name,
+                .rv = service->meta.resource_version,
                 .strategic = true,
                 .on_done = on_written,
-                .ctx = r };
+                .ctx = item };
         uv_timeval64_t wall = { 0 };
         struct writer_job *job;
         int code;
 
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
-        patch_service(&body, now_service, p, w, wall.tv_sec);
+        patch_service(&body, service, p, w, wall.tv_sec);
         if (!buf_ok(&body))
                 return -ENOMEM;
         call.body = body.p;
         call.body_len = body.len;
-        code = writer_send(r->s->conf.writer, &job, &call);
+        code = writer_send(item->reconciler->conf.writer, &job, &call);
         if (code < 0)
                 return code;
-        record_move(r, WRITING);
-        r->job = job;
-        r->takes_out = p->ingress_differs && now_service->n_ingress > 0;
-        r->n_shows = 0;
-        for (size_t i = 0; i < p->n_ingress && r->n_shows < ARRAY_LEN(r->shows); i++)
-                r->n_shows += ip_parse(&r->shows[r->n_shows], p->ingress[i].ip) == 0;
-        r->version = fnv_text(FNV_BASIS, call.rv);
+        reconciler_item_set_state(item, RECONCILER_WRITING);
+        item->job = job;
+        item->may_remove_ip = p->ingress_differs && service->n_ingress > 0;
+        item->n_written_ips = 0;
+        for (size_t i = 0; i < p->n_ingress && item->n_written_ips < ARRAY_LEN(item->written_ips); i++)
+                item->n_written_ips += ip_parse(&item->written_ips[item->n_written_ips], p->ingress[i].ip) == 0;
+        item->base_rv_hash = fnv_text(FNV_BASIS, call.rv);
         return 0;
 }
 
 /* Returns the desired ANNOUNCED_CONDITION. The condition is left unchanged while the address is about to
  * change, and always for a Service of another class. */
-static struct patch_announced announced(
-        struct record *r, const struct service *now_service, const struct plan *p)
+static struct patch_announced desired_announced_condition(
+        struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
-        struct services *s = r->s;
+        struct reconciler *s = item->reconciler;
         struct patch_announced w = { .wish = PATCH_KEEP };
-        bool is_gone =
-                !now_service || p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || p->n_ingress == 0;
+        bool has_no_managed_ip =
+                !service || p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || p->n_ingress == 0;
 
-        if (s->conf.announced && (is_gone || !p->ingress_differs))
-                w = s->conf.announced(s->conf.ctx, r->ns, r->name, is_gone ? NULL : now_service);
-        if (now_service && now_service->is_load_balancer && p->state == PLAN_UNMANAGED)
+        if (s->conf.announced_condition && (has_no_managed_ip || !p->ingress_differs))
+                w = s->conf.announced_condition(s->conf.ctx, item->ns, item->name, has_no_managed_ip ? NULL : service);
+        if (service && service->is_load_balancer && p->state == PLAN_UNMANAGED)
                 w.wish = PATCH_KEEP;
         return w;
 }
 
-int record_act(struct record *r, const struct service *now_service, const struct plan *p)
+int reconciler_apply_plan(struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
-        struct patch_announced w = announced(r, now_service, p);
-        struct services *s = r->s;
-        struct said *said = NULL;
-        uint64_t hash, gives = content_of_addresses(p->ingress, p->n_ingress);
-        int code = leaving_note(r, now_service, p);
+        struct patch_announced w = desired_announced_condition(item, service, p);
+        struct reconciler *s = item->reconciler;
+        struct pending_events *events = NULL;
+        uint64_t hash, ingress_hash = drift_hash_ingress(p->ingress, p->n_ingress);
+        int code = reconciler_release_track(item, service, p);
 
         if (code < 0)
                 return code;
-        tally_pending(&s->tally, &r->word, p->pending_reason);
-        said_log(r->key, p);
+        reconciler_metrics_set_pending(&s->metrics, &item->pending_label, p->pending_reason);
+        pending_events_log_plan(item->key, p);
         /* The pending events describe a write that will never happen. */
-        if (p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || (p->n_events == 0 && r->gives != gives))
-                r->said = said_free(r->said);
-        r->saw = now_service && p->ingress_differs && (r->saw != 0 || r->gives != gives)
-                ? content_of_addresses(now_service->ingress, now_service->n_ingress)
+        if (p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || (p->n_events == 0 && item->planned_ingress_hash != ingress_hash))
+                item->pending_events = pending_events_free(item->pending_events);
+        item->replaced_ingress_hash = service && p->ingress_differs && (item->replaced_ingress_hash != 0 || item->planned_ingress_hash != ingress_hash)
+                ? drift_hash_ingress(service->ingress, service->n_ingress)
                 : 0;
-        r->gives = gives;
+        item->planned_ingress_hash = ingress_hash;
         if (p->n_events > 0) {
-                code = said_new(&said, r->said, r->ns, r->name, now_service ? now_service->meta.uid : "", p);
+                code = pending_events_new(&events, item->pending_events, item->ns, item->name, service ? service->meta.uid : "", p);
                 if (code < 0)
                         return code;
-                r->said = said_free(r->said);
-                r->said = said;
+                item->pending_events = pending_events_free(item->pending_events);
+                item->pending_events = events;
         }
-        if (now_service && leaving_awaits(r, now_service, p))
+        if (service && reconciler_release_blocks_write(item, service, p))
                 return 0;
-        if (!now_service || (!p->needs_write && !patch_announced_differs(now_service, &w))) {
-                come_true(r);
-                record_move(r, IDLE);
+        if (!service || (!p->needs_write && !patch_announced_differs(service, &w))) {
+                finish_successfully(item);
+                reconciler_item_set_state(item, RECONCILER_IDLE);
                 return 0;
         }
-        hash = content_of_plan(p, &w);
-        if (is_fought_over(r, now_service, &w, hash))
+        hash = drift_hash_plan(p, &w);
+        if (throttle_write(item, service, &w, hash))
                 return 0;
-        code = write_plan(r, now_service, p, &w);
+        code = write_plan(item, service, p, &w);
         if (code < 0)
                 return code;
-        r->writing = hash;
+        item->content_hash = hash;
         return 0;
 }

@@ -10,7 +10,7 @@ static uint64_t owner(const char *meta, const char *spec, const char *status, co
         const struct patch_announced w = { announced ? PATCH_SET : PATCH_KEEP, true, "", announced };
         struct object *o =
                 object_make(service_decode, &(struct object_text){ "d", "x", 1, meta, spec, status });
-        uint64_t h = content_of_owner(service_of(o), &w);
+        uint64_t h = drift_hash_inputs(service_of(o), &w);
 
         object_free(o);
         return h;
@@ -43,30 +43,30 @@ START_TEST(a_plan_is_what_it_leaves_in_the_object)
         struct plan b = a;
 
         b.needs_write = b.ingress_differs = true; /* The previous state of the object must not affect the hash. */
-        ck_assert(content_of_plan(&a, &keep) == content_of_plan(&b, &keep));
-        ck_assert(content_of_plan(&a, &keep) != content_of_plan(&a, &set));
+        ck_assert(drift_hash_plan(&a, &keep) == drift_hash_plan(&b, &keep));
+        ck_assert(drift_hash_plan(&a, &keep) != drift_hash_plan(&a, &set));
         b.ingress = &in[1];
-        ck_assert(content_of_plan(&a, &keep) != content_of_plan(&b, &keep));
+        ck_assert(drift_hash_plan(&a, &keep) != drift_hash_plan(&b, &keep));
         b = a;
         b.pool = NULL;
-        ck_assert(content_of_plan(&a, &keep) != content_of_plan(&b, &keep));
+        ck_assert(drift_hash_plan(&a, &keep) != drift_hash_plan(&b, &keep));
         b = a;
         b.condition = &no;
-        ck_assert(content_of_plan(&a, &keep) != content_of_plan(&b, &keep));
+        ck_assert(drift_hash_plan(&a, &keep) != drift_hash_plan(&b, &keep));
 }
 END_TEST
 
-static unsigned next(struct content_fight *f, const char *ip, const char *there)
+static unsigned next(struct drift_tracker *f, const char *ip, const char *there)
 {
         const struct patch_announced keep = { .wish = PATCH_KEEP };
         const struct service_ingress in = { .ip = ip, .ip_mode = "" };
         const struct plan p = { .ingress = &in, .n_ingress = 1 };
         struct object *o =
                 object_make(service_decode, &(struct object_text){ "d", "x", 1, NULL, NULL, there });
-        uint64_t hash = content_of_plan(&p, &keep);
-        unsigned n = content_fight_next(f, service_of(o), &keep, hash, 1000);
+        uint64_t hash = drift_hash_plan(&p, &keep);
+        unsigned n = drift_check_write(f, service_of(o), &keep, hash, 1000);
 
-        content_fight_wrote(f, hash, 1000);
+        drift_record_write(f, hash, 1000);
         object_free(o);
         return n;
 }
@@ -75,18 +75,18 @@ static unsigned next(struct content_fight *f, const char *ip, const char *there)
 
 START_TEST(only_what_others_change_back_is_a_fight)
 {
-        struct content_fight f = { 0 };
+        struct drift_tracker f = { 0 };
 
         for (int i = 0; i < 10; i++)
                 ck_assert_uint_eq(
                         next(&f, i % 2 ? "10.0.0.1" : "10.0.0.2", i % 2 ? HAS("10.0.0.2") : HAS("10.0.0.1")),
                         0);
-        ck_assert(!content_fight_is_on(&f));
+        ck_assert(!drift_is_conflict(&f));
         for (unsigned i = 0; i < 10; i++)
                 ck_assert_uint_eq(next(&f, "10.0.0.1", HAS("10.0.0.9")), i < 3 ? 0 : i - 2);
-        ck_assert(content_fight_is_on(&f));
+        ck_assert(drift_is_conflict(&f));
         /* Another part of the Service is reverted, such as a deprecated annotation. */
-        f = (struct content_fight){ 0 };
+        f = (struct drift_tracker){ 0 };
         for (unsigned i = 0; i < 10; i++)
                 ck_assert_uint_eq(next(&f, "10.0.0.1", HAS("10.0.0.1")), i < 4 ? 0 : i - 3);
 }
