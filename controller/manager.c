@@ -52,9 +52,9 @@ struct manager {
         struct ipam *ipam;
         struct writer *writer;
         struct reconciler *reconciler;
-        struct poolstatus *pool_status;
-        struct adstatus *l2adv_status;
-        struct announcer *announced_status;
+        struct pool_status *pool_status;
+        struct l2adv_status *l2adv_status;
+        struct announced_status *announced_status;
         uv_timer_t timer;
         bool pools_dirty, nodes_dirty;
         /* When pools and L2Advertisements recheck their Service and namespace selectors; UINT64_MAX if no
@@ -196,8 +196,8 @@ static int start(struct manager *mgr)
         log_info("caches are complete, holders of addresses are claimed", F_STR("event", "configLoaded"),
                 F_UINT("services", informer_count(mgr->resources[SERVICES].inf)),
                 F_UINT("pools", informer_count(mgr->resources[POOLS].inf)));
-        poolstatus_update(mgr->pool_status);
-        adstatus_touch_all(mgr->l2adv_status);
+        pool_status_update(mgr->pool_status);
+        l2adv_status_enqueue_all(mgr->l2adv_status);
         return 0;
 }
 
@@ -211,7 +211,7 @@ static void apply_changes(struct manager *mgr)
         if (pools > 0)
                 log_info("pools changed", F_STR("event", "config reloaded"));
         reconciler_notify_runnable(mgr->reconciler);
-        poolstatus_update(mgr->pool_status);
+        pool_status_update(mgr->pool_status);
 }
 
 /* Starts the reconciler if all initial lists are complete. Returns the time of the next attempt, or
@@ -247,8 +247,8 @@ static void recheck_selectors_if_due(struct manager *mgr)
         if (now(mgr) < mgr->selectors_due_ms)
                 return;
         mgr->selectors_due_ms = UINT64_MAX;
-        adstatus_touch_selecting(mgr->l2adv_status);
-        poolstatus_touch_selecting(mgr->pool_status);
+        l2adv_status_enqueue_with_selectors(mgr->l2adv_status);
+        pool_status_enqueue_with_selectors(mgr->pool_status);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -272,7 +272,7 @@ static void on_timer(uv_timer_t *t)
         if (ipam_deadline(mgr->ipam) <= now(mgr)) {
                 ipam_tick(mgr->ipam, now(mgr));
                 reconciler_notify_runnable(mgr->reconciler);
-                poolstatus_update(mgr->pool_status);
+                pool_status_update(mgr->pool_status);
         }
         arm_timer(mgr, at_ms);
 }
@@ -307,13 +307,13 @@ static void on_pool(struct manager *mgr, const struct object *old, const struct 
         if (!reconciler_is_started(mgr->reconciler))
                 return;
         if (!same || !kv_list_equal(&old->labels, &o->labels))
-                announcer_touch(mgr->announced_status, true);
-        poolstatus_touch(mgr->pool_status, o ? o->name : old->name, !same);
+                announced_status_mark_dirty(mgr->announced_status, true);
+        pool_status_enqueue(mgr->pool_status, o ? o->name : old->name, !same);
         if (!old || !o)
-                adstatus_touch_all(mgr->l2adv_status);
+                l2adv_status_enqueue_all(mgr->l2adv_status);
         if (old && o && !kv_list_equal(&old->labels, &o->labels)) {
-                adstatus_touch_all(mgr->l2adv_status);
-                poolstatus_touch_all(mgr->pool_status);
+                l2adv_status_enqueue_all(mgr->l2adv_status);
+                pool_status_enqueue_all(mgr->pool_status);
         }
 }
 
@@ -323,11 +323,11 @@ static void on_l2adv(struct manager *mgr, const struct object *old, const struct
 
         if (!reconciler_is_started(mgr->reconciler))
                 return;
-        adstatus_touch(mgr->l2adv_status, o ? o->name : old->name, !same);
+        l2adv_status_enqueue(mgr->l2adv_status, o ? o->name : old->name, !same);
         if (same)
                 return;
-        poolstatus_touch_all(mgr->pool_status);
-        announcer_touch(mgr->announced_status, true);
+        pool_status_enqueue_all(mgr->pool_status);
+        announced_status_mark_dirty(mgr->announced_status, true);
 }
 
 /* Kubelets update their Node every few minutes. Updates that leave these fields unchanged do not affect which
@@ -347,11 +347,11 @@ static void on_node(struct manager *mgr, const struct object *old, const struct 
         if (!reconciler_is_started(mgr->reconciler))
                 return;
         if (!same || !same_health(node_of(old), node_of(o)))
-                announcer_touch(mgr->announced_status, false);
+                announced_status_mark_dirty(mgr->announced_status, false);
         if (same)
                 return;
-        adstatus_touch_all(mgr->l2adv_status);
-        poolstatus_touch_all(mgr->pool_status);
+        l2adv_status_enqueue_all(mgr->l2adv_status);
+        pool_status_enqueue_all(mgr->pool_status);
 }
 
 static void schedule_selector_check(struct manager *mgr)
@@ -406,7 +406,7 @@ static void on_raw_event(void *ctx, const char *rv, const char *bytes, size_t le
         const struct watched_resource *s = ctx;
 
         if (!s->mgr->closing && s->kind == SERVICES)
-                writer_saw(s->mgr->writer, kinds[s->kind].resource, rv, bytes, len);
+                writer_cache_event(s->mgr->writer, kinds[s->kind].resource, rv, bytes, len);
 }
 
 static void on_synced(void *ctx)
@@ -421,9 +421,9 @@ static void on_synced(void *ctx)
                 mgr->nodes_dirty = true;
         if (kinds[s->kind].is_optional && reconciler_is_started(mgr->reconciler)) {
                 /* The list arrived after startup, or was repeated. */
-                announcer_touch(mgr->announced_status, s->kind == L2ADVS);
-                adstatus_touch_all(mgr->l2adv_status);
-                poolstatus_touch_all(mgr->pool_status);
+                announced_status_mark_dirty(mgr->announced_status, s->kind == L2ADVS);
+                l2adv_status_enqueue_all(mgr->l2adv_status);
+                pool_status_enqueue_all(mgr->pool_status);
         }
         /* Starting the reconciler is a lot of work, so do it from the event loop and not inside the informer
          * callback. */
@@ -567,7 +567,7 @@ static void after_batch(void *ctx)
 
         if (mgr->closing || !reconciler_is_started(mgr->reconciler))
                 return;
-        poolstatus_update(mgr->pool_status);
+        pool_status_update(mgr->pool_status);
         if (ipam_deadline(mgr->ipam) != UINT64_MAX)
                 arm_timer(mgr, UINT64_MAX);
 }
@@ -584,25 +584,25 @@ static void on_links_changed(void *ctx)
 {
         struct manager *mgr = ctx;
 
-        if (!mgr->closing && reconciler_is_started(mgr->reconciler) && adstatus_touch_links(mgr->l2adv_status))
-                poolstatus_touch_all(mgr->pool_status);
+        if (!mgr->closing && reconciler_is_started(mgr->reconciler) && l2adv_status_enqueue_with_ifaces(mgr->l2adv_status))
+                pool_status_enqueue_all(mgr->pool_status);
 }
 
 static const struct announced_speakers *get_speaker_reports(void *ctx)
 {
-        return announcer_speakers(((struct manager *)ctx)->announced_status);
+        return announced_status_speakers(((struct manager *)ctx)->announced_status);
 }
 
 static bool is_loading_speakers(void *ctx)
 {
-        return announcer_is_asking(((struct manager *)ctx)->announced_status);
+        return announced_status_speakers_pending(((struct manager *)ctx)->announced_status);
 }
 
 static struct patch_announced desired_announced_condition(void *ctx, const char *ns, const char *name, const struct service *s)
 {
         struct manager *mgr = ctx;
 
-        return announcer_want(mgr->announced_status, ns, name, s);
+        return announced_status_desired(mgr->announced_status, ns, name, s);
 }
 
 static bool may_send(void *ctx, unsigned for_ms)
@@ -628,7 +628,7 @@ static void on_pools_validated(void *ctx)
 
         if (!mgr->conf.confstate || mgr->closing)
                 return;
-        n = poolstatus_errors(mgr->pool_status, &text);
+        n = pool_status_format_errors(mgr->pool_status, &text);
         confstate_report(mgr->conf.confstate, n > 0 ? CONFSTATE_INVALID : CONFSTATE_VALID, buf_str(&text));
 }
 
@@ -665,7 +665,7 @@ static void close_informers(struct manager *mgr)
                         informer_close(TAKE(mgr->resources[i].inf), on_child_closed, mgr);
         }
         if (mgr->announced_status)
-                announcer_close(TAKE(mgr->announced_status), on_child_closed, mgr);
+                announced_status_close(TAKE(mgr->announced_status), on_child_closed, mgr);
         uv_close((uv_handle_t *)&mgr->timer, on_timer_closed);
 }
 
@@ -683,7 +683,7 @@ static void on_pool_status_closed(void *ctx)
 
         mgr->pool_status = NULL;
         if (mgr->l2adv_status)
-                adstatus_close(mgr->l2adv_status, on_l2adv_status_closed, mgr);
+                l2adv_status_close(mgr->l2adv_status, on_l2adv_status_closed, mgr);
         else
                 close_informers(mgr);
 }
@@ -694,7 +694,7 @@ static void on_reconciler_closed(void *ctx)
 
         mgr->reconciler = NULL;
         if (mgr->pool_status)
-                poolstatus_close(mgr->pool_status, on_pool_status_closed, mgr);
+                pool_status_close(mgr->pool_status, on_pool_status_closed, mgr);
         else
                 on_pool_status_closed(mgr);
 }
@@ -719,11 +719,11 @@ void manager_close(struct manager *mgr, void (*closed)(void *ctx), void *ctx)
         mgr->closed = closed;
         mgr->closed_ctx = ctx;
         if (mgr->pool_status)
-                poolstatus_stop(mgr->pool_status);
+                pool_status_stop(mgr->pool_status);
         if (mgr->l2adv_status)
-                adstatus_stop(mgr->l2adv_status);
+                l2adv_status_stop(mgr->l2adv_status);
         if (mgr->announced_status)
-                announcer_stop(mgr->announced_status);
+                announced_status_stop(mgr->announced_status);
         if (mgr->writer)
                 writer_close(mgr->writer, on_writer_closed, mgr);
         else
@@ -735,7 +735,7 @@ static int create_components(struct manager *mgr)
         const struct ipam_conf ipam_conf = { .reuse_delay_ms = mgr->conf.reuse_delay_ms,
                 .orphan_grace_ms = ORPHAN_GRACE_MS };
         const struct writer_conf writer_conf = {
-                .may_send = may_send, .on_room = on_writer_ready, .ctx = mgr, .seed = mgr->conf.seed
+                .may_send = may_send, .on_capacity = on_writer_ready, .ctx = mgr, .seed = mgr->conf.seed
         };
         struct reconciler_conf reconciler_conf = { .kube = mgr->conf.kube,
                 .events = mgr->conf.events,
@@ -745,26 +745,26 @@ static int create_components(struct manager *mgr)
                 .announced_condition = desired_announced_condition,
                 .ctx = mgr,
                 .seed = mgr->conf.seed + 1 };
-        struct poolstatus_conf pools_conf = { .kube = mgr->conf.kube,
+        struct pool_status_conf pools_conf = { .kube = mgr->conf.kube,
                 .events = mgr->conf.events,
                 .ns = mgr->conf.ns,
-                .on_verdict = on_pools_validated,
+                .on_errors_changed = on_pools_validated,
                 .ctx = mgr };
-        struct adstatus_conf l2adv_conf = { .kube = mgr->conf.kube,
+        struct l2adv_status_conf l2adv_conf = { .kube = mgr->conf.kube,
                 .events = mgr->conf.events,
                 .ns = mgr->conf.ns,
-                .ads = get_l2advs,
+                .l2advs = get_l2advs,
                 .nodes = get_nodes,
-                .said = get_speaker_reports,
-                .is_asking = is_loading_speakers,
+                .speakers = get_speaker_reports,
+                .speakers_pending = is_loading_speakers,
                 .ctx = mgr };
-        struct announcer_conf announced_conf = { .kube = mgr->conf.kube,
+        struct announced_status_conf announced_conf = { .kube = mgr->conf.kube,
                 .ns = mgr->conf.ns,
                 .lb_class = mgr->conf.lb_class,
-                .ads = get_l2advs,
+                .l2advs = get_l2advs,
                 .nodes = get_nodes,
-                .on_news = on_announced_changed,
-                .on_links = on_links_changed,
+                .on_service_changed = on_announced_changed,
+                .on_ifaces_changed = on_links_changed,
                 .ctx = mgr };
         int code = ipam_new(&mgr->ipam, &ipam_conf);
 
@@ -782,16 +782,16 @@ static int create_components(struct manager *mgr)
         pools_conf.pools = l2adv_conf.pools = announced_conf.pools = mgr->resources[POOLS].inf;
         announced_conf.services = l2adv_conf.services = mgr->resources[SERVICES].inf;
         pools_conf.namespaces = mgr->resources[NAMESPACES].inf;
-        code = announcer_new(&mgr->announced_status, &announced_conf);
+        code = announced_status_new(&mgr->announced_status, &announced_conf);
         if (code < 0)
                 return code;
         mgr->n_open++;
         code = reconciler_new(&mgr->reconciler, &reconciler_conf);
         if (code == 0)
-                code = adstatus_new(&mgr->l2adv_status, &l2adv_conf);
-        pools_conf.ads = mgr->l2adv_status;
+                code = l2adv_status_new(&mgr->l2adv_status, &l2adv_conf);
+        pools_conf.l2adv_status = mgr->l2adv_status;
         if (code == 0)
-                code = poolstatus_new(&mgr->pool_status, &pools_conf);
+                code = pool_status_new(&mgr->pool_status, &pools_conf);
         return code;
 }
 

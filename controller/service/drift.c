@@ -27,7 +27,7 @@ uint64_t drift_hash_plan(const struct plan *p, const struct patch_announced *w)
                 h = hash_text(h, p->condition->status);
                 h = hash_text(h, p->condition->message);
         }
-        return w->wish == PATCH_SET ? hash_text(h, w->message) : h;
+        return w->action == PATCH_SET ? hash_text(h, w->message) : h;
 }
 
 static uint64_t hash_kv(uint64_t h, const struct kv_list *l)
@@ -50,7 +50,7 @@ uint64_t drift_hash_inputs(const struct service *v, const struct patch_announced
                 h = hash_text(h, v->ports[i].protocol) + v->ports[i].port;
         for (size_t i = 0; i < v->cluster_ips.n; i++)
                 h = hash_text(h, v->cluster_ips.v[i]);
-        return hash_text(h, w->wish == PATCH_SET ? w->message : NULL);
+        return hash_text(h, w->action == PATCH_SET ? w->message : NULL);
 }
 
 uint64_t drift_hash_ingress(const struct service_ingress *v, size_t n)
@@ -86,10 +86,10 @@ static bool still_matches(const struct service *v, uint64_t written)
                 .n_ingress = v->n_ingress,
                 .pool = kv_get(&v->meta.annotations, PLAN_POOL_ANNOTATION),
                 .condition = c ? &existing : NULL };
-        struct patch_announced w = { .wish = PATCH_KEEP, .message = announced ? announced->message : "" };
+        struct patch_announced w = { .action = PATCH_KEEP, .message = announced ? announced->message : "" };
         bool has = drift_hash_plan(&p, &w) == written;
 
-        w.wish = PATCH_SET;
+        w.action = PATCH_SET;
         return has || drift_hash_plan(&p, &w) == written;
 }
 

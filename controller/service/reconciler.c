@@ -44,7 +44,7 @@ static void arm_timer(struct reconciler *s)
 
         if (s->closing || s->in_batch)
                 return;
-        if (s->started && (s->check_runnable || !TAILQ_EMPTY(&s->queue)) && writer_has_room(s->conf.writer))
+        if (s->started && (s->check_runnable || !TAILQ_EMPTY(&s->queue)) && writer_has_capacity(s->conf.writer))
                 at_ms = reconciler_now(s);
         if (at_ms != UINT64_MAX)
                 timer_at(&s->timer, on_timer, at_ms);
@@ -266,7 +266,7 @@ static void update_watch_batching(struct reconciler *s, unsigned n_planned)
         }
         s->n_plans += n_planned;
         kube_set_read_batching(s->conf.kube,
-                MAX(s->n_plans, s->n_plans_previous) >= HIGH_RATE_PLANS && writer_has_room(s->conf.writer));
+                MAX(s->n_plans, s->n_plans_previous) >= HIGH_RATE_PLANS && writer_has_capacity(s->conf.writer));
 }
 
 void reconciler_run_batch(struct reconciler *s)
@@ -280,7 +280,7 @@ void reconciler_run_batch(struct reconciler *s)
         enqueue_due(&s->waiting_for_release, reconciler_now(s));
         s->in_batch = true;
         s->conf.before_batch(s->conf.ctx);
-        while (s->started && n < BATCH_PLANS && writer_has_room(s->conf.writer) && (item = next_item(s))) {
+        while (s->started && n < BATCH_PLANS && writer_has_capacity(s->conf.writer) && (item = next_item(s))) {
                 reconciler_item_set_state(item, RECONCILER_QUEUED);
                 plan_one(item);
                 n++;
@@ -289,7 +289,7 @@ void reconciler_run_batch(struct reconciler *s)
         reconciler_metrics_set_load(&s->metrics, s->n_queued, s->n_writing);
         arm_timer(s);
         update_watch_batching(s, n);
-        if (n > 0 && !writer_has_room(s->conf.writer))
+        if (n > 0 && !writer_has_capacity(s->conf.writer))
                 events_defer(s->conf.events, EVENT_PAUSE_MS);
         if (n > 0)
                 s->conf.after_batch(s->conf.ctx);

@@ -66,7 +66,7 @@ int reconciler_release_track_swapped(struct reconciler *s)
 /* Updates the pending releases after a successful write. Addresses that are not in the stored status are
  * released. Addresses stay pending if the Service lost them during the write, or if an admission policy put
  * them back. If memory runs out, the pending releases stay unchanged until the next plan. */
-void reconciler_release_on_written(struct reconciler_item *item, const struct writer_answer *a)
+void reconciler_release_on_written(struct reconciler_item *item, const struct writer_response *a)
 {
         CLEANUP(object_freep) struct object *stored = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;

@@ -95,7 +95,7 @@ static void on_rejected(struct reconciler_item *item, int status, const char *me
 
 /* Handles a successful response. If the write changed nothing, the API server keeps the resourceVersion and
  * sends no watch event, so that case is treated as a rejection. */
-static void on_accepted(struct reconciler_item *item, const struct writer_answer *a)
+static void on_accepted(struct reconciler_item *item, const struct writer_response *a)
 {
         struct peek stored;
 
@@ -112,18 +112,18 @@ static void on_accepted(struct reconciler_item *item, const struct writer_answer
         wait_for_newer_version(item, OBSERVE_TIMEOUT_MS);
 }
 
-static void on_written(void *ctx, const struct writer_answer *a)
+static void on_written(void *ctx, const struct writer_response *a)
 {
         struct reconciler_item *item = ctx;
 
-        if (a->result != WRITER_CONFLICT && a->result != WRITER_REFUSED)
+        if (a->result != WRITER_CONFLICT && a->result != WRITER_REJECTED)
                 item->n_conflicts = 0;
         switch (a->result) {
         case WRITER_DONE: on_accepted(item, a); break;
         case WRITER_CONFLICT: on_conflict(item); break;
         /* Wait until the cache shows the deletion or a recreated Service. */
-        case WRITER_GONE: wait_for_newer_version(item, OBSERVE_TIMEOUT_MS); break;
-        case WRITER_REFUSED: on_rejected(item, a->status, a->text); break;
+        case WRITER_NOT_FOUND: wait_for_newer_version(item, OBSERVE_TIMEOUT_MS); break;
+        case WRITER_REJECTED: on_rejected(item, a->status, a->text); break;
         case WRITER_CANCELED: reconciler_item_set_state(item, RECONCILER_IDLE); break;
         }
         reconciler_run_batch(item->reconciler);
@@ -133,7 +133,7 @@ static void on_written(void *ctx, const struct writer_answer *a)
 
 uint64_t reconciler_hash_user_inputs(const struct service *service)
 {
-        return drift_hash_inputs(service, &(struct patch_announced){ .wish = PATCH_KEEP });
+        return drift_hash_inputs(service, &(struct patch_announced){ .action = PATCH_KEEP });
 }
 
 /* Postpones the write and returns true if another client keeps reverting the controller's writes, or if two
@@ -220,14 +220,14 @@ static struct patch_announced desired_announced_condition(
         struct reconciler_item *item, const struct service *service, const struct plan *p)
 {
         struct reconciler *s = item->reconciler;
-        struct patch_announced w = { .wish = PATCH_KEEP };
+        struct patch_announced w = { .action = PATCH_KEEP };
         bool has_no_managed_ip =
                 !service || p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || p->n_ingress == 0;
 
         if (s->conf.announced_condition && (has_no_managed_ip || !p->ingress_differs))
                 w = s->conf.announced_condition(s->conf.ctx, item->ns, item->name, has_no_managed_ip ? NULL : service);
         if (service && service->is_load_balancer && p->state == PLAN_UNMANAGED)
-                w.wish = PATCH_KEEP;
+                w.action = PATCH_KEEP;
         return w;
 }
 

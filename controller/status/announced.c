@@ -24,93 +24,93 @@
 #include "controller/status/speaker_health.h"
 
 /* How long a Service must be unannounced before the cause is diagnosed. */
-#define SILENCE_MS 1500
-#define PASSING_MS 2000 /* Replaces UNANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
+#define UNANNOUNCED_GRACE_MS 1500
+#define ELECTED_GRACE_MS 2000 /* Replaces UNANNOUNCED_GRACE_MS if a node is elected and may be about to announce. */
 /* More ServiceL2Status objects are expected for this long after one has arrived. A node that takes over
  * thousands of Services needs a while to write them all. */
-#define ARRIVING_MS 1000
+#define BURST_GAP_MS 1000
 /* Upper limit of the grace period while ServiceL2Status objects keep arriving. */
-#define PATIENCE_MS (2 * 60 * 1000)
+#define BURST_GRACE_MAX_MS (2 * 60 * 1000)
 /* A speaker DaemonSet that was installed together with this controller has its Pods after this time. */
-#define NO_POD_MS     5000
-#define NO_SPEAKER_MS 60000
-#define AGAIN_MS      5000
-#define AGAIN_MAX     (5 * 60 * 1000)
-#define HOLD_MIN      200
+#define POD_CREATION_GRACE_MS     5000
+#define SPEAKER_START_GRACE_MS 60000
+#define RESYNC_MIN_MS      5000
+#define RESYNC_MAX_MS     (5 * 60 * 1000)
+#define RATE_LIMIT_MIN_MS      200
 /* Delay before reporting a second announcing node. Usually this is a handover, and the first node is about to
  * withdraw. */
-#define MOVE_MS   3000
-#define LOOK_MS   15000
-#define DENIED_MS (60 * 1000)
-#define SOON_MS   4000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
-#define TURN_MS   50 /* CPU time of one batch of diagnoses, after which the event loop gets to run. */
+#define HANDOVER_GRACE_MS   3000
+#define LIST_TIMEOUT_MS   15000
+#define DENIED_RETRY_MS (60 * 1000)
+#define UNCONFIRMED_RETRY_MS   4000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
+#define BATCH_CPU_MS   50 /* CPU time of one batch of diagnoses, after which the event loop gets to run. */
 #define NODES_MAX 16 /* Maximum number of nodes named in a condition. */
 
-struct ref { /* A reference to one ServiceL2Status of a Service. */
-        struct ref *next;
+struct announced_ref { /* A reference to one ServiceL2Status of a Service. */
+        struct announced_ref *next;
         const struct object *o; /* Owned by the informer's store. */
         bool is_dead; /* Last result of speaker_is_dead() for the object's node. */
 };
 
 /* The announcement state of one Service. */
-struct record {
+struct announced_entry {
         struct tree_node node;
-        TAILQ_ENTRY(record) silent_link, moving_link;
-        struct ref *refs;
-        bool has_several; /* The Service has more than one address. */
+        TAILQ_ENTRY(announced_entry) unannounced_link, handover_link;
+        struct announced_ref *refs;
+        bool has_multiple_ips; /* The Service has more than one address. */
         /* is_unannounced: the Service has an address, but no ServiceL2Status from an alive speaker. */
-        bool has_address, is_silent, is_moving;
+        bool has_address, is_unannounced, in_handover;
         bool is_stale; /* The Service has never been diagnosed, or has changed since its last diagnosis. */
-        bool is_passing; /* The last diagnosis found an elected node that may be about to announce. */
+        bool is_transient; /* The last diagnosis found an elected node that may be about to announce. */
         /* The speakers' reports contradicted the ServiceL2Status objects when the condition was last
          * computed. */
-        bool is_misheard;
-        uint64_t since_ms; /* When the Service became unannounced. */
-        uint64_t judged_ms; /* list_started_ms of the last round that evaluated this entry. */
-        uint64_t move_ms; /* While in_handover is set: when to call on_service_changed(). */
-        uint64_t object; /* Hash of the Service fields that a diagnosis depends on. */
-        struct announced_result *why; /* The last diagnosis; NULL if there is none yet. */
+        bool has_lan_mismatch;
+        uint64_t unannounced_since_ms; /* When the Service became unannounced. */
+        uint64_t diagnosed_list_ms; /* list_started_ms of the last round that evaluated this entry. */
+        uint64_t handover_due_ms; /* While in_handover is set: when to call on_service_changed(). */
+        uint64_t service_hash; /* Hash of the Service fields that a diagnosis depends on. */
+        struct announced_result *diagnosis; /* The last diagnosis; NULL if there is none yet. */
         const char *ns, *name; /* ns points to a NUL-terminated copy stored after the key. */
         char key[]; /* "namespace/name" */
 };
 
-TAILQ_HEAD(records, record);
+TAILQ_HEAD(announced_entry_list, announced_entry);
 
-struct announcer {
-        struct announcer_conf conf;
+struct announced_status {
+        struct announced_status_conf conf;
         /* ServiceL2Status informer; NULL while the resource is not served or listing is denied. */
         struct informer *inf;
         uv_timer_t timer;
-        struct tree all;
-        struct records silent, moving; /* Both lists are ordered oldest first. */
+        struct tree entries;
+        struct announced_entry_list unannounced, handovers; /* Both lists are ordered oldest first. */
         /* When to call on_service_changed() for all Services with several addresses; UINT64_MAX if not
          * scheduled. */
-        uint64_t parts_ms;
-        struct speakers *speakers; /* Tracks the speakers' health; NULL until first needed. */
-        bool is_asked; /* A caller has requested a result that depends on the speakers' health. */
-        uint64_t links; /* Hash of the interfaces in the previous speaker summary. */
-        bool is_sure; /* The first speaker summary has arrived. No condition is set before that. */
+        uint64_t multi_ip_due_ms;
+        struct speaker_health *speakers; /* Tracks the speakers' health; NULL until first needed. */
+        bool speakers_needed; /* A caller has requested a result that depends on the speakers' health. */
+        uint64_t ifaces_hash; /* Hash of the interfaces in the previous speaker summary. */
+        bool liveness_known; /* The first speaker summary has arrived. No condition is set before that. */
         /* is_unavailable: RBAC denies listing ServiceL2Status objects, or their CRD is not installed. */
-        bool synced, is_missing, told_look;
+        bool synced, is_unavailable, logged_eps_denied;
         /* Permissions to list ServiceL2Status objects and EndpointSlices. */
-        struct permission_state right, slices_right;
-        uint64_t open_ms; /* While @inf is NULL: when to open the informer again. */
-        uint64_t began_ms;
-        uint64_t heard_ms; /* When the most recent ServiceL2Status was added. */
+        struct permission_state l2status_permission, eps_permission;
+        uint64_t reopen_ms; /* While @inf is NULL: when to open the informer again. */
+        uint64_t synced_ms;
+        uint64_t last_l2status_ms; /* When the most recent ServiceL2Status was added. */
         /* Earliest grace deadline of the entries whose diagnosis is missing or stale; UINT64_MAX if there are
          * none. */
-        uint64_t stale_ms;
+        uint64_t stale_due_ms;
         /* When all unannounced entries are next diagnosed again, and the current interval between these
          * rounds. */
-        uint64_t again_ms, gap_ms;
-        uint64_t hold_ms; /* Rate limit: no EndpointSlice list starts before this time. */
+        uint64_t resync_due_ms, resync_interval_ms;
+        uint64_t not_before_ms; /* Rate limit: no EndpointSlice list starts before this time. */
         /* When the EndpointSlice list started. The list may not cover Services that became unannounced
          * later. */
-        uint64_t look_ms;
-        struct list_once *look;
-        bool is_judging; /* The list is complete and batches of diagnoses are still running. */
-        bool is_news; /* At least one diagnosis changed in the current round. */
-        struct announced_result said; /* Storage for the strings that announced_status_desired() returns. */
+        uint64_t list_started_ms;
+        struct list_once *eps_list;
+        bool is_diagnosing; /* The list is complete and batches of diagnoses are still running. */
+        bool diagnosis_changed; /* At least one diagnosis changed in the current round. */
+        struct announced_result last_condition; /* Storage for the strings that announced_status_desired() returns. */
         bool stopped, closing;
         unsigned n_open;
         void (*closed)(void *ctx);
@@ -118,40 +118,40 @@ struct announcer {
 };
 
 static void on_timer(uv_timer_t *t);
-static uint64_t hash_of(const struct service *s);
-static int source_open(struct announcer *a);
-static void listen_to_speakers(struct announcer *a);
+static uint64_t hash_service(const struct service *s);
+static int open_informer(struct announced_status *a);
+static void start_speaker_health(struct announced_status *a);
 
-static uint64_t now(const struct announcer *a)
+static uint64_t now(const struct announced_status *a)
 {
         return uv_now(kube_loop(a->conf.kube));
 }
 
 /* ---- entries ---- */
 
-static int by_key(const void *key, struct tree_node *n)
+static int compare_key(const void *key, struct tree_node *n)
 {
-        return strcmp(key, container_of(n, struct record, node)->key);
+        return strcmp(key, container_of(n, struct announced_entry, node)->key);
 }
 
-static int by_record(struct tree_node *x, struct tree_node *y)
+static int compare_entries(struct tree_node *x, struct tree_node *y)
 {
-        return by_key(container_of(x, struct record, node)->key, y);
+        return compare_key(container_of(x, struct announced_entry, node)->key, y);
 }
 
-static struct record *record_find(struct announcer *a, const char *ns, const char *name)
+static struct announced_entry *entry_find(struct announced_status *a, const char *ns, const char *name)
 {
         CLEANUP(buf_fini) struct buf key = BUF_INIT;
         struct tree_node *n;
 
         buf_addf(&key, "%s/%s", ns, name);
-        n = buf_ok(&key) ? tree_find(&a->all, buf_str(&key), by_key) : NULL;
-        return n ? container_of(n, struct record, node) : NULL;
+        n = buf_ok(&key) ? tree_find(&a->entries, buf_str(&key), compare_key) : NULL;
+        return n ? container_of(n, struct announced_entry, node) : NULL;
 }
 
-static struct record *record_get(struct announcer *a, const char *ns, const char *name)
+static struct announced_entry *entry_get_or_create(struct announced_status *a, const char *ns, const char *name)
 {
-        struct record *r = record_find(a, ns, name);
+        struct announced_entry *r = entry_find(a, ns, name);
         size_t n_ns = strlen(ns) + 1, n_name = strlen(name) + 1;
         char *copy;
 
@@ -165,87 +165,87 @@ static struct record *record_get(struct announcer *a, const char *ns, const char
         r->name = memcpy(r->key + n_ns, name, n_name);
         copy = r->key + n_ns + n_name;
         r->ns = memcpy(copy, ns, n_ns);
-        if (tree_insert(&a->all, &r->node, by_record)) {
+        if (tree_insert(&a->entries, &r->node, compare_entries)) {
                 free(r); /* The key exists: entry_find() missed it because it ran out of memory. */
                 return NULL;
         }
         return r;
 }
 
-static const struct announced_speakers *said_of(const struct announcer *a)
+static const struct announced_speakers *speaker_summary(const struct announced_status *a)
 {
-        return a->speakers ? speakers_said(a->speakers) : NULL;
+        return a->speakers ? speaker_health_summary(a->speakers) : NULL;
 }
 
 /* Returns the time at which the Service has been unannounced for long enough to report it. */
-static uint64_t due_of(const struct announcer *a, const struct record *r)
+static uint64_t grace_deadline(const struct announced_status *a, const struct announced_entry *r)
 {
-        uint64_t passed_ms;
+        uint64_t elected_due_ms;
 
-        const struct announced_speakers *said = said_of(a);
-        bool is_early = !r->why && said && !said->any_reported && a->inf && informer_count(a->inf) == 0;
-        uint64_t since_ms = MAX(r->since_ms, a->began_ms);
+        const struct announced_speakers *summary = speaker_summary(a);
+        bool is_startup = !r->diagnosis && summary && !summary->any_reported && a->inf && informer_count(a->inf) == 0;
+        uint64_t since_ms = MAX(r->unannounced_since_ms, a->synced_ms);
 
-        if (is_early && !said->no_pods)
-                return since_ms + NO_SPEAKER_MS;
-        passed_ms = MAX(since_ms + PASSING_MS, MIN(a->heard_ms + ARRIVING_MS, since_ms + PATIENCE_MS));
-        return MAX(r->is_passing ? passed_ms : since_ms + SILENCE_MS, is_early ? a->began_ms + NO_POD_MS : 0);
+        if (is_startup && !summary->no_pods)
+                return since_ms + SPEAKER_START_GRACE_MS;
+        elected_due_ms = MAX(since_ms + ELECTED_GRACE_MS, MIN(a->last_l2status_ms + BURST_GAP_MS, since_ms + BURST_GRACE_MAX_MS));
+        return MAX(r->is_transient ? elected_due_ms : since_ms + UNANNOUNCED_GRACE_MS, is_startup ? a->synced_ms + POD_CREATION_GRACE_MS : 0);
 }
 
-static void set_stale(struct announcer *a, struct record *r)
+static void mark_stale(struct announced_status *a, struct announced_entry *r)
 {
         r->is_stale = true;
-        a->stale_ms = MIN(a->stale_ms, due_of(a, r));
+        a->stale_due_ms = MIN(a->stale_due_ms, grace_deadline(a, r));
 }
 
-static void find_stale(struct announcer *a)
+static void update_stale_deadline(struct announced_status *a)
 {
-        struct record *r;
+        struct announced_entry *r;
 
-        a->stale_ms = UINT64_MAX;
-        TAILQ_FOREACH(r, &a->silent, silent_link)
+        a->stale_due_ms = UINT64_MAX;
+        TAILQ_FOREACH(r, &a->unannounced, unannounced_link)
         if (r->is_stale)
-                set_stale(a, r);
+                mark_stale(a, r);
 }
 
-static void set_silent(struct announcer *a, struct record *r, bool is_silent)
+static void set_unannounced(struct announced_status *a, struct announced_entry *r, bool is_unannounced)
 {
-        if (r->is_silent == is_silent)
+        if (r->is_unannounced == is_unannounced)
                 return;
-        r->is_silent = is_silent;
-        r->is_passing = false;
-        if (is_silent) {
-                r->since_ms = now(a);
-                set_stale(a, r);
-                TAILQ_INSERT_TAIL(&a->silent, r, silent_link);
+        r->is_unannounced = is_unannounced;
+        r->is_transient = false;
+        if (is_unannounced) {
+                r->unannounced_since_ms = now(a);
+                mark_stale(a, r);
+                TAILQ_INSERT_TAIL(&a->unannounced, r, unannounced_link);
                 return;
         }
-        TAILQ_REMOVE(&a->silent, r, silent_link);
-        free(r->why);
-        r->why = NULL;
-        if (TAILQ_EMPTY(&a->silent))
-                a->stale_ms = a->again_ms = UINT64_MAX;
+        TAILQ_REMOVE(&a->unannounced, r, unannounced_link);
+        free(r->diagnosis);
+        r->diagnosis = NULL;
+        if (TAILQ_EMPTY(&a->unannounced))
+                a->stale_due_ms = a->resync_due_ms = UINT64_MAX;
 }
 
-static void set_moving(struct announcer *a, struct record *r, bool is_moving)
+static void set_handover(struct announced_status *a, struct announced_entry *r, bool in_handover)
 {
-        if (r->is_moving == is_moving)
+        if (r->in_handover == in_handover)
                 return;
-        r->is_moving = is_moving;
-        r->move_ms = now(a) + MOVE_MS;
-        if (is_moving)
-                TAILQ_INSERT_TAIL(&a->moving, r, moving_link);
+        r->in_handover = in_handover;
+        r->handover_due_ms = now(a) + HANDOVER_GRACE_MS;
+        if (in_handover)
+                TAILQ_INSERT_TAIL(&a->handovers, r, handover_link);
         else
-                TAILQ_REMOVE(&a->moving, r, moving_link);
+                TAILQ_REMOVE(&a->handovers, r, handover_link);
 }
 
 /* Frees an entry. The caller must have removed the entry from the tree. */
-static void record_free(struct announcer *a, struct record *r)
+static void entry_free(struct announced_status *a, struct announced_entry *r)
 {
-        struct ref *ref;
+        struct announced_ref *ref;
 
-        set_silent(a, r, false);
-        set_moving(a, r, false);
+        set_unannounced(a, r, false);
+        set_handover(a, r, false);
         while ((ref = r->refs)) {
                 r->refs = ref->next;
                 free(ref);
@@ -255,16 +255,16 @@ static void record_free(struct announcer *a, struct record *r)
 
 /* True if the speaker on @node is known not to be alive. The check is needed because the ServiceL2Status
  * objects of a dead node stay in the API. */
-static bool is_dead(const struct announcer *a, const char *node)
+static bool speaker_is_dead(const struct announced_status *a, const char *node)
 {
-        const struct announced_speakers *said = said_of(a);
+        const struct announced_speakers *summary = speaker_summary(a);
 
-        return said && !announced_speaker_is_alive(said, node);
+        return summary && !announced_speaker_is_alive(summary, node);
 }
 
-static bool has_voice(const struct record *r)
+static bool has_alive_announcer(const struct announced_entry *r)
 {
-        const struct ref *ref = r->refs;
+        const struct announced_ref *ref = r->refs;
 
         while (ref && ref->is_dead)
                 ref = ref->next;
@@ -273,143 +273,143 @@ static bool has_voice(const struct record *r)
 
 /* Recomputes whether the Service is unannounced. Frees the entry if the Service has neither an address nor a
  * ServiceL2Status. */
-static void record_settle(struct announcer *a, struct record *r)
+static void entry_refresh(struct announced_status *a, struct announced_entry *r)
 {
-        for (struct ref *ref = r->refs; ref; ref = ref->next)
-                ref->is_dead = is_dead(a, l2status_of(ref->o)->node);
-        set_silent(a, r, r->has_address && !has_voice(r));
+        for (struct announced_ref *ref = r->refs; ref; ref = ref->next)
+                ref->is_dead = speaker_is_dead(a, l2status_of(ref->o)->node);
+        set_unannounced(a, r, r->has_address && !has_alive_announcer(r));
         if (r->has_address || r->refs)
                 return;
-        tree_remove(&a->all, &r->node);
-        record_free(a, r);
+        tree_remove(&a->entries, &r->node);
+        entry_free(a, r);
 }
 
 /* ---- scheduling and notifications ---- */
 
 /* Returns when the next EndpointSlice list for the unannounced Services is due; UINT64_MAX if none is. */
-static uint64_t look_due(const struct announcer *a)
+static uint64_t next_list_ms(const struct announced_status *a)
 {
-        uint64_t due = MIN(a->again_ms, a->stale_ms);
+        uint64_t due = MIN(a->resync_due_ms, a->stale_due_ms);
 
-        if (TAILQ_EMPTY(&a->silent) || !a->synced || a->look || !a->is_sure)
+        if (TAILQ_EMPTY(&a->unannounced) || !a->synced || a->eps_list || !a->liveness_known)
                 return UINT64_MAX;
-        return due == UINT64_MAX ? due : MAX(due, a->hold_ms);
+        return due == UINT64_MAX ? due : MAX(due, a->not_before_ms);
 }
 
-static void arm(struct announcer *a)
+static void arm_timer(struct announced_status *a)
 {
-        uint64_t at = look_due(a);
+        uint64_t at = next_list_ms(a);
 
         if (a->closing || a->stopped)
                 return;
-        if (!TAILQ_EMPTY(&a->moving))
-                at = MIN(at, TAILQ_FIRST(&a->moving)->move_ms);
+        if (!TAILQ_EMPTY(&a->handovers))
+                at = MIN(at, TAILQ_FIRST(&a->handovers)->handover_due_ms);
         if (!a->inf)
-                at = MIN(at, a->open_ms);
-        at = a->is_judging ? now(a) : MIN(at, a->parts_ms);
+                at = MIN(at, a->reopen_ms);
+        at = a->is_diagnosing ? now(a) : MIN(at, a->multi_ip_due_ms);
         if (at != UINT64_MAX)
                 timer_at(&a->timer, on_timer, at);
         else
                 (void)uv_timer_stop(&a->timer);
 }
 
-static void tell(struct announcer *a, const struct record *r)
+static void notify_changed(struct announced_status *a, const struct announced_entry *r)
 {
         if (!a->closing && !a->stopped)
-                a->conf.on_news(a->conf.ctx, r->ns, r->name);
+                a->conf.on_service_changed(a->conf.ctx, r->ns, r->name);
 }
 
-static int by_text(const void *x, const void *y)
+static int compare_strings(const void *x, const void *y)
 {
         return strcmp(*(const char *const *)x, *(const char *const *)y);
 }
 
 /* Resets the resync interval after a change, and brings a scheduled resync forward to at most @in_ms from
  * now. Without a change, Services that have a diagnosis are rechecked less and less often. */
-static void look_soon(struct announcer *a, unsigned in_ms)
+static void schedule_resync(struct announced_status *a, unsigned in_ms)
 {
-        a->gap_ms = AGAIN_MS;
-        if (a->again_ms != UINT64_MAX)
-                a->again_ms = MIN(a->again_ms, now(a) + in_ms);
-        arm(a);
+        a->resync_interval_ms = RESYNC_MIN_MS;
+        if (a->resync_due_ms != UINT64_MAX)
+                a->resync_due_ms = MIN(a->resync_due_ms, now(a) + in_ms);
+        arm_timer(a);
 }
 
 /* Stores the sorted, distinct names of the alive nodes that announce the Service in @nodes. Returns their
  * number. */
-static size_t voices_of(const struct record *r, const char *nodes[static NODES_MAX])
+static size_t collect_announcing_nodes(const struct announced_entry *r, const char *nodes[static NODES_MAX])
 {
         size_t n = 0, kept = 0;
 
-        for (const struct ref *ref = r->refs; ref && n < NODES_MAX; ref = ref->next)
+        for (const struct announced_ref *ref = r->refs; ref && n < NODES_MAX; ref = ref->next)
                 if (!ref->is_dead)
                         nodes[n++] = l2status_of(ref->o)->node;
-        qsort(nodes, n, sizeof(*nodes), by_text);
+        qsort(nodes, n, sizeof(*nodes), compare_strings);
         for (size_t i = 0; i < n; i++)
                 if (i == 0 || strcmp(nodes[i], nodes[kept - 1]) != 0)
                         nodes[kept++] = nodes[i];
         return kept;
 }
 
-static bool is_misheard(struct announcer *a, const struct announced_speakers *said, const struct record *r)
+static bool detect_lan_mismatch(struct announced_status *a, const struct announced_speakers *summary, const struct announced_entry *r)
 {
-        const struct object *o = r->has_address && r->refs && (said->n_failures > 0 || r->refs->next)
+        const struct object *o = r->has_address && r->refs && (summary->n_failures > 0 || r->refs->next)
                 ? informer_get(a->conf.services, r->ns, r->name)
                 : NULL;
         const char *nodes[NODES_MAX];
 
-        return o && announced_check_network(&a->said, service_of(o), said, nodes, voices_of(r, nodes));
+        return o && announced_check_network(&a->last_condition, service_of(o), summary, nodes, collect_announcing_nodes(r, nodes));
 }
 
 /* Called when the speaker summary may have changed: a speaker died or recovered, a self-test has a new
  * result, or an interface was added or removed. */
-static void on_speakers(void *ctx)
+static void on_speakers_changed(void *ctx)
 {
-        struct announcer *a = ctx;
-        const struct announced_speakers *said = said_of(a);
+        struct announced_status *a = ctx;
+        const struct announced_speakers *summary = speaker_summary(a);
 
-        if (!said)
+        if (!summary)
                 return;
-        TREE_FOREACH (n, &a->all) {
-                struct record *r = container_of(n, struct record, node);
-                const struct ref *ref = r->refs;
+        TREE_FOREACH (n, &a->entries) {
+                struct announced_entry *r = container_of(n, struct announced_entry, node);
+                const struct announced_ref *ref = r->refs;
 
-                while (ref && ref->is_dead == is_dead(a, l2status_of(ref->o)->node))
+                while (ref && ref->is_dead == speaker_is_dead(a, l2status_of(ref->o)->node))
                         ref = ref->next;
                 if (ref)
-                        record_settle(a, r); /* Does not free the entry, because the entry still has refs. */
-                if (ref || !a->is_sure || r->is_misheard || is_misheard(a, said, r))
-                        tell(a, r);
+                        entry_refresh(a, r); /* Does not free the entry, because the entry still has refs. */
+                if (ref || !a->liveness_known || r->has_lan_mismatch || detect_lan_mismatch(a, summary, r))
+                        notify_changed(a, r);
         }
-        a->is_sure = true;
-        find_stale(a);
-        look_soon(a, AGAIN_MS);
-        if (a->links != said->ifaces_hash && !a->stopped)
-                a->conf.on_links(a->conf.ctx);
-        a->links = said->ifaces_hash;
+        a->liveness_known = true;
+        update_stale_deadline(a);
+        schedule_resync(a, RESYNC_MIN_MS);
+        if (a->ifaces_hash != summary->ifaces_hash && !a->stopped)
+                a->conf.on_ifaces_changed(a->conf.ctx);
+        a->ifaces_hash = summary->ifaces_hash;
 }
 
-static void tell_parts(struct announcer *a)
+static void notify_multi_ip_services(struct announced_status *a)
 {
-        a->parts_ms = UINT64_MAX;
-        TREE_FOREACH (n, &a->all)
-                if (container_of(n, struct record, node)->has_several)
-                        tell(a, container_of(n, struct record, node));
+        a->multi_ip_due_ms = UINT64_MAX;
+        TREE_FOREACH (n, &a->entries)
+                if (container_of(n, struct announced_entry, node)->has_multiple_ips)
+                        notify_changed(a, container_of(n, struct announced_entry, node));
 }
 
 /* ---- diagnosing unannounced Services ---- */
 
-static int gather_silent(const struct announcer *a, struct announced_list *l, struct arena *arena)
+static int collect_unannounced(const struct announced_status *a, struct announced_list *l, struct arena *arena)
 {
-        const struct record *r;
+        const struct announced_entry *r;
         size_t n = 1;
 
-        TAILQ_FOREACH(r, &a->silent, silent_link)
+        TAILQ_FOREACH(r, &a->unannounced, unannounced_link)
         n++;
         l->known = true;
         l->v = arena_calloc(arena, n, sizeof(const struct object *));
         if (!l->v)
                 return -ENOMEM;
-        TAILQ_FOREACH(r, &a->silent, silent_link)
+        TAILQ_FOREACH(r, &a->unannounced, unannounced_link)
         {
                 const struct object *o = informer_get(a->conf.services, r->ns, r->name);
 
@@ -421,41 +421,41 @@ static int gather_silent(const struct announcer *a, struct announced_list *l, st
 
 /* Diagnoses one unannounced Service. If the diagnosis has changed, calls on_service_changed() and returns
  * true. */
-static bool judge(struct announcer *a, struct announced_context *world, struct record *r)
+static bool diagnose_entry(struct announced_status *a, struct announced_context *model, struct announced_entry *r)
 {
         const struct object *o = informer_get(a->conf.services, r->ns, r->name);
-        struct announced_result why;
+        struct announced_result diagnosis;
 
-        if (o && hash_of(service_of(o)) != r->object) {
+        if (o && hash_service(service_of(o)) != r->service_hash) {
                 /* The cached Service differs from the version last passed to announced_status_desired(). Skip
                  * it, because its status may be about to be corrected. */
                 r->is_stale = false;
-                r->object = 0; /* Makes the next announced_status_desired() call mark the entry as stale. */
+                r->service_hash = 0; /* Makes the next announced_status_desired() call mark the entry as stale. */
                 return false;
         }
         /* Too early, or out of memory. The next round tries again. */
-        if (!o || r->since_ms >= a->look_ms || now(a) < due_of(a, r) ||
-                announced_diagnose(world, service_of(o), &why) < 0)
+        if (!o || r->unannounced_since_ms >= a->list_started_ms || now(a) < grace_deadline(a, r) ||
+                announced_diagnose(model, service_of(o), &diagnosis) < 0)
                 return false;
-        r->is_passing = why.is_transient;
-        if (now(a) < due_of(a, r))
+        r->is_transient = diagnosis.is_transient;
+        if (now(a) < grace_deadline(a, r))
                 return false;
         r->is_stale = false;
-        if (r->why && strcmp(r->why->reason, why.reason) == 0 && strcmp(r->why->message, why.message) == 0)
+        if (r->diagnosis && strcmp(r->diagnosis->reason, diagnosis.reason) == 0 && strcmp(r->diagnosis->message, diagnosis.message) == 0)
                 return false;
-        if (!r->why)
-                r->why = malloc(sizeof(*r->why));
-        if (!r->why)
+        if (!r->diagnosis)
+                r->diagnosis = malloc(sizeof(*r->diagnosis));
+        if (!r->diagnosis)
                 return false;
-        *r->why = why;
-        if (!why.is_unknown)
-                log_info("nobody announces a service", F_STR("service", r->key), F_STR("reason", why.reason),
-                        F_STR("error", why.message));
-        tell(a, r);
+        *r->diagnosis = diagnosis;
+        if (!diagnosis.is_unknown)
+                log_info("nobody announces a service", F_STR("service", r->key), F_STR("reason", diagnosis.reason),
+                        F_STR("error", diagnosis.message));
+        notify_changed(a, r);
         return true;
 }
 
-static uint64_t busy_ms(void)
+static uint64_t thread_cpu_ms(void)
 {
         struct timespec t = { 0 };
 
@@ -467,145 +467,145 @@ static uint64_t busy_ms(void)
 
 /* Diagnoses entries for up to BATCH_CPU_MS. Returns 1 if entries remain for the next loop iteration,
  * otherwise 0. */
-static int judge_some(struct announcer *a, struct announced_context *world)
+static int diagnose_batch(struct announced_status *a, struct announced_context *model)
 {
-        uint64_t end_ms = busy_ms() + TURN_MS;
-        struct record *r;
+        uint64_t end_ms = thread_cpu_ms() + BATCH_CPU_MS;
+        struct announced_entry *r;
 
-        TAILQ_FOREACH(r, &a->silent, silent_link)
+        TAILQ_FOREACH(r, &a->unannounced, unannounced_link)
         {
-                if (r->judged_ms == a->look_ms)
+                if (r->diagnosed_list_ms == a->list_started_ms)
                         continue;
-                if (busy_ms() > end_ms)
+                if (thread_cpu_ms() > end_ms)
                         return 1;
-                r->judged_ms = a->look_ms;
-                a->is_news |= judge(a, world, r);
+                r->diagnosed_list_ms = a->list_started_ms;
+                a->diagnosis_changed |= diagnose_entry(a, model, r);
         }
         return 0;
 }
 
 /* Builds a cluster model from the informer caches and runs one batch on it. Each batch needs a new model,
  * because cached objects may be freed as soon as the event loop continues. */
-static int judge_with(struct announcer *a)
+static int diagnose_from_caches(struct announced_status *a)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
-        CLEANUP(announced_freep) struct announced_context *world = NULL;
+        CLEANUP(announced_freep) struct announced_context *model = NULL;
         struct announced_lists l = {
                 .ns = a->conf.ns, .lb_class = a->conf.lb_class, .now_s = (int64_t)time(NULL)
         };
-        int r = arena ? gather_silent(a, &l.services, arena) : -ENOMEM;
+        int r = arena ? collect_unannounced(a, &l.services, arena) : -ENOMEM;
 
         if (r == 0)
-                r = speakers_list(a->speakers, &l, arena);
+                r = speaker_health_collect(a->speakers, &l, arena);
         if (r == 0)
-                r = speakers_list_of(&l.pools, arena, a->conf.pools);
+                r = speaker_health_collect_informer(&l.pools, arena, a->conf.pools);
         if (r == 0)
-                r = speakers_list_of(&l.l2advs, arena, a->conf.ads(a->conf.ctx));
+                r = speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx));
         if (r == 0)
-                r = speakers_list_of(&l.endpointslices, arena, list_once_informer(a->look, 0));
+                r = speaker_health_collect_informer(&l.endpointslices, arena, list_once_informer(a->eps_list, 0));
         if (r == 0)
-                r = announced_new(&world, &l);
-        return r < 0 ? r : judge_some(a, world);
+                r = announced_new(&model, &l);
+        return r < 0 ? r : diagnose_batch(a, model);
 }
 
-static void end_look(struct announcer *a)
+static void finish_list(struct announced_status *a)
 {
         uint64_t took_ms;
 
-        list_once_close(TAKE(a->look), NULL, NULL);
+        list_once_close(TAKE(a->eps_list), NULL, NULL);
         uv_update_time(kube_loop(a->conf.kube));
-        took_ms = now(a) - a->look_ms;
-        a->again_ms = now(a) + a->gap_ms;
-        a->hold_ms = now(a) + MIN(MAX(10 * took_ms, (uint64_t)HOLD_MIN), (uint64_t)AGAIN_MS);
+        took_ms = now(a) - a->list_started_ms;
+        a->resync_due_ms = now(a) + a->resync_interval_ms;
+        a->not_before_ms = now(a) + MIN(MAX(10 * took_ms, (uint64_t)RATE_LIMIT_MIN_MS), (uint64_t)RESYNC_MIN_MS);
 }
 
-static void judge_on(struct announcer *a)
+static void continue_diagnosis(struct announced_status *a)
 {
-        a->is_judging = judge_with(a) > 0; /* If out of memory, end this round. The next round tries again. */
-        if (a->is_judging)
+        a->is_diagnosing = diagnose_from_caches(a) > 0; /* If out of memory, end this round. The next round tries again. */
+        if (a->is_diagnosing)
                 return;
-        find_stale(a);
-        a->gap_ms = a->is_news ? AGAIN_MS : MIN(2 * a->gap_ms, (uint64_t)AGAIN_MAX);
-        end_look(a);
+        update_stale_deadline(a);
+        a->resync_interval_ms = a->diagnosis_changed ? RESYNC_MIN_MS : MIN(2 * a->resync_interval_ms, (uint64_t)RESYNC_MAX_MS);
+        finish_list(a);
 }
 
-static void on_looked(void *ctx, bool ok)
+static void on_endpointslices_listed(void *ctx, bool ok)
 {
-        struct announcer *a = ctx;
+        struct announced_status *a = ctx;
         /* These lists are rare, so an earlier success says little about the current permission. Therefore a
          * success is not recorded as a grant. */
-        int code = !ok && list_once_is_unavailable(a->look, 0) ? ERR_DENIED : ERR_BUSY;
-        bool is_refused = denied_classify(a->conf.kube, &a->slices_right, code) == ERR_DENIED;
+        int code = !ok && list_once_is_unavailable(a->eps_list, 0) ? ERR_DENIED : ERR_BUSY;
+        bool is_denied = denied_classify(a->conf.kube, &a->eps_permission, code) == ERR_DENIED;
 
         if (a->closing || a->stopped)
                 return;
-        if (is_refused && !a->told_look)
+        if (is_denied && !a->logged_eps_denied)
                 log_warn(
                         "endpointslices cannot be listed: why nobody announces a service is said without them");
-        a->told_look |= is_refused;
-        a->is_news = false;
-        if (ok || is_refused)
-                judge_on(a);
+        a->logged_eps_denied |= is_denied;
+        a->diagnosis_changed = false;
+        if (ok || is_denied)
+                continue_diagnosis(a);
         else
                 /* The API server is unavailable. Keep the current conditions until the next round. */
-                end_look(a);
-        arm(a);
+                finish_list(a);
+        arm_timer(a);
 }
 
 /* Starts the narrowest EndpointSlice list that covers all unannounced Services: for one Service, one
  * namespace, or the whole cluster. */
-static int look_begin(struct announcer *a)
+static int list_endpointslices(struct announced_status *a)
 {
-        const struct record *first = TAILQ_FIRST(&a->silent), *r = TAILQ_NEXT(first, silent_link);
+        const struct announced_entry *first = TAILQ_FIRST(&a->unannounced), *r = TAILQ_NEXT(first, unannounced_link);
         CLEANUP(buf_fini) struct buf query = BUF_INIT;
-        struct list_once_spec at = { "discovery.k8s.io", "v1", first->ns, "endpointslices", endpointslice_decode, NULL };
+        struct list_once_spec target = { "discovery.k8s.io", "v1", first->ns, "endpointslices", endpointslice_decode, NULL };
 
         if (!r) {
                 buf_adds(&query, "labelSelector=kubernetes.io%2Fservice-name%3D");
                 buf_add_url(&query, first->name);
                 if (!buf_ok(&query))
                         return -ENOMEM;
-                at.query = buf_str(&query);
+                target.query = buf_str(&query);
         }
-        for (; r && at.ns; r = TAILQ_NEXT(r, silent_link))
+        for (; r && target.ns; r = TAILQ_NEXT(r, unannounced_link))
                 if (strcmp(r->ns, first->ns) != 0)
-                        at.ns = NULL;
-        a->look_ms = now(a);
-        return list_once_new(&a->look, a->conf.kube, &at, 1, LOOK_MS, on_looked, a);
+                        target.ns = NULL;
+        a->list_started_ms = now(a);
+        return list_once_new(&a->eps_list, a->conf.kube, &target, 1, LIST_TIMEOUT_MS, on_endpointslices_listed, a);
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct announcer *a = container_of(t, struct announcer, timer);
-        struct record *r;
+        struct announced_status *a = container_of(t, struct announced_status, timer);
+        struct announced_entry *r;
 
         if (a->closing || a->stopped)
                 return;
-        if (a->parts_ms <= now(a))
-                tell_parts(a);
-        if (!a->inf && now(a) >= a->open_ms && source_open(a) < 0)
-                a->open_ms = now(a) + DENIED_MS;
-        while ((r = TAILQ_FIRST(&a->moving)) && r->move_ms <= now(a)) {
-                set_moving(a, r, false);
-                tell(a, r);
+        if (a->multi_ip_due_ms <= now(a))
+                notify_multi_ip_services(a);
+        if (!a->inf && now(a) >= a->reopen_ms && open_informer(a) < 0)
+                a->reopen_ms = now(a) + DENIED_RETRY_MS;
+        while ((r = TAILQ_FIRST(&a->handovers)) && r->handover_due_ms <= now(a)) {
+                set_handover(a, r, false);
+                notify_changed(a, r);
         }
-        if (a->is_judging)
-                judge_on(a);
-        if (look_due(a) <= now(a))
+        if (a->is_diagnosing)
+                continue_diagnosis(a);
+        if (next_list_ms(a) <= now(a))
                 /* ServiceL2Status objects that arrived meanwhile may have extended the grace periods. */
-                find_stale(a);
-        if (look_due(a) <= now(a) && look_begin(a) < 0)
-                a->hold_ms = now(a) + AGAIN_MS; /* Out of memory; retry later. */
-        arm(a);
+                update_stale_deadline(a);
+        if (next_list_ms(a) <= now(a) && list_endpointslices(a) < 0)
+                a->not_before_ms = now(a) + RESYNC_MIN_MS; /* Out of memory; retry later. */
+        arm_timer(a);
 }
 
 /* ---- ServiceL2Status informer ---- */
 
-static void drop_ref(struct announcer *a, const struct object *o)
+static void drop_ref(struct announced_status *a, const struct object *o)
 {
         const struct l2status *s = l2status_of(o);
-        struct record *r = record_find(a, s->service_ns, s->service_name);
-        struct ref **at = r ? &r->refs : NULL, *ref;
+        struct announced_entry *r = entry_find(a, s->service_ns, s->service_name);
+        struct announced_ref **at = r ? &r->refs : NULL, *ref;
 
         while (at && *at && (*at)->o != o)
                 at = &(*at)->next;
@@ -615,44 +615,44 @@ static void drop_ref(struct announcer *a, const struct object *o)
         *at = ref->next;
         free(ref);
         if (r->refs)
-                set_moving(a, r, true);
-        record_settle(a, r);
+                set_handover(a, r, true);
+        entry_refresh(a, r);
 }
 
-static void add_ref(struct announcer *a, const struct object *o)
+static void add_ref(struct announced_status *a, const struct object *o)
 {
         const struct l2status *s = l2status_of(o);
-        struct record *r;
-        struct ref *ref;
+        struct announced_entry *r;
+        struct announced_ref *ref;
 
         if (s->node[0] == '\0' || s->service_name[0] == '\0')
                 return; /* The speaker writes the status in a second request. */
-        r = record_get(a, s->service_ns, s->service_name);
+        r = entry_get_or_create(a, s->service_ns, s->service_name);
         ref = r ? calloc(1, sizeof(*ref)) : NULL;
         if (!ref)
                 return; /* Out of memory: the condition will not name this node. */
         ref->o = o;
         ref->next = r->refs;
         r->refs = ref;
-        a->heard_ms = now(a);
+        a->last_l2status_ms = now(a);
         if (ref->next)
-                set_moving(a, r, true);
-        record_settle(a, r);
+                set_handover(a, r, true);
+        entry_refresh(a, r);
         if (!ref->next)
-                tell(a, r);
+                notify_changed(a, r);
 }
 
 /* Points the existing ref at the new version of a ServiceL2Status. Returns false, and does nothing, if the
  * node or the Service has changed or there is no such ref. */
-static bool swap_ref(struct announcer *a, const struct object *old, const struct object *o)
+static bool replace_ref(struct announced_status *a, const struct object *old, const struct object *o)
 {
         const struct l2status *x = l2status_of(old), *y = l2status_of(o);
-        struct record *r = record_find(a, x->service_ns, x->service_name);
+        struct announced_entry *r = entry_find(a, x->service_ns, x->service_name);
 
         if (!r || strcmp(x->node, y->node) != 0 || strcmp(x->service_ns, y->service_ns) != 0 ||
                 strcmp(x->service_name, y->service_name) != 0)
                 return false;
-        for (struct ref *ref = r->refs; ref; ref = ref->next) {
+        for (struct announced_ref *ref = r->refs; ref; ref = ref->next) {
                 if (ref->o != old)
                         continue;
                 ref->o = o;
@@ -663,45 +663,45 @@ static bool swap_ref(struct announcer *a, const struct object *old, const struct
 
 static void on_change(void *ctx, const struct object *old, const struct object *o)
 {
-        struct announcer *a = ctx;
+        struct announced_status *a = ctx;
 
-        if (a->closing || (old && o && swap_ref(a, old, o)))
+        if (a->closing || (old && o && replace_ref(a, old, o)))
                 return;
         if (o)
                 /* Add before dropping, so that an update does not look like the end of the announcement. */
                 add_ref(a, o);
         if (old)
                 drop_ref(a, old);
-        arm(a);
+        arm_timer(a);
 }
 
 static void on_synced(void *ctx)
 {
-        struct announcer *a = ctx;
+        struct announced_status *a = ctx;
 
         if (a->closing)
                 return;
         a->synced = true;
-        a->began_ms = now(a);
-        find_stale(a);
-        if (a->is_asked)
-                listen_to_speakers(a);
-        TREE_FOREACH (n, &a->all)
-                tell(a, container_of(n, struct record, node));
-        arm(a);
+        a->synced_ms = now(a);
+        update_stale_deadline(a);
+        if (a->speakers_needed)
+                start_speaker_health(a);
+        TREE_FOREACH (n, &a->entries)
+                notify_changed(a, container_of(n, struct announced_entry, node));
+        arm_timer(a);
 }
 
-static void part_closed(void *ctx)
+static void on_child_closed(void *ctx)
 {
-        struct announcer *a = ctx;
+        struct announced_status *a = ctx;
         void (*closed)(void *ctx) = a->closed;
         void *closed_ctx = a->closed_ctx;
         struct tree_node *n;
 
         if (--a->n_open > 0)
                 return;
-        while ((n = tree_pop_any(&a->all)))
-                record_free(a, container_of(n, struct record, node));
+        while ((n = tree_pop_any(&a->entries)))
+                entry_free(a, container_of(n, struct announced_entry, node));
         free(a);
         if (closed)
                 closed(closed_ctx);
@@ -713,34 +713,34 @@ static int drop_each_ref(void *ctx, const struct object *o)
         return 0;
 }
 
-static void on_state(void *ctx, bool ok, int code, const char *words)
+static void on_state(void *ctx, bool ok, int code, const char *message)
 {
-        struct announcer *a = ctx;
-        bool was_missing = a->is_missing;
+        struct announced_status *a = ctx;
+        bool was_unavailable = a->is_unavailable;
 
         if (ok || a->closing || a->synced || (code != ERR_DENIED && code != ERR_MISSING))
                 return;
         /* The same role grants access to pools. If they cannot be listed either, this 403 proves nothing. */
         if (!informer_is_synced(a->conf.pools))
-                permission_note_inconclusive(&a->right);
-        a->is_missing |= code == ERR_MISSING || permission_note_denied(&a->right, now(a));
-        a->open_ms = now(a) + (a->is_missing ? DENIED_MS : SOON_MS);
+                permission_note_inconclusive(&a->l2status_permission);
+        a->is_unavailable |= code == ERR_MISSING || permission_note_denied(&a->l2status_permission, now(a));
+        a->reopen_ms = now(a) + (a->is_unavailable ? DENIED_RETRY_MS : UNCONFIRMED_RETRY_MS);
         /* An incomplete list may have delivered objects. Drop their refs now, because closing the informer
          * frees the objects without a delete event. */
         (void)informer_each(a->inf, drop_each_ref, a);
-        informer_close(TAKE(a->inf), part_closed, a);
-        if (a->is_missing && !was_missing) {
+        informer_close(TAKE(a->inf), on_child_closed, a);
+        if (a->is_unavailable && !was_unavailable) {
                 log_warn("servicel2statuses cannot be listed: services get no condition " ANNOUNCED_CONDITION,
-                        F_STR("error", words), F_STR("mend", kube_error_hint(code)));
+                        F_STR("error", message), F_STR("mend", kube_error_hint(code)));
                 /* No speaker summary will arrive, so callers must stop waiting for one. */
-                a->conf.on_links(a->conf.ctx);
-                TREE_FOREACH (n, &a->all)
-                        tell(a, container_of(n, struct record, node));
+                a->conf.on_ifaces_changed(a->conf.ctx);
+                TREE_FOREACH (n, &a->entries)
+                        notify_changed(a, container_of(n, struct announced_entry, node));
         }
-        arm(a);
+        arm_timer(a);
 }
 
-static int source_open(struct announcer *a)
+static int open_informer(struct announced_status *a)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct informer_conf conf = { .resource = "servicel2statuses",
@@ -762,7 +762,7 @@ static int source_open(struct announcer *a)
 
 /* ---- desired condition ---- */
 
-static uint64_t hash_of(const struct service *s)
+static uint64_t hash_service(const struct service *s)
 {
         uint64_t h = fnv_text(FNV_BASIS, s->local_policy ? "1" : "0");
 
@@ -775,148 +775,148 @@ static uint64_t hash_of(const struct service *s)
 
 static const struct informer *nodes_of(void *ctx)
 {
-        const struct announcer *a = ctx;
+        const struct announced_status *a = ctx;
 
         return a->conf.nodes(a->conf.ctx);
 }
 
 /* True if the configuration prevents announcing one of the Service's addresses. A ServiceL2Status lists no
  * addresses, so it also exists when only one of two addresses is announced. */
-static bool is_in_part(struct announcer *a, const struct service *s)
+static bool is_partly_announced(struct announced_status *a, const struct service *s)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
         struct announced_lists l;
 
-        return arena && speakers_list_of(&l.pools, arena, a->conf.pools) == 0 &&
-                speakers_list_of(&l.l2advs, arena, a->conf.ads(a->conf.ctx)) == 0 &&
-                speakers_list_of(&l.nodes, arena, nodes_of(a)) == 0 && announced_check_partial(&a->said, s, &l);
+        return arena && speaker_health_collect_informer(&l.pools, arena, a->conf.pools) == 0 &&
+                speaker_health_collect_informer(&l.l2advs, arena, a->conf.l2advs(a->conf.ctx)) == 0 &&
+                speaker_health_collect_informer(&l.nodes, arena, nodes_of(a)) == 0 && announced_check_partial(&a->last_condition, s, &l);
 }
 
-static struct patch_announced announced_by_refs(
-        struct announcer *a, struct record *r, const struct service *s)
+static struct patch_announced condition_from_refs(
+        struct announced_status *a, struct announced_entry *r, const struct service *s)
 {
         const char *nodes[NODES_MAX];
-        size_t n = voices_of(r, nodes);
-        bool holds;
+        size_t n = collect_announcing_nodes(r, nodes);
+        bool is_true;
 
-        announced_format_nodes(&a->said, nodes, n);
-        r->is_misheard = announced_check_network(&a->said, s, said_of(a), nodes, n);
-        holds = !r->is_misheard && !(r->has_several && is_in_part(a, s));
-        return (struct patch_announced){ PATCH_SET, holds, a->said.reason, a->said.message };
+        announced_format_nodes(&a->last_condition, nodes, n);
+        r->has_lan_mismatch = announced_check_network(&a->last_condition, s, speaker_summary(a), nodes, n);
+        is_true = !r->has_lan_mismatch && !(r->has_multiple_ips && is_partly_announced(a, s));
+        return (struct patch_announced){ PATCH_SET, is_true, a->last_condition.reason, a->last_condition.message };
 }
 
 /* Starts tracking the speakers' health. This is deferred until a caller first needs a result, because the
  * Nodes are known by then. */
-static void listen_to_speakers(struct announcer *a)
+static void start_speaker_health(struct announced_status *a)
 {
-        const struct speakers_conf conf = {
-                .kube = a->conf.kube, .ns = a->conf.ns, .nodes = nodes_of, .on_news = on_speakers, .ctx = a
+        const struct speaker_health_conf conf = {
+                .kube = a->conf.kube, .ns = a->conf.ns, .nodes = nodes_of, .on_summary_changed = on_speakers_changed, .ctx = a
         };
 
-        a->is_asked = true;
+        a->speakers_needed = true;
         if (a->synced && !a->speakers && !a->closing && !a->stopped)
                 /* On failure, the next call tries again. */
-                a->n_open += speakers_new(&a->speakers, &conf) == 0;
+                a->n_open += speaker_health_new(&a->speakers, &conf) == 0;
 }
 
-struct patch_announced announcer_want(
-        struct announcer *a, const char *ns, const char *name, const struct service *s)
+struct patch_announced announced_status_desired(
+        struct announced_status *a, const char *ns, const char *name, const struct service *s)
 {
-        struct record *r = s ? record_get(a, ns, name) : record_find(a, ns, name);
-        struct patch_announced w = { .wish = s ? PATCH_KEEP : PATCH_REMOVE };
-        uint64_t hash = s ? hash_of(s) : 0;
+        struct announced_entry *r = s ? entry_get_or_create(a, ns, name) : entry_find(a, ns, name);
+        struct patch_announced desired = { .action = s ? PATCH_KEEP : PATCH_REMOVE };
+        uint64_t hash = s ? hash_service(s) : 0;
 
         if (!r)
-                return w;
+                return desired;
         r->has_address = s != NULL;
-        r->has_several = s && s->n_ingress > 1;
-        if (r->is_silent && r->object != hash)
-                set_stale(a, r);
-        r->object = hash;
-        record_settle(a, r); /* May free the entry if @s is NULL. */
+        r->has_multiple_ips = s && s->n_ingress > 1;
+        if (r->is_unannounced && r->service_hash != hash)
+                mark_stale(a, r);
+        r->service_hash = hash;
+        entry_refresh(a, r); /* May free the entry if @s is NULL. */
         if (!s)
-                return w;
-        listen_to_speakers(a);
-        if ((a->is_missing && !a->synced) || (r->why && r->why->is_unknown))
-                w.wish = PATCH_REMOVE;
-        else if (a->is_sure && has_voice(r) && !r->is_moving)
-                w = announced_by_refs(a, r, s);
-        else if (a->is_sure && !has_voice(r) && r->why)
-                w = (struct patch_announced){ PATCH_SET, false, r->why->reason, r->why->message };
-        arm(a);
-        return w;
+                return desired;
+        start_speaker_health(a);
+        if ((a->is_unavailable && !a->synced) || (r->diagnosis && r->diagnosis->is_unknown))
+                desired.action = PATCH_REMOVE;
+        else if (a->liveness_known && has_alive_announcer(r) && !r->in_handover)
+                desired = condition_from_refs(a, r, s);
+        else if (a->liveness_known && !has_alive_announcer(r) && r->diagnosis)
+                desired = (struct patch_announced){ PATCH_SET, false, r->diagnosis->reason, r->diagnosis->message };
+        arm_timer(a);
+        return desired;
 }
 
-const struct announced_speakers *announcer_speakers(struct announcer *a)
+const struct announced_speakers *announced_status_speakers(struct announced_status *a)
 {
-        listen_to_speakers(a);
-        return said_of(a);
+        start_speaker_health(a);
+        return speaker_summary(a);
 }
 
-bool announcer_is_asking(const struct announcer *a)
+bool announced_status_speakers_pending(const struct announced_status *a)
 {
-        return !said_of(a) && (a->synced || !a->is_missing);
+        return !speaker_summary(a) && (a->synced || !a->is_unavailable);
 }
 
-void announcer_touch(struct announcer *a, bool config)
+void announced_status_mark_dirty(struct announced_status *a, bool config_changed)
 {
-        a->parts_ms = MIN(a->parts_ms, now(a) + SILENCE_MS);
+        a->multi_ip_due_ms = MIN(a->multi_ip_due_ms, now(a) + UNANNOUNCED_GRACE_MS);
         if (a->speakers)
-                speakers_touch(a->speakers);
-        look_soon(a, config ? SILENCE_MS : AGAIN_MS);
+                speaker_health_mark_dirty(a->speakers);
+        schedule_resync(a, config_changed ? UNANNOUNCED_GRACE_MS : RESYNC_MIN_MS);
 }
 
 /* ---- lifecycle ---- */
 
-int announcer_new(struct announcer **ret, const struct announcer_conf *conf)
+int announced_status_new(struct announced_status **ret, const struct announced_status_conf *conf)
 {
-        struct announcer *a = calloc(1, sizeof(*a));
+        struct announced_status *a = calloc(1, sizeof(*a));
         int r;
 
         if (!a)
                 return -ENOMEM;
         a->conf = *conf;
-        a->gap_ms = AGAIN_MS;
-        a->again_ms = a->stale_ms = a->parts_ms = UINT64_MAX;
-        TAILQ_INIT(&a->silent);
-        TAILQ_INIT(&a->moving);
+        a->resync_interval_ms = RESYNC_MIN_MS;
+        a->resync_due_ms = a->stale_due_ms = a->multi_ip_due_ms = UINT64_MAX;
+        TAILQ_INIT(&a->unannounced);
+        TAILQ_INIT(&a->handovers);
         r = uv_timer_init(kube_loop(conf->kube), &a->timer);
         if (r < 0) {
                 free(a);
                 return r;
         }
         a->n_open = 1;
-        r = source_open(a);
+        r = open_informer(a);
         if (r < 0) {
-                announcer_close(a, NULL, NULL); /* Frees the object asynchronously. */
+                announced_status_close(a, NULL, NULL); /* Frees the object asynchronously. */
                 return r;
         }
         *ret = a;
         return 0;
 }
 
-void announcer_stop(struct announcer *a)
+void announced_status_stop(struct announced_status *a)
 {
         a->stopped = true;
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        part_closed(container_of(h, struct announcer, timer));
+        on_child_closed(container_of(h, struct announced_status, timer));
 }
 
-void announcer_close(struct announcer *a, void (*closed)(void *ctx), void *ctx)
+void announced_status_close(struct announced_status *a, void (*closed)(void *ctx), void *ctx)
 {
         if (a->closing)
                 return;
         a->closing = true;
         a->closed = closed;
         a->closed_ctx = ctx;
-        if (a->look)
-                list_once_close(TAKE(a->look), NULL, NULL);
+        if (a->eps_list)
+                list_once_close(TAKE(a->eps_list), NULL, NULL);
         if (a->inf)
-                informer_close(TAKE(a->inf), part_closed, a);
+                informer_close(TAKE(a->inf), on_child_closed, a);
         if (a->speakers)
-                speakers_close(TAKE(a->speakers), part_closed, a);
+                speaker_health_close(TAKE(a->speakers), on_child_closed, a);
         uv_close((uv_handle_t *)&a->timer, on_timer_closed);
 }

@@ -18,38 +18,38 @@
 #include "common/kube/informer.h"
 #include "controller/status/patch.h"
 
-struct announcer;
+struct announced_status;
 
 /* All pointers are borrowed and must stay valid until the @closed callback has run. */
-struct announcer_conf {
+struct announced_status_conf {
         struct kube *kube;
         const char *ns, *lb_class;
         const struct informer *pools, *services;
         /* Return the L2Advertisement and Node informers, or NULL while those objects are not available. */
-        const struct informer *(*ads)(void *ctx), *(*nodes)(void *ctx);
+        const struct informer *(*l2advs)(void *ctx), *(*nodes)(void *ctx);
         /* Called when announced_status_desired() may return a different condition for this Service. */
-        void (*on_news)(void *ctx, const char *ns, const char *name);
+        void (*on_service_changed)(void *ctx, const char *ns, const char *name);
         /* Called when the interfaces listed by announced_status_speakers() have changed. */
-        void (*on_links)(void *ctx);
+        void (*on_ifaces_changed)(void *ctx);
         void *ctx;
 };
 
-int announcer_new(struct announcer **ret, const struct announcer_conf *conf) MUST_CHECK;
-void announcer_stop(struct announcer *a); /* Stops new diagnoses and further change notifications. */
+int announced_status_new(struct announced_status **ret, const struct announced_status_conf *conf) MUST_CHECK;
+void announced_status_stop(struct announced_status *a); /* Stops new diagnoses and further change notifications. */
 /* Closes asynchronously, then calls @closed. */
-void announcer_close(struct announcer *a, void (*closed)(void *ctx), void *ctx);
+void announced_status_close(struct announced_status *a, void (*closed)(void *ctx), void *ctx);
 
 /* Returns the desired condition of the Service @ns/@name. Pass NULL for @s if the Service is deleted, has no
  * address, or is not handled by this controller. The returned strings are valid until the next call. */
-struct patch_announced announcer_want(
-        struct announcer *a, const char *ns, const char *name, const struct service *s);
+struct patch_announced announced_status_desired(
+        struct announced_status *a, const char *ns, const char *name, const struct service *s);
 /* Returns the summary of the speakers' reports, built from the objects that RBAC allows reading. Returns NULL
  * if no summary is available. */
-const struct announced_speakers *announcer_speakers(struct announcer *a);
+const struct announced_speakers *announced_status_speakers(struct announced_status *a);
 /* True if the summary of the speakers' reports is not available yet but is expected. on_ifaces_changed() is
  * called when the wait ends. */
-bool announcer_is_asking(const struct announcer *a);
+bool announced_status_speakers_pending(const struct announced_status *a);
 /* Call when Nodes, pools or L2Advertisements have changed, because the diagnoses may then be out of date.
  * @config_changed is true if a pool or an L2Advertisement changed in more than its status; the next diagnosis
  * then runs sooner. */
-void announcer_touch(struct announcer *a, bool config);
+void announced_status_mark_dirty(struct announced_status *a, bool config_changed);

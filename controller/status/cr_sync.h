@@ -19,9 +19,9 @@
 
 struct buf;
 struct events;
-struct keeper;
+struct cr_sync;
 
-struct keeper_conf { /* All pointers are borrowed and must stay valid until the @closed callback has run. */
+struct cr_sync_conf { /* All pointers are borrowed and must stay valid until the @closed callback has run. */
         struct kube *kube;
         struct writer *writer;
         const char *ns;
@@ -32,19 +32,19 @@ struct keeper_conf { /* All pointers are borrowed and must stay valid until the 
         /* Compares the status of @o with the desired status. If they differ, appends a merge patch to @body
          * and returns true. @extended is false if the installed CRD is upstream MetalLB's, which lacks the
          * extended fields. Called whenever the object is due for a reconcile. */
-        bool (*differs)(void *ctx, const struct object *o, bool extended, struct buf *body);
+        bool (*build_patch)(void *ctx, const struct object *o, bool extended, struct buf *body);
         /* Called after each batch of reconciles, in the same loop iteration. May be NULL. */
-        void (*on_round)(void *ctx);
+        void (*on_batch_done)(void *ctx);
         void *ctx;
         /* Interval for reverting repeated drift and for retrying a rejected write; 0 means one minute. */
-        unsigned again_ms;
+        unsigned retry_ms;
 };
 
-int keeper_new(struct keeper **ret, const struct keeper_conf *conf) MUST_CHECK;
-void keeper_stop(struct keeper *k); /* Stops sending writes. Call this before closing the writer. */
+int cr_sync_new(struct cr_sync **ret, const struct cr_sync_conf *conf) MUST_CHECK;
+void cr_sync_stop(struct cr_sync *k); /* Stops sending writes. Call this before closing the writer. */
 /* Closes asynchronously. Close the writer first, because all writer jobs must have completed. */
-void keeper_close(struct keeper *k, void (*closed)(void *ctx), void *ctx);
+void cr_sync_close(struct cr_sync *k, void (*closed)(void *ctx), void *ctx);
 
 /* Enqueues an object that was created, updated or deleted. Set @desired_changed if its desired status may
  * have changed as well. */
-void keeper_touch(struct keeper *k, const char *name, bool wanted);
+void cr_sync_enqueue(struct cr_sync *k, const char *name, bool desired_changed);

@@ -14,42 +14,42 @@
 #include "controller/status/cr_sync.h"
 #include "controller/status/patch.h"
 
-struct fault { /* The problem last logged for an L2Advertisement, or for a pool that is not advertised. */
+struct logged_problem { /* The problem last logged for an L2Advertisement, or for a pool that is not advertised. */
         struct tree_node node;
         uint64_t hash; /* Hash of the message. */
         char key[]; /* "ad/NAME" or "pool/NAME" */
 };
 
-struct adstatus {
-        struct adstatus_conf conf;
-        struct keeper *keeper;
-        struct tree faults;
+struct l2adv_status {
+        struct l2adv_status_conf conf;
+        struct cr_sync *sync;
+        struct tree problems;
         /* Cached objects for the current batch; snapshot.pools is NULL until the snapshot is built. */
-        struct diagnose_l2adv_input world;
-        bool is_asking; /* In the current batch, the nodes' interfaces are not known yet. */
+        struct diagnose_l2adv_input snapshot;
+        bool speakers_pending; /* In the current batch, the nodes' interfaces are not known yet. */
         /* Result of l2adv_status_enqueue_with_ifaces(): at least one L2Advertisement names interfaces. */
-        bool is_linked;
+        bool any_names_ifaces;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
 /* ---- cache snapshot ---- */
 
-static int by_name(const void *a, const void *b)
+static int compare_names(const void *a, const void *b)
 {
         const struct object *x = *(const struct object *const *)a, *y = *(const struct object *const *)b;
 
         return strcmp(x->name, y->name);
 }
 
-struct list {
+struct l2adv_object_array {
         const struct object **v;
         size_t n;
 };
 
 static int add_object(void *ctx, const struct object *o)
 {
-        struct list *l = ctx;
+        struct l2adv_object_array *l = ctx;
 
         l->v[l->n++] = o;
         return 0;
@@ -57,45 +57,45 @@ static int add_object(void *ctx, const struct object *o)
 
 /* Returns an array of all objects of @inf, sorted by name; the array is empty if @inf is NULL. The caller
  * frees the array. Returns NULL if out of memory. */
-static const struct object **gather(const struct informer *inf, size_t *n)
+static const struct object **collect_sorted(const struct informer *inf, size_t *n)
 {
-        size_t room = inf ? informer_count(inf) : 0;
-        struct list l = { .v = calloc(room + 1, sizeof(const struct object *)) };
+        size_t capacity = inf ? informer_count(inf) : 0;
+        struct l2adv_object_array l = { .v = calloc(capacity + 1, sizeof(const struct object *)) };
 
         if (l.v && inf)
                 (void)informer_each(inf, add_object, &l); /* add_object() never fails. */
         if (l.n > 1)
-                qsort(l.v, l.n, sizeof(*l.v), by_name);
+                qsort(l.v, l.n, sizeof(*l.v), compare_names);
         *n = l.n;
         return l.v;
 }
 
-void adstatus_end_round(struct adstatus *s)
+void l2adv_status_end_batch(struct l2adv_status *s)
 {
-        free(s->world.pools);
-        free(s->world.l2advs);
-        free(s->world.nodes);
-        s->world = (struct diagnose_l2adv_input){ .pools = NULL };
+        free(s->snapshot.pools);
+        free(s->snapshot.l2advs);
+        free(s->snapshot.nodes);
+        s->snapshot = (struct diagnose_l2adv_input){ .pools = NULL };
 }
 
 /* Returns the snapshot of the current batch, which is built and sorted on first use. Returns NULL if out of
  * memory. */
-static const struct diagnose_l2adv_input *world_of(struct adstatus *s)
+static const struct diagnose_l2adv_input *get_snapshot(struct l2adv_status *s)
 {
         const struct informer *nodes = s->conf.nodes(s->conf.ctx);
-        struct diagnose_l2adv_input *w = &s->world;
+        struct diagnose_l2adv_input *w = &s->snapshot;
 
         if (w->pools)
                 return w;
         w->nodes_known = nodes != NULL;
-        w->speakers = s->conf.said(s->conf.ctx);
-        s->is_asking = !w->speakers && s->conf.is_asking(s->conf.ctx);
-        w->pools = gather(s->conf.pools, &w->n_pools);
-        w->l2advs = gather(s->conf.ads(s->conf.ctx), &w->n_l2advs);
-        w->nodes = gather(nodes, &w->n_nodes);
+        w->speakers = s->conf.speakers(s->conf.ctx);
+        s->speakers_pending = !w->speakers && s->conf.speakers_pending(s->conf.ctx);
+        w->pools = collect_sorted(s->conf.pools, &w->n_pools);
+        w->l2advs = collect_sorted(s->conf.l2advs(s->conf.ctx), &w->n_l2advs);
+        w->nodes = collect_sorted(nodes, &w->n_nodes);
         if (w->pools && w->l2advs && w->nodes)
                 return w;
-        adstatus_end_round(s);
+        l2adv_status_end_batch(s);
         return NULL;
 }
 
@@ -106,41 +106,41 @@ static int find_service(void *ctx, const struct object *o)
         return service_of(o)->is_load_balancer && selector_list_matches(*l, &o->labels);
 }
 
-bool adstatus_finds_service(const struct adstatus *s, const struct selector_list *selectors)
+bool l2adv_status_any_service_matches(const struct l2adv_status *s, const struct selector_list *selectors)
 {
         return informer_each(s->conf.services, find_service, &selectors) != 0;
 }
 
 /* ---- logging and events ---- */
 
-static int fault_key_cmp(const void *key, struct tree_node *n)
+static int problem_key_cmp(const void *key, struct tree_node *n)
 {
-        return strcmp(key, container_of(n, struct fault, node)->key);
+        return strcmp(key, container_of(n, struct logged_problem, node)->key);
 }
 
-static int fault_cmp(struct tree_node *a, struct tree_node *b)
+static int problem_cmp(struct tree_node *a, struct tree_node *b)
 {
-        return fault_key_cmp(container_of(a, struct fault, node)->key, b);
+        return problem_key_cmp(container_of(a, struct logged_problem, node)->key, b);
 }
 
 /* Remembers @v as the latest result for the object. Returns true if @v is a problem that differs from the
  * last one logged. */
-static bool is_news(struct adstatus *s, const char *kind, const char *name, const struct diagnose_l2adv_result *v)
+static bool is_new_problem(struct l2adv_status *s, const char *kind, const char *name, const struct diagnose_l2adv_result *v)
 {
         CLEANUP(buf_fini) struct buf key = BUF_INIT;
         uint64_t hash = fnv_text(FNV_BASIS, v->message);
         struct tree_node *n;
-        struct fault *f;
-        bool news;
+        struct logged_problem *f;
+        bool is_new;
 
         buf_addf(&key, "%s/%s", kind, name);
         if (!buf_ok(&key))
                 return false;
-        n = tree_find(&s->faults, buf_str(&key), fault_key_cmp);
-        f = n ? container_of(n, struct fault, node) : NULL;
+        n = tree_find(&s->problems, buf_str(&key), problem_key_cmp);
+        f = n ? container_of(n, struct logged_problem, node) : NULL;
         if (v->ok) {
                 if (f)
-                        tree_remove(&s->faults, &f->node);
+                        tree_remove(&s->problems, &f->node);
                 free(f);
                 return false;
         }
@@ -150,48 +150,48 @@ static bool is_news(struct adstatus *s, const char *kind, const char *name, cons
                         return false; /* Out of memory. The next reconcile tries again. */
                 memcpy(f->key, key.p, key.len + 1);
                 /* Cannot fail: the key is not in the tree. */
-                (void)tree_insert(&s->faults, &f->node, fault_cmp);
+                (void)tree_insert(&s->problems, &f->node, problem_cmp);
         }
-        news = f->hash != hash;
+        is_new = f->hash != hash;
         f->hash = hash;
-        return news;
+        return is_new;
 }
 
 /* Forgets the logged problems of objects that have been deleted. */
-static void forget_gone(struct adstatus *s)
+static void forget_deleted(struct l2adv_status *s)
 {
-        const struct informer *ads = s->conf.ads(s->conf.ctx);
+        const struct informer *l2advs = s->conf.l2advs(s->conf.ctx);
         struct tree_node *n, *next;
 
-        for (n = tree_first(&s->faults); n; n = next) {
-                struct fault *f = container_of(n, struct fault, node);
+        for (n = tree_first(&s->problems); n; n = next) {
+                struct logged_problem *f = container_of(n, struct logged_problem, node);
                 bool is_pool = strncmp(f->key, "pool/", 5) == 0;
-                const struct informer *inf = is_pool ? s->conf.pools : ads;
+                const struct informer *inf = is_pool ? s->conf.pools : l2advs;
 
                 next = tree_next(n);
                 if (!inf || informer_get(inf, s->conf.ns, strchr(f->key, '/') + 1))
                         continue;
-                tree_remove(&s->faults, n);
+                tree_remove(&s->problems, n);
                 free(f);
         }
 }
 
-static void say(struct adstatus *s, const struct l2adv *l, const struct diagnose_l2adv_result *v)
+static void report_problem(struct l2adv_status *s, const struct l2adv *l, const struct diagnose_l2adv_result *v)
 {
-        const struct event_object on = { "metallb.io/v1beta1", "L2Advertisement", s->conf.ns, l->meta.name,
+        const struct event_object involved = { "metallb.io/v1beta1", "L2Advertisement", s->conf.ns, l->meta.name,
                 l->meta.uid };
-        const struct condition *there = condition_get(&l->conditions, CONDITION_EFFECTIVE);
+        const struct condition *current = condition_get(&l->conditions, PATCH_CONDITION_EFFECTIVE);
 
-        if (!is_news(s, "ad", l->meta.name, v))
+        if (!is_new_problem(s, "ad", l->meta.name, v))
                 return;
         log_warn("not all of an L2Advertisement has an effect", F_STR("advertisement", l->meta.name),
                 F_STR("reason", v->reason), F_STR("error", v->message));
-        if (l2adv_config_error(l) && (!there || strncmp(there->message, v->message, strlen(v->message)) != 0))
-                events_record(s->conf.events, &on, EVENT_WARNING, v->reason, "%s", v->message);
+        if (l2adv_config_error(l) && (!current || strncmp(current->message, v->message, strlen(v->message)) != 0))
+                events_record(s->conf.events, &involved, EVENT_WARNING, v->reason, "%s", v->message);
 }
 
 /* True if an L2Advertisement that selects @pool names interfaces. */
-static bool is_by_link(const struct diagnose_l2adv_input *w, const struct pool *pool)
+static bool pool_depends_on_ifaces(const struct diagnose_l2adv_input *w, const struct pool *pool)
 {
         for (size_t i = 0; i < w->n_l2advs; i++)
                 if (l2adv_of(w->l2advs[i])->interfaces.n > 0 && l2adv_selects_pool(l2adv_of(w->l2advs[i]), &pool->meta))
@@ -199,14 +199,14 @@ static bool is_by_link(const struct diagnose_l2adv_input *w, const struct pool *
         return false;
 }
 
-bool adstatus_judge_pool(struct adstatus *s, const struct pool *pool, struct diagnose_l2adv_result *ret)
+bool l2adv_status_evaluate_pool(struct l2adv_status *s, const struct pool *pool, struct diagnose_l2adv_result *ret)
 {
-        const struct diagnose_l2adv_input *w = s->conf.ads(s->conf.ctx) ? world_of(s) : NULL;
+        const struct diagnose_l2adv_input *w = s->conf.l2advs(s->conf.ctx) ? get_snapshot(s) : NULL;
 
-        if (!w || (s->is_asking && is_by_link(w, pool)))
+        if (!w || (s->speakers_pending && pool_depends_on_ifaces(w, pool)))
                 return false;
         diagnose_l2adv_pool(ret, w, pool);
-        if (is_news(s, "pool", pool->meta.name, ret))
+        if (is_new_problem(s, "pool", pool->meta.name, ret))
                 log_warn("nobody answers for the addresses of a pool", F_STR("pool", pool->meta.name),
                         F_STR("error", ret->message));
         return true;
@@ -214,117 +214,117 @@ bool adstatus_judge_pool(struct adstatus *s, const struct pool *pool, struct dia
 
 /* ---- desired status ---- */
 
-static const struct object *cached(void *ctx, const char *name)
+static const struct object *find_cached(void *ctx, const char *name)
 {
-        const struct adstatus *s = ctx;
-        const struct informer *ads = s->conf.ads(s->conf.ctx);
+        const struct l2adv_status *s = ctx;
+        const struct informer *l2advs = s->conf.l2advs(s->conf.ctx);
 
-        return ads ? informer_get(ads, s->conf.ns, name) : NULL;
+        return l2advs ? informer_get(l2advs, s->conf.ns, name) : NULL;
 }
 
-static bool differs(void *ctx, const struct object *o, bool extended, struct buf *body)
+static bool build_patch(void *ctx, const struct object *o, bool extended, struct buf *body)
 {
-        struct adstatus *s = ctx;
+        struct l2adv_status *s = ctx;
         const struct l2adv *l = l2adv_of(o);
-        const struct diagnose_l2adv_input *w = world_of(s);
-        const char *mistake = l2adv_config_error(l);
-        struct patch_condition want[2];
+        const struct diagnose_l2adv_input *w = get_snapshot(s);
+        const char *spec_error = l2adv_config_error(l);
+        struct patch_condition desired[2];
         struct diagnose_l2adv_result v;
         uv_timeval64_t wall = { 0 };
 
-        if (!w || (s->is_asking && l->interfaces.n > 0))
+        if (!w || (s->speakers_pending && l->interfaces.n > 0))
                 /* l2adv_status_enqueue_with_ifaces() enqueues the object again once the interfaces are
                  * known. */
                 return false;
         diagnose_l2adv(&v, w, l);
-        say(s, l, &v);
-        if (!l->error && l->service_selectors.n > 0 && !adstatus_finds_service(s, &l->service_selectors))
+        report_problem(s, l, &v);
+        if (!l->error && l->service_selectors.n > 0 && !l2adv_status_any_service_matches(s, &l->service_selectors))
                 diagnose_l2adv_add_unmatched(&v, &(struct diagnose_l2adv_unmatched){ .service_selectors = true });
-        want[0] = (struct patch_condition){ CONDITION_VALID, !mistake, mistake ? "InvalidSpec" : "Valid",
-                mistake ? mistake : "" };
-        want[1] = (struct patch_condition){ CONDITION_EFFECTIVE, v.ok, v.reason, v.message };
-        if (!extended || !patch_conditions_differ(&l->conditions, l->meta.generation, want, ARRAY_LEN(want)))
+        desired[0] = (struct patch_condition){ PATCH_CONDITION_VALID, !spec_error, spec_error ? "InvalidSpec" : "Valid",
+                spec_error ? spec_error : "" };
+        desired[1] = (struct patch_condition){ PATCH_CONDITION_EFFECTIVE, v.ok, v.reason, v.message };
+        if (!extended || !patch_conditions_differ(&l->conditions, l->meta.generation, desired, ARRAY_LEN(desired)))
                 return false;
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
-        patch_l2adv(body, l, want, ARRAY_LEN(want), wall.tv_sec);
+        patch_l2adv(body, l, desired, ARRAY_LEN(desired), wall.tv_sec);
         return true;
 }
 
 /* ---- enqueueing and lifecycle ---- */
 
-void adstatus_touch(struct adstatus *s, const char *name, bool wanted)
+void l2adv_status_enqueue(struct l2adv_status *s, const char *name, bool desired_changed)
 {
-        forget_gone(s);
-        keeper_touch(s->keeper, name, wanted);
+        forget_deleted(s);
+        cr_sync_enqueue(s->sync, name, desired_changed);
 }
 
-static int touch_one(void *ctx, const struct object *o)
+static int enqueue_one(void *ctx, const struct object *o)
 {
-        keeper_touch(((struct adstatus *)ctx)->keeper, o->name, true);
+        cr_sync_enqueue(((struct l2adv_status *)ctx)->sync, o->name, true);
         return 0;
 }
 
-static void on_round(void *ctx)
+static void on_batch_done(void *ctx)
 {
-        adstatus_end_round(ctx);
+        l2adv_status_end_batch(ctx);
 }
 
-static int touch_selecting(void *ctx, const struct object *o)
+static int enqueue_if_has_selectors(void *ctx, const struct object *o)
 {
-        return l2adv_of(o)->service_selectors.n > 0 ? touch_one(ctx, o) : 0;
+        return l2adv_of(o)->service_selectors.n > 0 ? enqueue_one(ctx, o) : 0;
 }
 
-void adstatus_touch_selecting(struct adstatus *s)
+void l2adv_status_enqueue_with_selectors(struct l2adv_status *s)
 {
-        const struct informer *ads = s->conf.ads(s->conf.ctx);
+        const struct informer *l2advs = s->conf.l2advs(s->conf.ctx);
 
-        if (ads)
-                (void)informer_each(ads, touch_selecting, s); /* The callback never fails. */
+        if (l2advs)
+                (void)informer_each(l2advs, enqueue_if_has_selectors, s); /* The callback never fails. */
 }
 
-static int touch_linked(void *ctx, const struct object *o)
+static int enqueue_if_names_ifaces(void *ctx, const struct object *o)
 {
-        struct adstatus *s = ctx;
+        struct l2adv_status *s = ctx;
 
         if (l2adv_of(o)->interfaces.n == 0)
                 return 0;
-        s->is_linked = true;
-        return touch_one(s, o);
+        s->any_names_ifaces = true;
+        return enqueue_one(s, o);
 }
 
-bool adstatus_touch_links(struct adstatus *s)
+bool l2adv_status_enqueue_with_ifaces(struct l2adv_status *s)
 {
-        const struct informer *ads = s->conf.ads(s->conf.ctx);
+        const struct informer *l2advs = s->conf.l2advs(s->conf.ctx);
 
-        s->is_linked = false;
-        if (ads)
-                (void)informer_each(ads, touch_linked, s); /* The callback never fails. */
-        return s->is_linked;
+        s->any_names_ifaces = false;
+        if (l2advs)
+                (void)informer_each(l2advs, enqueue_if_names_ifaces, s); /* The callback never fails. */
+        return s->any_names_ifaces;
 }
 
-void adstatus_touch_all(struct adstatus *s)
+void l2adv_status_enqueue_all(struct l2adv_status *s)
 {
-        const struct informer *ads = s->conf.ads(s->conf.ctx);
+        const struct informer *l2advs = s->conf.l2advs(s->conf.ctx);
 
-        forget_gone(s);
-        if (ads)
-                (void)informer_each(ads, touch_one, s); /* The callback never fails. */
+        forget_deleted(s);
+        if (l2advs)
+                (void)informer_each(l2advs, enqueue_one, s); /* The callback never fails. */
 }
 
-int adstatus_new(struct adstatus **ret, const struct adstatus_conf *conf)
+int l2adv_status_new(struct l2adv_status **ret, const struct l2adv_status_conf *conf)
 {
-        struct adstatus *s = calloc(1, sizeof(*s));
-        const struct keeper_conf keeper_conf = { .kube = conf->kube,
+        struct l2adv_status *s = calloc(1, sizeof(*s));
+        const struct cr_sync_conf sync_conf = { .kube = conf->kube,
                 .writer = conf->writer,
                 .ns = conf->ns,
                 .resource = "l2advertisements",
                 .kind = "L2Advertisement",
                 .events = conf->events,
-                .find = cached,
-                .differs = differs,
-                .on_round = on_round,
+                .find = find_cached,
+                .build_patch = build_patch,
+                .on_batch_done = on_batch_done,
                 .ctx = s };
-        int r = s ? keeper_new(&s->keeper, &keeper_conf) : -ENOMEM;
+        int r = s ? cr_sync_new(&s->sync, &sync_conf) : -ENOMEM;
 
         if (r < 0) {
                 free(s);
@@ -335,29 +335,29 @@ int adstatus_new(struct adstatus **ret, const struct adstatus_conf *conf)
         return 0;
 }
 
-static void on_keeper_closed(void *ctx)
+static void on_sync_closed(void *ctx)
 {
-        struct adstatus *s = ctx;
+        struct l2adv_status *s = ctx;
         void (*closed)(void *ctx) = s->closed;
         void *closed_ctx = s->closed_ctx;
         struct tree_node *n;
 
-        while ((n = tree_pop_any(&s->faults)))
-                free(container_of(n, struct fault, node));
+        while ((n = tree_pop_any(&s->problems)))
+                free(container_of(n, struct logged_problem, node));
         free(s);
         closed(closed_ctx);
 }
 
-void adstatus_stop(struct adstatus *s)
+void l2adv_status_stop(struct l2adv_status *s)
 {
-        keeper_stop(s->keeper);
+        cr_sync_stop(s->sync);
 }
 
-void adstatus_close(struct adstatus *s, void (*closed)(void *ctx), void *ctx)
+void l2adv_status_close(struct l2adv_status *s, void (*closed)(void *ctx), void *ctx)
 {
         if (s->closed)
                 return;
         s->closed = closed;
         s->closed_ctx = ctx;
-        keeper_close(s->keeper, on_keeper_closed, s);
+        cr_sync_close(s->sync, on_sync_closed, s);
 }

@@ -10,48 +10,48 @@
 #include "common/kube/informer.h"
 #include "controller/status/writer.h"
 
-struct adstatus;
+struct l2adv_status;
 
-struct adstatus_conf { /* All pointers are borrowed and must stay valid until the @closed callback has run. */
+struct l2adv_status_conf { /* All pointers are borrowed and must stay valid until the @closed callback has run. */
         struct kube *kube;
         struct writer *writer;
         struct events *events;
         const char *ns;
         /* Return the L2Advertisement and Node informers, or NULL while those objects are not available. */
-        const struct informer *(*ads)(void *ctx), *(*nodes)(void *ctx);
+        const struct informer *(*l2advs)(void *ctx), *(*nodes)(void *ctx);
         /* Returns the summary of the speakers' reports, or NULL if it is not available. */
-        const struct announced_speakers *(*said)(void *ctx);
+        const struct announced_speakers *(*speakers)(void *ctx);
         /* Returns true while the speaker summary is still expected. Conditions that depend on interfaces are
          * not written during that time. */
-        bool (*is_asking)(void *ctx);
+        bool (*speakers_pending)(void *ctx);
         const struct informer *pools, *services;
         void *ctx;
 };
 
-int adstatus_new(struct adstatus **ret, const struct adstatus_conf *conf) MUST_CHECK;
+int l2adv_status_new(struct l2adv_status **ret, const struct l2adv_status_conf *conf) MUST_CHECK;
 /* Shut down in this order: l2adv_status_stop(), close the writer, then l2adv_status_close(). The close is
  * asynchronous and requires that all writer jobs have completed. */
-void adstatus_stop(struct adstatus *s); /* See cr_sync_stop(). */
-void adstatus_close(struct adstatus *s, void (*closed)(void *ctx), void *ctx);
+void l2adv_status_stop(struct l2adv_status *s); /* See cr_sync_stop(). */
+void l2adv_status_close(struct l2adv_status *s, void (*closed)(void *ctx), void *ctx);
 
 /* Enqueues an L2Advertisement that was created, updated or deleted. Set @desired_changed if more than its
  * status changed. */
-void adstatus_touch(struct adstatus *s, const char *name, bool wanted);
+void l2adv_status_enqueue(struct l2adv_status *s, const char *name, bool desired_changed);
 /* Enqueues the L2Advertisements that have serviceSelectors. Call when a Service was created, deleted or
  * relabeled. */
-void adstatus_touch_selecting(struct adstatus *s);
+void l2adv_status_enqueue_with_selectors(struct l2adv_status *s);
 /* Enqueues the L2Advertisements that name interfaces, and returns true if there are any. Call when the
  * interfaces of a node have changed. */
-bool adstatus_touch_links(struct adstatus *s);
+bool l2adv_status_enqueue_with_ifaces(struct l2adv_status *s);
 /* Enqueues all L2Advertisements. Call when a pool or a Node was created, deleted or relabeled. */
-void adstatus_touch_all(struct adstatus *s);
+void l2adv_status_enqueue_all(struct l2adv_status *s);
 
 /* True if at least one existing Service of type LoadBalancer matches @selectors. */
-bool adstatus_finds_service(const struct adstatus *s, const struct selector_list *selectors);
+bool l2adv_status_any_service_matches(const struct l2adv_status *s, const struct selector_list *selectors);
 
 /* Evaluates whether any node will announce the addresses of @pool, and logs a negative result once. Returns
  * false, without setting @ret, if the result cannot be determined yet. */
-bool adstatus_judge_pool(struct adstatus *s, const struct pool *pool, struct diagnose_l2adv_result *ret);
+bool l2adv_status_evaluate_pool(struct l2adv_status *s, const struct pool *pool, struct diagnose_l2adv_result *ret);
 /* Frees the snapshot that l2adv_status_evaluate_pool() builds. Call after one or more evaluations, before
  * returning to the event loop. */
-void adstatus_end_round(struct adstatus *s);
+void l2adv_status_end_batch(struct l2adv_status *s);

@@ -57,7 +57,7 @@ static void add_condition(struct buf *out, const char *type, const char *status,
 
 /* Returns the lastTransitionTime of a condition: the old time if the status is unchanged, otherwise
  * @wall_s. */
-static int64_t condition_since(const struct condition *old, const char *status, int64_t wall_s)
+static int64_t transition_time(const struct condition *old, const char *status, int64_t wall_s)
 {
         return old && strcmp(old->status, status) == 0 && old->last_transition_s > 0 ? old->last_transition_s
                                                                                      : wall_s;
@@ -72,31 +72,31 @@ static void add_service_condition(struct buf *out, const struct service *s, cons
                 buf_addc(out, ',');
         if (status)
                 add_condition(out, type, status, reason, message,
-                        condition_since(condition_get(&s->conditions, type), status, wall_s), 0);
+                        transition_time(condition_get(&s->conditions, type), status, wall_s), 0);
         else
                 buf_addf(out, "{\"$patch\":\"delete\",\"type\":\"%s\"}", type);
 }
 
-static const char *announced_status(const struct patch_announced *w)
+static const char *announced_condition_status(const struct patch_announced *announced)
 {
-        return w->wish == PATCH_REMOVE ? NULL : w->holds ? "True" : "False";
+        return announced->action == PATCH_REMOVE ? NULL : announced->is_true ? "True" : "False";
 }
 
-bool patch_announced_differs(const struct service *s, const struct patch_announced *w)
+bool patch_announced_differs(const struct service *s, const struct patch_announced *announced)
 {
         const struct condition *old = condition_get(&s->conditions, ANNOUNCED_CONDITION);
 
-        if (w->wish != PATCH_SET)
-                return w->wish == PATCH_REMOVE && old;
-        return !old || strcmp(old->status, announced_status(w)) != 0 || strcmp(old->reason, w->reason) != 0 ||
-                strcmp(old->message, w->message) != 0;
+        if (announced->action != PATCH_SET)
+                return announced->action == PATCH_REMOVE && old;
+        return !old || strcmp(old->status, announced_condition_status(announced)) != 0 || strcmp(old->reason, announced->reason) != 0 ||
+                strcmp(old->message, announced->message) != 0;
 }
 
 void patch_service(struct buf *out, const struct service *s, const struct plan *p,
-        const struct patch_announced *w, int64_t wall_s)
+        const struct patch_announced *announced, int64_t wall_s)
 {
         const struct plan_condition *c = p->condition;
-        bool announced_differs = w && patch_announced_differs(s, w);
+        bool announced_differs = announced && patch_announced_differs(s, announced);
         bool conditions_differ = p->condition_differs || announced_differs;
 
         buf_adds(out, "{\"metadata\":{\"resourceVersion\":");
@@ -125,8 +125,8 @@ void patch_service(struct buf *out, const struct service *s, const struct plan *
                         add_service_condition(out, s, PLAN_CONDITION, c ? c->status : NULL,
                                 c ? c->reason : "", c ? c->message : "", wall_s);
                 if (announced_differs)
-                        add_service_condition(out, s, ANNOUNCED_CONDITION, announced_status(w), w->reason,
-                                w->message, wall_s);
+                        add_service_condition(out, s, ANNOUNCED_CONDITION, announced_condition_status(announced), announced->reason,
+                                announced->message, wall_s);
                 buf_addc(out, ']');
         }
         buf_adds(out, p->ingress_differs || conditions_differ ? "}}" : "}");
@@ -134,58 +134,58 @@ void patch_service(struct buf *out, const struct service *s, const struct plan *
 
 static const char *status_of(const struct patch_condition *c)
 {
-        return c->holds ? "True" : "False";
+        return c->is_true ? "True" : "False";
 }
 
 bool patch_conditions_differ(
-        const struct condition_list *there, int64_t generation, const struct patch_condition *want, size_t n)
+        const struct condition_list *current, int64_t generation, const struct patch_condition *desired, size_t n)
 {
         for (size_t i = 0; i < n; i++) {
-                const struct condition *old = condition_get(there, want[i].type);
+                const struct condition *old = condition_get(current, desired[i].type);
 
-                if (!old || strcmp(old->status, status_of(&want[i])) != 0 ||
-                        strcmp(old->reason, want[i].reason) != 0 ||
-                        strcmp(old->message, want[i].message) != 0 ||
+                if (!old || strcmp(old->status, status_of(&desired[i])) != 0 ||
+                        strcmp(old->reason, desired[i].reason) != 0 ||
+                        strcmp(old->message, desired[i].message) != 0 ||
                         (generation > 0 && old->observed_generation != generation))
                         return true;
         }
         return false;
 }
 
-bool pool_status_differs(const struct pool *p, const struct pool_status *want)
+bool patch_pool_status_differs(const struct pool *p, const struct patch_pool_status *desired)
 {
-        const struct ipam_counts *c = &want->counts;
+        const struct ipam_counts *c = &desired->counts;
 
         if (!p->has_status || p->assigned4 != c->assigned[0] || p->assigned6 != c->assigned[1] ||
                 p->available4 != c->available[0] || p->available6 != c->available[1])
                 return true;
-        if (!want->extended)
+        if (!desired->extended)
                 return false;
         return p->reserved4 != c->reserved[0] || p->reserved6 != c->reserved[1] ||
                 patch_conditions_differ(
-                        &p->conditions, p->meta.generation, want->conditions, want->n_conditions);
+                        &p->conditions, p->meta.generation, desired->conditions, desired->n_conditions);
 }
 
-static bool is_wanted(const char *type, const struct patch_condition *want, size_t n)
+static bool is_desired_type(const char *type, const struct patch_condition *desired, size_t n)
 {
         for (size_t i = 0; i < n; i++)
-                if (strcmp(want[i].type, type) == 0)
+                if (strcmp(desired[i].type, type) == 0)
                         return true;
         return false;
 }
 
 /* Appends the complete conditions list: first the existing conditions of other types, unchanged, then the
  * desired ones. */
-static void add_conditions(struct buf *out, const struct condition_list *there, int64_t generation,
-        const struct patch_condition *want, size_t n, int64_t wall_s)
+static void add_conditions(struct buf *out, const struct condition_list *current, int64_t generation,
+        const struct patch_condition *desired, size_t n, int64_t wall_s)
 {
         const char *sep = "";
 
         buf_adds(out, "\"conditions\":[");
-        for (size_t i = 0; i < there->n; i++) {
-                const struct condition *c = &there->v[i];
+        for (size_t i = 0; i < current->n; i++) {
+                const struct condition *c = &current->v[i];
 
-                if (is_wanted(c->type, want, n))
+                if (is_desired_type(c->type, desired, n))
                         continue;
                 buf_adds(out, sep);
                 add_condition(out, c->type, c->status, c->reason, c->message, c->last_transition_s,
@@ -193,11 +193,11 @@ static void add_conditions(struct buf *out, const struct condition_list *there, 
                 sep = ",";
         }
         for (size_t i = 0; i < n; i++) {
-                const struct condition *old = condition_get(there, want[i].type);
+                const struct condition *old = condition_get(current, desired[i].type);
 
                 buf_adds(out, sep);
-                add_condition(out, want[i].type, status_of(&want[i]), want[i].reason, want[i].message,
-                        condition_since(old, status_of(&want[i]), wall_s), generation);
+                add_condition(out, desired[i].type, status_of(&desired[i]), desired[i].reason, desired[i].message,
+                        transition_time(old, status_of(&desired[i]), wall_s), generation);
                 sep = ",";
         }
         buf_addc(out, ']');
@@ -210,29 +210,29 @@ static void begin_patch(struct buf *out, const struct object *o)
         buf_adds(out, "},\"status\":{");
 }
 
-void patch_pool(struct buf *out, const struct pool *p, const struct pool_status *want, int64_t wall_s)
+void patch_pool(struct buf *out, const struct pool *p, const struct patch_pool_status *desired, int64_t wall_s)
 {
-        const struct ipam_counts *c = &want->counts;
+        const struct ipam_counts *c = &desired->counts;
 
         begin_patch(out, &p->meta);
         buf_addf(out,
                 "\"assignedIPv4\":%" PRId64 ",\"assignedIPv6\":%" PRId64 ",\"availableIPv4\":%" PRId64
                 ",\"availableIPv6\":%" PRId64,
                 c->assigned[0], c->assigned[1], c->available[0], c->available[1]);
-        if (want->extended) {
+        if (desired->extended) {
                 buf_addf(out, ",\"withheldIPv4\":%" PRId64 ",\"withheldIPv6\":%" PRId64 ",", c->reserved[0],
                         c->reserved[1]);
-                add_conditions(out, &p->conditions, p->meta.generation, want->conditions, want->n_conditions,
+                add_conditions(out, &p->conditions, p->meta.generation, desired->conditions, desired->n_conditions,
                         wall_s);
         }
         buf_adds(out, "}}");
 }
 
 void patch_l2adv(
-        struct buf *out, const struct l2adv *l, const struct patch_condition *want, size_t n, int64_t wall_s)
+        struct buf *out, const struct l2adv *l, const struct patch_condition *desired, size_t n, int64_t wall_s)
 {
         begin_patch(out, &l->meta);
-        add_conditions(out, &l->conditions, l->meta.generation, want, n, wall_s);
+        add_conditions(out, &l->conditions, l->meta.generation, desired, n, wall_s);
         buf_adds(out, "}}");
 }
 

@@ -16,30 +16,30 @@
 #include "common/diagnose/condition.h"
 #include "common/ipam/plan.h"
 
-enum patch_wish { PATCH_KEEP, PATCH_REMOVE, PATCH_SET };
+enum patch_action { PATCH_KEEP, PATCH_REMOVE, PATCH_SET };
 
 struct patch_announced { /* The desired ANNOUNCED_CONDITION of a Service. */
-        enum patch_wish wish;
-        bool holds; /* Only for PATCH_SET: the condition's status, followed by its reason and message. */
+        enum patch_action action;
+        bool is_true; /* Only for PATCH_SET: the condition's status, followed by its reason and message. */
         const char *reason, *message;
 };
 
-bool patch_announced_differs(const struct service *s, const struct patch_announced *w);
+bool patch_announced_differs(const struct service *s, const struct patch_announced *announced);
 
 /* Appends a patch with the parts of @p and @announced that differ from @s. The resourceVersion of @s is the
  * precondition. A NULL @announced means PATCH_KEEP. @wall_s (Unix time) becomes the lastTransitionTime of a
  * condition whose status changes; other conditions keep their time. */
 void patch_service(struct buf *out, const struct service *s, const struct plan *p,
-        const struct patch_announced *w, int64_t wall_s);
+        const struct patch_announced *announced, int64_t wall_s);
 
 /* Condition types. IPAddressPools have Valid and Advertised; L2Advertisements have Valid and Effective. */
-#define CONDITION_VALID      "metallb.io/Valid"
-#define CONDITION_ADVERTISED "metallb.io/Advertised"
-#define CONDITION_EFFECTIVE  "metallb.io/Effective"
+#define PATCH_CONDITION_VALID      "metallb.io/Valid"
+#define PATCH_CONDITION_ADVERTISED "metallb.io/Advertised"
+#define PATCH_CONDITION_EFFECTIVE  "metallb.io/Effective"
 
 struct patch_condition { /* The desired state of one condition. */
         const char *type;
-        bool holds; /* The status: "True" or "False". */
+        bool is_true; /* The status: "True" or "False". */
         const char *reason, *message; /* The reason is CamelCase. The message may be "". */
 };
 
@@ -47,9 +47,9 @@ struct patch_condition { /* The desired state of one condition. */
  * its observedGeneration is not @generation, because `kubectl wait` checks that field. Pass 0 if the object
  * has no generation. */
 bool patch_conditions_differ(
-        const struct condition_list *there, int64_t generation, const struct patch_condition *want, size_t n);
+        const struct condition_list *current, int64_t generation, const struct patch_condition *desired, size_t n);
 
-struct pool_status { /* The desired status of an IPAddressPool. */
+struct patch_pool_status { /* The desired status of an IPAddressPool. */
         struct ipam_counts counts;
         /* The CRD has the withheldIPv4, withheldIPv6 and conditions fields, which upstream MetalLB's CRD
          * lacks. */
@@ -59,12 +59,12 @@ struct pool_status { /* The desired status of an IPAddressPool. */
 };
 
 /* True if the current status of @p differs from @desired. */
-bool pool_status_differs(const struct pool *p, const struct pool_status *want);
+bool patch_pool_status_differs(const struct pool *p, const struct patch_pool_status *desired);
 /* These two functions append a status merge patch, with the object's resourceVersion as the precondition.
  * Conditions of other types are preserved. */
-void patch_pool(struct buf *out, const struct pool *p, const struct pool_status *want, int64_t wall_s);
+void patch_pool(struct buf *out, const struct pool *p, const struct patch_pool_status *desired, int64_t wall_s);
 void patch_l2adv(
-        struct buf *out, const struct l2adv *l, const struct patch_condition *want, size_t n, int64_t wall_s);
+        struct buf *out, const struct l2adv *l, const struct patch_condition *desired, size_t n, int64_t wall_s);
 
 /* Applies @patch to @object as the API server would. This is needed when RBAC allows PUT but not PATCH. If
  * @strategic is set, lists named "conditions" are merged by type. Returns 0, -ENOMEM, or ERR_MALFORMED if

@@ -13,29 +13,29 @@
 #include "controller/status/cr_sync.h"
 #include "controller/status/patch.h"
 
-enum gauge { TOTAL, TOTAL4, TOTAL6, USED, USED4, USED6, SERVICES, WITHHELD, N_GAUGES };
+enum pool_gauge { TOTAL, TOTAL4, TOTAL6, USED, USED4, USED6, SERVICES, RESERVED, N_GAUGES };
 
-struct record {
+struct pool_status_entry {
         struct tree_node node;
-        struct poolstatus *p;
+        struct pool_status *p;
         uint64_t stamp; /* The allocator's change stamp for this pool when it was last read. */
         bool seen; /* Used by pool_status_update(): the pool still exists in the allocator. */
-        bool bad;
-        bool selects; /* The pool is restricted to certain namespaces or Services. */
-        char *error; /* The error last logged; NULL if the pool is valid. */
+        bool invalid;
+        bool has_selectors; /* The pool is restricted to certain namespaces or Services. */
+        char *logged_error; /* The error last logged; NULL if the pool is valid. */
         struct series *gauges[N_GAUGES];
         char name[];
 };
 
-struct poolstatus {
-        struct poolstatus_conf conf;
-        struct keeper *keeper;
-        struct tree all; /* Ordered by pool name. */
+struct pool_status {
+        struct pool_status_conf conf;
+        struct cr_sync *sync;
+        struct tree entries; /* Ordered by pool name. */
         struct metrics_family *families[N_GAUGES];
         struct series *stale;
         /* on_errors_changed() has been called. The first update always calls it, even if there are no
          * pools. */
-        bool judged;
+        bool notified_once;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
@@ -53,36 +53,36 @@ static const struct {
                 "Number of IPv6 addresses in use, per pool." },
         [SERVICES] = { "metallb_allocator_services_allocated_total",
                 "Number of services allocated, per pool." },
-        [WITHHELD] = { "metallb_allocator_addresses_withheld",
+        [RESERVED] = { "metallb_allocator_addresses_withheld",
                 "Addresses that are not given out: a node's own, reserved, or cooling down, per pool." },
 };
 static const char *const pool_label[] = { "pool", NULL };
 
-static struct record *record_of(struct tree_node *n)
+static struct pool_status_entry *entry_of(struct tree_node *n)
 {
-        return container_of(n, struct record, node);
+        return container_of(n, struct pool_status_entry, node);
 }
 
-static int by_name(const void *name, struct tree_node *n)
+static int compare_name(const void *name, struct tree_node *n)
 {
-        return strcmp(name, record_of(n)->name);
+        return strcmp(name, entry_of(n)->name);
 }
 
-static int by_record(struct tree_node *a, struct tree_node *b)
+static int compare_entries(struct tree_node *a, struct tree_node *b)
 {
-        return by_name(record_of(a)->name, b);
+        return compare_name(entry_of(a)->name, b);
 }
 
-static struct record *record_find(const struct poolstatus *p, const char *name)
+static struct pool_status_entry *entry_find(const struct pool_status *p, const char *name)
 {
-        struct tree_node *n = tree_find(&p->all, name, by_name);
+        struct tree_node *n = tree_find(&p->entries, name, compare_name);
 
-        return n ? record_of(n) : NULL;
+        return n ? entry_of(n) : NULL;
 }
 
-static const struct object *cached(void *ctx, const char *name)
+static const struct object *find_cached(void *ctx, const char *name)
 {
-        const struct poolstatus *p = ctx;
+        const struct pool_status *p = ctx;
 
         return informer_get(p->conf.pools, p->conf.ns, name);
 }
@@ -103,7 +103,7 @@ static int find_namespace(void *ctx, const struct object *o)
 
 /* Adds to @v the pool's namespaces that do not exist and its selectors that currently match nothing. Returns
  * 0 or -ENOMEM. */
-static int add_idle(struct diagnose_l2adv_result *v, const struct poolstatus *p, const struct pool *pool)
+static int add_unmatched_selectors(struct diagnose_l2adv_result *v, const struct pool_status *p, const struct pool *pool)
 {
         CLEANUP(freep) const char **missing = calloc(pool->namespaces.n + 1, sizeof(*missing));
         const struct selector_list *by_label = &pool->ns_selectors;
@@ -117,59 +117,59 @@ static int add_idle(struct diagnose_l2adv_result *v, const struct poolstatus *p,
         idle.ns_selectors =
                 by_label->n > 0 && informer_each(p->conf.namespaces, find_namespace, &by_label) == 0;
         idle.service_selectors = pool->service_selectors.n > 0 &&
-                !adstatus_finds_service(p->conf.ads, &pool->service_selectors);
+                !l2adv_status_any_service_matches(p->conf.l2adv_status, &pool->service_selectors);
         diagnose_l2adv_add_unmatched(v, &idle);
         return 0;
 }
 
-static bool differs(void *ctx, const struct object *o, bool extended, struct buf *body)
+static bool build_patch(void *ctx, const struct object *o, bool extended, struct buf *body)
 {
-        struct poolstatus *p = ctx;
+        struct pool_status *p = ctx;
         const struct pool *pool = pool_of(o);
         struct patch_condition conditions[2];
-        struct pool_status want = { .extended = extended, .conditions = conditions, .n_conditions = 1 };
+        struct patch_pool_status desired = { .extended = extended, .conditions = conditions, .n_conditions = 1 };
         struct diagnose_l2adv_result advertised, valid = { .ok = true, .reason = "Valid" };
-        struct record *r = record_find(p, o->name);
+        struct pool_status_entry *r = entry_find(p, o->name);
         struct ipam_pool_info info;
         uv_timeval64_t wall = { 0 };
 
         if (!ipam_pool_get(p->conf.ipam, o->name, &info))
                 return false;
-        want.counts = info.counts;
+        desired.counts = info.counts;
         if (r)
-                r->selects = pool->namespaces.n + pool->ns_selectors.n + pool->service_selectors.n > 0;
-        if (!info.error && add_idle(&valid, p, pool) < 0)
+                r->has_selectors = pool->namespaces.n + pool->ns_selectors.n + pool->service_selectors.n > 0;
+        if (!info.error && add_unmatched_selectors(&valid, p, pool) < 0)
                 return false;
-        conditions[0] = (struct patch_condition){ CONDITION_VALID, !info.error,
+        conditions[0] = (struct patch_condition){ PATCH_CONDITION_VALID, !info.error,
                 info.error ? reason_of(&info) : valid.reason, info.error ? info.error : valid.message };
-        if (adstatus_judge_pool(p->conf.ads, pool, &advertised))
-                conditions[want.n_conditions++] = (struct patch_condition){ CONDITION_ADVERTISED,
+        if (l2adv_status_evaluate_pool(p->conf.l2adv_status, pool, &advertised))
+                conditions[desired.n_conditions++] = (struct patch_condition){ PATCH_CONDITION_ADVERTISED,
                         advertised.ok, advertised.reason, advertised.message };
-        if (!pool_status_differs(pool, &want))
+        if (!patch_pool_status_differs(pool, &desired))
                 return false;
         (void)uv_gettimeofday(&wall); /* Cannot fail with a valid pointer. */
-        patch_pool(body, pool, &want, wall.tv_sec);
+        patch_pool(body, pool, &desired, wall.tv_sec);
         return true;
 }
 
-static void on_round(void *ctx)
+static void on_batch_done(void *ctx)
 {
-        adstatus_end_round(((struct poolstatus *)ctx)->conf.ads);
+        l2adv_status_end_batch(((struct pool_status *)ctx)->conf.l2adv_status);
 }
 
 /* Returns the pool size without reserved addresses. MetalLB's alerts consider a pool exhausted when the
  * number in use reaches this value. Very large counts are clamped, so the value is computed by adding, not by
  * subtracting the reserved count. */
-static int64_t total_of(const struct ipam_counts *c, int family)
+static int64_t usable_total(const struct ipam_counts *c, int family)
 {
         return c->reserved[family] > 0 ? MIN(c->capacity[family], c->assigned[family] + c->available[family])
                                        : c->capacity[family];
 }
 
-static void set_gauges(struct record *r, const struct ipam_pool_info *info)
+static void set_gauges(struct pool_status_entry *r, const struct ipam_pool_info *info)
 {
         const struct ipam_counts *c = &info->counts;
-        const int64_t total4 = total_of(c, 0), total6 = total_of(c, 1);
+        const int64_t total4 = usable_total(c, 0), total6 = usable_total(c, 1);
         const int64_t v[N_GAUGES] = { [TOTAL] = total4 + total6,
                 [TOTAL4] = total4,
                 [TOTAL6] = total6,
@@ -177,7 +177,7 @@ static void set_gauges(struct record *r, const struct ipam_pool_info *info)
                 [USED4] = c->assigned[0],
                 [USED6] = c->assigned[1],
                 [SERVICES] = (int64_t)info->n_services,
-                [WITHHELD] = c->reserved[0] + c->reserved[1] };
+                [RESERVED] = c->reserved[0] + c->reserved[1] };
 
         for (size_t i = 0; i < N_GAUGES; i++)
                 series_set(r->gauges[i], (double)v[i]);
@@ -185,38 +185,38 @@ static void set_gauges(struct record *r, const struct ipam_pool_info *info)
 
 /* Logs a pool's error once and records an event. The event is skipped if the pool's condition already shows
  * the error, as it does after a controller restart. */
-static void say_error(struct record *r, const struct ipam_pool_info *i)
+static void report_error(struct pool_status_entry *r, const struct ipam_pool_info *i)
 {
-        const struct event_object on = { "metallb.io/v1beta1", "IPAddressPool", r->p->conf.ns, r->name, "" };
-        const struct object *o = cached(r->p, r->name);
-        const struct condition *c = o ? condition_get(&pool_of(o)->conditions, CONDITION_VALID) : NULL;
-        struct event_object about = on;
+        const struct event_object pool_ref = { "metallb.io/v1beta1", "IPAddressPool", r->p->conf.ns, r->name, "" };
+        const struct object *o = find_cached(r->p, r->name);
+        const struct condition *c = o ? condition_get(&pool_of(o)->conditions, PATCH_CONDITION_VALID) : NULL;
+        struct event_object involved = pool_ref;
 
         if (!i->error) {
-                if (r->error)
+                if (r->logged_error)
                         log_info("the pool is usable now", F_STR("pool", r->name));
-                free(r->error);
-                r->error = NULL;
+                free(r->logged_error);
+                r->logged_error = NULL;
                 return;
         }
-        if (r->error && strcmp(r->error, i->error) == 0)
+        if (r->logged_error && strcmp(r->logged_error, i->error) == 0)
                 return;
-        free(r->error);
-        r->error = strdup(i->error); /* If out of memory, the error is logged again later. */
+        free(r->logged_error);
+        r->logged_error = strdup(i->error); /* If out of memory, the error is logged again later. */
         log_error("failed to parse the configuration of a pool; nothing new is given out from it",
                 F_STR("pool", r->name), F_STR("error", i->error));
         if (!o || (c && strcmp(c->message, i->error) == 0))
                 return;
-        about.uid = o->uid;
-        events_record(r->p->conf.events, &about, EVENT_WARNING, reason_of(i), "%s", i->error);
+        involved.uid = o->uid;
+        events_record(r->p->conf.events, &involved, EVENT_WARNING, reason_of(i), "%s", i->error);
 }
 
 /* ---- updates and lifecycle ---- */
 
-static struct record *record_new(struct poolstatus *p, const char *name)
+static struct pool_status_entry *entry_new(struct pool_status *p, const char *name)
 {
         size_t n = strlen(name) + 1;
-        struct record *r = calloc(1, sizeof(*r) + n);
+        struct pool_status_entry *r = calloc(1, sizeof(*r) + n);
 
         if (!r)
                 return NULL;
@@ -225,105 +225,105 @@ static struct record *record_new(struct poolstatus *p, const char *name)
         r->stamp = UINT64_MAX;
         for (size_t i = 0; i < N_GAUGES; i++)
                 r->gauges[i] = metrics_with(p->families[i], name);
-        (void)tree_insert(&p->all, &r->node, by_record); /* Cannot fail: the name is not in the tree. */
+        (void)tree_insert(&p->entries, &r->node, compare_entries); /* Cannot fail: the name is not in the tree. */
         return r;
 }
 
-static void record_free(struct record *r)
+static void entry_free(struct pool_status_entry *r)
 {
         for (size_t i = 0; i < N_GAUGES; i++)
                 metrics_drop(r->p->families[i], r->name);
-        free(r->error);
+        free(r->logged_error);
         free(r);
 }
 
-void poolstatus_update(struct poolstatus *p)
+void pool_status_update(struct pool_status *p)
 {
         size_t n = ipam_n_pools(p->conf.ipam);
-        bool verdict = !p->judged, bad = false;
+        bool errors_changed = !p->notified_once, any_invalid = false;
         struct ipam_pool_info info;
         struct tree_node *at, *next;
 
-        TREE_FOREACH (t, &p->all)
-                record_of(t)->seen = false;
+        TREE_FOREACH (t, &p->entries)
+                entry_of(t)->seen = false;
         for (size_t i = 0; i < n && ipam_pool_at(p->conf.ipam, i, &info); i++) {
-                struct record *r = record_find(p, info.name);
+                struct pool_status_entry *r = entry_find(p, info.name);
 
                 if (!r)
-                        r = record_new(p, info.name);
+                        r = entry_new(p, info.name);
                 if (!r)
                         continue; /* Out of memory. The next update tries again. */
                 r->seen = true;
-                bad = bad || info.error;
+                any_invalid = any_invalid || info.error;
                 if (r->stamp == info.version)
                         continue;
-                verdict = verdict || r->stamp == UINT64_MAX || r->error || info.error;
+                errors_changed = errors_changed || r->stamp == UINT64_MAX || r->logged_error || info.error;
                 r->stamp = info.version;
-                r->bad = info.error != NULL;
+                r->invalid = info.error != NULL;
                 set_gauges(r, &info);
-                say_error(r, &info);
-                keeper_touch(p->keeper, r->name, true);
+                report_error(r, &info);
+                cr_sync_enqueue(p->sync, r->name, true);
         }
-        for (at = tree_first(&p->all); at; at = next) {
+        for (at = tree_first(&p->entries); at; at = next) {
                 next = tree_next(at);
-                if (record_of(at)->seen)
+                if (entry_of(at)->seen)
                         continue;
-                verdict = verdict || record_of(at)->bad;
-                tree_remove(&p->all, at);
-                record_free(record_of(at));
+                errors_changed = errors_changed || entry_of(at)->invalid;
+                tree_remove(&p->entries, at);
+                entry_free(entry_of(at));
         }
-        series_set(p->stale, bad);
-        p->judged = true;
-        if (verdict)
-                p->conf.on_verdict(p->conf.ctx);
+        series_set(p->stale, any_invalid);
+        p->notified_once = true;
+        if (errors_changed)
+                p->conf.on_errors_changed(p->conf.ctx);
 }
 
-void poolstatus_touch(struct poolstatus *p, const char *name, bool wanted)
+void pool_status_enqueue(struct pool_status *p, const char *name, bool desired_changed)
 {
-        keeper_touch(p->keeper, name, wanted);
+        cr_sync_enqueue(p->sync, name, desired_changed);
 }
 
-void poolstatus_touch_selecting(struct poolstatus *p)
+void pool_status_enqueue_with_selectors(struct pool_status *p)
 {
-        TREE_FOREACH (n, &p->all)
-                if (record_of(n)->selects)
-                        keeper_touch(p->keeper, record_of(n)->name, true);
+        TREE_FOREACH (n, &p->entries)
+                if (entry_of(n)->has_selectors)
+                        cr_sync_enqueue(p->sync, entry_of(n)->name, true);
 }
 
-void poolstatus_touch_all(struct poolstatus *p)
+void pool_status_enqueue_all(struct pool_status *p)
 {
-        TREE_FOREACH (n, &p->all)
-                keeper_touch(p->keeper, record_of(n)->name, true);
+        TREE_FOREACH (n, &p->entries)
+                cr_sync_enqueue(p->sync, entry_of(n)->name, true);
 }
 
-size_t poolstatus_errors(const struct poolstatus *p, struct buf *out)
+size_t pool_status_format_errors(const struct pool_status *p, struct buf *out)
 {
-        size_t n = ipam_n_pools(p->conf.ipam), n_bad = 0;
+        size_t n = ipam_n_pools(p->conf.ipam), n_invalid = 0;
         struct ipam_pool_info info;
 
         for (size_t i = 0; i < n && ipam_pool_at(p->conf.ipam, i, &info); i++) {
                 if (!info.error)
                         continue;
-                buf_addf(out, "%spool \"%s\": %s", n_bad++ > 0 ? "\n" : "", info.name, info.error);
+                buf_addf(out, "%spool \"%s\": %s", n_invalid++ > 0 ? "\n" : "", info.name, info.error);
         }
-        return n_bad;
+        return n_invalid;
 }
 
-int poolstatus_new(struct poolstatus **ret, const struct poolstatus_conf *conf)
+int pool_status_new(struct pool_status **ret, const struct pool_status_conf *conf)
 {
-        struct poolstatus *p = calloc(1, sizeof(*p));
+        struct pool_status *p = calloc(1, sizeof(*p));
         struct metrics *m = kube_metrics(conf->kube);
-        const struct keeper_conf keeper_conf = { .kube = conf->kube,
+        const struct cr_sync_conf sync_conf = { .kube = conf->kube,
                 .writer = conf->writer,
                 .ns = conf->ns,
                 .resource = "ipaddresspools",
                 .kind = "IPAddressPool",
                 .events = conf->events,
-                .find = cached,
-                .differs = differs,
-                .on_round = on_round,
+                .find = find_cached,
+                .build_patch = build_patch,
+                .on_batch_done = on_batch_done,
                 .ctx = p };
-        int r = p ? keeper_new(&p->keeper, &keeper_conf) : -ENOMEM;
+        int r = p ? cr_sync_new(&p->sync, &sync_conf) : -ENOMEM;
 
         if (r < 0) {
                 free(p);
@@ -343,30 +343,30 @@ int poolstatus_new(struct poolstatus **ret, const struct poolstatus_conf *conf)
         return 0;
 }
 
-static void on_keeper_closed(void *ctx)
+static void on_sync_closed(void *ctx)
 {
-        struct poolstatus *p = ctx;
+        struct pool_status *p = ctx;
         void (*closed)(void *ctx) = p->closed;
         void *closed_ctx = p->closed_ctx;
         struct tree_node *n;
 
-        while ((n = tree_pop_any(&p->all)))
-                record_free(record_of(n));
+        while ((n = tree_pop_any(&p->entries)))
+                entry_free(entry_of(n));
         series_set(p->stale, 0); /* The next leader reports this metric from now on. */
         free(p);
         closed(closed_ctx);
 }
 
-void poolstatus_stop(struct poolstatus *p)
+void pool_status_stop(struct pool_status *p)
 {
-        keeper_stop(p->keeper);
+        cr_sync_stop(p->sync);
 }
 
-void poolstatus_close(struct poolstatus *p, void (*closed)(void *ctx), void *ctx)
+void pool_status_close(struct pool_status *p, void (*closed)(void *ctx), void *ctx)
 {
         if (p->closed)
                 return;
         p->closed = closed;
         p->closed_ctx = ctx;
-        keeper_close(p->keeper, on_keeper_closed, p);
+        cr_sync_close(p->sync, on_sync_closed, p);
 }

@@ -11,24 +11,24 @@
 #include "common/base/buf.h"
 #include "common/runtime/log.h"
 
-#define PAUSE_MS 500
+#define DEBOUNCE_MS 500
 /* Longest informer retry interval. It applies when RBAC denies the list or the CRD is not installed. */
-#define RETRY_MS 60000
+#define RETRY_CAP_MS 60000
 
-enum kind { STATES, PODS, N_KINDS };
+enum speaker_health_kind { STATES, PODS, N_KINDS };
 
-struct source {
-        struct speakers *s;
-        enum kind kind;
+struct speaker_health_resource {
+        struct speaker_health *s;
+        enum speaker_health_kind kind;
         struct informer *inf;
-        bool is_refused;
+        bool is_unavailable;
 };
 
-struct speakers {
-        struct speakers_conf conf;
-        struct source sources[N_KINDS];
-        struct announced_speakers said;
-        bool is_asked; /* @summary has been computed at least once. */
+struct speaker_health {
+        struct speaker_health_conf conf;
+        struct speaker_health_resource resources[N_KINDS];
+        struct announced_speakers summary;
+        bool has_summary; /* @summary has been computed at least once. */
         uv_timer_t timer;
         bool closing;
         unsigned n_open;
@@ -36,9 +36,9 @@ struct speakers {
         void *closed_ctx;
 };
 
-static const struct informer *known(const struct source *src)
+static const struct informer *usable_informer(const struct speaker_health_resource *resource)
 {
-        return src->inf && informer_is_synced(src->inf) && !src->is_refused ? src->inf : NULL;
+        return resource->inf && informer_is_synced(resource->inf) && !resource->is_unavailable ? resource->inf : NULL;
 }
 
 /* ---- collecting cached objects ---- */
@@ -51,27 +51,27 @@ static int add_object(void *ctx, const struct object *o)
         return 0;
 }
 
-int speakers_list_of(struct announced_list *l, struct arena *arena, const struct informer *inf)
+int speaker_health_collect_informer(struct announced_list *l, struct arena *arena, const struct informer *inf)
 {
         *l = (struct announced_list){ .known = inf != NULL };
         l->v = arena_calloc(arena, (inf ? informer_count(inf) : 0) + 1, sizeof(const struct object *));
         return !l->v ? -ENOMEM : inf ? informer_each(inf, add_object, l) : 0;
 }
 
-int speakers_list(const struct speakers *s, struct announced_lists *l, struct arena *arena)
+int speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena)
 {
-        int r = speakers_list_of(&l->nodes, arena, s->conf.nodes(s->conf.ctx));
+        int r = speaker_health_collect_informer(&l->nodes, arena, s->conf.nodes(s->conf.ctx));
 
         if (r == 0)
-                r = speakers_list_of(&l->states, arena, known(&s->sources[STATES]));
-        return r < 0 ? r : speakers_list_of(&l->pods, arena, known(&s->sources[PODS]));
+                r = speaker_health_collect_informer(&l->states, arena, usable_informer(&s->resources[STATES]));
+        return r < 0 ? r : speaker_health_collect_informer(&l->pods, arena, usable_informer(&s->resources[PODS]));
 }
 
 /* ---- updating the summary ---- */
 
 static void on_timer(uv_timer_t *t);
 
-static void ask_in(struct speakers *s, unsigned ms)
+static void schedule_update(struct speaker_health *s, unsigned ms)
 {
         if (!s->closing && !uv_is_active((uv_handle_t *)&s->timer))
                 (void)uv_timer_start(&s->timer, on_timer, ms, 0); /* Fails only for a closing handle. */
@@ -79,37 +79,37 @@ static void ask_in(struct speakers *s, unsigned ms)
 
 static void on_timer(uv_timer_t *t)
 {
-        struct speakers *s = container_of(t, struct speakers, timer);
+        struct speaker_health *s = container_of(t, struct speaker_health, timer);
         CLEANUP(arena_freep) struct arena *arena = arena_new(4096);
         struct announced_lists l = { .ns = s->conf.ns, .lb_class = "", .now_s = (int64_t)time(NULL) };
-        struct announced_speakers said;
-        int r = arena ? speakers_list(s, &l, arena) : -ENOMEM;
+        struct announced_speakers summary;
+        int r = arena ? speaker_health_collect(s, &l, arena) : -ENOMEM;
 
         if (r == 0)
-                r = announced_collect_speakers(&said, &l);
+                r = announced_collect_speakers(&summary, &l);
         if (r < 0) { /* Keep the previous summary and retry. */
-                ask_in(s, PAUSE_MS);
+                schedule_update(s, DEBOUNCE_MS);
                 return;
         }
-        announced_speakers_fini(&s->said);
-        s->said = said;
-        s->is_asked = true;
-        s->conf.on_news(s->conf.ctx);
+        announced_speakers_fini(&s->summary);
+        s->summary = summary;
+        s->has_summary = true;
+        s->conf.on_summary_changed(s->conf.ctx);
 }
 
 /* Schedules an update, but only once every informer has synced or is known to be unavailable. With a partial
  * list, the speakers missing from it would be wrongly reported as down. */
-static void changed(struct speakers *s, unsigned ms)
+static void schedule_if_synced(struct speaker_health *s, unsigned ms)
 {
         for (size_t i = 0; i < N_KINDS && !s->closing; i++)
-                if (!informer_is_synced(s->sources[i].inf) && !s->sources[i].is_refused)
+                if (!informer_is_synced(s->resources[i].inf) && !s->resources[i].is_unavailable)
                         return;
-        ask_in(s, ms);
+        schedule_update(s, ms);
 }
 
 /* True if the change can affect the summary. These objects change often, but only the speakers' objects
  * matter, and of those only a Pod's readiness and a ConfigurationState's annotations. */
-static bool is_news(enum kind kind, const struct object *old, const struct object *o)
+static bool is_relevant_change(enum speaker_health_kind kind, const struct object *old, const struct object *o)
 {
         if (kind == PODS ? !announced_is_speaker(o ? o : old) : !announced_state_node_name(o ? o : old))
                 return false;
@@ -121,72 +121,72 @@ static bool is_news(enum kind kind, const struct object *old, const struct objec
 
 static void on_change(void *ctx, const struct object *old, const struct object *o)
 {
-        const struct source *src = ctx;
+        const struct speaker_health_resource *resource = ctx;
 
-        if (is_news(src->kind, old, o))
-                changed(src->s, PAUSE_MS);
+        if (is_relevant_change(resource->kind, old, o))
+                schedule_if_synced(resource->s, DEBOUNCE_MS);
 }
 
 static void on_synced(void *ctx)
 {
-        changed(((struct source *)ctx)->s, 0);
+        schedule_if_synced(((struct speaker_health_resource *)ctx)->s, 0);
 }
 
-static void on_state(void *ctx, bool ok, int code, const char *words)
+static void on_state(void *ctx, bool ok, int code, const char *message)
 {
-        struct source *src = ctx;
-        bool was = src->is_refused;
+        struct speaker_health_resource *resource = ctx;
+        bool was_unavailable = resource->is_unavailable;
 
-        src->is_refused = !ok && (code == ERR_DENIED || code == ERR_MISSING);
-        if (src->is_refused == was || src->s->closing)
+        resource->is_unavailable = !ok && (code == ERR_DENIED || code == ERR_MISSING);
+        if (resource->is_unavailable == was_unavailable || resource->s->closing)
                 return;
-        if (src->is_refused)
+        if (resource->is_unavailable)
                 log_warn("which speakers live is judged without what cannot be read",
-                        F_STR("resource", src->kind == PODS ? "pods" : "configurationstates"),
-                        F_STR("error", words), F_STR("mend", kube_error_hint(code)));
-        changed(src->s, 0);
+                        F_STR("resource", resource->kind == PODS ? "pods" : "configurationstates"),
+                        F_STR("error", message), F_STR("mend", kube_error_hint(code)));
+        schedule_if_synced(resource->s, 0);
 }
 
-void speakers_touch(struct speakers *s)
+void speaker_health_mark_dirty(struct speaker_health *s)
 {
-        changed(s, PAUSE_MS);
+        schedule_if_synced(s, DEBOUNCE_MS);
 }
 
-const struct announced_speakers *speakers_said(const struct speakers *s)
+const struct announced_speakers *speaker_health_summary(const struct speaker_health *s)
 {
-        return s->is_asked ? &s->said : NULL;
+        return s->has_summary ? &s->summary : NULL;
 }
 
 /* ---- lifecycle ---- */
 
-static int source_open(struct speakers *s, enum kind kind)
+static int open_informer(struct speaker_health *s, enum speaker_health_kind kind)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
-        struct source *src = &s->sources[kind];
+        struct speaker_health_resource *resource = &s->resources[kind];
         struct informer_conf conf = { .resource = kind == PODS ? "pods" : "configurationstates",
                 .decode = kind == PODS ? pod_decode : metadata_decode,
-                .retry_cap_ms = RETRY_MS,
+                .retry_cap_ms = RETRY_CAP_MS,
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,
                 .debounce_denials = true,
-                .ctx = src };
+                .ctx = resource };
         int r;
 
-        *src = (struct source){ .s = s, .kind = kind };
+        *resource = (struct speaker_health_resource){ .s = s, .kind = kind };
         kube_path(&path, kind == PODS ? "" : "metallb.io", kind == PODS ? "v1" : "v1beta1", s->conf.ns,
                 conf.resource, NULL, NULL);
         if (!buf_ok(&path))
                 return -ENOMEM;
         conf.path = buf_str(&path);
-        r = informer_new(&src->inf, s->conf.kube, &conf);
+        r = informer_new(&resource->inf, s->conf.kube, &conf);
         s->n_open += r == 0;
         return r;
 }
 
-int speakers_new(struct speakers **ret, const struct speakers_conf *conf)
+int speaker_health_new(struct speaker_health **ret, const struct speaker_health_conf *conf)
 {
-        struct speakers *s = calloc(1, sizeof(*s));
+        struct speaker_health *s = calloc(1, sizeof(*s));
         int r;
 
         if (!s)
@@ -199,24 +199,24 @@ int speakers_new(struct speakers **ret, const struct speakers_conf *conf)
         }
         s->n_open = 1;
         for (int k = 0; k < N_KINDS && r == 0; k++)
-                r = source_open(s, (enum kind)k);
+                r = open_informer(s, (enum speaker_health_kind)k);
         if (r < 0) {
-                speakers_close(s, NULL, NULL); /* Frees the object asynchronously. */
+                speaker_health_close(s, NULL, NULL); /* Frees the object asynchronously. */
                 return r;
         }
         *ret = s;
         return 0;
 }
 
-static void part_closed(void *ctx)
+static void on_child_closed(void *ctx)
 {
-        struct speakers *s = ctx;
+        struct speaker_health *s = ctx;
         void (*closed)(void *ctx) = s->closed;
         void *closed_ctx = s->closed_ctx;
 
         if (--s->n_open > 0)
                 return;
-        announced_speakers_fini(&s->said);
+        announced_speakers_fini(&s->summary);
         free(s);
         if (closed)
                 closed(closed_ctx);
@@ -224,10 +224,10 @@ static void part_closed(void *ctx)
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        part_closed(container_of(h, struct speakers, timer));
+        on_child_closed(container_of(h, struct speaker_health, timer));
 }
 
-void speakers_close(struct speakers *s, void (*closed)(void *ctx), void *ctx)
+void speaker_health_close(struct speaker_health *s, void (*closed)(void *ctx), void *ctx)
 {
         if (s->closing)
                 return;
@@ -235,7 +235,7 @@ void speakers_close(struct speakers *s, void (*closed)(void *ctx), void *ctx)
         s->closed = closed;
         s->closed_ctx = ctx;
         for (size_t i = 0; i < N_KINDS; i++)
-                if (s->sources[i].inf)
-                        informer_close(TAKE(s->sources[i].inf), part_closed, s);
+                if (s->resources[i].inf)
+                        informer_close(TAKE(s->resources[i].inf), on_child_closed, s);
         uv_close((uv_handle_t *)&s->timer, on_timer_closed);
 }

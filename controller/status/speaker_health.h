@@ -8,26 +8,26 @@
 #include "common/diagnose/condition.h"
 #include "common/kube/informer.h"
 
-struct speakers;
+struct speaker_health;
 
-struct speakers_conf { /* All pointers are borrowed and must stay valid until the @closed callback has run. */
+struct speaker_health_conf { /* All pointers are borrowed and must stay valid until the @closed callback has run. */
         struct kube *kube;
         const char *ns;
         /* Returns the Node informer, or NULL while Nodes are not available. */
         const struct informer *(*nodes)(void *ctx);
-        void (*on_news)(void *ctx); /* Called when the result of speaker_health_summary() may have changed. */
+        void (*on_summary_changed)(void *ctx); /* Called when the result of speaker_health_summary() may have changed. */
         void *ctx;
 };
 
-int speakers_new(struct speakers **ret, const struct speakers_conf *conf) MUST_CHECK;
+int speaker_health_new(struct speaker_health **ret, const struct speaker_health_conf *conf) MUST_CHECK;
 /* Closes asynchronously, then calls @closed. */
-void speakers_close(struct speakers *s, void (*closed)(void *ctx), void *ctx);
+void speaker_health_close(struct speaker_health *s, void (*closed)(void *ctx), void *ctx);
 
-void speakers_touch(struct speakers *s); /* Call when a Node has changed. */
+void speaker_health_mark_dirty(struct speaker_health *s); /* Call when a Node has changed. */
 /* Returns the latest summary, or NULL if none has been computed yet. */
-const struct announced_speakers *speakers_said(const struct speakers *s);
+const struct announced_speakers *speaker_health_summary(const struct speaker_health *s);
 /* Fills @l with the cached Nodes, ConfigurationStates and Pods, as input for a diagnosis. The lists are valid
  * until the event loop continues. Returns 0 or -ENOMEM. */
-int speakers_list(const struct speakers *s, struct announced_lists *l, struct arena *arena) MUST_CHECK;
+int speaker_health_collect(const struct speaker_health *s, struct announced_lists *l, struct arena *arena) MUST_CHECK;
 /* Fills @l with all objects of @inf. If @inf is NULL, the list is marked as unknown. Returns 0 or -ENOMEM. */
-int speakers_list_of(struct announced_list *l, struct arena *arena, const struct informer *inf) MUST_CHECK;
+int speaker_health_collect_informer(struct announced_list *l, struct arena *arena, const struct informer *inf) MUST_CHECK;

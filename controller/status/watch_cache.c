@@ -7,32 +7,32 @@
 
 #include "common/base/fnv.h"
 
-void recent_fini(struct recent *t)
+void watch_cache_fini(struct watch_cache *cache)
 {
-        for (size_t i = 0; i < RECENT_EVENTS; i++)
-                free(TAKE(t->v[i].text));
+        for (size_t i = 0; i < WATCH_CACHE_EVENTS; i++)
+                free(TAKE(cache->v[i].text));
 }
 
-void recent_put(struct recent *t, const char *rv, const char *event, size_t len)
+void watch_cache_put(struct watch_cache *cache, const char *rv, const char *event, size_t len)
 {
-        if (len > RECENT_BYTES)
+        if (len > WATCH_CACHE_EVENT_BYTES)
                 return;
-        free(t->v[t->next].text);
-        t->v[t->next].text = strndup(event, len);
-        t->v[t->next].version = fnv_text(FNV_BASIS, rv);
-        t->next = (t->next + 1) % RECENT_EVENTS;
+        free(cache->v[cache->next].text);
+        cache->v[cache->next].text = strndup(event, len);
+        cache->v[cache->next].rv_hash = fnv_text(FNV_BASIS, rv);
+        cache->next = (cache->next + 1) % WATCH_CACHE_EVENTS;
 }
 
-cJSON *recent_get(const struct recent *t, const char *name, const char *rv)
+cJSON *watch_cache_get(const struct watch_cache *cache, const char *name, const char *rv)
 {
-        uint64_t version = fnv_text(FNV_BASIS, rv);
+        uint64_t rv_hash = fnv_text(FNV_BASIS, rv);
 
-        for (size_t i = 0; i < RECENT_EVENTS; i++) {
+        for (size_t i = 0; i < WATCH_CACHE_EVENTS; i++) {
                 CLEANUP(json_deletep) cJSON *event = NULL;
-                const char *text = t->v[i].text;
+                const char *text = cache->v[i].text;
                 cJSON *object;
 
-                if (!text || t->v[i].version != version || json_parse(&event, text, strlen(text)) < 0)
+                if (!text || cache->v[i].rv_hash != rv_hash || json_parse(&event, text, strlen(text)) < 0)
                         continue;
                 if (strcmp(json_str_at(event, "object.metadata.name", ""), name) != 0)
                         continue; /* A bookmark has the same resourceVersion as the preceding event. */

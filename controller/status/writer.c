@@ -22,50 +22,50 @@
 #include "controller/status/patch.h"
 #include "controller/status/watch_cache.h"
 
-#define GATE_MS     250 /* Poll interval while may_send() returns false. */
-#define PATCH_AGAIN (10 * 60 * 1000)
+#define SEND_POLL_MS     250 /* Poll interval while may_send() returns false. */
+#define PATCH_DENIED_RETRY_MS (10 * 60 * 1000)
 /* How long PUT replaces PATCH while the permission is not yet confirmed to be missing. */
-#define PATCH_SOON   5000
+#define PATCH_UNCONFIRMED_RETRY_MS   5000
 #define RESOURCE_MAX 4 /* Slots for the resources that the controller writes; one slot always stays empty. */
 
 struct writer_job {
         TAILQ_ENTRY(writer_job) next;
-        TAILQ_HEAD(jobs, writer_job) * list; /* The list that currently holds this job. */
+        TAILQ_HEAD(writer_job_list, writer_job) * list; /* The list that currently holds this job. */
         struct writer *w;
         struct kube_request *request; /* Set while the job is in flight. */
         const char *resource;
-        bool strategic, as_put;
-        bool was_refused; /* RBAC denied this job's PATCH, so the job uses PUT. */
+        bool strategic, use_put;
+        bool patch_denied; /* RBAC denied this job's PATCH, so the job uses PUT. */
         uint64_t due_ms; /* When a delayed job is retried. */
         struct backoff backoff;
-        void (*on_done)(void *ctx, const struct writer_answer *answer);
+        void (*on_done)(void *ctx, const struct writer_response *response);
         void *ctx;
         char *path; /* Path of the object, without the "/status" suffix. */
         char *rv, *body;
         size_t body_len;
 };
 
-struct patching { /* Tracks whether one resource is written with PATCH or with the PUT fallback. */
+struct writer_resource { /* Tracks whether one resource is written with PATCH or with the PUT fallback. */
         const char *resource;
-        struct permission_state right;
-        uint64_t again_ms; /* Until this time, jobs use PUT without trying PATCH first. */
-        bool told;
-        struct recent recent; /* Recent watch events; filled only while the PUT fallback is active. */
+        struct permission_state patch_permission;
+        uint64_t put_until_ms; /* Until this time, jobs use PUT without trying PATCH first. */
+        bool logged_fallback;
+        struct watch_cache cache; /* Recent watch events; filled only while the PUT fallback is active. */
 };
 
 struct writer {
         struct kube *k;
         uv_timer_t timer;
-        struct jobs ready, flying, delayed, over;
-        unsigned n_ready, n_flying;
+        struct writer_job_list ready, in_flight, delayed, canceled;
+        unsigned n_ready, n_in_flight;
         unsigned max_in_flight, timeout_ms;
         bool (*may_send)(void *ctx, unsigned for_ms);
-        void (*on_room)(void *ctx);
+        void (*on_capacity)(void *ctx);
         void *conf_ctx;
         struct rng rng;
         struct backoff pause;
         uint64_t pause_until_ms;
-        struct patching patching[RESOURCE_MAX];
+        struct writer_resource resources[RESOURCE_MAX];
         struct metrics_family *results;
         bool stopped, closing, timer_closed;
         void (*closed)(void *ctx);
@@ -75,7 +75,7 @@ struct writer {
 static const char *const result_labels[] = { "resource", "result", NULL };
 static const char *const result_names[] = { "done", "conflict", "gone", "refused", "canceled" };
 
-static void pump(struct writer *w);
+static void process_queue(struct writer *w);
 static int job_send(struct writer_job *j);
 
 static uint64_t now(const struct writer *w)
@@ -83,20 +83,20 @@ static uint64_t now(const struct writer *w)
         return uv_now(kube_loop(w->k));
 }
 
-static void job_move(struct writer_job *j, struct jobs *to)
+static void job_move(struct writer_job *j, struct writer_job_list *to)
 {
         struct writer *w = j->w;
 
         if (j->list) {
                 TAILQ_REMOVE(j->list, j, next);
                 w->n_ready -= j->list == &w->ready;
-                w->n_flying -= j->list == &w->flying;
+                w->n_in_flight -= j->list == &w->in_flight;
         }
         j->list = to;
         if (to) {
                 TAILQ_INSERT_TAIL(to, j, next);
                 w->n_ready += to == &w->ready;
-                w->n_flying += to == &w->flying;
+                w->n_in_flight += to == &w->in_flight;
         }
 }
 
@@ -108,29 +108,29 @@ static void job_free(struct writer_job *j)
         free(j);
 }
 
-static void finish(struct writer_job *j, enum writer_result result, int status, const char *text)
+static void job_finish(struct writer_job *j, enum writer_result result, int status, const char *text)
 {
-        const struct writer_answer answer = { result, status, text, strlen(text) };
+        const struct writer_response response = { result, status, text, strlen(text) };
         struct writer *w = j->w;
 
         job_move(j, NULL);
         series_add(metrics_with(w->results, j->resource, result_names[result]), 1);
         /* The callback may send or drop jobs, and may stop or close the writer. */
-        j->on_done(j->ctx, &answer);
+        j->on_done(j->ctx, &response);
         job_free(j);
-        if (w->on_room && writer_has_room(w))
-                w->on_room(w->conf_ctx);
+        if (w->on_capacity && writer_has_capacity(w))
+                w->on_capacity(w->conf_ctx);
 }
 
-static void maybe_closed(struct writer *w)
+static void finish_close_if_idle(struct writer *w)
 {
         void (*closed)(void *ctx) = w->closed;
         void *ctx = w->closed_ctx;
 
-        if (!w->closing || !w->timer_closed || !TAILQ_EMPTY(&w->flying))
+        if (!w->closing || !w->timer_closed || !TAILQ_EMPTY(&w->in_flight))
                 return;
         for (size_t i = 0; i < RESOURCE_MAX; i++)
-                recent_fini(&w->patching[i].recent);
+                watch_cache_fini(&w->resources[i].cache);
         free(w);
         closed(ctx);
 }
@@ -142,33 +142,33 @@ static bool may_send(const struct writer *w)
 
 /* ---- sending one job ---- */
 
-static struct patching *patching_of(struct writer *w, const char *resource)
+static struct writer_resource *resource_state(struct writer *w, const char *resource)
 {
-        struct patching *p = w->patching;
+        struct writer_resource *p = w->resources;
 
         while (p->resource && strcmp(p->resource, resource) != 0)
                 p++;
-        assert(p < w->patching + RESOURCE_MAX - 1);
+        assert(p < w->resources + RESOURCE_MAX - 1);
         p->resource = resource;
         return p;
 }
 
 /* Updates the patch permission after a successful write. If a PUT succeeds after the PATCH was denied, the
  * denial concerned the verb and not this object. */
-static void learn_from(const struct writer_job *j)
+static void update_patch_permission(const struct writer_job *j)
 {
-        struct patching *p = patching_of(j->w, j->resource);
+        struct writer_resource *p = resource_state(j->w, j->resource);
         uint64_t now_ms = now(j->w);
 
-        if (!j->as_put)
-                permission_note_granted(&p->right);
-        if (!j->was_refused)
+        if (!j->use_put)
+                permission_note_granted(&p->patch_permission);
+        if (!j->patch_denied)
                 return;
-        p->again_ms = now_ms + (permission_note_denied(&p->right, now_ms) ? PATCH_AGAIN : PATCH_SOON);
-        if (!p->told)
+        p->put_until_ms = now_ms + (permission_note_denied(&p->patch_permission, now_ms) ? PATCH_DENIED_RETRY_MS : PATCH_UNCONFIRMED_RETRY_MS);
+        if (!p->logged_fallback)
                 log_warn("this role may not patch a status; reading and updating whole objects instead",
                         F_STR("resource", j->resource));
-        p->told = true;
+        p->logged_fallback = true;
 }
 
 static void retry_later(struct writer_job *j, const struct kube_response *res)
@@ -177,7 +177,7 @@ static void retry_later(struct writer_job *j, const struct kube_response *res)
         int code = kube_response_code(res);
 
         if (w->stopped) {
-                finish(j, WRITER_CANCELED, res->status, "");
+                job_finish(j, WRITER_CANCELED, res->status, "");
                 return;
         }
         if (res->code == -ETIMEDOUT || (res->status >= 500 && res->status != 503)) {
@@ -193,39 +193,39 @@ static void retry_later(struct writer_job *j, const struct kube_response *res)
 
 /* Returns to PATCH after the fallback's GET or PUT was denied as well. Either the API server has not loaded
  * the RBAC roles yet, or the denial concerns only this object. */
-static void put_denied(struct writer *w, const char *resource)
+static void cancel_put_fallback(struct writer *w, const char *resource)
 {
-        struct patching *p = patching_of(w, resource);
+        struct writer_resource *p = resource_state(w, resource);
 
-        permission_note_inconclusive(&p->right);
-        p->again_ms = 0;
+        permission_note_inconclusive(&p->patch_permission);
+        p->put_until_ms = 0;
 }
 
 /* Handles the response to a PATCH or to any request of the PUT fallback. */
-static void settle(struct writer_job *j, const struct kube_response *res)
+static void handle_response(struct writer_job *j, const struct kube_response *res)
 {
-        bool is_no_right = res->status == 403 && permission_is_rbac_denial(res->error);
+        bool is_rbac_denial = res->status == 403 && permission_is_rbac_denial(res->error);
         struct writer *w = j->w;
         int code = kube_response_code(res);
 
         if (code != ERR_BUSY && res->status > 0)
                 backoff_reset(&w->pause);
         if (code == -ECANCELED)
-                finish(j, WRITER_CANCELED, 0, "");
+                job_finish(j, WRITER_CANCELED, 0, "");
         else if (code >= 0) {
-                learn_from(j);
-                finish(j, WRITER_DONE, res->status, res->body);
+                update_patch_permission(j);
+                job_finish(j, WRITER_DONE, res->status, res->body);
         } else if (code == ERR_CONFLICT)
-                finish(j, WRITER_CONFLICT, res->status, "");
+                job_finish(j, WRITER_CONFLICT, res->status, "");
         else if (code == ERR_MISSING || code == ERR_GONE)
-                finish(j, WRITER_GONE, res->status, "");
-        else if (is_no_right && !j->as_put) {
-                j->as_put = j->was_refused = true;
+                job_finish(j, WRITER_NOT_FOUND, res->status, "");
+        else if (is_rbac_denial && !j->use_put) {
+                j->use_put = j->patch_denied = true;
                 job_move(j, &w->ready);
         } else if (res->status > 0 && code != ERR_BUSY && res->status != 401) {
-                if (is_no_right)
-                        put_denied(w, j->resource);
-                finish(j, WRITER_REFUSED, res->status, res->error);
+                if (is_rbac_denial)
+                        cancel_put_fallback(w, j->resource);
+                job_finish(j, WRITER_REJECTED, res->status, res->error);
         } else
                 retry_later(j, res);
 }
@@ -236,14 +236,14 @@ static void on_written(void *ctx, const struct kube_response *res)
         struct writer *w = j->w;
 
         j->request = NULL;
-        settle(j, res);
+        handle_response(j, res);
         if (w->closing)
-                maybe_closed(w);
+                finish_close_if_idle(w);
         else
-                pump(w);
+                process_queue(w);
 }
 
-static int request(struct writer_job *j, const char *method, const char *type, const char *body, size_t len,
+static int send_request(struct writer_job *j, const char *method, const char *type, const char *body, size_t len,
         void (*on_done)(void *, const struct kube_response *))
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
@@ -269,7 +269,7 @@ static int request(struct writer_job *j, const char *method, const char *type, c
 }
 
 /* Applies the job's patch to @object and sends the result with PUT. */
-static int put(struct writer_job *j, cJSON *object)
+static int send_put(struct writer_job *j, cJSON *object)
 {
         CLEANUP(json_deletep) cJSON *patch = NULL;
         CLEANUP(freep) char *body = NULL;
@@ -283,7 +283,7 @@ static int put(struct writer_job *j, cJSON *object)
         if (r < 0)
                 return r;
         body = cJSON_PrintUnformatted(object);
-        return body ? request(j, "PUT", NULL, body, strlen(body), on_written) : -ENOMEM;
+        return body ? send_request(j, "PUT", NULL, body, strlen(body), on_written) : -ENOMEM;
 }
 
 static void on_read(void *ctx, const struct kube_response *res)
@@ -295,39 +295,39 @@ static void on_read(void *ctx, const struct kube_response *res)
 
         j->request = NULL;
         if (kube_response_code(res) < 0) {
-                settle(j, res);
+                handle_response(j, res);
         } else if (w->stopped) {
-                finish(j, WRITER_CANCELED, 0, "");
+                job_finish(j, WRITER_CANCELED, 0, "");
         } else if (!may_send(w)) {
                 job_move(j, &w->ready);
         } else {
                 r = json_parse(&object, res->body, res->len);
                 if (r == 0)
-                        r = put(j, object);
+                        r = send_put(j, object);
                 if (r == 0)
                         return;
-                finish(j, r == ERR_CONFLICT ? WRITER_CONFLICT : WRITER_REFUSED, 0,
+                job_finish(j, r == ERR_CONFLICT ? WRITER_CONFLICT : WRITER_REJECTED, 0,
                         r == ERR_CONFLICT ? "" : err_name(r));
         }
         if (w->closing)
-                maybe_closed(w);
+                finish_close_if_idle(w);
         else
-                pump(w);
+                process_queue(w);
 }
 
 static int job_send(struct writer_job *j)
 {
-        const struct patching *p = patching_of(j->w, j->resource);
+        const struct writer_resource *p = resource_state(j->w, j->resource);
 
-        if (now(j->w) < p->again_ms)
-                j->as_put = true;
-        if (j->as_put) {
+        if (now(j->w) < p->put_until_ms)
+                j->use_put = true;
+        if (j->use_put) {
                 CLEANUP(json_deletep)
-                cJSON *object = recent_get(&p->recent, strrchr(j->path, '/') + 1, j->rv);
+                cJSON *object = watch_cache_get(&p->cache, strrchr(j->path, '/') + 1, j->rv);
 
-                return object && put(j, object) == 0 ? 0 : request(j, "GET", NULL, NULL, 0, on_read);
+                return object && send_put(j, object) == 0 ? 0 : send_request(j, "GET", NULL, NULL, 0, on_read);
         }
-        return request(j, "PATCH", j->strategic ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH, j->body,
+        return send_request(j, "PATCH", j->strategic ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH, j->body,
                 j->body_len, on_written);
 }
 
@@ -338,15 +338,15 @@ static void on_timer(uv_timer_t *t)
         struct writer *w = container_of(t, struct writer, timer);
 
         if (!w->closing)
-                pump(w);
+                process_queue(w);
 }
 
-static void arm(struct writer *w, uint64_t at_ms)
+static void arm_timer(struct writer *w, uint64_t at_ms)
 {
         timer_at(&w->timer, on_timer, at_ms);
 }
 
-static uint64_t wake_delayed(struct writer *w)
+static uint64_t requeue_due_jobs(struct writer *w)
 {
         struct writer_job *j = TAILQ_FIRST(&w->delayed), *next;
         uint64_t due_ms = UINT64_MAX;
@@ -361,30 +361,30 @@ static uint64_t wake_delayed(struct writer *w)
         return due_ms;
 }
 
-static void pump(struct writer *w)
+static void process_queue(struct writer *w)
 {
-        uint64_t due_ms = wake_delayed(w);
+        uint64_t due_ms = requeue_due_jobs(w);
         struct writer_job *j;
 
-        while (!w->closing && (j = TAILQ_FIRST(&w->over)))
-                finish(j, WRITER_CANCELED, 0, "");
-        while (!w->closing && w->n_flying < w->max_in_flight && (j = TAILQ_FIRST(&w->ready))) {
+        while (!w->closing && (j = TAILQ_FIRST(&w->canceled)))
+                job_finish(j, WRITER_CANCELED, 0, "");
+        while (!w->closing && w->n_in_flight < w->max_in_flight && (j = TAILQ_FIRST(&w->ready))) {
                 if (now(w) < w->pause_until_ms) {
                         due_ms = MIN(due_ms, w->pause_until_ms);
                         break;
                 }
                 if (!may_send(w)) {
-                        due_ms = MIN(due_ms, now(w) + GATE_MS);
+                        due_ms = MIN(due_ms, now(w) + SEND_POLL_MS);
                         break;
                 }
                 if (job_send(j) < 0) { /* Out of memory, or the client's queue is full. Retry shortly. */
-                        due_ms = MIN(due_ms, now(w) + GATE_MS);
+                        due_ms = MIN(due_ms, now(w) + SEND_POLL_MS);
                         break;
                 }
-                job_move(j, &w->flying);
+                job_move(j, &w->in_flight);
         }
         if (!w->closing && due_ms != UINT64_MAX)
-                arm(w, due_ms);
+                arm_timer(w, due_ms);
 }
 
 int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *conf)
@@ -401,13 +401,13 @@ int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *co
         }
         w->k = k;
         TAILQ_INIT(&w->ready);
-        TAILQ_INIT(&w->flying);
+        TAILQ_INIT(&w->in_flight);
         TAILQ_INIT(&w->delayed);
-        TAILQ_INIT(&w->over);
+        TAILQ_INIT(&w->canceled);
         w->max_in_flight = conf->max_in_flight ? conf->max_in_flight : WRITER_IN_FLIGHT;
         w->timeout_ms = conf->timeout_ms ? conf->timeout_ms : 5000;
         w->may_send = conf->may_send;
-        w->on_room = conf->on_room;
+        w->on_capacity = conf->on_capacity;
         w->conf_ctx = conf->ctx;
         w->rng.state = conf->seed;
         w->pause = (struct backoff){ .base_ms = 200, .cap_ms = 5000 };
@@ -419,17 +419,17 @@ int writer_new(struct writer **ret, struct kube *k, const struct writer_conf *co
         return 0;
 }
 
-void writer_saw(struct writer *w, const char *resource, const char *rv, const char *event, size_t len)
+void writer_cache_event(struct writer *w, const char *resource, const char *rv, const char *event, size_t len)
 {
-        struct patching *p = patching_of(w, resource);
+        struct writer_resource *p = resource_state(w, resource);
 
-        if (now(w) < p->again_ms)
-                recent_put(&p->recent, rv, event, len);
+        if (now(w) < p->put_until_ms)
+                watch_cache_put(&p->cache, rv, event, len);
 }
 
-bool writer_has_room(const struct writer *w)
+bool writer_has_capacity(const struct writer *w)
 {
-        return !w->stopped && w->n_ready + w->n_flying < w->max_in_flight;
+        return !w->stopped && w->n_ready + w->n_in_flight < w->max_in_flight;
 }
 
 int writer_send(struct writer *w, struct writer_job **ret, const struct writer_call *call)
@@ -458,7 +458,7 @@ int writer_send(struct writer *w, struct writer_job **ret, const struct writer_c
                 return -ENOMEM;
         }
         job_move(j, &w->ready);
-        arm(w, 0); /* Send from the event loop, so that no callback runs inside writer_send(). */
+        arm_timer(w, 0); /* Send from the event loop, so that no callback runs inside writer_send(). */
         if (ret)
                 *ret = j;
         return 0;
@@ -481,14 +481,14 @@ void writer_stop(struct writer *w)
                 return;
         w->stopped = true;
         while ((j = TAILQ_FIRST(&w->ready)) || (j = TAILQ_FIRST(&w->delayed)))
-                job_move(j, &w->over);
+                job_move(j, &w->canceled);
         if (!w->closing)
-                arm(w, 0);
+                arm_timer(w, 0);
 }
 
 bool writer_is_idle(const struct writer *w)
 {
-        return TAILQ_EMPTY(&w->flying) && TAILQ_EMPTY(&w->over);
+        return TAILQ_EMPTY(&w->in_flight) && TAILQ_EMPTY(&w->canceled);
 }
 
 static void on_timer_closed(uv_handle_t *h)
@@ -497,9 +497,9 @@ static void on_timer_closed(uv_handle_t *h)
         struct writer_job *j;
 
         w->timer_closed = true;
-        while ((j = TAILQ_FIRST(&w->over)))
-                finish(j, WRITER_CANCELED, 0, "");
-        maybe_closed(w);
+        while ((j = TAILQ_FIRST(&w->canceled)))
+                job_finish(j, WRITER_CANCELED, 0, "");
+        finish_close_if_idle(w);
 }
 
 void writer_close(struct writer *w, void (*closed)(void *ctx), void *ctx)
@@ -512,7 +512,7 @@ void writer_close(struct writer *w, void (*closed)(void *ctx), void *ctx)
         w->closing = true;
         w->closed = closed;
         w->closed_ctx = ctx;
-        TAILQ_FOREACH(j, &w->flying, next)
+        TAILQ_FOREACH(j, &w->in_flight, next)
         {
                 if (j->request)
                         kube_cancel(j->request);

@@ -26,12 +26,12 @@ struct writer_job; /* Owned by the writer. */
 enum writer_result {
         WRITER_DONE, /* The write was applied. */
         WRITER_CONFLICT, /* The object now has a different resourceVersion. */
-        WRITER_GONE, /* The object does not exist. */
-        WRITER_REFUSED, /* The API server denied or rejected the write. */
+        WRITER_NOT_FOUND, /* The object does not exist. */
+        WRITER_REJECTED, /* The API server denied or rejected the write. */
         WRITER_CANCELED, /* Canceled by writer_stop() or writer_close(). */
 };
 
-struct writer_answer {
+struct writer_response {
         enum writer_result result;
         int status; /* HTTP status code; 0 if there is none. */
         /* The stored object for WRITER_DONE, the error message for WRITER_REJECTED, otherwise "".
@@ -49,7 +49,7 @@ struct writer_call { /* One status write. writer_send() copies the contents. */
         size_t body_len;
         bool strategic; /* True for a strategic merge patch, false for a JSON merge patch. */
         /* Called exactly once, from the event loop. */
-        void (*on_done)(void *ctx, const struct writer_answer *answer);
+        void (*on_done)(void *ctx, const struct writer_response *response);
         void *ctx;
 };
 
@@ -59,7 +59,7 @@ struct writer_conf {
         /* Returns whether a request that takes up to @for_ms may be sent now. NULL means always. */
         bool (*may_send)(void *ctx, unsigned for_ms);
         /* Called when a job has ended and writer_has_capacity() is true. May be NULL. */
-        void (*on_room)(void *ctx);
+        void (*on_capacity)(void *ctx);
         void *ctx;
         uint64_t seed; /* Seed for the backoff jitter. */
 };
@@ -70,11 +70,11 @@ void writer_close(struct writer *w, void (*closed)(void *ctx), void *ctx);
 
 /* Passes the writer a watch event for an object that may be written soon. If the write has to use PUT, the
  * cached event saves a GET. */
-void writer_saw(struct writer *w, const char *resource, const char *rv, const char *event, size_t len);
+void writer_cache_event(struct writer *w, const char *resource, const char *rv, const char *event, size_t len);
 /* True if the number of ready and in-flight jobs is below the limit. Callers should build the next patch only
  * then, so that patches do not pile up in memory. Jobs that are backing off after their own failure are not
  * counted. */
-bool writer_has_room(const struct writer *w);
+bool writer_has_capacity(const struct writer *w);
 /* Queues a job, even if the writer has no capacity. Returns 0, -ENOMEM, or -ECANCELED if the writer is
  * stopped. *ret is valid until on_done() is called. */
 int writer_send(struct writer *w, struct writer_job **ret, const struct writer_call *call) MUST_CHECK;

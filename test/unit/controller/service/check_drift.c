@@ -34,7 +34,7 @@ END_TEST
 
 START_TEST(a_plan_is_what_it_leaves_in_the_object)
 {
-        const struct patch_announced keep = { .wish = PATCH_KEEP },
+        const struct patch_announced keep = { .action = PATCH_KEEP },
                                      set = { PATCH_SET, true, "", "announced by n1" };
         const struct plan_condition yes = { "True", "IPAllocated", "" }, no = { "False", "IPAllocated", "" };
         const struct service_ingress in[] = { { .ip = "10.0.0.1", .ip_mode = "" },
@@ -58,7 +58,7 @@ END_TEST
 
 static unsigned next(struct drift_tracker *f, const char *ip, const char *there)
 {
-        const struct patch_announced keep = { .wish = PATCH_KEEP };
+        const struct patch_announced keep = { .action = PATCH_KEEP };
         const struct service_ingress in = { .ip = ip, .ip_mode = "" };
         const struct plan p = { .ingress = &in, .n_ingress = 1 };
         struct object *o =

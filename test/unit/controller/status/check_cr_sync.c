@@ -25,7 +25,7 @@ struct world {
         struct kube *k;
         struct writer *writer;
         struct informer *pools;
-        struct keeper *keeper;
+        struct cr_sync *keeper;
         struct events *events;
         int refuses; /* The fault that the API server injects into every write; 0 for none. */
         const char *only; /* Limits the fault to the object with this name; NULL for all objects. */
@@ -57,7 +57,7 @@ static void on_change(void *ctx, const struct object *old, const struct object *
         struct world *w = ctx;
 
         if (w->keeper)
-                keeper_touch(w->keeper, (o ? o : old)->name, false);
+                cr_sync_enqueue(w->keeper, (o ? o : old)->name, false);
 }
 
 static void put_as(struct world *w, const char *name, const char *uid, int assigned)
@@ -111,13 +111,13 @@ static void world_open(struct world *w, unsigned again_ms)
                 .decode = pool_decode,
                 .on_change = on_change,
                 .ctx = w };
-        struct keeper_conf keeper = { .ns = "lb",
+        struct cr_sync_conf keeper = { .ns = "lb",
                 .resource = "ipaddresspools",
                 .kind = "IPAddressPool",
                 .find = find,
-                .differs = differs,
+                .build_patch = differs,
                 .ctx = w,
-                .again_ms = again_ms };
+                .retry_ms = again_ms };
 
         *w = (struct world){ .want = 1, .writes = 1 };
         ck_assert_int_eq(log_set_level("none"), 0);
@@ -134,9 +134,9 @@ static void world_open(struct world *w, unsigned again_ms)
         keeper.writer = w->writer;
         ck_assert_int_eq(events_new(&w->events, w->k, "metallb-controller", "h", NULL), 0);
         keeper.events = w->events;
-        ck_assert_int_eq(keeper_new(&w->keeper, &keeper), 0);
+        ck_assert_int_eq(cr_sync_new(&w->keeper, &keeper), 0);
         ck_assert(fake_run_until(&w->loop, is_synced, w));
-        keeper_touch(w->keeper, "p", true);
+        cr_sync_enqueue(w->keeper, "p", true);
         ck_assert(fake_run_until(&w->loop, has_written, w));
         fake_run_for(&w->loop, 100); /* Let the watch deliver the write. */
 }
@@ -161,14 +161,14 @@ static void on_writer_closed(void *ctx)
 {
         struct world *w = ctx;
 
-        keeper_close(TAKE(w->keeper), on_closed, w);
+        cr_sync_close(TAKE(w->keeper), on_closed, w);
         events_close(w->events, on_closed, w);
         informer_close(TAKE(w->pools), on_closed, w);
 }
 
 static void world_close(struct world *w)
 {
-        keeper_stop(w->keeper);
+        cr_sync_stop(w->keeper);
         writer_close(w->writer, on_writer_closed, w);
         fake_finish(&w->loop);
         ck_assert_uint_eq(w->n_closed, 4);
@@ -243,7 +243,7 @@ START_TEST(what_its_owner_wants_does_not_wait)
         fake_run_for(&w.loop, 300);
         w.want = 2;
         w.writes = 2;
-        keeper_touch(w.keeper, "p", true);
+        cr_sync_enqueue(w.keeper, "p", true);
         ck_assert(fake_run_until(&w.loop, has_written, &w));
         world_close(&w);
 }
@@ -260,7 +260,7 @@ START_TEST(nor_while_somebody_keeps_changing_it)
         }
         ck_assert_uint_eq(n_writes(&w), 2);
         w.want = 2;
-        keeper_touch(w.keeper, "p", true);
+        cr_sync_enqueue(w.keeper, "p", true);
         fake_run_for(&w.loop, 1000);
         ck_assert_uint_eq(n_writes(&w), 3);
         world_close(&w);
@@ -274,7 +274,7 @@ START_TEST(what_is_right_is_not_written)
 
         world_open(&w, 0);
         for (unsigned i = 0; i < 5; i++) {
-                keeper_touch(w.keeper, "p", true);
+                cr_sync_enqueue(w.keeper, "p", true);
                 fake_run_for(&w.loop, 300);
         }
         ck_assert_uint_eq(n_writes(&w), 1);
@@ -302,7 +302,7 @@ START_TEST(only_a_missing_right_is_said)
         ck_assert_int_eq(log_set_level("warn"), 0);
         w.refuses = 403;
         w.want = 2;
-        keeper_touch(w.keeper, "p", true);
+        cr_sync_enqueue(w.keeper, "p", true);
         fake_run_for(&w.loop, 28000);
         ck_assert_uint_eq(unit_logged(log, "may not write the status"), 0);
         if (_i == 0) {
@@ -337,11 +337,11 @@ START_TEST(a_refusal_hurts_one_object_alone)
         w.refuses = denials[_i];
         w.only = "p";
         w.want = 2;
-        keeper_touch(w.keeper, "p", true);
+        cr_sync_enqueue(w.keeper, "p", true);
         for (int i = 0; i < 30; i++) { /* The rejections must not delay writes to the other object. */
                 fake_run_for(&w.loop, 30000);
                 w.want++;
-                keeper_touch(w.keeper, "q", true);
+                cr_sync_enqueue(w.keeper, "q", true);
                 fake_run_for(&w.loop, 3000);
                 ck_assert_int_eq(written(&w, "q"), w.want);
         }
@@ -376,7 +376,7 @@ START_TEST(a_touch_is_cheap)
         began = cpu_ms();
         for (int i = 0; i < 30000; i++) {
                 (void)snprintf(name, sizeof(name), "x%d", i);
-                keeper_touch(w.keeper, name, true);
+                cr_sync_enqueue(w.keeper, name, true);
         }
         took = cpu_ms() - began;
         /* Typically 50 ms; about 10,000 ms if each enqueue scans all items. */

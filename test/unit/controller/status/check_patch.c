@@ -131,20 +131,20 @@ END_TEST
                 .assigned = { a4, a6 }, .available = { v4, v6 }, .reserved = { w4, w6 } \
         }
 
-static const struct patch_condition valid[] = { { CONDITION_VALID, true, "Valid", "" },
-        { CONDITION_ADVERTISED, false, "NotAdvertised", "by nobody" } };
-static const struct patch_condition bad[] = { { CONDITION_VALID, false, "Overlap", "overlaps" } };
-static const struct pool_status good = { COUNTS(3, 1, 5, 9007199254740991, 2, 0), true, valid, 1 };
+static const struct patch_condition valid[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
+        { PATCH_CONDITION_ADVERTISED, false, "NotAdvertised", "by nobody" } };
+static const struct patch_condition bad[] = { { PATCH_CONDITION_VALID, false, "Overlap", "overlaps" } };
+static const struct patch_pool_status good = { COUNTS(3, 1, 5, 9007199254740991, 2, 0), true, valid, 1 };
 
 static struct condition pool_conditions[] = {
         { "other/Writer", "True", "X", "kept", 4, 1000000000 },
-        { CONDITION_VALID, "True", "Valid", "", 7, 1000000000 },
+        { PATCH_CONDITION_VALID, "True", "Valid", "", 7, 1000000000 },
 };
 
 static const struct {
         const char *name;
         struct pool pool;
-        struct pool_status want;
+        struct patch_pool_status want;
         bool differs;
 } pool_cases[] = {
         { "never written", { .has_status = false }, { COUNTS(0, 0, 0, 0, 0, 0), false, valid, 1 }, true },
@@ -182,7 +182,7 @@ static const struct {
         { "another message",
                 { .has_status = true,
                         .conditions = { (struct condition[]){
-                                                { CONDITION_VALID, "False", "Overlap", "x", 1, 1 } },
+                                                { PATCH_CONDITION_VALID, "False", "Overlap", "x", 1, 1 } },
                                 1 } },
                 { COUNTS(0, 0, 0, 0, 0, 0), true, bad, 1 }, true },
         { "bad, but the CRD cannot say so", { .has_status = true },
@@ -192,7 +192,7 @@ static const struct {
 START_TEST(compares_pool_statuses)
 {
         ck_assert_msg(
-                pool_status_differs(&pool_cases[_i].pool, &pool_cases[_i].want) == pool_cases[_i].differs,
+                patch_pool_status_differs(&pool_cases[_i].pool, &pool_cases[_i].want) == pool_cases[_i].differs,
                 "%s", pool_cases[_i].name);
 }
 END_TEST
@@ -201,7 +201,7 @@ START_TEST(builds_pool_patches)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct pool p = { .meta = { .resource_version = "9", .generation = 5 }, .conditions = { pool_conditions, 2 } };
-        struct pool_status want = good;
+        struct patch_pool_status want = good;
 
         patch_pool(&out, &p, &want, NOW_S);
         ck_assert_str_eq(buf_str(&out),
@@ -224,12 +224,12 @@ END_TEST
  * preserved, wherever they are in the list. */
 START_TEST(builds_advertisement_patches)
 {
-        static struct condition there[] = { { CONDITION_EFFECTIVE, "True", "Effective", "old", 6,
+        static struct condition there[] = { { PATCH_CONDITION_EFFECTIVE, "True", "Effective", "old", 6,
                                                     1000000000 },
-                { CONDITION_VALID, "False", "InvalidSpec", "x", 6, 1000000000 },
+                { PATCH_CONDITION_VALID, "False", "InvalidSpec", "x", 6, 1000000000 },
                 { "other/Writer", "Unknown", "X", "kept", 4, 1000000000 } };
-        static const struct patch_condition want[] = { { CONDITION_VALID, true, "Valid", "" },
-                { CONDITION_EFFECTIVE, true, "Effective", "new \"words\"" } };
+        static const struct patch_condition want[] = { { PATCH_CONDITION_VALID, true, "Valid", "" },
+                { PATCH_CONDITION_EFFECTIVE, true, "Effective", "new \"words\"" } };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct l2adv l = { .meta = { .resource_version = "9", .generation = 7 }, .conditions = { there, 3 } };
 

@@ -59,7 +59,7 @@ static void scene_init(struct scene *s)
 {
         struct kube_conf conf = { .server = NULL };
         struct kube_limits limits = { .max_in_flight = 64 };
-        struct writer_conf wconf = { .may_send = may_send, .on_room = on_room, .ctx = s, .seed = 1 };
+        struct writer_conf wconf = { .may_send = may_send, .on_capacity = on_room, .ctx = s, .seed = 1 };
 
         log_set_fd(2);
         ck_assert_int_eq(log_set_level("none"), 0);
@@ -97,7 +97,7 @@ static void scene_fini(struct scene *s)
         metrics_free(s->m);
 }
 
-static void on_done(void *ctx, const struct writer_answer *a)
+static void on_done(void *ctx, const struct writer_response *a)
 {
         struct scene *s = ctx;
 
@@ -184,8 +184,8 @@ static const struct {
 } one_cases[] = {
         { "plain", "a", NULL, 0, 0, NULL, WRITER_DONE, true, 1, 0 },
         { "stale", "a", "1", 0, 0, NULL, WRITER_CONFLICT, false, 1, 0 },
-        { "not there", "b", "1", 0, 0, NULL, WRITER_GONE, false, 1, 0 },
-        { "refused", "a", NULL, 422, 9, NULL, WRITER_REFUSED, false, 1, 0 },
+        { "not there", "b", "1", 0, 0, NULL, WRITER_NOT_FOUND, false, 1, 0 },
+        { "refused", "a", NULL, 422, 9, NULL, WRITER_REJECTED, false, 1, 0 },
         { "busy twice", "a", NULL, 503, 2, NULL, WRITER_DONE, true, 3, 0 },
         { "too many requests", "a", NULL, 429, 1, NULL, WRITER_DONE, true, 2, 0 },
         { "an admission webhook is down", "a", NULL, 500, 1, NULL, WRITER_DONE, true, 2, 0 },
@@ -194,11 +194,11 @@ static const struct {
         { "carried out, but the answer was lost", "a", NULL, FAKECLUSTER_LOSE, 1, "PATCH", WRITER_CONFLICT,
                 true, 2, 0 },
         { "no right to patch", "a", NULL, 403, 1, "PATCH", WRITER_DONE, true, 1, 1 },
-        { "no right at all", "a", NULL, 403, 9, NULL, WRITER_REFUSED, false, 1, 0 },
-        { "a webhook denies it", "a", NULL, FAKECLUSTER_DENY, 1, NULL, WRITER_REFUSED, false, 1, 0 },
-        { "a policy denies it", "a", NULL, FAKECLUSTER_POLICY, 1, NULL, WRITER_REFUSED, false, 1, 0 },
+        { "no right at all", "a", NULL, 403, 9, NULL, WRITER_REJECTED, false, 1, 0 },
+        { "a webhook denies it", "a", NULL, FAKECLUSTER_DENY, 1, NULL, WRITER_REJECTED, false, 1, 0 },
+        { "a policy denies it", "a", NULL, FAKECLUSTER_POLICY, 1, NULL, WRITER_REJECTED, false, 1, 0 },
         { "no right to patch, stale", "a", "1", 403, 1, "PATCH", WRITER_CONFLICT, false, 1, 0 },
-        { "no right to patch, and gone", "b", "1", 403, 1, "PATCH", WRITER_GONE, false, 1, 0 },
+        { "no right to patch, and gone", "b", "1", 403, 1, "PATCH", WRITER_NOT_FOUND, false, 1, 0 },
 };
 
 START_TEST(answers_the_truth)
@@ -220,7 +220,7 @@ START_TEST(answers_the_truth)
         ck_assert_msg(is_written(&s, "a") == one_cases[_i].written, "%s", one_cases[_i].name);
         ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", "services/status"), one_cases[_i].patches);
         ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", "services/status"), one_cases[_i].puts);
-        ck_assert(writer_is_idle(s.w) && writer_has_room(s.w));
+        ck_assert(writer_is_idle(s.w) && writer_has_capacity(s.w));
         ck_assert_uint_ge(s.n_rooms, 1);
         scene_fini(&s);
 }
@@ -265,7 +265,7 @@ START_TEST(a_server_that_does_not_know_the_roles_yet)
         s.faults_left = 2; /* Deny the PATCH and the GET of the PUT fallback. */
         (void)send_job(&s, "a");
         ck_assert(fake_run_until(&s.loop, all_answered, &s));
-        ck_assert_uint_eq(s.n[WRITER_REFUSED], 1);
+        ck_assert_uint_eq(s.n[WRITER_REJECTED], 1);
         s.n_answers = 0;
         (void)send_job(&s, "a");
         ck_assert(fake_run_until(&s.loop, all_answered, &s));
@@ -348,7 +348,7 @@ START_TEST(what_is_refused_for_one_is_not_for_others)
         }
         ck_assert(fake_run_until(&s.loop, jobs_answered, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], JOBS - 1);
-        ck_assert_uint_eq(s.n[WRITER_REFUSED], 1);
+        ck_assert_uint_eq(s.n[WRITER_REJECTED], 1);
         ck_assert_uint_eq(fakecluster_requests(s.api, "PATCH", NULL), JOBS);
         ck_assert_uint_eq(fakecluster_requests(s.api, "PUT", NULL), 1);
         scene_fini(&s);
@@ -385,7 +385,7 @@ START_TEST(sixteen_at_a_time)
 
                 (void)snprintf(name, sizeof(name), "s%d", i);
                 put_service(&s, name);
-                ck_assert(writer_has_room(s.w) == (i < 16));
+                ck_assert(writer_has_capacity(s.w) == (i < 16));
                 (void)send_job(&s, name);
         }
         ck_assert_uint_eq(s.n_answers, 0); /* No callback runs inside writer_send(). */
@@ -481,7 +481,7 @@ START_TEST(stop_lets_the_sent_ones_end)
         }
         ck_assert(fake_run_until(&s.loop, holds_sixteen, &s));
         writer_stop(s.w);
-        ck_assert(!writer_is_idle(s.w) && !writer_has_room(s.w));
+        ck_assert(!writer_is_idle(s.w) && !writer_has_capacity(s.w));
         fakecluster_release(s.api);
         ck_assert(fake_run_until(&s.loop, jobs_answered, &s));
         ck_assert_uint_eq(s.n[WRITER_DONE], 16);
