@@ -53,13 +53,13 @@ struct controller {
         struct kube *kube;
         struct events *events;
         struct telemetry *telemetry;
-        struct secret *memberlist_secret;
+        struct memberlist_secret *memberlist_secret;
         struct ownpod *ownpod;
         struct elector *elector;
         struct confstate *confstate;
         struct manager *manager;
-        struct inert *bgp_unsupported;
-        struct beside *other_controllers;
+        struct bgp_unsupported *bgp_unsupported;
+        struct other_controllers *other_controllers;
         struct webhook *webhook;
         char webhook_dns_name[512]; /* DNS name of the webhook Service. */
         char pod_uid[64]; /* UID of the controller's Pod; "" while unknown. */
@@ -98,9 +98,9 @@ static void term_end(struct controller *c)
         if (c->confstate)
                 confstate_close(TAKE(c->confstate), on_term_closed, c);
         if (c->bgp_unsupported)
-                inert_close(TAKE(c->bgp_unsupported), on_term_closed, c);
+                bgp_unsupported_close(TAKE(c->bgp_unsupported), on_term_closed, c);
         if (c->other_controllers)
-                beside_close(TAKE(c->other_controllers), on_term_closed, c);
+                other_controllers_close(TAKE(c->other_controllers), on_term_closed, c);
 }
 
 static bool may_write(void *ctx, unsigned for_ms)
@@ -130,15 +130,15 @@ static int confstate_begin(struct controller *c)
 
 static int other_controllers_begin(struct controller *c)
 {
-        const struct beside_conf conf = { .kube = c->kube,
+        const struct other_controllers_conf conf = { .kube = c->kube,
                 .events = c->events,
                 .reg = c->metrics,
                 .ns = c->opt.ns,
                 .pod = c->identity, /* In a Pod, the identity is the Pod's name. */
                 .uid = c->pod_uid,
-                .first_ms = BACKGROUND_CHECK_DELAY_MS };
+                .initial_delay_ms = BACKGROUND_CHECK_DELAY_MS };
 
-        return beside_new(&c->other_controllers, &conf);
+        return other_controllers_new(&c->other_controllers, &conf);
 }
 
 static void term_begin(struct controller *c)
@@ -161,7 +161,7 @@ static void term_begin(struct controller *c)
         if (r == 0)
                 r = manager_new(&c->manager, &conf);
         if (r == 0)
-                r = inert_new(&c->bgp_unsupported, c->kube, c->events, c->opt.ns, BACKGROUND_CHECK_DELAY_MS);
+                r = bgp_unsupported_new(&c->bgp_unsupported, c->kube, c->events, c->opt.ns, BACKGROUND_CHECK_DELAY_MS);
         if (r == 0)
                 r = other_controllers_begin(c);
         if (r == 0)
@@ -252,7 +252,7 @@ static void close_all(struct controller *c)
         if (c->webhook)
                 webhook_close(TAKE(c->webhook), on_child_closed, c);
         if (c->memberlist_secret)
-                secret_close(TAKE(c->memberlist_secret), on_child_closed, c);
+                memberlist_secret_close(TAKE(c->memberlist_secret), on_child_closed, c);
         if (c->ownpod)
                 ownpod_close(TAKE(c->ownpod), on_child_closed, c);
         if (c->elector)
@@ -439,12 +439,12 @@ static int open_components(struct controller *c, struct err *e)
         if (r == 0)
                 r = events_new(&c->events, c->kube, "metallb-controller", c->identity, c->metrics);
         if (r == 0 && c->opt.ml_secret[0] != '\0') {
-                const struct secret_conf conf = { .kube = c->kube,
+                const struct memberlist_secret_conf conf = { .kube = c->kube,
                         .ns = c->opt.ns,
                         .name = c->opt.ml_secret,
                         .deployment = c->opt.deployment };
 
-                r = secret_new(&c->memberlist_secret, &conf);
+                r = memberlist_secret_new(&c->memberlist_secret, &conf);
         }
         if (r == 0 && c->opt.pod_name[0] != '\0')
                 r = ownpod_new(&c->ownpod, &ownpod_conf);

@@ -9,23 +9,23 @@
 #include "common/api/misc.h"
 #include "common/kube/list_once.h"
 
-#define AGAIN_MS 600000
-#define LOOK_MS  30000
+#define INTERVAL_MS 600000
+#define LIST_TIMEOUT_MS  30000
 #define UID_TEXT 40
 #define GROUP    "metallb.io"
 
-struct told { /* A sorted array of object UIDs. */
+struct bgp_uid_set { /* A sorted array of object UIDs. */
         char (*v)[UID_TEXT];
         size_t n;
 };
 
-struct inert {
+struct bgp_unsupported {
         struct kube *k;
         struct events *events;
         const char *ns;
         uv_timer_t timer;
-        struct list_once *look;
-        struct told told[LIST_ONCE_MAX];
+        struct list_once *list;
+        struct bgp_uid_set reported[LIST_ONCE_MAX];
         bool closing;
         void (*closed)(void *ctx);
         void *closed_ctx;
@@ -40,125 +40,125 @@ static const struct {
         { "v1beta1", "Community", "communities" },
 };
 
-static int by_uid(const void *a, const void *b)
+static int compare_uids(const void *a, const void *b)
 {
         return strncmp(a, b, UID_TEXT);
 }
 
-struct telling {
-        struct inert *i;
+struct bgp_report_pass {
+        struct bgp_unsupported *task;
         size_t kind;
-        struct told now;
+        struct bgp_uid_set current;
 };
 
-static int tell(void *ctx, const struct object *o)
+static int report_object(void *ctx, const struct object *o)
 {
-        struct telling *t = ctx;
-        const struct told *before = &t->i->told[t->kind];
-        const struct event_object on = { .api_version = t->kind == 0 ? GROUP "/v1beta2" : GROUP "/v1beta1",
+        struct bgp_report_pass *t = ctx;
+        const struct bgp_uid_set *reported = &t->task->reported[t->kind];
+        const struct event_object involved = { .api_version = t->kind == 0 ? GROUP "/v1beta2" : GROUP "/v1beta1",
                 .kind = kinds[t->kind].kind,
                 .ns = o->ns,
                 .name = o->name,
                 .uid = o->uid };
-        char *uid = t->now.v[t->now.n++];
+        char *uid = t->current.v[t->current.n++];
 
         /* calloc() has provided the terminating NUL. */
         memcpy(uid, o->uid, MIN(strlen(o->uid), (size_t)UID_TEXT - 1));
-        if (before->n > 0 && bsearch(uid, before->v, before->n, UID_TEXT, by_uid))
+        if (reported->n > 0 && bsearch(uid, reported->v, reported->n, UID_TEXT, compare_uids))
                 return 0;
-        events_record(t->i->events, &on, EVENT_WARNING, "NotSupported",
+        events_record(t->task->events, &involved, EVENT_WARNING, "NotSupported",
                 "this installation announces by layer 2 only: the object is kept, but nothing acts on it");
         return 0;
 }
 
-static void tell_kind(struct inert *i, size_t kind, const struct informer *inf)
+static void report_kind(struct bgp_unsupported *task, size_t kind, const struct informer *inf)
 {
-        struct telling t = { .i = i, .kind = kind };
+        struct bgp_report_pass t = { .task = task, .kind = kind };
         size_t n = informer_count(inf);
 
         if (n > 0) {
-                t.now.v = calloc(n, UID_TEXT);
-                if (!t.now.v)
+                t.current.v = calloc(n, UID_TEXT);
+                if (!t.current.v)
                         return; /* Out of memory. The next list tries again. */
-                (void)informer_each(inf, tell, &t); /* report_object() never fails. */
-                qsort(t.now.v, t.now.n, UID_TEXT, by_uid);
+                (void)informer_each(inf, report_object, &t); /* report_object() never fails. */
+                qsort(t.current.v, t.current.n, UID_TEXT, compare_uids);
         }
-        free(i->told[kind].v);
-        i->told[kind] = t.now;
+        free(task->reported[kind].v);
+        task->reported[kind] = t.current;
 }
 
 static void on_timer(uv_timer_t *t);
 
-static void on_looked(void *ctx, bool ok UNUSED)
+static void on_listed(void *ctx, bool ok UNUSED)
 {
-        struct inert *i = ctx;
+        struct bgp_unsupported *task = ctx;
 
         for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++) {
-                const struct informer *inf = list_once_informer(i->look, kind);
+                const struct informer *inf = list_once_informer(task->list, kind);
 
                 if (inf)
-                        tell_kind(i, kind, inf);
+                        report_kind(task, kind, inf);
         }
-        list_once_close(TAKE(i->look), NULL, NULL);
-        uv_timer_start(&i->timer, on_timer, AGAIN_MS, 0);
+        list_once_close(TAKE(task->list), NULL, NULL);
+        uv_timer_start(&task->timer, on_timer, INTERVAL_MS, 0);
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct inert *i = container_of(t, struct inert, timer);
-        struct list_once_spec at[LIST_ONCE_MAX];
+        struct bgp_unsupported *task = container_of(t, struct bgp_unsupported, timer);
+        struct list_once_spec targets[LIST_ONCE_MAX];
 
-        if (i->closing)
+        if (task->closing)
                 return;
         for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++)
-                at[kind] = (struct list_once_spec){ .group = GROUP,
+                targets[kind] = (struct list_once_spec){ .group = GROUP,
                         .version = kinds[kind].version,
-                        .ns = i->ns,
+                        .ns = task->ns,
                         .resource = kinds[kind].resource,
                         .decode = metadata_decode };
-        if (list_once_new(&i->look, i->k, at, LIST_ONCE_MAX, LOOK_MS, on_looked, i) < 0)
-                uv_timer_start(&i->timer, on_timer, AGAIN_MS, 0);
+        if (list_once_new(&task->list, task->k, targets, LIST_ONCE_MAX, LIST_TIMEOUT_MS, on_listed, task) < 0)
+                uv_timer_start(&task->timer, on_timer, INTERVAL_MS, 0);
 }
 
-int inert_new(struct inert **ret, struct kube *k, struct events *ev, const char *ns, unsigned first_ms)
+int bgp_unsupported_new(struct bgp_unsupported **ret, struct kube *k, struct events *ev, const char *ns, unsigned initial_delay_ms)
 {
-        struct inert *i = calloc(1, sizeof(*i));
+        struct bgp_unsupported *task = calloc(1, sizeof(*task));
         int r;
 
-        if (!i)
+        if (!task)
                 return -ENOMEM;
-        *i = (struct inert){ .k = k, .events = ev, .ns = ns };
-        r = uv_timer_init(kube_loop(k), &i->timer);
+        *task = (struct bgp_unsupported){ .k = k, .events = ev, .ns = ns };
+        r = uv_timer_init(kube_loop(k), &task->timer);
         if (r < 0) {
-                free(i);
+                free(task);
                 return r;
         }
-        uv_timer_start(&i->timer, on_timer, first_ms, 0);
-        *ret = i;
+        uv_timer_start(&task->timer, on_timer, initial_delay_ms, 0);
+        *ret = task;
         return 0;
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        struct inert *i = container_of(h, struct inert, timer);
-        void (*closed)(void *ctx) = i->closed;
-        void *ctx = i->closed_ctx;
+        struct bgp_unsupported *task = container_of(h, struct bgp_unsupported, timer);
+        void (*closed)(void *ctx) = task->closed;
+        void *ctx = task->closed_ctx;
 
         for (size_t kind = 0; kind < LIST_ONCE_MAX; kind++)
-                free(i->told[kind].v);
-        free(i);
+                free(task->reported[kind].v);
+        free(task);
         if (closed)
                 closed(ctx);
 }
 
-void inert_close(struct inert *i, void (*closed)(void *ctx), void *ctx)
+void bgp_unsupported_close(struct bgp_unsupported *task, void (*closed)(void *ctx), void *ctx)
 {
-        if (i->closing)
+        if (task->closing)
                 return;
-        i->closing = true;
-        i->closed = closed;
-        i->closed_ctx = ctx;
-        if (i->look)
-                list_once_close(TAKE(i->look), NULL, NULL);
-        uv_close((uv_handle_t *)&i->timer, on_timer_closed);
+        task->closing = true;
+        task->closed = closed;
+        task->closed_ctx = ctx;
+        if (task->list)
+                list_once_close(TAKE(task->list), NULL, NULL);
+        uv_close((uv_handle_t *)&task->timer, on_timer_closed);
 }

@@ -18,28 +18,28 @@
 #include "common/runtime/timer.h"
 
 #define KEY_BYTES 16
-#define KEY_TEXT  22 /* Length of 16 bytes in base64, without the two padding characters. */
-#define SAY_MS    60000
-#define CHECK_MS  60000
+#define KEY_TEXT_LEN  22 /* Length of 16 bytes in base64, without the two padding characters. */
+#define LOG_INTERVAL_MS    60000
+#define CHECK_INTERVAL_MS  60000
 
-struct secret {
+struct memberlist_secret {
         struct kube *k;
         char *ns, *name, *deployment;
-        char *uid; /* UID of the owning Deployment; NULL for no owner. */
-        struct permission_state right; /* Permission to get the Deployment. */
+        char *owner_uid; /* UID of the owning Deployment; NULL for no owner. */
+        struct permission_state permission; /* Permission to get the Deployment. */
         uv_timer_t timer;
         struct kube_request *request;
         struct backoff backoff;
         struct rng rng;
-        struct log_limit say;
-        bool there, closing, timer_closed;
+        struct log_limit log_limit;
+        bool exists, closing, timer_closed;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-static void begin(struct secret *s);
+static void list_secret(struct memberlist_secret *s);
 
-static void maybe_closed(struct secret *s)
+static void finish_close_if_idle(struct memberlist_secret *s)
 {
         void (*closed)(void *ctx) = s->closed;
         void *ctx = s->closed_ctx;
@@ -49,51 +49,51 @@ static void maybe_closed(struct secret *s)
         free(s->ns);
         free(s->name);
         free(s->deployment);
-        free(s->uid);
+        free(s->owner_uid);
         free(s);
         closed(ctx);
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct secret *s = container_of(t, struct secret, timer);
+        struct memberlist_secret *s = container_of(t, struct memberlist_secret, timer);
 
         if (!s->closing && !s->request)
-                begin(s);
+                list_secret(s);
 }
 
-static void again(struct secret *s, const char *what, int code, const char *words)
+static void retry_later(struct memberlist_secret *s, const char *op, int code, const char *message)
 {
-        uint64_t now_ms = uv_now(kube_loop(s->k)), held = 0;
+        uint64_t now_ms = uv_now(kube_loop(s->k)), suppressed = 0;
 
-        if (s->there) { /* Only the periodic check of an existing Secret failed. Wait for the next check. */
-                uv_timer_start(&s->timer, on_timer, CHECK_MS, 0);
+        if (s->exists) { /* Only the periodic check of an existing Secret failed. Wait for the next check. */
+                uv_timer_start(&s->timer, on_timer, CHECK_INTERVAL_MS, 0);
                 return;
         }
-        if (log_limit_ok(&s->say, now_ms, SAY_MS, &held))
+        if (log_limit_ok(&s->log_limit, now_ms, LOG_INTERVAL_MS, &suppressed))
                 log_error("cannot make the memberlist secret, retrying", F_STR("secret", s->name),
-                        F_STR("op", what), F_STR("error", words),
-                        F_STR("mend", kube_error_hint(code == ERR_DENIED ? -EAGAIN : code)), F_UINT("more", held));
+                        F_STR("op", op), F_STR("error", message),
+                        F_STR("mend", kube_error_hint(code == ERR_DENIED ? -EAGAIN : code)), F_UINT("more", suppressed));
         uv_timer_start(&s->timer, on_timer, backoff_next(&s->backoff, &s->rng), 0);
 }
 
-static void found(struct secret *s)
+static void mark_exists(struct memberlist_secret *s)
 {
-        s->there = true;
-        uv_timer_start(&s->timer, on_timer, CHECK_MS, 0);
+        s->exists = true;
+        uv_timer_start(&s->timer, on_timer, CHECK_INTERVAL_MS, 0);
 }
 
 /* Clears the pending request. Returns false if the task is closing, in which case the response must be
  * ignored. */
-static bool answered(struct secret *s)
+static bool end_request(struct memberlist_secret *s)
 {
         s->request = NULL;
         if (s->closing)
-                maybe_closed(s);
+                finish_close_if_idle(s);
         return !s->closing;
 }
 
-static int send_call(struct secret *s, struct buf *path, struct kube_call *call)
+static int send_call(struct memberlist_secret *s, struct buf *path, struct kube_call *call)
 {
         if (!buf_ok(path))
                 return -ENOMEM;
@@ -104,56 +104,56 @@ static int send_call(struct secret *s, struct buf *path, struct kube_call *call)
 
 static void on_created(void *ctx, const struct kube_response *res)
 {
-        struct secret *s = ctx;
+        struct memberlist_secret *s = ctx;
         int code = kube_response_code(res);
 
-        if (!answered(s))
+        if (!end_request(s))
                 return;
         if (code < 0 && code != ERR_CONFLICT) {
-                again(s, "create", code, res->error);
+                retry_later(s, "create", code, res->error);
                 return;
         }
-        found(s); /* A conflict means that another replica created the Secret first. */
+        mark_exists(s); /* A conflict means that another replica created the Secret first. */
         if (code >= 0)
                 log_info("memberlist secret made", F_STR("secret", s->name), F_STR("namespace", s->ns));
 }
 
 /* Generates a random key and encodes it for the Secret's data field, which is the base64 of the 22 key
  * characters. */
-static int make_value(char out[static 4 * KEY_TEXT])
+static int generate_key_value(char out[static 4 * KEY_TEXT_LEN])
 {
         unsigned char key[KEY_BYTES], text[4 * KEY_BYTES];
         int r = RAND_bytes(key, sizeof(key)) == 1 ? 0 : -EIO;
 
         if (r == 0) {
                 EVP_EncodeBlock(text, key, sizeof(key));
-                EVP_EncodeBlock((unsigned char *)out, text, KEY_TEXT);
+                EVP_EncodeBlock((unsigned char *)out, text, KEY_TEXT_LEN);
         }
         OPENSSL_cleanse(key, sizeof(key));
         OPENSSL_cleanse(text, sizeof(text));
         return r;
 }
 
-static int create(struct secret *s)
+static int create_secret(struct memberlist_secret *s)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
         struct kube_call call = {
                 .method = "POST", .on_done = on_created, .verb = "create", .resource = "secrets"
         };
-        char value[4 * KEY_TEXT] = { 0 };
-        int r = make_value(value);
+        char value[4 * KEY_TEXT_LEN] = { 0 };
+        int r = generate_key_value(value);
 
         buf_adds(&body, "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"metadata\":{\"name\":");
         buf_add_json(&body, s->name);
         buf_adds(&body, ",\"namespace\":");
         buf_add_json(&body, s->ns);
-        if (s->uid) {
+        if (s->owner_uid) {
                 buf_adds(&body,
                         ",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"name\":");
                 buf_add_json(&body, s->deployment);
                 buf_adds(&body, ",\"uid\":");
-                buf_add_json(&body, s->uid);
+                buf_add_json(&body, s->owner_uid);
                 buf_adds(&body, "}]");
         }
         buf_adds(&body, "},\"data\":{\"secretkey\":");
@@ -172,11 +172,11 @@ static int create(struct secret *s)
 
 static void on_deployment(void *ctx, const struct kube_response *res)
 {
-        struct secret *s = ctx;
+        struct memberlist_secret *s = ctx;
         CLEANUP(json_deletep) cJSON *object = NULL;
         int code = kube_response_code(res), r;
 
-        if (!answered(s))
+        if (!end_request(s))
                 return;
         if (code >= 0)
                 code = json_parse(&object, res->body, res->len);
@@ -184,24 +184,24 @@ static void on_deployment(void *ctx, const struct kube_response *res)
          * failure is permanent. Listing Secrets has just succeeded, so a 403 here is evidence of a missing
          * permission. */
         if (code == ERR_MISSING ||
-                (code == ERR_DENIED && permission_note_denied(&s->right, uv_now(kube_loop(s->k))))) {
+                (code == ERR_DENIED && permission_note_denied(&s->permission, uv_now(kube_loop(s->k))))) {
                 log_warn("the memberlist secret gets no owner: its deployment cannot be read",
                         F_STR("deployment", s->deployment), F_STR("error", res->error));
         } else if (code < 0) {
-                again(s, "get deployment", code, res->error);
+                retry_later(s, "get deployment", code, res->error);
                 return;
         } else {
-                free(s->uid);
-                s->uid = json_str_at(object, "metadata.uid", NULL)
+                free(s->owner_uid);
+                s->owner_uid = json_str_at(object, "metadata.uid", NULL)
                         ? strdup(json_str_at(object, "metadata.uid", ""))
                         : NULL;
         }
-        r = create(s);
+        r = create_secret(s);
         if (r < 0)
-                again(s, "create", r, err_name(r));
+                retry_later(s, "create", r, err_name(r));
 }
 
-static int get_deployment(struct secret *s)
+static int get_deployment(struct memberlist_secret *s)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct kube_call call = {
@@ -214,37 +214,37 @@ static int get_deployment(struct secret *s)
 
 static void on_listed(void *ctx, const struct kube_response *res)
 {
-        struct secret *s = ctx;
+        struct memberlist_secret *s = ctx;
         CLEANUP(json_deletep) cJSON *list = NULL;
         const cJSON *items = NULL;
         int r = kube_response_code(res);
 
-        if (!answered(s))
+        if (!end_request(s))
                 return;
         if (r >= 0)
                 r = json_parse(&list, res->body, res->len);
         if (r >= 0)
                 r = json_arr(list, "items", &items);
         if (r < 0 && r != -ENOENT) {
-                permission_note_inconclusive(&s->right);
-                again(s, "list", r, res->error[0] != '\0' ? res->error : err_name(r));
+                permission_note_inconclusive(&s->permission);
+                retry_later(s, "list", r, res->error[0] != '\0' ? res->error : err_name(r));
                 return;
         }
         if (cJSON_GetArraySize(items) > 0) {
-                found(s);
+                mark_exists(s);
                 return;
         }
-        if (s->there)
+        if (s->exists)
                 log_warn(
                         "the memberlist secret was deleted; a new one is made, and speakers take its key within minutes",
                         F_STR("secret", s->name), F_STR("namespace", s->ns));
-        s->there = false;
-        r = s->deployment[0] != '\0' ? get_deployment(s) : create(s);
+        s->exists = false;
+        r = s->deployment[0] != '\0' ? get_deployment(s) : create_secret(s);
         if (r < 0)
-                again(s, "create", r, err_name(r));
+                retry_later(s, "create", r, err_name(r));
 }
 
-static void begin(struct secret *s)
+static void list_secret(struct memberlist_secret *s)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct kube_call call = {
@@ -257,12 +257,12 @@ static void begin(struct secret *s)
         buf_add_url(&path, s->name);
         r = send_call(s, &path, &call);
         if (r < 0)
-                again(s, "list", r, err_name(r));
+                retry_later(s, "list", r, err_name(r));
 }
 
-int secret_new(struct secret **ret, const struct secret_conf *conf)
+int memberlist_secret_new(struct memberlist_secret **ret, const struct memberlist_secret_conf *conf)
 {
-        struct secret *s = calloc(1, sizeof(*s));
+        struct memberlist_secret *s = calloc(1, sizeof(*s));
         int r = -ENOMEM;
 
         if (!s)
@@ -289,13 +289,13 @@ int secret_new(struct secret **ret, const struct secret_conf *conf)
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        struct secret *s = container_of(h, struct secret, timer);
+        struct memberlist_secret *s = container_of(h, struct memberlist_secret, timer);
 
         s->timer_closed = true;
-        maybe_closed(s);
+        finish_close_if_idle(s);
 }
 
-void secret_close(struct secret *s, void (*closed)(void *ctx), void *ctx)
+void memberlist_secret_close(struct memberlist_secret *s, void (*closed)(void *ctx), void *ctx)
 {
         if (s->closing)
                 return;
@@ -307,7 +307,7 @@ void secret_close(struct secret *s, void (*closed)(void *ctx), void *ctx)
         uv_close((uv_handle_t *)&s->timer, on_timer_closed);
 }
 
-bool secret_is_there(const struct secret *s)
+bool memberlist_secret_exists(const struct memberlist_secret *s)
 {
-        return s->there;
+        return s->exists;
 }

@@ -8,15 +8,15 @@
  * read. Failures are retried indefinitely, because the speakers wait for the Secret. */
 #include "common/kube/kube.h"
 
-struct secret;
+struct memberlist_secret;
 
-struct secret_conf { /* The strings are copied. */
+struct memberlist_secret_conf { /* The strings are copied. */
         struct kube *kube;
         const char *ns, *name;
         const char *deployment; /* Name of the Deployment that will own the Secret; "" for no owner. */
 };
 
-int secret_new(struct secret **ret, const struct secret_conf *conf) MUST_CHECK;
+int memberlist_secret_new(struct memberlist_secret **ret, const struct memberlist_secret_conf *conf) MUST_CHECK;
 /* Closes asynchronously, then calls @closed. */
-void secret_close(struct secret *s, void (*closed)(void *ctx), void *ctx);
-bool secret_is_there(const struct secret *s);
+void memberlist_secret_close(struct memberlist_secret *s, void (*closed)(void *ctx), void *ctx);
+bool memberlist_secret_exists(const struct memberlist_secret *s);

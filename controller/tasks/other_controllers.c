@@ -11,50 +11,50 @@
 #include "common/kube/permission.h"
 #include "common/runtime/log.h"
 
-#define AGAIN_MS  120000
-#define DENIED_MS (60 * 60 * 1000u) /* Used when RBAC denies listing Pods, which rarely changes. */
-#define LOOK_MS   30000
+#define INTERVAL_MS  120000
+#define DENIED_INTERVAL_MS (60 * 60 * 1000u) /* Used when RBAC denies listing Pods, which rarely changes. */
+#define LIST_TIMEOUT_MS   30000
 
 /* Pods from upstream MetalLB's Helm chart have no "app" label. metallb-c's Pods carry the labels of both
  * upstream's chart and upstream's manifests. */
-#define COMPONENT "app.kubernetes.io/component"
-#define OF_CHART \
+#define COMPONENT_LABEL "app.kubernetes.io/component"
+#define CHART_POD_QUERY \
         "labelSelector=app.kubernetes.io%2Fname%3Dmetallb%2Capp.kubernetes.io%2Fcomponent%3Dcontroller%2Capp%21%3Dmetallb"
-#define OF_MANIFESTS "labelSelector=app%3Dmetallb%2Ccomponent%3Dcontroller"
+#define MANIFEST_POD_QUERY "labelSelector=app%3Dmetallb%2Ccomponent%3Dcontroller"
 /* The advice is deliberately not "uninstall". The other installation owns the CRDs, and deleting them would
  * delete every pool. */
 #define REMEDY \
         "delete the Deployment and the DaemonSet of one of the two, nothing else: all pools would go with its kinds"
 
-enum { PODS_OF_CHART, PODS_OF_MANIFESTS, CONFIG_MAPS, N_LOOKS };
+enum { CHART_PODS, MANIFEST_PODS, CONFIG_MAPS, N_LISTS };
 
-struct beside {
-        struct beside_conf conf;
-        struct series *rivals;
-        char *told; /* "namespace/name" of the controller Pod last logged; NULL if none. */
-        size_t n_rivals, n_maps; /* Other controllers and obsolete ConfigMaps found by the current check. */
-        bool told_maps;
+struct other_controllers {
+        struct other_controllers_conf conf;
+        struct series *controllers_gauge;
+        char *logged_pod; /* "namespace/name" of the controller Pod last logged; NULL if none. */
+        size_t n_controllers, n_config_maps; /* Other controllers and obsolete ConfigMaps found by the current check. */
+        bool logged_config_maps;
         /* pod-template-hash of this controller's Pod, set during a check; NULL if unknown. */
-        const char *hash;
-        struct permission_state right; /* Permission to list Pods. */
+        const char *own_template_hash;
+        struct permission_state permission; /* Permission to list Pods. */
         uv_timer_t timer;
-        struct list_once *look;
+        struct list_once *list;
         bool closing;
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-static bool is_own(const struct beside *b, const struct object *o)
+static bool is_own_pod(const struct other_controllers *task, const struct object *o)
 {
-        return strcmp(o->ns, b->conf.ns) == 0 && strcmp(o->name, b->conf.pod) == 0;
+        return strcmp(o->ns, task->conf.ns) == 0 && strcmp(o->name, task->conf.pod) == 0;
 }
 
-static int find_own(void *ctx, const struct object *o)
+static int find_own_template_hash(void *ctx, const struct object *o)
 {
-        struct beside *b = ctx;
+        struct other_controllers *task = ctx;
 
-        if (is_own(b, o))
-                b->hash = kv_get(&o->labels, "pod-template-hash");
+        if (is_own_pod(task, o))
+                task->own_template_hash = kv_get(&o->labels, "pod-template-hash");
         return 0;
 }
 
@@ -62,79 +62,79 @@ static int find_own(void *ctx, const struct object *o)
  * release, which coordinate through their Lease. If only the image was replaced in upstream MetalLB's
  * manifests, this release's Pods carry upstream's labels; they are then recognized by having the same
  * pod-template-hash as this Pod. */
-static const char *whose(const struct beside *b, const struct object *o)
+static const char *classify_pod(const struct other_controllers *task, const struct object *o)
 {
-        const char *component = kv_get(&o->labels, COMPONENT), *app = kv_get(&o->labels, "app");
+        const char *component = kv_get(&o->labels, COMPONENT_LABEL), *app = kv_get(&o->labels, "app");
         const char *hash = kv_get(&o->labels, "pod-template-hash");
 
-        if (is_own(b, o) || (strcmp(o->ns, b->conf.ns) == 0 && b->hash && hash && strcmp(hash, b->hash) == 0))
+        if (is_own_pod(task, o) || (strcmp(o->ns, task->conf.ns) == 0 && task->own_template_hash && hash && strcmp(hash, task->own_template_hash) == 0))
                 return NULL;
         if (!component || !app || strcmp(app, "metallb") != 0)
                 return "MetalLB";
-        return strcmp(o->ns, b->conf.ns) == 0 ? NULL : "another release of this program";
+        return strcmp(o->ns, task->conf.ns) == 0 ? NULL : "another release of this program";
 }
 
-static void tell(struct beside *b, const struct object *o, const char *owner)
+static void report_controller(struct other_controllers *task, const struct object *o, const char *origin)
 {
-        const struct event_object theirs = { "v1", "Pod", o->ns, o->name, o->uid };
-        const struct event_object ours = { "v1", "Pod", b->conf.ns, b->conf.pod, b->conf.uid };
+        const struct event_object other_pod = { "v1", "Pod", o->ns, o->name, o->uid };
+        const struct event_object own_pod = { "v1", "Pod", task->conf.ns, task->conf.pod, task->conf.uid };
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
 
-        events_record(b->conf.events, &theirs, EVENT_WARNING, "AnotherController",
-                "%s/%s gives out addresses in this cluster, too: " REMEDY, b->conf.ns, b->conf.pod);
-        if (b->conf.uid[0] != '\0')
-                events_record(b->conf.events, &ours, EVENT_WARNING, "AnotherController",
+        events_record(task->conf.events, &other_pod, EVENT_WARNING, "AnotherController",
+                "%s/%s gives out addresses in this cluster, too: " REMEDY, task->conf.ns, task->conf.pod);
+        if (task->conf.uid[0] != '\0')
+                events_record(task->conf.events, &own_pod, EVENT_WARNING, "AnotherController",
                         "%s/%s (%s) gives out addresses in this cluster, too: " REMEDY, o->ns, o->name,
-                        owner);
+                        origin);
         buf_addf(&name, "%s/%s", o->ns, o->name);
-        if (b->told && strcmp(b->told, buf_str(&name)) == 0)
+        if (task->logged_pod && strcmp(task->logged_pod, buf_str(&name)) == 0)
                 return;
-        free(b->told);
-        b->told = strdup(buf_str(&name)); /* If out of memory, the warning is logged again later. */
+        free(task->logged_pod);
+        task->logged_pod = strdup(buf_str(&name)); /* If out of memory, the warning is logged again later. */
         log_warn(
                 "another controller gives out addresses in this cluster and knows nothing of this one, so addresses are "
                 "given twice and taken away again: " REMEDY,
-                F_STR("whose", owner), F_STR("pod", o->name), F_STR("namespace", o->ns));
+                F_STR("whose", origin), F_STR("pod", o->name), F_STR("namespace", o->ns));
 }
 
-static int look_at_pod(void *ctx, const struct object *o)
+static int check_pod(void *ctx, const struct object *o)
 {
-        struct beside *b = ctx;
+        struct other_controllers *task = ctx;
         const struct pod *p = pod_of(o);
-        const char *owner = whose(b, o);
+        const char *origin = classify_pod(task, o);
 
-        if (owner && strcmp(p->phase, "Running") == 0 && !o->deleting && b->n_rivals++ == 0)
-                tell(b, o, owner);
+        if (origin && strcmp(p->phase, "Running") == 0 && !o->deleting && task->n_controllers++ == 0)
+                report_controller(task, o, origin);
         return 0;
 }
 
-static void look_at_pods(struct beside *b)
+static void check_pods(struct other_controllers *task)
 {
-        b->n_rivals = 0;
-        b->hash = NULL;
-        for (int again = 0; again < 2; again++)
-                for (size_t i = PODS_OF_CHART; i <= PODS_OF_MANIFESTS; i++) {
-                        const struct informer *inf = list_once_informer(b->look, i);
+        task->n_controllers = 0;
+        task->own_template_hash = NULL;
+        for (int pass = 0; pass < 2; pass++)
+                for (size_t i = CHART_PODS; i <= MANIFEST_PODS; i++) {
+                        const struct informer *inf = list_once_informer(task->list, i);
 
-                        (void)informer_each(inf, again ? look_at_pod : find_own, b);
+                        (void)informer_each(inf, pass ? check_pod : find_own_template_hash, task);
                 }
-        b->hash = NULL; /* The string belongs to the list, which is about to be closed. */
-        series_set(b->rivals, (double)b->n_rivals);
-        if (b->n_rivals == 0 && b->told) {
+        task->own_template_hash = NULL; /* The string belongs to the list, which is about to be closed. */
+        series_set(task->controllers_gauge, (double)task->n_controllers);
+        if (task->n_controllers == 0 && task->logged_pod) {
                 log_info("no other controller gives out addresses any more");
-                free(b->told);
-                b->told = NULL;
+                free(task->logged_pod);
+                task->logged_pod = NULL;
         }
 }
 
-static int tell_config_map(void *ctx, const struct object *o)
+static int check_config_map(void *ctx, const struct object *o)
 {
-        struct beside *b = ctx;
+        struct other_controllers *task = ctx;
 
         if (!config_map_of(o)->is_legacy_config)
                 return 0;
-        b->n_maps++;
-        if (!b->told_maps)
+        task->n_config_maps++;
+        if (!task->logged_config_maps)
                 log_warn(
                         "this ConfigMap holds pools as MetalLB read them before 0.13; nothing reads it any more: write an "
                         "IPAddressPool for each of its address-pools and an L2Advertisement, then delete it",
@@ -142,100 +142,100 @@ static int tell_config_map(void *ctx, const struct object *o)
         return 0;
 }
 
-static void look_at_config_maps(struct beside *b, const struct informer *maps)
+static void check_config_maps(struct other_controllers *task, const struct informer *maps)
 {
-        b->n_maps = 0;
-        (void)informer_each(maps, tell_config_map, b); /* check_config_map() never fails. */
-        b->told_maps = b->n_maps > 0;
+        task->n_config_maps = 0;
+        (void)informer_each(maps, check_config_map, task); /* check_config_map() never fails. */
+        task->logged_config_maps = task->n_config_maps > 0;
 }
 
 static void on_timer(uv_timer_t *t);
 
 /* Returns false once the permission to list Pods is confirmed to be missing. The ConfigMap list runs at the
  * same time, and its success shows that the API server has loaded the RBAC roles. */
-static bool may_list_pods(struct beside *b)
+static bool may_list_pods(struct other_controllers *task)
 {
-        if (list_once_informer(b->look, PODS_OF_CHART))
-                permission_note_granted(&b->right);
-        if (!list_once_informer(b->look, CONFIG_MAPS))
-                permission_note_inconclusive(&b->right);
-        return !list_once_is_unavailable(b->look, PODS_OF_CHART) ||
-                !permission_note_denied(&b->right, uv_now(kube_loop(b->conf.kube)));
+        if (list_once_informer(task->list, CHART_PODS))
+                permission_note_granted(&task->permission);
+        if (!list_once_informer(task->list, CONFIG_MAPS))
+                permission_note_inconclusive(&task->permission);
+        return !list_once_is_unavailable(task->list, CHART_PODS) ||
+                !permission_note_denied(&task->permission, uv_now(kube_loop(task->conf.kube)));
 }
 
-static void on_looked(void *ctx, bool ok UNUSED)
+static void on_listed(void *ctx, bool ok UNUSED)
 {
-        struct beside *b = ctx;
-        const struct informer *maps = list_once_informer(b->look, CONFIG_MAPS);
-        uint64_t again_ms = may_list_pods(b) ? AGAIN_MS : DENIED_MS;
+        struct other_controllers *task = ctx;
+        const struct informer *maps = list_once_informer(task->list, CONFIG_MAPS);
+        uint64_t interval_ms = may_list_pods(task) ? INTERVAL_MS : DENIED_INTERVAL_MS;
 
-        if (list_once_informer(b->look, PODS_OF_CHART) && list_once_informer(b->look, PODS_OF_MANIFESTS))
-                look_at_pods(b);
+        if (list_once_informer(task->list, CHART_PODS) && list_once_informer(task->list, MANIFEST_PODS))
+                check_pods(task);
         if (maps)
-                look_at_config_maps(b, maps);
-        list_once_close(TAKE(b->look), NULL, NULL);
-        uv_timer_start(&b->timer, on_timer, again_ms, 0);
+                check_config_maps(task, maps);
+        list_once_close(TAKE(task->list), NULL, NULL);
+        uv_timer_start(&task->timer, on_timer, interval_ms, 0);
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct beside *b = container_of(t, struct beside, timer);
-        const struct list_once_spec at[N_LOOKS] = {
-                [PODS_OF_CHART] = { "", "v1", NULL, "pods", pod_decode, OF_CHART },
-                [PODS_OF_MANIFESTS] = { "", "v1", NULL, "pods", pod_decode, OF_MANIFESTS },
-                [CONFIG_MAPS] = { "", "v1", b->conf.ns, "configmaps", config_map_decode, NULL },
+        struct other_controllers *task = container_of(t, struct other_controllers, timer);
+        const struct list_once_spec targets[N_LISTS] = {
+                [CHART_PODS] = { "", "v1", NULL, "pods", pod_decode, CHART_POD_QUERY },
+                [MANIFEST_PODS] = { "", "v1", NULL, "pods", pod_decode, MANIFEST_POD_QUERY },
+                [CONFIG_MAPS] = { "", "v1", task->conf.ns, "configmaps", config_map_decode, NULL },
         };
 
-        if (b->closing)
+        if (task->closing)
                 return;
-        if (list_once_new(&b->look, b->conf.kube, at, N_LOOKS, LOOK_MS, on_looked, b) < 0)
-                uv_timer_start(&b->timer, on_timer, AGAIN_MS, 0);
+        if (list_once_new(&task->list, task->conf.kube, targets, N_LISTS, LIST_TIMEOUT_MS, on_listed, task) < 0)
+                uv_timer_start(&task->timer, on_timer, INTERVAL_MS, 0);
 }
 
-int beside_new(struct beside **ret, const struct beside_conf *conf)
+int other_controllers_new(struct other_controllers **ret, const struct other_controllers_conf *conf)
 {
-        struct beside *b = calloc(1, sizeof(*b));
+        struct other_controllers *task = calloc(1, sizeof(*task));
         int r;
 
-        if (!b)
+        if (!task)
                 return -ENOMEM;
-        b->conf = *conf;
-        r = uv_timer_init(kube_loop(conf->kube), &b->timer);
+        task->conf = *conf;
+        r = uv_timer_init(kube_loop(conf->kube), &task->timer);
         if (r < 0) {
-                free(b);
+                free(task);
                 return r;
         }
         if (conf->reg)
-                b->rivals = metrics_series(
+                task->controllers_gauge = metrics_series(
                         metrics_family(conf->reg, METRIC_GAUGE, "metallb_controller_rivals",
                                 "Other controllers that give out addresses in this cluster", NULL, NULL, 0),
                         NULL);
-        uv_timer_start(&b->timer, on_timer, conf->first_ms, 0);
-        *ret = b;
+        uv_timer_start(&task->timer, on_timer, conf->initial_delay_ms, 0);
+        *ret = task;
         return 0;
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        struct beside *b = container_of(h, struct beside, timer);
-        void (*closed)(void *ctx) = b->closed;
-        void *ctx = b->closed_ctx;
+        struct other_controllers *task = container_of(h, struct other_controllers, timer);
+        void (*closed)(void *ctx) = task->closed;
+        void *ctx = task->closed_ctx;
 
-        series_set(b->rivals, 0);
-        free(b->told);
-        free(b);
+        series_set(task->controllers_gauge, 0);
+        free(task->logged_pod);
+        free(task);
         if (closed)
                 closed(ctx);
 }
 
-void beside_close(struct beside *b, void (*closed)(void *ctx), void *ctx)
+void other_controllers_close(struct other_controllers *task, void (*closed)(void *ctx), void *ctx)
 {
-        if (b->closing)
+        if (task->closing)
                 return;
-        b->closing = true;
-        b->closed = closed;
-        b->closed_ctx = ctx;
-        if (b->look)
-                list_once_close(TAKE(b->look), NULL, NULL);
-        uv_close((uv_handle_t *)&b->timer, on_timer_closed);
+        task->closing = true;
+        task->closed = closed;
+        task->closed_ctx = ctx;
+        if (task->list)
+                list_once_close(TAKE(task->list), NULL, NULL);
+        uv_close((uv_handle_t *)&task->timer, on_timer_closed);
 }

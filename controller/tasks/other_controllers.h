@@ -16,16 +16,16 @@
 #include "common/kube/event.h"
 #include "common/kube/kube.h"
 
-struct beside;
+struct other_controllers;
 
-struct beside_conf { /* All pointers are borrowed and must stay valid until the task is closed. */
+struct other_controllers_conf { /* All pointers are borrowed and must stay valid until the task is closed. */
         struct kube *kube;
         struct events *events;
         struct metrics *reg; /* May be NULL. */
         const char *ns, *pod, *uid; /* Identify this controller's Pod. uid is "" while it is unknown. */
-        unsigned first_ms;
+        unsigned initial_delay_ms;
 };
 
-int beside_new(struct beside **ret, const struct beside_conf *conf) MUST_CHECK;
+int other_controllers_new(struct other_controllers **ret, const struct other_controllers_conf *conf) MUST_CHECK;
 /* Frees the task asynchronously, then calls @closed, which may be NULL. */
-void beside_close(struct beside *b, void (*closed)(void *ctx), void *ctx);
+void other_controllers_close(struct other_controllers *task, void (*closed)(void *ctx), void *ctx);

@@ -22,7 +22,7 @@ struct scene {
         struct fakecluster *api;
         struct kube *k;
         struct elector *a, *b;
-        struct secret *secret;
+        struct memberlist_secret *secret;
         bool a_leads, b_leads, released;
         unsigned changes, n_open;
         int fault, faults_left;
@@ -108,7 +108,7 @@ static void scene_fini(struct scene *s)
         if (s->b)
                 elector_close(s->b, on_part_closed, s);
         if (s->secret)
-                secret_close(s->secret, on_part_closed, s);
+                memberlist_secret_close(s->secret, on_part_closed, s);
         s->a = s->b = NULL;
         s->secret = NULL;
         fake_finish(&s->loop);
@@ -539,16 +539,16 @@ END_TEST
 
 static bool secret_done(void *ctx)
 {
-        return secret_is_there(((struct scene *)ctx)->secret);
+        return memberlist_secret_exists(((struct scene *)ctx)->secret);
 }
 
 static void make_secret(struct scene *s, const char *deployment)
 {
-        const struct secret_conf conf = {
+        const struct memberlist_secret_conf conf = {
                 .kube = s->k, .ns = "lb", .name = "memberlist", .deployment = deployment
         };
 
-        ck_assert_int_eq(secret_new(&s->secret, &conf), 0);
+        ck_assert_int_eq(memberlist_secret_new(&s->secret, &conf), 0);
         s->n_open++;
 }
 

@@ -17,7 +17,7 @@ struct rig {
         struct kube *k;
         struct metrics *m;
         struct events *events;
-        struct beside *b;
+        struct other_controllers *b;
         unsigned refusals;
 };
 
@@ -34,7 +34,7 @@ static int refuse_pods(void *ctx, const struct fakecluster_request *q)
 static void begin(struct rig *r, unsigned refusals)
 {
         struct kube_conf conf = { .server = NULL };
-        struct beside_conf with = { .ns = "lb", .pod = "ours", .uid = "", .first_ms = 10 };
+        struct other_controllers_conf with = { .ns = "lb", .pod = "ours", .uid = "", .initial_delay_ms = 10 };
 
         *r = (struct rig){ .refusals = refusals };
         ck_assert_int_eq(log_set_level("none"), 0);
@@ -52,7 +52,7 @@ static void begin(struct rig *r, unsigned refusals)
         with.kube = r->k;
         with.events = r->events;
         with.reg = r->m;
-        ck_assert_int_eq(beside_new(&r->b, &with), 0);
+        ck_assert_int_eq(other_controllers_new(&r->b, &with), 0);
 }
 
 static void on_kube_closed(void *ctx)
@@ -76,7 +76,7 @@ static void on_closed(void *ctx)
 
 static void end(struct rig *r)
 {
-        beside_close(r->b, on_closed, r);
+        other_controllers_close(r->b, on_closed, r);
         fake_finish(&r->loop);
         metrics_free(r->m);
 }

@@ -791,7 +791,7 @@ END_TEST
 struct inert_rig {
         struct rig r;
         struct events *events;
-        struct inert *inert;
+        struct bgp_unsupported *inert;
         unsigned want;
 };
 
@@ -808,13 +808,13 @@ static void inert_init(struct inert_rig *i)
         fakecluster_put(i->r.api, "bgppeers", "{\"metadata\":{\"name\":\"p\",\"namespace\":\"" NS "\"}}");
         fakecluster_put(i->r.api, "communities", "{\"metadata\":{\"name\":\"c\",\"namespace\":\"" NS "\"}}");
         ck_assert_int_eq(events_new(&i->events, i->r.kube, "metallb-controller", "h", i->r.reg), 0);
-        ck_assert_int_eq(inert_new(&i->inert, i->r.kube, i->events, NS, 0), 0);
+        ck_assert_int_eq(bgp_unsupported_new(&i->inert, i->r.kube, i->events, NS, 0), 0);
 }
 
 static void inert_fini(struct inert_rig *i)
 {
         i->r.n_closed = 0;
-        inert_close(i->inert, on_closed, &i->r);
+        bgp_unsupported_close(i->inert, on_closed, &i->r);
         client_run_until(&i->r.loop, one_closed, &i->r);
         i->r.n_closed = 0;
         events_close(i->events, on_closed, &i->r);
