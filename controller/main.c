@@ -60,7 +60,7 @@ struct controller {
         struct manager *manager;
         struct bgp_unsupported *bgp_unsupported;
         struct other_controllers *other_controllers;
-        struct webhook *webhook;
+        struct webhook_server *webhook;
         char webhook_dns_name[512]; /* DNS name of the webhook Service. */
         char pod_uid[64]; /* UID of the controller's Pod; "" while unknown. */
         unsigned n_term_closing; /* Number of components of the term that are still closing. */
@@ -202,7 +202,7 @@ static bool is_ready(void *ctx, struct buf *reason)
                 buf_adds(reason, "ending");
                 return false;
         }
-        if (c->webhook && !webhook_is_ready(c->webhook, reason))
+        if (c->webhook && !webhook_server_is_ready(c->webhook, reason))
                 return false;
         if (c->opt.webhook_mode == CONTROLLER_WEBHOOK_ONLY)
                 return true;
@@ -250,7 +250,7 @@ static void close_all(struct controller *c)
         if (c->telemetry)
                 telemetry_close(TAKE(c->telemetry), on_child_closed, c);
         if (c->webhook)
-                webhook_close(TAKE(c->webhook), on_child_closed, c);
+                webhook_server_close(TAKE(c->webhook), on_child_closed, c);
         if (c->memberlist_secret)
                 memberlist_secret_close(TAKE(c->memberlist_secret), on_child_closed, c);
         if (c->ownpod)
@@ -391,12 +391,12 @@ static int open_telemetry(struct controller *c, struct err *e)
 
 /* Gives the webhook access to the leader's informer caches. Returns NULL on a standby replica, whose webhook
  * lists objects on demand. */
-static const struct informer *get_cache(void *ctx, enum admit_kind kind)
+static const struct informer *get_cache(void *ctx, enum webhook_kind kind)
 {
         const struct controller *c = ctx;
-        const char *resource = kind == ADMIT_SERVICES ? "services"
-                : kind == ADMIT_NAMESPACES            ? "namespaces"
-                : kind == ADMIT_NODES                 ? "nodes"
+        const char *resource = kind == WEBHOOK_SERVICES ? "services"
+                : kind == WEBHOOK_NAMESPACES            ? "namespaces"
+                : kind == WEBHOOK_NODES                 ? "nodes"
                                                       : NULL;
 
         return c->manager && resource ? manager_cache(c->manager, resource) : NULL;
@@ -404,7 +404,7 @@ static const struct informer *get_cache(void *ctx, enum admit_kind kind)
 
 static int open_webhook(struct controller *c)
 {
-        const struct webhook_conf conf = { .kube = c->kube,
+        const struct webhook_server_conf conf = { .kube = c->kube,
                 .ns = c->opt.ns,
                 .lb_class = c->opt.lb_class,
                 .port = c->opt.webhook_port,
@@ -413,12 +413,12 @@ static int open_webhook(struct controller *c)
                 .cert_dir = c->opt.cert_dir,
                 .secret = c->opt.webhook_secret,
                 .dns = c->webhook_dns_name,
-                .cert_life_s = (int64_t)(c->opt.cert_life_ms / 1000),
-                .cache = get_cache,
+                .cert_lifetime_s = (int64_t)(c->opt.cert_life_ms / 1000),
+                .shared_informer = get_cache,
                 .ctx = c };
 
         (void)snprintf(c->webhook_dns_name, sizeof(c->webhook_dns_name), "%s.%s.svc", c->opt.cert_service_name, c->opt.ns);
-        return webhook_new(&c->webhook, &conf);
+        return webhook_server_new(&c->webhook, &conf);
 }
 
 static int open_components(struct controller *c, struct err *e)

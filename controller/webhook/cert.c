@@ -16,7 +16,7 @@
 
 #define KEY_BITS   2048
 #define BACKDATE_S 3600 /* notBefore is backdated for clients whose clocks are behind. */
-#define CA_LIVES   10 /* Lifetime of a CA, as a multiple of the leaf lifetime. */
+#define CA_LIFETIME_FACTOR   10 /* Lifetime of a CA, as a multiple of the leaf lifetime. */
 #define DNS_MAX    253
 #define PEM_MAX    ((size_t)64 * 1024)
 #define CAS_MAX    8 /* Maximum number of CAs read from one bundle. */
@@ -94,7 +94,7 @@ static EVP_PKEY *read_key(const char *pem)
 }
 
 /* Returns the certificate's expiry as Unix time, or 0 if the time cannot be parsed. */
-static int64_t end_of(const X509 *x)
+static int64_t not_after_s(const X509 *x)
 {
         struct tm tm;
 
@@ -103,7 +103,7 @@ static int64_t end_of(const X509 *x)
         return (int64_t)timegm(&tm);
 }
 
-static int64_t begin_of(const X509 *x)
+static int64_t not_before_s(const X509 *x)
 {
         struct tm tm;
 
@@ -112,7 +112,7 @@ static int64_t begin_of(const X509 *x)
         return (int64_t)timegm(&tm);
 }
 
-static bool fits(X509 *x, const EVP_PKEY *key)
+static bool key_matches(X509 *x, const EVP_PKEY *key)
 {
         return x && key && X509_check_private_key(x, key) == 1;
 }
@@ -124,39 +124,39 @@ static bool is_signed_by(X509 *leaf, X509 *ca)
 
 /* ---- validation ---- */
 
-static void want(struct cert_verdict *v, enum cert_work work, const char *why)
+static void require_renewal(struct cert_result *v, enum cert_renewal renewal, const char *reason)
 {
-        if (work <= v->work)
+        if (renewal <= v->renewal)
                 return;
-        v->work = work;
-        v->why = why;
+        v->renewal = renewal;
+        v->reason = reason;
 }
 
-static void judge_ca(
-        struct cert_verdict *v, const struct cert_set *s, X509 *ca, int64_t now_s, int64_t ahead_s)
+static void validate_ca(
+        struct cert_result *v, const struct cert_set *s, X509 *ca, int64_t now_s, int64_t renew_before_s)
 {
         CLEANUP(pkey_freep) EVP_PKEY *key = read_key(s->ca_key);
 
         if (!s->ca_crt || !*s->ca_crt)
-                want(v, CERT_ALL, "there is no CA yet");
+                require_renewal(v, CERT_RENEW_ALL, "there is no CA yet");
         else if (!ca)
-                want(v, CERT_ALL, "the CA cannot be read");
-        else if (!fits(ca, key))
-                want(v, CERT_ALL, "the CA has no key that fits");
+                require_renewal(v, CERT_RENEW_ALL, "the CA cannot be read");
+        else if (!key_matches(ca, key))
+                require_renewal(v, CERT_RENEW_ALL, "the CA has no key that fits");
         else if (X509_check_ca(ca) != 1)
-                want(v, CERT_ALL, "the CA is no CA");
-        else if (end_of(ca) <= now_s + ahead_s || begin_of(ca) > now_s)
-                want(v, CERT_ALL, end_of(ca) <= now_s ? "the CA has expired" : "the CA ends soon");
+                require_renewal(v, CERT_RENEW_ALL, "the CA is no CA");
+        else if (not_after_s(ca) <= now_s + renew_before_s || not_before_s(ca) > now_s)
+                require_renewal(v, CERT_RENEW_ALL, not_after_s(ca) <= now_s ? "the CA has expired" : "the CA ends soon");
 }
 
-static bool is_for(X509 *leaf, const char *dns)
+static bool is_valid_for_host(X509 *leaf, const char *dns)
 {
         return X509_check_host(leaf, dns, strlen(dns), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1 &&
                 X509_check_purpose(leaf, X509_PURPOSE_SSL_SERVER, 0) == 1;
 }
 
 /* True if a CA in the bundle @pem is valid at @now_s and has signed @leaf. */
-static bool is_vouched(X509 *leaf, const char *pem, int64_t now_s)
+static bool is_trusted_by_bundle(X509 *leaf, const char *pem, int64_t now_s)
 {
         CLEANUP(bio_freep) BIO *bio = BIO_new_mem_buf(pem, -1);
         bool found = false;
@@ -166,12 +166,12 @@ static bool is_vouched(X509 *leaf, const char *pem, int64_t now_s)
 
                 if (!ca)
                         break;
-                found = is_signed_by(leaf, ca) && end_of(ca) > now_s && begin_of(ca) <= now_s;
+                found = is_signed_by(leaf, ca) && not_after_s(ca) > now_s && not_before_s(ca) <= now_s;
         }
         return found;
 }
 
-static bool is_name(const char *dns)
+static bool is_dns_name(const char *dns)
 {
         size_t n = strlen(dns);
 
@@ -179,54 +179,54 @@ static bool is_name(const char *dns)
                 strspn(dns, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.") == n;
 }
 
-static bool is_for_all(X509 *leaf, const struct cert_terms *t)
+static bool is_valid_for_all_hosts(X509 *leaf, const struct cert_params *t)
 {
-        return is_for(leaf, t->dns) && (!is_name(t->also) || is_for(leaf, t->also));
+        return is_valid_for_host(leaf, t->dns) && (!is_dns_name(t->alt_dns) || is_valid_for_host(leaf, t->alt_dns));
 }
 
-static void judge_leaf(struct cert_verdict *v, const struct cert_set *s, X509 *ca, X509 *leaf,
-        const struct cert_terms *t, int64_t ahead_s)
+static void validate_leaf(struct cert_result *v, const struct cert_set *s, X509 *ca, X509 *leaf,
+        const struct cert_params *t, int64_t renew_before_s)
 {
         CLEANUP(pkey_freep) EVP_PKEY *key = read_key(s->tls_key);
-        bool in_time;
+        bool is_current;
 
         if (!s->tls_crt || !*s->tls_crt)
-                want(v, CERT_LEAF, "there is no certificate yet");
+                require_renewal(v, CERT_RENEW_LEAF, "there is no certificate yet");
         else if (!leaf)
-                want(v, CERT_LEAF, "the certificate cannot be read");
-        else if (!fits(leaf, key))
-                want(v, CERT_LEAF, "the certificate has no key that fits");
-        else if (!is_for_all(leaf, t))
-                want(v, CERT_LEAF, "the certificate is for another name or use");
-        if (v->work == CERT_LEAF || !leaf || !fits(leaf, key) || !is_for_all(leaf, t))
+                require_renewal(v, CERT_RENEW_LEAF, "the certificate cannot be read");
+        else if (!key_matches(leaf, key))
+                require_renewal(v, CERT_RENEW_LEAF, "the certificate has no key that fits");
+        else if (!is_valid_for_all_hosts(leaf, t))
+                require_renewal(v, CERT_RENEW_LEAF, "the certificate is for another name or use");
+        if (v->renewal == CERT_RENEW_LEAF || !leaf || !key_matches(leaf, key) || !is_valid_for_all_hosts(leaf, t))
                 return;
-        in_time = end_of(leaf) > t->now_s && begin_of(leaf) <= t->now_s;
-        v->is_usable = in_time && s->ca_crt && is_vouched(leaf, s->ca_crt, t->now_s);
+        is_current = not_after_s(leaf) > t->now_s && not_before_s(leaf) <= t->now_s;
+        v->is_usable = is_current && s->ca_crt && is_trusted_by_bundle(leaf, s->ca_crt, t->now_s);
         if (ca && !is_signed_by(leaf, ca))
-                want(v, CERT_LEAF, "the certificate is of another CA");
-        else if (end_of(leaf) <= t->now_s + ahead_s || begin_of(leaf) > t->now_s)
-                want(v, CERT_LEAF, in_time ? "the certificate ends soon" : "the certificate has expired");
+                require_renewal(v, CERT_RENEW_LEAF, "the certificate is of another CA");
+        else if (not_after_s(leaf) <= t->now_s + renew_before_s || not_before_s(leaf) > t->now_s)
+                require_renewal(v, CERT_RENEW_LEAF, is_current ? "the certificate ends soon" : "the certificate has expired");
 }
 
-void cert_judge(struct cert_verdict *ret, const struct cert_set *s, const struct cert_terms *t)
+void cert_validate(struct cert_result *ret, const struct cert_set *s, const struct cert_params *t)
 {
         CLEANUP(x509_freep) X509 *ca = read_cert(s->ca_crt);
         CLEANUP(x509_freep) X509 *leaf = read_cert(s->tls_crt);
-        int64_t ahead_s = t->life_s / 4;
-        struct cert_verdict v = { .work = CERT_NOTHING, .end_s = leaf ? end_of(leaf) : 0, .why = "" };
+        int64_t renew_before_s = t->lifetime_s / 4;
+        struct cert_result v = { .renewal = CERT_RENEW_NONE, .not_after_s = leaf ? not_after_s(leaf) : 0, .reason = "" };
 
-        judge_ca(&v, s, ca, t->now_s, ahead_s);
-        judge_leaf(&v, s, ca, leaf, t, ahead_s);
-        if (v.work == CERT_NOTHING)
-                v.due_s = MIN(end_of(ca), end_of(leaf)) - ahead_s;
+        validate_ca(&v, s, ca, t->now_s, renew_before_s);
+        validate_leaf(&v, s, ca, leaf, t, renew_before_s);
+        if (v.renewal == CERT_RENEW_NONE)
+                v.renew_at_s = MIN(not_after_s(ca), not_after_s(leaf)) - renew_before_s;
         ERR_clear_error();
         *ret = v;
 }
 
-bool cert_vouches(const char *ca_crt, const char *tls_crt, int64_t now_s)
+bool cert_is_trusted(const char *ca_crt, const char *tls_crt, int64_t now_s)
 {
         CLEANUP(x509_freep) X509 *leaf = read_cert(tls_crt);
-        bool found = leaf && is_vouched(leaf, ca_crt, now_s);
+        bool found = leaf && is_trusted_by_bundle(leaf, ca_crt, now_s);
 
         ERR_clear_error();
         return found;
@@ -265,7 +265,7 @@ static bool set_time(ASN1_TIME *at, int64_t s)
                 ASN1_TIME_set_string_X509(at, text) == 1;
 }
 
-static bool fill(X509 *x, EVP_PKEY *key, uint64_t serial, int64_t from_s, int64_t to_s)
+static bool fill_common(X509 *x, EVP_PKEY *key, uint64_t serial, int64_t from_s, int64_t to_s)
 {
         return X509_set_version(x, X509_VERSION_3) == 1 &&
                 ASN1_INTEGER_set_uint64(X509_get_serialNumber(x), serial >> 1 | 1) == 1 &&
@@ -287,12 +287,12 @@ static bool fill_ca(X509 *x, EVP_PKEY *key)
 
 /* Fills in and signs the leaf. The common name is truncated to its limit of 64 bytes (RFC 5280, appendix A).
  * That is harmless, because clients verify the subject alternative name. */
-static bool fill_leaf(X509 *x, X509 *ca, EVP_PKEY *ca_key, const struct cert_terms *t)
+static bool fill_leaf(X509 *x, X509 *ca, EVP_PKEY *ca_key, const struct cert_params *t)
 {
-        bool two = is_name(t->also) && strcmp(t->also, t->dns) != 0;
-        char san[DNS_MAX + sizeof(t->also) + 16], cn[65];
+        bool has_alt_dns = is_dns_name(t->alt_dns) && strcmp(t->alt_dns, t->dns) != 0;
+        char san[DNS_MAX + sizeof(t->alt_dns) + 16], cn[65];
 
-        (void)snprintf(san, sizeof(san), "DNS:%s%s%s", t->dns, two ? ",DNS:" : "", two ? t->also : "");
+        (void)snprintf(san, sizeof(san), "DNS:%s%s%s", t->dns, has_alt_dns ? ",DNS:" : "", has_alt_dns ? t->alt_dns : "");
         (void)snprintf(cn, sizeof(cn), "%s", t->dns);
         return add_name(X509_get_subject_name(x), "CN", cn) &&
                 X509_set_issuer_name(x, X509_get_subject_name(ca)) == 1 &&
@@ -312,14 +312,14 @@ static char *bio_text(BIO *bio)
         return n > 0 ? strndup(p, (size_t)n) : NULL;
 }
 
-static char *cert_text(X509 *x)
+static char *cert_to_pem(X509 *x)
 {
         CLEANUP(bio_freep) BIO *bio = BIO_new(BIO_s_mem());
 
         return bio && PEM_write_bio_X509(bio, x) == 1 ? bio_text(bio) : NULL;
 }
 
-static char *key_text(EVP_PKEY *key)
+static char *key_to_pem(EVP_PKEY *key)
 {
         CLEANUP(bio_freep) BIO *bio = BIO_new(BIO_s_secmem());
 
@@ -330,16 +330,16 @@ static char *key_text(EVP_PKEY *key)
 
 /* Returns the PEM of the new CA, followed by the previous CA if that is still valid. Returns NULL if out of
  * memory. */
-static char *bundle(X509 *ca, const struct cert_set *old, int64_t now_s)
+static char *build_ca_bundle(X509 *ca, const struct cert_set *old, int64_t now_s)
 {
-        CLEANUP(x509_freep) X509 *before = old ? read_cert(old->ca_crt) : NULL;
-        CLEANUP(freep) char *first = cert_text(ca), *second = NULL;
+        CLEANUP(x509_freep) X509 *previous = old ? read_cert(old->ca_crt) : NULL;
+        CLEANUP(freep) char *first = cert_to_pem(ca), *second = NULL;
         char *both;
         size_t n;
 
-        if (!before || X509_check_ca(before) != 1 || end_of(before) <= now_s || begin_of(before) > now_s)
+        if (!previous || X509_check_ca(previous) != 1 || not_after_s(previous) <= now_s || not_before_s(previous) > now_s)
                 return TAKE(first);
-        second = cert_text(before);
+        second = cert_to_pem(previous);
         if (!first || !second)
                 return NULL;
         n = strlen(first) + strlen(second) + 1;
@@ -349,19 +349,19 @@ static char *bundle(X509 *ca, const struct cert_set *old, int64_t now_s)
         return both;
 }
 
-static int make_ca(struct cert_set *s, X509 **ret_ca, EVP_PKEY **ret_key, const struct cert_set *old,
-        const struct cert_terms *t, uint64_t serial)
+static int generate_ca(struct cert_set *s, X509 **ret_ca, EVP_PKEY **ret_key, const struct cert_set *old,
+        const struct cert_params *t, uint64_t serial)
 {
         CLEANUP(pkey_freep) EVP_PKEY *key = EVP_RSA_gen(KEY_BITS);
         CLEANUP(x509_freep) X509 *ca = X509_new();
 
         if (!key || !ca ||
-                !fill(ca, key, serial ^ 0x5555555555555555, t->now_s - BACKDATE_S,
-                        t->now_s + CA_LIVES * t->life_s) ||
+                !fill_common(ca, key, serial ^ 0x5555555555555555, t->now_s - BACKDATE_S,
+                        t->now_s + CA_LIFETIME_FACTOR * t->lifetime_s) ||
                 !fill_ca(ca, key))
                 return -ENOMEM;
-        s->ca_crt = bundle(ca, old, t->now_s);
-        s->ca_key = key_text(key);
+        s->ca_crt = build_ca_bundle(ca, old, t->now_s);
+        s->ca_key = key_to_pem(key);
         if (!s->ca_crt || !s->ca_key)
                 return -ENOMEM;
         *ret_ca = TAKE(ca);
@@ -369,12 +369,12 @@ static int make_ca(struct cert_set *s, X509 **ret_ca, EVP_PKEY **ret_key, const 
         return 0;
 }
 
-static int keep_ca(struct cert_set *s, X509 **ret_ca, EVP_PKEY **ret_key, const struct cert_set *old)
+static int reuse_ca(struct cert_set *s, X509 **ret_ca, EVP_PKEY **ret_key, const struct cert_set *old)
 {
         CLEANUP(x509_freep) X509 *ca = read_cert(old->ca_crt);
         CLEANUP(pkey_freep) EVP_PKEY *key = read_key(old->ca_key);
 
-        if (!fits(ca, key))
+        if (!key_matches(ca, key))
                 return -EINVAL;
         if (!copy_text(&s->ca_crt, old->ca_crt) || !copy_text(&s->ca_key, old->ca_key))
                 return -ENOMEM;
@@ -383,34 +383,34 @@ static int keep_ca(struct cert_set *s, X509 **ret_ca, EVP_PKEY **ret_key, const 
         return 0;
 }
 
-static int make_leaf(
-        struct cert_set *s, X509 *ca, EVP_PKEY *ca_key, const struct cert_terms *t, uint64_t serial)
+static int generate_leaf(
+        struct cert_set *s, X509 *ca, EVP_PKEY *ca_key, const struct cert_params *t, uint64_t serial)
 {
         CLEANUP(pkey_freep) EVP_PKEY *key = EVP_RSA_gen(KEY_BITS);
         CLEANUP(x509_freep) X509 *leaf = X509_new();
-        int64_t to_s = MIN(t->now_s + t->life_s, end_of(ca));
+        int64_t to_s = MIN(t->now_s + t->lifetime_s, not_after_s(ca));
 
-        if (!key || !leaf || !fill(leaf, key, serial, t->now_s - BACKDATE_S, to_s) ||
+        if (!key || !leaf || !fill_common(leaf, key, serial, t->now_s - BACKDATE_S, to_s) ||
                 !fill_leaf(leaf, ca, ca_key, t))
                 return -ENOMEM;
-        s->tls_crt = cert_text(leaf);
-        s->tls_key = key_text(key);
+        s->tls_crt = cert_to_pem(leaf);
+        s->tls_key = key_to_pem(key);
         return s->tls_crt && s->tls_key ? 0 : -ENOMEM;
 }
 
-int cert_make(struct cert_set *ret, const struct cert_set *old, enum cert_work work,
-        const struct cert_terms *t, uint64_t serial)
+int cert_generate(struct cert_set *ret, const struct cert_set *old, enum cert_renewal renewal,
+        const struct cert_params *t, uint64_t serial)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
         CLEANUP(x509_freep) X509 *ca = NULL;
         CLEANUP(pkey_freep) EVP_PKEY *ca_key = NULL;
         int r;
 
-        if (!is_name(t->dns))
+        if (!is_dns_name(t->dns))
                 return -EINVAL;
-        r = work == CERT_ALL ? make_ca(&s, &ca, &ca_key, old, t, serial) : keep_ca(&s, &ca, &ca_key, old);
+        r = renewal == CERT_RENEW_ALL ? generate_ca(&s, &ca, &ca_key, old, t, serial) : reuse_ca(&s, &ca, &ca_key, old);
         if (r == 0)
-                r = make_leaf(&s, ca, ca_key, t, serial);
+                r = generate_leaf(&s, ca, ca_key, t, serial);
         ERR_clear_error();
         if (r < 0)
                 return r;

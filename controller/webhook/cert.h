@@ -25,33 +25,33 @@ struct cert_set { /* Owned PEM strings; NULL if absent. */
 void cert_set_fini(struct cert_set *s); /* Wipes and frees the strings. Safe to call twice. */
 int cert_set_copy(struct cert_set *ret, const struct cert_set *from) MUST_CHECK; /* Returns 0 or -ENOMEM. */
 
-struct cert_terms {
+struct cert_params {
         const char *dns; /* The DNS name that clients verify: "metallb-webhook-service.<ns>.svc". */
-        char also[192]; /* A second DNS name that some clients verify; ignored if empty or invalid. */
+        char alt_dns[192]; /* A second DNS name that some clients verify; ignored if empty or invalid. */
         int64_t now_s; /* Current Unix time. */
-        int64_t life_s; /* Lifetime of a leaf certificate. A CA is valid ten times as long. */
+        int64_t lifetime_s; /* Lifetime of a leaf certificate. A CA is valid ten times as long. */
 };
 
-enum cert_work { CERT_NOTHING, CERT_LEAF, CERT_ALL };
+enum cert_renewal { CERT_RENEW_NONE, CERT_RENEW_LEAF, CERT_RENEW_ALL };
 
-struct cert_verdict {
-        enum cert_work work; /* Which certificates must be regenerated now. */
+struct cert_result {
+        enum cert_renewal renewal; /* Which certificates must be regenerated now. */
         bool is_usable; /* The leaf can be served, and a CA in ca_crt has signed it. */
-        int64_t due_s; /* Unix time of the next renewal; set only for CERT_RENEW_NONE. */
-        int64_t end_s; /* Unix time at which the leaf expires; 0 if there is no leaf. */
-        const char *why; /* Static message that explains the renewal; "" for CERT_RENEW_NONE. */
+        int64_t renew_at_s; /* Unix time of the next renewal; set only for CERT_RENEW_NONE. */
+        int64_t not_after_s; /* Unix time at which the leaf expires; 0 if there is no leaf. */
+        const char *reason; /* Static message that explains the renewal; "" for CERT_RENEW_NONE. */
 };
 
 /* Decides whether the certificates in @s must be renewed. Renewal is due a quarter of lifetime_s before
  * expiry. It is due immediately if a certificate or key is missing, if they do not match each other, or if
  * the leaf is for a different name. */
-void cert_judge(struct cert_verdict *ret, const struct cert_set *s, const struct cert_terms *t);
+void cert_validate(struct cert_result *ret, const struct cert_set *s, const struct cert_params *t);
 
 /* True if a CA in the bundle @ca_crt is valid at @now_s and has signed @tls_crt. */
-bool cert_vouches(const char *ca_crt, const char *tls_crt, int64_t now_s);
+bool cert_is_trusted(const char *ca_crt, const char *tls_crt, int64_t now_s);
 
 /* Generates the certificates selected by @renewal. For CERT_RENEW_LEAF, the CA of @old signs the new leaf.
  * This takes 100 to 200 ms, so call it on a worker thread. @serial must be random. Returns 0, -ENOMEM, or
  * -EINVAL if the DNS name is invalid or the CA of @old cannot sign. */
-int cert_make(struct cert_set *ret, const struct cert_set *old, enum cert_work work,
-        const struct cert_terms *t, uint64_t serial) MUST_CHECK;
+int cert_generate(struct cert_set *ret, const struct cert_set *old, enum cert_renewal renewal,
+        const struct cert_params *t, uint64_t serial) MUST_CHECK;

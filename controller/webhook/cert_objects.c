@@ -12,7 +12,7 @@
 
 /* ---- base64 ---- */
 
-static const char *decoded(struct arena *a, const cJSON *data, const char *key)
+static const char *decode_base64_field(struct arena *a, const cJSON *data, const char *key)
 {
         const char *text = NULL;
         CLEANUP(freep) unsigned char *out = NULL;
@@ -54,26 +54,26 @@ static void add_base64(struct buf *b, const char *text)
 
 static int fill_secret(struct object *o, const cJSON *json)
 {
-        struct certobj_secret *s = (struct certobj_secret *)o;
+        struct cert_objects_secret *s = (struct cert_objects_secret *)o;
         const cJSON *data = json_at(json, "data");
 
-        s->ca_crt = decoded(o->arena, data, "ca.crt");
-        s->ca_key = decoded(o->arena, data, "ca.key");
-        s->tls_crt = decoded(o->arena, data, "tls.crt");
-        s->tls_key = decoded(o->arena, data, "tls.key");
+        s->ca_crt = decode_base64_field(o->arena, data, "ca.crt");
+        s->ca_key = decode_base64_field(o->arena, data, "ca.key");
+        s->tls_crt = decode_base64_field(o->arena, data, "tls.crt");
+        s->tls_key = decode_base64_field(o->arena, data, "tls.key");
         return 0;
 }
 
-int certobj_secret_decode(struct object **ret, const cJSON *json)
+int cert_objects_secret_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct certobj_secret), .fill = fill_secret };
+        static const struct object_kind kind = { .size = sizeof(struct cert_objects_secret), .fill = fill_secret };
 
         return object_build(ret, &kind, json);
 }
 
-struct cert_set certobj_secret_set(const struct object *o)
+struct cert_set cert_objects_secret_certs(const struct object *o)
 {
-        const struct certobj_secret *s = (const struct certobj_secret *)o;
+        const struct cert_objects_secret *s = (const struct cert_objects_secret *)o;
         struct cert_set set = CERT_SET_INIT;
 
         if (!s)
@@ -87,7 +87,7 @@ struct cert_set certobj_secret_set(const struct object *o)
         return set;
 }
 
-void certobj_secret_body(
+void cert_objects_secret_body(
         struct buf *out, const char *ns, const char *name, const char *rv, const struct cert_set *s)
 {
         if (rv) {
@@ -112,9 +112,9 @@ void certobj_secret_body(
 
 /* ---- CA bundles ---- */
 
-static int fill_hooks(struct object *o, const cJSON *json)
+static int fill_webhook_config(struct object *o, const cJSON *json)
 {
-        struct certobj_bundles *b = (struct certobj_bundles *)o;
+        struct cert_objects_bundles *b = (struct cert_objects_bundles *)o;
         const cJSON *list = NULL, *item;
 
         if (json_arr(json, "webhooks", &list) < 0)
@@ -123,7 +123,7 @@ static int fill_hooks(struct object *o, const cJSON *json)
         if (!b->v)
                 return 0;
         cJSON_ArrayForEach (item, list) {
-                b->v[b->n++] = (struct certobj_bundle){ .name = object_text(o->arena, item, "name"),
+                b->v[b->n++] = (struct cert_objects_bundle){ .name = object_text(o->arena, item, "name"),
                         .ca = object_text(o->arena, json_at(item, "clientConfig"), "caBundle"),
                         .ns = object_text(o->arena, json_at(item, "clientConfig.service"), "namespace"),
                         .service = object_text(o->arena, json_at(item, "clientConfig.service"), "name") };
@@ -131,16 +131,16 @@ static int fill_hooks(struct object *o, const cJSON *json)
         return 0;
 }
 
-int certobj_hooks_decode(struct object **ret, const cJSON *json)
+int cert_objects_webhook_config_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct certobj_bundles), .fill = fill_hooks };
+        static const struct object_kind kind = { .size = sizeof(struct cert_objects_bundles), .fill = fill_webhook_config };
 
         return object_build(ret, &kind, json);
 }
 
 static int fill_crd(struct object *o, const cJSON *json)
 {
-        struct certobj_bundles *b = (struct certobj_bundles *)o;
+        struct cert_objects_bundles *b = (struct cert_objects_bundles *)o;
         const cJSON *config = json_at(json, "spec.conversion.webhook.clientConfig");
 
         if (strcmp(json_str_at(json, "spec.conversion.strategy", ""), "Webhook") != 0 ||
@@ -149,37 +149,37 @@ static int fill_crd(struct object *o, const cJSON *json)
         b->v = arena_calloc(o->arena, 1, sizeof(*b->v));
         if (!b->v)
                 return 0;
-        b->v[b->n++] = (struct certobj_bundle){ .name = "",
+        b->v[b->n++] = (struct cert_objects_bundle){ .name = "",
                 .ca = object_text(o->arena, config, "caBundle"),
                 .ns = object_text(o->arena, json_at(config, "service"), "namespace"),
                 .service = object_text(o->arena, json_at(config, "service"), "name") };
         return 0;
 }
 
-int certobj_crd_decode(struct object **ret, const cJSON *json)
+int cert_objects_crd_decode(struct object **ret, const cJSON *json)
 {
-        static const struct object_kind kind = { .size = sizeof(struct certobj_bundles), .fill = fill_crd };
+        static const struct object_kind kind = { .size = sizeof(struct cert_objects_bundles), .fill = fill_crd };
 
         return object_build(ret, &kind, json);
 }
 
-int certobj_bundles_hold(const struct object *o, const char *ca_crt)
+int cert_objects_bundles_match(const struct object *o, const char *ca_crt)
 {
-        const struct certobj_bundles *b = (const struct certobj_bundles *)o;
-        CLEANUP(buf_fini) struct buf want = BUF_INIT;
+        const struct cert_objects_bundles *b = (const struct cert_objects_bundles *)o;
+        CLEANUP(buf_fini) struct buf expected = BUF_INIT;
 
-        add_base64(&want, ca_crt);
-        if (!buf_ok(&want))
+        add_base64(&expected, ca_crt);
+        if (!buf_ok(&expected))
                 return -ENOMEM;
         for (size_t i = 0; i < b->n; i++)
-                if (strncmp(b->v[i].ca, want.p + 1, want.len - 2) != 0 || b->v[i].ca[want.len - 2] != '\0')
+                if (strncmp(b->v[i].ca, expected.p + 1, expected.len - 2) != 0 || b->v[i].ca[expected.len - 2] != '\0')
                         return 0;
         return 1;
 }
 
-const char *certobj_bundles_elsewhere(const struct object *o, const char *ns)
+const char *cert_objects_foreign_namespace(const struct object *o, const char *ns)
 {
-        const struct certobj_bundles *b = (const struct certobj_bundles *)o;
+        const struct cert_objects_bundles *b = (const struct cert_objects_bundles *)o;
 
         for (size_t i = 0; i < b->n; i++)
                 if (b->v[i].ns[0] != '\0' && strcmp(b->v[i].ns, ns) != 0)
@@ -187,9 +187,9 @@ const char *certobj_bundles_elsewhere(const struct object *o, const char *ns)
         return NULL;
 }
 
-const char *certobj_bundles_service(const struct object *o, const char *ns)
+const char *cert_objects_service_name(const struct object *o, const char *ns)
 {
-        const struct certobj_bundles *b = (const struct certobj_bundles *)o;
+        const struct cert_objects_bundles *b = (const struct cert_objects_bundles *)o;
 
         for (size_t i = 0; b && i < b->n; i++)
                 if (b->v[i].service[0] != '\0' && strcmp(b->v[i].ns, ns) == 0)
@@ -197,7 +197,7 @@ const char *certobj_bundles_service(const struct object *o, const char *ns)
         return NULL;
 }
 
-static void add_version(struct buf *out, const struct object *o)
+static void add_resource_version(struct buf *out, const struct object *o)
 {
         buf_adds(out, "{\"metadata\":{\"resourceVersion\":");
         buf_add_json(out, o->resource_version);
@@ -206,11 +206,11 @@ static void add_version(struct buf *out, const struct object *o)
 
 /* The patch lists all webhooks in their current order, because a strategic merge reorders the listed entries
  * to match the patch. */
-void certobj_hooks_patch(struct buf *out, const struct object *o, const char *ca_crt)
+void cert_objects_webhook_config_patch(struct buf *out, const struct object *o, const char *ca_crt)
 {
-        const struct certobj_bundles *b = (const struct certobj_bundles *)o;
+        const struct cert_objects_bundles *b = (const struct cert_objects_bundles *)o;
 
-        add_version(out, o);
+        add_resource_version(out, o);
         buf_adds(out, "\"webhooks\":[");
         for (size_t i = 0; i < b->n; i++) {
                 buf_adds(out, i > 0 ? ",{\"name\":" : "{\"name\":");
@@ -222,9 +222,9 @@ void certobj_hooks_patch(struct buf *out, const struct object *o, const char *ca
         buf_adds(out, "]}");
 }
 
-void certobj_crd_patch(struct buf *out, const struct object *o, const char *ca_crt)
+void cert_objects_crd_patch(struct buf *out, const struct object *o, const char *ca_crt)
 {
-        add_version(out, o);
+        add_resource_version(out, o);
         buf_adds(out, "\"spec\":{\"conversion\":{\"webhook\":{\"clientConfig\":{\"caBundle\":");
         add_base64(out, ca_crt);
         buf_adds(out, "}}}}}");

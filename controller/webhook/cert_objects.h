@@ -10,46 +10,46 @@
 #include "common/base/buf.h"
 #include "controller/webhook/cert.h"
 
-struct certobj_secret { /* A core/v1 Secret. */
+struct cert_objects_secret { /* A core/v1 Secret. */
         struct object meta;
         /* Decoded from base64; NULL if absent, empty or not valid base64. */
         const char *ca_crt, *ca_key, *tls_crt, *tls_key;
 };
-int certobj_secret_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+int cert_objects_secret_decode(struct object **ret, const cJSON *json) MUST_CHECK;
 /* Returns the certificates of the Secret @o, which may be NULL. The strings are borrowed from @o, so do not
  * call cert_set_fini() on the result. */
-struct cert_set certobj_secret_set(const struct object *o);
+struct cert_set cert_objects_secret_certs(const struct object *o);
 
 /* The clientConfig of one webhook, which holds the CA bundle that the API server trusts. */
-struct certobj_bundle {
+struct cert_objects_bundle {
         const char *name; /* Name of the webhook; "" for a conversion webhook. */
         const char *ca; /* caBundle as stored, in base64; "" if absent. */
         const char *ns, *service; /* The Service that the API server calls; "" if absent. */
 };
 /* A ValidatingWebhookConfiguration, or a CustomResourceDefinition with a conversion webhook. */
-struct certobj_bundles {
+struct cert_objects_bundles {
         struct object meta;
-        struct certobj_bundle *v;
+        struct cert_objects_bundle *v;
         size_t n; /* 0 if the object has no CA bundle to maintain. */
 };
-int certobj_hooks_decode(struct object **ret, const cJSON *json) MUST_CHECK;
-int certobj_crd_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+int cert_objects_webhook_config_decode(struct object **ret, const cJSON *json) MUST_CHECK;
+int cert_objects_crd_decode(struct object **ret, const cJSON *json) MUST_CHECK;
 /* Returns 1 if every CA bundle in @o equals @ca_crt (PEM), 0 if not, or -ENOMEM. */
-int certobj_bundles_hold(const struct object *o, const char *ca_crt);
+int cert_objects_bundles_match(const struct object *o, const char *ca_crt);
 
 /* If a webhook in @o calls a Service outside @ns, returns that Service's namespace; the object then belongs
  * to another installation. Otherwise returns NULL. */
-const char *certobj_bundles_elsewhere(const struct object *o, const char *ns);
+const char *cert_objects_foreign_namespace(const struct object *o, const char *ns);
 
 /* Returns the name of a Service in @ns that a webhook in @o calls, or NULL if there is none. @o may be
  * NULL. */
-const char *certobj_bundles_service(const struct object *o, const char *ns);
+const char *cert_objects_service_name(const struct object *o, const char *ns);
 
 /* Appends the request body that stores @s in the Secret: a merge patch, or the whole object if @rv is
  * NULL. */
-void certobj_secret_body(
+void cert_objects_secret_body(
         struct buf *out, const char *ns, const char *name, const char *rv, const struct cert_set *s);
 /* Appends a strategic merge patch that sets every CA bundle of the ValidatingWebhookConfiguration. */
-void certobj_hooks_patch(struct buf *out, const struct object *o, const char *ca_crt);
+void cert_objects_webhook_config_patch(struct buf *out, const struct object *o, const char *ca_crt);
 /* Appends a merge patch that sets the CA bundle of the CRD's conversion webhook. */
-void certobj_crd_patch(struct buf *out, const struct object *o, const char *ca_crt);
+void cert_objects_crd_patch(struct buf *out, const struct object *o, const char *ca_crt);

@@ -19,61 +19,61 @@
 #include "common/runtime/timer.h"
 #include "controller/webhook/cert_objects.h"
 
-#define LOOK_S    3600 /* Longest time between two checks of the expiry against the wall clock. */
-#define RETRY_CAP 30000
+#define RESYNC_MAX_S    3600 /* Longest time between two checks of the expiry against the wall clock. */
+#define RETRY_CAP_MS 30000
 /* Time for the API servers to load a new CA bundle. The old certificate is served meanwhile. */
-#define TRUST_MS 5000
+#define BUNDLE_PROPAGATION_MS 5000
 /* Minimum time between two writes of one CA bundle, in case another client keeps removing it. */
-#define REWRITE_MS 1000
-#define HANDS_OFF  600000 /* Wait before retrying a write whose permission is missing. */
-#define SOON_MS    5000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
-#define SAY_MS     60000
+#define REWRITE_INTERVAL_MS 1000
+#define DENIED_RETRY_MS  600000 /* Wait before retrying a write whose permission is missing. */
+#define UNCONFIRMED_RETRY_MS    5000 /* Retry interval after a 403, until the permission is confirmed to be missing. */
+#define LOG_INTERVAL_MS     60000
 /* The same field manager as upstream MetalLB's rotator, because users refer to this name in their GitOps
  * tools. */
-#define MANAGER "MetalLB"
+#define FIELD_MANAGER "MetalLB"
 
-enum place { SECRET, HOOKS, CRD, N_PLACES };
+enum cert_target { SECRET, WEBHOOK_CONFIG, CRD, N_TARGETS };
 
-struct source {
-        struct certstore *s;
-        enum place place;
+struct cert_resource {
+        struct cert_rotator *s;
+        enum cert_target target;
         struct informer *inf;
         bool known; /* The informer has synced, or the object is known to be unreadable. */
         bool denied; /* Reading the object is denied. */
-        bool elsewhere; /* The object belongs to another installation, and this has been logged. */
+        bool is_foreign; /* The object belongs to another installation, and this has been logged. */
         uint64_t written_ms; /* When the CA bundle was last written; 0 if never. */
-        struct permission_state right; /* Permission to write the object. */
-        uint64_t hands_off_ms; /* After a denied write: when to try again. */
+        struct permission_state write_permission; /* Permission to write the object. */
+        uint64_t denied_until_ms; /* After a denied write: when to try again. */
 };
 
-struct job { /* One certificate generation, which runs on a worker thread. */
+struct cert_job { /* One certificate generation, which runs on a worker thread. */
         uv_work_t work;
-        struct certstore *s;
-        enum cert_work what;
-        struct cert_set old, made;
-        struct cert_terms terms;
+        struct cert_rotator *s;
+        enum cert_renewal renewal;
+        struct cert_set old, generated;
+        struct cert_params params;
         uint64_t serial;
         char rv[128]; /* resourceVersion of the Secret when the job started; "" if there was no Secret. */
         int r;
 };
 
-struct certstore {
-        struct certstore_conf conf;
+struct cert_rotator {
+        struct cert_rotator_conf conf;
         char *ns, *secret, *dns;
-        struct source sources[N_PLACES];
+        struct cert_resource resources[N_TARGETS];
         uv_timer_t timer;
         struct kube_request *request;
-        enum place writing; /* The object that @request is writing. */
-        struct job *job;
+        enum cert_target writing; /* The object that @request is writing. */
+        struct cert_job *job;
         struct backoff backoff;
         uint64_t not_before_ms; /* After a failure: the earliest time for the next write or generation. */
         struct rng rng;
-        struct log_limit say;
+        struct log_limit log_limit;
         char *served; /* The certificate (PEM) last passed to on_cert(); NULL if none. */
-        int64_t served_end_s;
-        const char *waits_for;
-        char *trusted; /* The CA bundle that all webhook objects have contained since published_ms. */
-        uint64_t trusted_ms;
+        int64_t served_not_after_s;
+        const char *not_ready_reason;
+        char *published_ca; /* The CA bundle that all webhook objects have contained since published_ms. */
+        uint64_t published_ms;
         bool closing;
         unsigned n_open;
         struct series *renewals, *errors, *expiry;
@@ -84,117 +84,117 @@ struct certstore {
 static const struct {
         const char *group, *version, *resource;
         object_decode_fn decode;
-} places[N_PLACES] = {
-        [SECRET] = { "", "v1", "secrets", certobj_secret_decode },
-        [HOOKS] = { "admissionregistration.k8s.io", "v1", "validatingwebhookconfigurations",
-                certobj_hooks_decode },
-        [CRD] = { "apiextensions.k8s.io", "v1", "customresourcedefinitions", certobj_crd_decode },
+} targets[N_TARGETS] = {
+        [SECRET] = { "", "v1", "secrets", cert_objects_secret_decode },
+        [WEBHOOK_CONFIG] = { "admissionregistration.k8s.io", "v1", "validatingwebhookconfigurations",
+                cert_objects_webhook_config_decode },
+        [CRD] = { "apiextensions.k8s.io", "v1", "customresourcedefinitions", cert_objects_crd_decode },
 };
 
-static void turn(struct certstore *s);
-static void released(void *ctx);
+static void reconcile(struct cert_rotator *s);
+static void release_ref(void *ctx);
 
-static uint64_t now(const struct certstore *s)
+static uint64_t now(const struct cert_rotator *s)
 {
         return uv_now(kube_loop(s->conf.kube));
 }
 
-static const char *name_of(const struct certstore *s, enum place p)
+static const char *name_of(const struct cert_rotator *s, enum cert_target p)
 {
-        return p == SECRET ? s->secret : p == HOOKS ? CERTSTORE_HOOKS : CERTSTORE_CRD;
+        return p == SECRET ? s->secret : p == WEBHOOK_CONFIG ? CERT_ROTATOR_WEBHOOK_CONFIG : CERT_ROTATOR_CRD;
 }
 
-static const struct object *object_at(const struct certstore *s, enum place p)
+static const struct object *cached_object(const struct cert_rotator *s, enum cert_target p)
 {
-        const struct informer *inf = s->sources[p].inf;
+        const struct informer *inf = s->resources[p].inf;
 
         return inf ? informer_get(inf, p == SECRET ? s->ns : "", name_of(s, p)) : NULL;
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct certstore *s = container_of(t, struct certstore, timer);
+        struct cert_rotator *s = container_of(t, struct cert_rotator, timer);
 
         if (!s->closing)
-                turn(s);
+                reconcile(s);
 }
 
 /* Makes the timer fire within @in_ms. An earlier deadline is kept. */
-static void arm(struct certstore *s, uint64_t in_ms)
+static void arm_timer(struct cert_rotator *s, uint64_t in_ms)
 {
         if (!s->closing &&
                 (!uv_is_active((uv_handle_t *)&s->timer) || uv_timer_get_due_in(&s->timer) > in_ms))
                 uv_timer_start(&s->timer, on_timer, in_ms, 0);
 }
 
-static void failed(struct certstore *s, const char *what, const char *words)
+static void retry_after_failure(struct cert_rotator *s, const char *op, const char *message)
 {
-        uint64_t held = 0, pause_ms = backoff_next(&s->backoff, &s->rng);
+        uint64_t suppressed = 0, pause_ms = backoff_next(&s->backoff, &s->rng);
 
         series_add(s->errors, 1);
-        if (log_limit_ok(&s->say, now(s), SAY_MS, &held))
-                log_error("webhook certificates: retrying", F_STR("op", what), F_STR("error", words),
-                        F_UINT("more", held));
+        if (log_limit_ok(&s->log_limit, now(s), LOG_INTERVAL_MS, &suppressed))
+                log_error("webhook certificates: retrying", F_STR("op", op), F_STR("error", message),
+                        F_UINT("more", suppressed));
         s->not_before_ms = now(s) + pause_ms;
-        arm(s, pause_ms);
+        arm_timer(s, pause_ms);
 }
 
 /* ---- writes ---- */
 
 /* Postpones the next write of a CA bundle after a 403. The webhook is served meanwhile, because another tool
  * may inject the bundle. */
-static void write_denied(struct source *src, const char *words)
+static void handle_write_denied(struct cert_resource *resource, const char *message)
 {
-        struct certstore *s = src->s;
+        struct cert_rotator *s = resource->s;
         struct informer_stats stats;
         bool is_missing;
 
-        informer_get_stats(src->inf, &stats);
+        informer_get_stats(resource->inf, &stats);
         if (!stats.ok)
-                permission_note_inconclusive(&src->right);
-        is_missing = permission_note_denied(&src->right, now(s));
-        src->hands_off_ms = now(s) + (is_missing ? HANDS_OFF : SOON_MS);
+                permission_note_inconclusive(&resource->write_permission);
+        is_missing = permission_note_denied(&resource->write_permission, now(s));
+        resource->denied_until_ms = now(s) + (is_missing ? DENIED_RETRY_MS : UNCONFIRMED_RETRY_MS);
         if (is_missing)
                 log_error(
                         "the CA bundle may not be written; put ca.crt of the secret there by hand, or allow to patch it",
-                        F_STR("name", name_of(s, src->place)), F_STR("secret", s->secret),
-                        F_STR("error", words));
+                        F_STR("name", name_of(s, resource->target)), F_STR("secret", s->secret),
+                        F_STR("error", message));
 }
 
 static void on_written(void *ctx, const struct kube_response *res)
 {
-        struct certstore *s = ctx;
-        struct source *src = &s->sources[s->writing];
+        struct cert_rotator *s = ctx;
+        struct cert_resource *resource = &s->resources[s->writing];
         int code = kube_response_code(res);
 
         s->request = NULL;
         if (s->closing) {
-                released(s);
+                release_ref(s);
                 return;
         }
         s->n_open--;
         if (code >= 0) {
                 backoff_reset(&s->backoff);
-                permission_note_granted(&src->right);
-                if (src->place == SECRET)
+                permission_note_granted(&resource->write_permission);
+                if (resource->target == SECRET)
                         log_info("webhook certificates written", F_STR("secret", s->secret));
                 else
-                        log_info("CA bundle written", F_STR("name", name_of(s, src->place)));
-        } else if (code == ERR_CONFLICT || (code == ERR_MISSING && src->place != SECRET)) {
+                        log_info("CA bundle written", F_STR("name", name_of(s, resource->target)));
+        } else if (code == ERR_CONFLICT || (code == ERR_MISSING && resource->target != SECRET)) {
                 /* The watch will deliver the other writer's change. Reconcile again after that. */
-                arm(s, REWRITE_MS);
+                arm_timer(s, REWRITE_INTERVAL_MS);
                 return;
-        } else if (code == ERR_DENIED && src->place != SECRET) {
-                write_denied(src, res->error);
+        } else if (code == ERR_DENIED && resource->target != SECRET) {
+                handle_write_denied(resource, res->error);
         } else {
-                failed(s, "write", res->error[0] != '\0' ? res->error : err_name(code));
+                retry_after_failure(s, "write", res->error[0] != '\0' ? res->error : err_name(code));
                 return;
         }
-        turn(s);
+        reconcile(s);
 }
 
 static int send_body(
-        struct certstore *s, enum place p, const char *method, const char *type, const struct buf *body)
+        struct cert_rotator *s, enum cert_target p, const char *method, const char *type, const struct buf *body)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct kube_call call = { .method = method,
@@ -204,12 +204,12 @@ static int send_body(
                 .on_done = on_written,
                 .ctx = s,
                 .verb = type ? "patch" : "create",
-                .resource = places[p].resource };
+                .resource = targets[p].resource };
         int r;
 
-        kube_path(&path, places[p].group, places[p].version, p == SECRET ? s->ns : NULL, places[p].resource,
+        kube_path(&path, targets[p].group, targets[p].version, p == SECRET ? s->ns : NULL, targets[p].resource,
                 type ? name_of(s, p) : NULL, NULL);
-        buf_adds(&path, "?fieldManager=" MANAGER);
+        buf_adds(&path, "?fieldManager=" FIELD_MANAGER);
         if (!buf_ok(&path) || !buf_ok(body))
                 return -ENOMEM;
         call.path = buf_str(&path);
@@ -226,47 +226,47 @@ static void wipe_buf(struct buf *b)
         buf_fini(b);
 }
 
-static void write_secret(struct certstore *s, const struct cert_set *set)
+static void write_secret(struct cert_rotator *s, const struct cert_set *set)
 {
         CLEANUP(wipe_buf) struct buf body = BUF_INIT;
-        const struct object *o = object_at(s, SECRET);
+        const struct object *o = cached_object(s, SECRET);
         int r;
 
-        certobj_secret_body(&body, s->ns, s->secret, o ? o->resource_version : NULL, set);
+        cert_objects_secret_body(&body, s->ns, s->secret, o ? o->resource_version : NULL, set);
         r = send_body(s, SECRET, o ? "PATCH" : "POST", o ? KUBE_MERGE_PATCH : NULL, &body);
         if (r < 0)
-                failed(s, "write secret", err_name(r));
+                retry_after_failure(s, "write secret", err_name(r));
 }
 
-static void write_bundle(struct certstore *s, enum place p, const char *ca_crt)
+static void write_bundle(struct cert_rotator *s, enum cert_target p, const char *ca_crt)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        const struct object *o = object_at(s, p);
+        const struct object *o = cached_object(s, p);
         int r;
 
-        if (p == HOOKS)
-                certobj_hooks_patch(&body, o, ca_crt);
+        if (p == WEBHOOK_CONFIG)
+                cert_objects_webhook_config_patch(&body, o, ca_crt);
         else
-                certobj_crd_patch(&body, o, ca_crt);
-        s->sources[p].written_ms = now(s);
-        r = send_body(s, p, "PATCH", p == HOOKS ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH, &body);
+                cert_objects_crd_patch(&body, o, ca_crt);
+        s->resources[p].written_ms = now(s);
+        r = send_body(s, p, "PATCH", p == WEBHOOK_CONFIG ? KUBE_STRATEGIC_PATCH : KUBE_MERGE_PATCH, &body);
         if (r < 0)
-                failed(s, "write CA bundle", err_name(r));
+                retry_after_failure(s, "write CA bundle", err_name(r));
 }
 
 /* ---- certificate generation ---- */
 
-static void make(uv_work_t *w)
+static void generate_on_worker(uv_work_t *w)
 {
-        struct job *j = container_of(w, struct job, work);
+        struct cert_job *j = container_of(w, struct cert_job, work);
 
-        j->r = cert_make(&j->made, &j->old, j->what, &j->terms, j->serial);
+        j->r = cert_generate(&j->generated, &j->old, j->renewal, &j->params, j->serial);
 }
 
-static void job_free(struct job *j)
+static void job_free(struct cert_job *j)
 {
         cert_set_fini(&j->old);
-        cert_set_fini(&j->made);
+        cert_set_fini(&j->generated);
         free(j);
 }
 
@@ -275,45 +275,45 @@ static const char *rv_of(const struct object *o)
         return o ? o->resource_version : "";
 }
 
-static void on_made(uv_work_t *w, int status)
+static void on_generated(uv_work_t *w, int status)
 {
-        struct job *j = container_of(w, struct job, work);
-        struct certstore *s = j->s;
+        struct cert_job *j = container_of(w, struct cert_job, work);
+        struct cert_rotator *s = j->s;
 
         s->job = NULL;
         if (s->closing) {
                 job_free(j);
-                released(s);
+                release_ref(s);
                 return;
         }
         s->n_open--;
         if (status < 0 || j->r < 0)
-                failed(s, "make", err_name(status < 0 ? status : j->r));
+                retry_after_failure(s, "make", err_name(status < 0 ? status : j->r));
         /* Discard the result: another replica changed the Secret first, or a write is in flight. */
-        else if (s->request || strcmp(j->rv, rv_of(object_at(s, SECRET))) != 0)
-                arm(s, 0);
+        else if (s->request || strcmp(j->rv, rv_of(cached_object(s, SECRET))) != 0)
+                arm_timer(s, 0);
         else
-                write_secret(s, &j->made);
+                write_secret(s, &j->generated);
         job_free(j);
 }
 
-static int begin_job(
-        struct certstore *s, const struct cert_set *set, enum cert_work what, const struct cert_terms *t)
+static int start_job(
+        struct cert_rotator *s, const struct cert_set *set, enum cert_renewal renewal, const struct cert_params *t)
 {
-        struct job *j = calloc(1, sizeof(*j));
+        struct cert_job *j = calloc(1, sizeof(*j));
         int r;
 
         if (!j)
                 return -ENOMEM;
         j->s = s;
-        j->what = what;
-        j->terms = *t;
-        (void)snprintf(j->rv, sizeof(j->rv), "%s", rv_of(object_at(s, SECRET)));
+        j->renewal = renewal;
+        j->params = *t;
+        (void)snprintf(j->rv, sizeof(j->rv), "%s", rv_of(cached_object(s, SECRET)));
         r = cert_set_copy(&j->old, set);
         if (r == 0)
                 r = uv_random(NULL, NULL, &j->serial, sizeof(j->serial), 0, NULL);
         if (r == 0)
-                r = uv_queue_work(kube_loop(s->conf.kube), &j->work, make, on_made);
+                r = uv_queue_work(kube_loop(s->conf.kube), &j->work, generate_on_worker, on_generated);
         if (r < 0) {
                 job_free(j);
                 return r;
@@ -323,63 +323,63 @@ static int begin_job(
         return 0;
 }
 
-static void renew(struct certstore *s, const struct cert_set *set, const struct cert_verdict *v,
-        const struct cert_terms *t)
+static void renew(struct cert_rotator *s, const struct cert_set *set, const struct cert_result *v,
+        const struct cert_params *t)
 {
         int r;
 
         if (s->job || s->request || now(s) < s->not_before_ms)
                 return;
-        log_info("webhook certificates are made", F_STR("secret", s->secret), F_STR("reason", v->why),
-                F_BOOL("ca", v->work == CERT_ALL));
+        log_info("webhook certificates are made", F_STR("secret", s->secret), F_STR("reason", v->reason),
+                F_BOOL("ca", v->renewal == CERT_RENEW_ALL));
         series_add(s->renewals, 1);
-        r = begin_job(s, set, v->work, t);
+        r = start_job(s, set, v->renewal, t);
         if (r < 0)
-                failed(s, "make", err_name(r));
+                retry_after_failure(s, "make", err_name(r));
 }
 
 /* ---- CA bundles and reconciling ---- */
 
 /* True if the object belongs to another installation. Such an object is not written, because two
  * installations that overwrite each other's CA would break each other's webhooks. */
-static bool is_elsewhere(struct source *src, const struct object *o)
+static bool is_foreign_object(struct cert_resource *resource, const struct object *o)
 {
-        const char *ns = certobj_bundles_elsewhere(o, src->s->ns);
+        const char *ns = cert_objects_foreign_namespace(o, resource->s->ns);
 
-        if (ns && !src->elsewhere)
+        if (ns && !resource->is_foreign)
                 log_warn(
                         "the webhooks belong to another installation and are left to it: delete the Deployment and the "
                         "DaemonSet of one of the two, nothing else, and apply the other again",
-                        F_STR("name", name_of(src->s, src->place)), F_STR("namespace", ns));
-        src->elsewhere = ns != NULL;
-        return src->elsewhere;
+                        F_STR("name", name_of(resource->s, resource->target)), F_STR("namespace", ns));
+        resource->is_foreign = ns != NULL;
+        return resource->is_foreign;
 }
 
 /* Returns true if every CA bundle that this installation can read and write equals @ca_crt. Otherwise starts
  * a write if one is allowed now. */
-static bool is_trusted(struct certstore *s, const char *ca_crt)
+static bool ensure_ca_bundles(struct cert_rotator *s, const char *ca_crt)
 {
         bool all = true;
 
-        for (enum place p = HOOKS; p <= CRD; p++) {
-                struct source *src = &s->sources[p];
-                const struct object *o = object_at(s, p);
+        for (enum cert_target p = WEBHOOK_CONFIG; p <= CRD; p++) {
+                struct cert_resource *resource = &s->resources[p];
+                const struct object *o = cached_object(s, p);
 
-                if (!src->known) {
+                if (!resource->known) {
                         all = false;
                         continue;
                 }
-                if (src->denied || !o || is_elsewhere(src, o) || certobj_bundles_hold(o, ca_crt) == 1)
+                if (resource->denied || !o || is_foreign_object(resource, o) || cert_objects_bundles_match(o, ca_crt) == 1)
                         continue;
-                if (now(s) < src->hands_off_ms) {
-                        arm(s, src->hands_off_ms - now(s));
+                if (now(s) < resource->denied_until_ms) {
+                        arm_timer(s, resource->denied_until_ms - now(s));
                         continue;
                 }
                 all = false;
                 if (s->request || now(s) < s->not_before_ms)
                         continue;
-                if (src->written_ms != 0 && now(s) - src->written_ms < REWRITE_MS)
-                        arm(s, REWRITE_MS);
+                if (resource->written_ms != 0 && now(s) - resource->written_ms < REWRITE_INTERVAL_MS)
+                        arm_timer(s, REWRITE_INTERVAL_MS);
                 else
                         write_bundle(s, p, ca_crt);
         }
@@ -387,82 +387,82 @@ static bool is_trusted(struct certstore *s, const char *ca_crt)
 }
 
 /* Passes a new certificate to on_cert(), after giving the API servers time to load its CA bundle. */
-static void hand_over(struct certstore *s, const struct cert_set *set, const struct cert_verdict *v,
-        const struct cert_terms *t)
+static void deliver_cert(struct cert_rotator *s, const struct cert_set *set, const struct cert_result *v,
+        const struct cert_params *t)
 {
-        uint64_t trust_ms = MIN((uint64_t)TRUST_MS, (uint64_t)t->life_s * 1000 / 20), since_ms;
+        uint64_t propagation_ms = MIN((uint64_t)BUNDLE_PROPAGATION_MS, (uint64_t)t->lifetime_s * 1000 / 20), elapsed_ms;
 
-        if (!s->trusted || strcmp(s->trusted, set->ca_crt) != 0) {
-                free(s->trusted);
+        if (!s->published_ca || strcmp(s->published_ca, set->ca_crt) != 0) {
+                free(s->published_ca);
                 /* If out of memory, the wait restarts on the next call, which is harmless. */
-                s->trusted = strdup(set->ca_crt);
-                s->trusted_ms = now(s);
+                s->published_ca = strdup(set->ca_crt);
+                s->published_ms = now(s);
         }
         if (s->served && strcmp(s->served, set->tls_crt) == 0)
                 return;
-        since_ms = now(s) - s->trusted_ms;
+        elapsed_ms = now(s) - s->published_ms;
         /* Wait for the bundle to propagate only if the new bundle also trusts the old certificate. Otherwise
          * every webhook call fails until the new certificate is served. */
-        if (s->served && since_ms < trust_ms && t->now_s + TRUST_MS / 1000 < s->served_end_s &&
-                cert_vouches(set->ca_crt, s->served, t->now_s)) {
-                arm(s, trust_ms - since_ms);
+        if (s->served && elapsed_ms < propagation_ms && t->now_s + BUNDLE_PROPAGATION_MS / 1000 < s->served_not_after_s &&
+                cert_is_trusted(set->ca_crt, s->served, t->now_s)) {
+                arm_timer(s, propagation_ms - elapsed_ms);
                 return;
         }
         free(s->served);
         s->served = strdup(set->tls_crt);
-        s->served_end_s = v->end_s;
-        series_set(s->expiry, (double)v->end_s);
+        s->served_not_after_s = v->not_after_s;
+        series_set(s->expiry, (double)v->not_after_s);
         s->conf.on_cert(s->conf.ctx, set->tls_crt, set->tls_key);
 }
 
-static void turn(struct certstore *s)
+static void reconcile(struct cert_rotator *s)
 {
-        struct cert_terms terms = { .dns = s->dns, .now_s = (int64_t)time(NULL), .life_s = s->conf.life_s };
-        const char *service = certobj_bundles_service(object_at(s, HOOKS), s->ns);
-        struct cert_set set = certobj_secret_set(object_at(s, SECRET)); /* Borrowed from the cached Secret. */
-        struct cert_verdict v;
-        int64_t in_s = LOOK_S;
+        struct cert_params params = { .dns = s->dns, .now_s = (int64_t)time(NULL), .lifetime_s = s->conf.lifetime_s };
+        const char *service = cert_objects_service_name(cached_object(s, WEBHOOK_CONFIG), s->ns);
+        struct cert_set set = cert_objects_secret_certs(cached_object(s, SECRET)); /* Borrowed from the cached Secret. */
+        struct cert_result v;
+        int64_t in_s = RESYNC_MAX_S;
 
-        if (!s->sources[SECRET].known || s->sources[SECRET].denied || !s->sources[HOOKS].known)
+        if (!s->resources[SECRET].known || s->resources[SECRET].denied || !s->resources[WEBHOOK_CONFIG].known)
                 return;
         if (service)
-                (void)snprintf(terms.also, sizeof(terms.also), "%s.%s.svc", service, s->ns);
-        cert_judge(&v, &set, &terms);
-        if (v.work == CERT_NOTHING)
-                in_s = MAX(MIN(v.due_s - terms.now_s, in_s), (int64_t)1);
+                (void)snprintf(params.alt_dns, sizeof(params.alt_dns), "%s.%s.svc", service, s->ns);
+        cert_validate(&v, &set, &params);
+        if (v.renewal == CERT_RENEW_NONE)
+                in_s = MAX(MIN(v.renew_at_s - params.now_s, in_s), (int64_t)1);
         else
-                renew(s, &set, &v, &terms);
-        arm(s, (uint64_t)in_s * 1000);
+                renew(s, &set, &v, &params);
+        arm_timer(s, (uint64_t)in_s * 1000);
         if (now(s) < s->not_before_ms) /* This call may have come before the end of the backoff. */
-                arm(s, s->not_before_ms - now(s));
-        s->waits_for =
-                v.work == CERT_NOTHING ? "the CA bundle is not in the webhook configuration yet" : v.why;
-        if (v.is_usable && is_trusted(s, set.ca_crt))
-                hand_over(s, &set, &v, &terms);
+                arm_timer(s, s->not_before_ms - now(s));
+        s->not_ready_reason =
+                v.renewal == CERT_RENEW_NONE ? "the CA bundle is not in the webhook configuration yet" : v.reason;
+        if (v.is_usable && ensure_ca_bundles(s, set.ca_crt))
+                deliver_cert(s, &set, &v, &params);
 }
 
 /* ---- informer callbacks ---- */
 
 static void on_change(void *ctx, const struct object *old UNUSED, const struct object *o UNUSED)
 {
-        struct source *src = ctx;
+        struct cert_resource *resource = ctx;
 
         /* Reconcile from the event loop, not from inside the informer. This also merges several changes into
          * one reconcile. */
-        if (src->known && !src->s->closing)
-                timer_soon(&src->s->timer, on_timer);
+        if (resource->known && !resource->s->closing)
+                timer_soon(&resource->s->timer, on_timer);
 }
 
 static void on_synced(void *ctx)
 {
-        struct source *src = ctx;
-        struct certstore *s = src->s;
+        struct cert_resource *resource = ctx;
+        struct cert_rotator *s = resource->s;
 
-        src->known = true;
-        src->denied = false;
-        if (src->place == HOOKS && informer_count(src->inf) == 0)
+        resource->known = true;
+        resource->denied = false;
+        if (resource->target == WEBHOOK_CONFIG && informer_count(resource->inf) == 0)
                 log_warn("there is no webhook configuration: nobody will ask us to judge objects",
-                        F_STR("name", CERTSTORE_HOOKS));
+                        F_STR("name", CERT_ROTATOR_WEBHOOK_CONFIG));
         if (!s->closing)
                 timer_soon(&s->timer, on_timer);
 }
@@ -470,67 +470,67 @@ static void on_synced(void *ctx)
 /* Handles a failure of the initial list. If an object with a CA bundle is unreadable, reconciling continues
  * immediately, because the bundle can still be written later. Doing without the Secret is a permanent
  * decision, so it requires a confirmed denial. */
-static void on_state(void *ctx, bool ok, int code, const char *words)
+static void on_state(void *ctx, bool ok, int code, const char *message)
 {
         bool is_missing = code == ERR_DENIED || code == ERR_MISSING;
-        struct source *src = ctx;
-        struct certstore *s = src->s;
+        struct cert_resource *resource = ctx;
+        struct cert_rotator *s = resource->s;
 
         /* An informer that has synced once is expected to recover. */
-        if (s->closing || ok || informer_is_synced(src->inf))
+        if (s->closing || ok || informer_is_synced(resource->inf))
                 return;
         if (!is_missing && code != -EAGAIN)
                 return;
-        if (!is_missing && src->place == SECRET) {
+        if (!is_missing && resource->target == SECRET) {
                 s->conf.on_denied(s->conf.ctx, false);
                 return;
         }
-        src->known = src->denied = true;
+        resource->known = resource->denied = true;
         timer_soon(&s->timer, on_timer);
         if (!is_missing)
                 return;
-        if (src->place == SECRET)
+        if (resource->target == SECRET)
                 log_warn("this role may not read the webhook secret; certificates are taken from files",
-                        F_STR("secret", s->secret), F_STR("error", words), F_STR("mend", kube_error_hint(code)));
+                        F_STR("secret", s->secret), F_STR("error", message), F_STR("mend", kube_error_hint(code)));
         else
                 log_warn("this role may not read where the CA bundle goes; it is left as it is",
-                        F_STR("name", name_of(s, src->place)), F_STR("error", words),
+                        F_STR("name", name_of(s, resource->target)), F_STR("error", message),
                         F_STR("mend", kube_error_hint(code)));
-        if (src->place == SECRET)
+        if (resource->target == SECRET)
                 s->conf.on_denied(s->conf.ctx, true);
 }
 
-static int source_open(struct source *src)
+static int open_informer(struct cert_resource *resource)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         CLEANUP(buf_fini) struct buf query = BUF_INIT;
-        struct certstore *s = src->s;
-        struct informer_conf conf = { .resource = places[src->place].resource,
-                .decode = places[src->place].decode,
-                .retry_cap_ms = RETRY_CAP,
+        struct cert_rotator *s = resource->s;
+        struct informer_conf conf = { .resource = targets[resource->target].resource,
+                .decode = targets[resource->target].decode,
+                .retry_cap_ms = RETRY_CAP_MS,
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,
                 .debounce_denials = true,
-                .ctx = src };
+                .ctx = resource };
         int r;
 
-        kube_path(&path, places[src->place].group, places[src->place].version,
-                src->place == SECRET ? s->ns : NULL, places[src->place].resource, NULL, NULL);
+        kube_path(&path, targets[resource->target].group, targets[resource->target].version,
+                resource->target == SECRET ? s->ns : NULL, targets[resource->target].resource, NULL, NULL);
         buf_adds(&query, "fieldSelector=metadata.name%3D");
-        buf_add_url(&query, name_of(s, src->place));
+        buf_add_url(&query, name_of(s, resource->target));
         if (!buf_ok(&path) || !buf_ok(&query))
                 return -ENOMEM;
         conf.path = buf_str(&path);
         conf.query = buf_str(&query);
-        r = informer_new(&src->inf, s->conf.kube, &conf);
+        r = informer_new(&resource->inf, s->conf.kube, &conf);
         s->n_open += r == 0;
         return r;
 }
 
 /* ---- lifecycle ---- */
 
-static void finish(struct certstore *s)
+static void destroy(struct cert_rotator *s)
 {
         void (*closed)(void *ctx) = s->closed;
         void *ctx = s->closed_ctx;
@@ -539,26 +539,26 @@ static void finish(struct certstore *s)
         free(s->secret);
         free(s->dns);
         free(s->served);
-        free(s->trusted);
+        free(s->published_ca);
         free(s);
         if (closed)
                 closed(ctx);
 }
 
-static void released(void *ctx)
+static void release_ref(void *ctx)
 {
-        struct certstore *s = ctx;
+        struct cert_rotator *s = ctx;
 
         if (--s->n_open == 0)
-                finish(s);
+                destroy(s);
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        released(container_of(h, struct certstore, timer));
+        release_ref(container_of(h, struct cert_rotator, timer));
 }
 
-void certstore_close(struct certstore *s, void (*closed)(void *ctx), void *ctx)
+void cert_rotator_close(struct cert_rotator *s, void (*closed)(void *ctx), void *ctx)
 {
         if (s->closing)
                 return;
@@ -567,13 +567,13 @@ void certstore_close(struct certstore *s, void (*closed)(void *ctx), void *ctx)
         s->closed_ctx = ctx;
         if (s->request)
                 kube_cancel(s->request);
-        for (size_t i = 0; i < N_PLACES; i++)
-                if (s->sources[i].inf)
-                        informer_close(TAKE(s->sources[i].inf), released, s);
+        for (size_t i = 0; i < N_TARGETS; i++)
+                if (s->resources[i].inf)
+                        informer_close(TAKE(s->resources[i].inf), release_ref, s);
         uv_close((uv_handle_t *)&s->timer, on_timer_closed);
 }
 
-static void register_metrics(struct certstore *s, struct metrics *reg)
+static void register_metrics(struct cert_rotator *s, struct metrics *reg)
 {
         if (!reg)
                 return;
@@ -590,9 +590,9 @@ static void register_metrics(struct certstore *s, struct metrics *reg)
                 NULL);
 }
 
-int certstore_new(struct certstore **ret, const struct certstore_conf *conf)
+int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *conf)
 {
-        struct certstore *s = calloc(1, sizeof(*s));
+        struct cert_rotator *s = calloc(1, sizeof(*s));
         int r = -ENOMEM;
 
         if (!s)
@@ -601,38 +601,38 @@ int certstore_new(struct certstore **ret, const struct certstore_conf *conf)
         s->ns = strdup(conf->ns);
         s->secret = strdup(conf->secret);
         s->dns = strdup(conf->dns);
-        s->backoff = (struct backoff){ .base_ms = 500, .cap_ms = RETRY_CAP };
+        s->backoff = (struct backoff){ .base_ms = 500, .cap_ms = RETRY_CAP_MS };
         s->rng.state = uv_hrtime();
-        s->waits_for = "the webhook secret and configuration are not read yet";
+        s->not_ready_reason = "the webhook secret and configuration are not read yet";
         if (s->ns && s->secret && s->dns)
                 r = uv_timer_init(kube_loop(conf->kube), &s->timer);
         if (r < 0) {
-                finish(s);
+                destroy(s);
                 return r;
         }
         s->n_open = 1;
         register_metrics(s, kube_metrics(conf->kube));
-        for (size_t i = 0; i < N_PLACES; i++)
-                s->sources[i] = (struct source){ .s = s, .place = (enum place)i };
-        for (size_t i = 0; i < N_PLACES && r == 0; i++)
-                r = source_open(&s->sources[i]);
+        for (size_t i = 0; i < N_TARGETS; i++)
+                s->resources[i] = (struct cert_resource){ .s = s, .target = (enum cert_target)i };
+        for (size_t i = 0; i < N_TARGETS && r == 0; i++)
+                r = open_informer(&s->resources[i]);
         if (r < 0) {
-                certstore_close(s, NULL, NULL); /* Frees the object asynchronously. */
+                cert_rotator_close(s, NULL, NULL); /* Frees the object asynchronously. */
                 return r;
         }
         *ret = s;
         return 0;
 }
 
-bool certstore_is_ready(const struct certstore *s, struct buf *why)
+bool cert_rotator_is_ready(const struct cert_rotator *s, struct buf *reason)
 {
-        if (s->served && (int64_t)time(NULL) < s->served_end_s)
+        if (s->served && (int64_t)time(NULL) < s->served_not_after_s)
                 return true;
-        buf_addf(why, "webhook certificate: %s", s->waits_for);
+        buf_addf(reason, "webhook certificate: %s", s->not_ready_reason);
         return false;
 }
 
-bool certstore_is_shut_out(const struct certstore *s)
+bool cert_rotator_has_no_access(const struct cert_rotator *s)
 {
-        return s->sources[SECRET].denied && s->sources[HOOKS].denied;
+        return s->resources[SECRET].denied && s->resources[WEBHOOK_CONFIG].denied;
 }

@@ -15,35 +15,35 @@
  * other two objects. Each object is accessed by name. */
 #include "common/kube/kube.h"
 
-#define CERTSTORE_HOOKS "metallb-webhook-configuration"
-#define CERTSTORE_CRD   "bgppeers.metallb.io"
+#define CERT_ROTATOR_WEBHOOK_CONFIG "metallb-webhook-configuration"
+#define CERT_ROTATOR_CRD   "bgppeers.metallb.io"
 
-struct certstore;
+struct cert_rotator;
 
-struct certstore_conf { /* The struct and its strings are copied. */
+struct cert_rotator_conf { /* The struct and its strings are copied. */
         struct kube *kube;
         const char *ns, *secret;
         /* DNS name for the certificate. The name of the Service in the webhook configuration is added to
          * it. */
         const char *dns;
-        int64_t life_s; /* Lifetime of a serving certificate. */
+        int64_t lifetime_s; /* Lifetime of a serving certificate. */
         /* Delivers the certificate and key (PEM) to serve from now on. Called again whenever the certificate
          * changes. */
         void (*on_cert)(void *ctx, const char *crt, const char *key);
         /* Called when RBAC denies reading the Secret, so the certificates must come from another source. If
          * @is_confirmed is false, the denial may be temporary and on_cert() may still follow. Called at most
          * once for each value of @is_confirmed. */
-        void (*on_denied)(void *ctx, bool is_certain);
+        void (*on_denied)(void *ctx, bool is_confirmed);
         void *ctx;
 };
 
-int certstore_new(struct certstore **ret, const struct certstore_conf *conf) MUST_CHECK;
+int cert_rotator_new(struct cert_rotator **ret, const struct cert_rotator_conf *conf) MUST_CHECK;
 /* Closes asynchronously, then calls @closed. */
-void certstore_close(struct certstore *s, void (*closed)(void *ctx), void *ctx);
+void cert_rotator_close(struct cert_rotator *s, void (*closed)(void *ctx), void *ctx);
 
 /* True if a certificate has been delivered, which happens once clients are configured to trust it, and has
  * not expired. Otherwise appends an explanation to @reason. */
-bool certstore_is_ready(const struct certstore *s, struct buf *why);
+bool cert_rotator_is_ready(const struct cert_rotator *s, struct buf *reason);
 /* True if the permission to read the Secret is confirmed to be missing and reading the webhook configuration
  * is denied too. */
-bool certstore_is_shut_out(const struct certstore *s);
+bool cert_rotator_has_no_access(const struct cert_rotator *s);

@@ -11,19 +11,19 @@
 
 #define GROUP "metallb.io/"
 /* Limit on the JSON values in a review. It is high because a list of peers may be long. */
-#define NODES_MAX 1000000u
+#define JSON_VALUES_MAX 1000000u
 #define UID_MAX   128
 
 static const char *const only_v1beta2[] = { "connectTime", "disableMP", "dualStackAddressFamily",
         "dynamicASN", "enableGracefulRestart", "interface", "localASN", "passwordSecret", "vrf" };
 
-static bool is_too_rich(const char *body, size_t len)
+static bool has_too_many_values(const char *body, size_t len)
 {
         size_t n = 0;
 
         for (size_t i = 0; i < len; i++)
                 n += body[i] == ',' || body[i] == '[' || body[i] == '{';
-        return n > NODES_MAX;
+        return n > JSON_VALUES_MAX;
 }
 
 static cJSON *member(cJSON *obj, const char *key)
@@ -33,7 +33,7 @@ static cJSON *member(cJSON *obj, const char *key)
 
 /* Returns the JSON object stored under @key, and creates it if it is missing or null. Returns NULL if out of
  * memory or if the member has another type. */
-static cJSON *object_member(cJSON *obj, const char *key)
+static cJSON *ensure_object_member(cJSON *obj, const char *key)
 {
         cJSON *m = member(obj, key);
 
@@ -46,10 +46,10 @@ static cJSON *object_member(cJSON *obj, const char *key)
 
 /* ---- v1beta2 to v1beta1 ---- */
 
-static int put_aside(cJSON *object, const cJSON *extra)
+static int save_to_annotation(cJSON *object, const cJSON *extra)
 {
-        cJSON *meta = object_member(object, "metadata");
-        cJSON *annotations = meta ? object_member(meta, "annotations") : NULL;
+        cJSON *meta = ensure_object_member(object, "metadata");
+        cJSON *annotations = meta ? ensure_object_member(meta, "annotations") : NULL;
         char *text = cJSON_PrintUnformatted(extra);
         const cJSON *added = NULL;
 
@@ -76,17 +76,17 @@ static int to_v1beta1(cJSON *object)
                         return -ENOMEM;
                 }
         }
-        return extra->child ? put_aside(object, extra) : 0;
+        return extra->child ? save_to_annotation(object, extra) : 0;
 }
 
 /* ---- v1beta1 to v1beta2 ---- */
 
 /* Moves the saved fields back into the spec. Only the v1beta2-only fields are accepted, because any user may
  * have edited the annotation. */
-static int take_back(cJSON *object, const char *text)
+static int restore_from_annotation(cJSON *object, const char *text)
 {
         CLEANUP(json_deletep) cJSON *extra = NULL;
-        cJSON *spec = object_member(object, "spec");
+        cJSON *spec = ensure_object_member(object, "spec");
         int r = json_parse(&extra, text, strlen(text));
 
         if (r == -ENOMEM || !spec)
@@ -118,7 +118,7 @@ static int to_v1beta2(cJSON *object)
                 cJSON_DeleteItemFromObjectCaseSensitive(spec, "peerPort");
         if (json_str(annotations, CONVERT_ANNOTATION, &text) < 0)
                 return 0;
-        r = take_back(object, text);
+        r = restore_from_annotation(object, text);
         if (r < 0)
                 return r;
         cJSON_DeleteItemFromObjectCaseSensitive(annotations, CONVERT_ANNOTATION);
@@ -129,7 +129,7 @@ static int to_v1beta2(cJSON *object)
 
 /* ---- ConversionReview handling ---- */
 
-static bool is_version(const char *version)
+static bool is_supported_version(const char *version)
 {
         return strcmp(version, GROUP "v1beta1") == 0 || strcmp(version, GROUP "v1beta2") == 0;
 }
@@ -139,7 +139,7 @@ static int convert_one(cJSON *object, const char *to, struct err *e)
         const char *from = json_str_at(object, "apiVersion", "");
         int r;
 
-        if (strcmp(json_str_at(object, "kind", ""), "BGPPeer") != 0 || !is_version(from))
+        if (strcmp(json_str_at(object, "kind", ""), "BGPPeer") != 0 || !is_supported_version(from))
                 return err_set(e, ERR_REJECTED, "cannot convert %.60s of %.60s",
                         json_str_at(object, "kind", ""), from);
         if (strcmp(from, to) == 0)
@@ -154,7 +154,7 @@ static int convert_all(cJSON *objects, const char *to, struct err *e)
 {
         cJSON *item;
 
-        if (!is_version(to))
+        if (!is_supported_version(to))
                 return err_set(e, ERR_REJECTED, "cannot convert to %.60s", to);
         cJSON_ArrayForEach (item, objects) {
                 int r = convert_one(item, to, e);
@@ -181,11 +181,11 @@ int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
 {
         CLEANUP(json_deletep) cJSON *review = NULL;
         const cJSON *request = NULL, *list = NULL;
-        struct err why = { "" };
+        struct err failure = { "" };
         const char *version, *uid;
         int r;
 
-        if (is_too_rich(body, len))
+        if (has_too_many_values(body, len))
                 return err_set(e, ERR_TOO_BIG, "the review is too big");
         r = json_parse(&review, body, len);
         if (r < 0)
@@ -200,7 +200,7 @@ int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
         if (*uid == '\0' || strlen(uid) > UID_MAX)
                 return err_set(e, ERR_MALFORMED, "the request has no uid");
         (void)json_arr(request, "objects", &list);
-        r = convert_all((cJSON *)(uintptr_t)list, json_str_at(request, "desiredAPIVersion", ""), &why);
+        r = convert_all((cJSON *)(uintptr_t)list, json_str_at(request, "desiredAPIVersion", ""), &failure);
         if (r == -ENOMEM)
                 return err_set(e, r, "no memory");
         buf_adds(out, "{\"apiVersion\":");
@@ -213,7 +213,7 @@ int convert_review(struct buf *out, const char *body, size_t len, struct err *e)
         } else {
                 r = 0;
                 buf_adds(out, ",\"result\":{\"status\":\"Failure\",\"message\":");
-                buf_add_json(out, why.text);
+                buf_add_json(out, failure.text);
                 buf_adds(out, "}}}");
         }
         return r < 0 || !buf_ok(out) ? err_set(e, -ENOMEM, "no memory") : 0;

@@ -7,63 +7,63 @@
 #include "common/api/pool.h"
 #include "controller/webhook/validate.h"
 
-#define ADMIT_WARNINGS_MAX 8
-#define ADMIT_WARNING_TEXT 256 /* The API server may truncate longer warnings. */
+#define WEBHOOK_WARNINGS_MAX 8
+#define WEBHOOK_WARNING_BYTES 256 /* The API server may truncate longer warnings. */
 
-enum admit_verb { ADMIT_CREATE, ADMIT_UPDATE, ADMIT_DELETE, ADMIT_OTHER };
+enum webhook_operation { WEBHOOK_OP_CREATE, WEBHOOK_OP_UPDATE, WEBHOOK_OP_DELETE, WEBHOOK_OP_OTHER };
 
-struct admit_rule;
+struct webhook_validator;
 
-struct admit {
-        const struct admit_rule *rule;
+struct webhook_review {
+        const struct webhook_validator *validator;
         cJSON *review;
         const char *uid, *name, *ns; /* Borrowed from the JSON tree in @review. */
         const char *op_text;
-        enum admit_verb op;
+        enum webhook_operation op;
         bool subresource, dry_run;
         /* request.object and request.oldObject; NULL if absent or not a JSON object. */
         const cJSON *json, *old_json;
         /* The decoded objects, if the validator has a decoder; NULL if absent. */
         struct object *object, *old;
-        bool spec_same; /* The request is an UPDATE that does not change the spec. */
-        bool answered;
+        bool spec_unchanged; /* The request is an UPDATE that does not change the spec. */
+        bool responded;
         int code; /* HTTP status code of the denial; 0 if allowed. */
-        struct err why;
-        struct err warnings[ADMIT_WARNINGS_MAX];
+        struct err denial;
+        struct err warnings[WEBHOOK_WARNINGS_MAX];
         size_t n_warnings;
 };
 
-struct admit_rule {
+struct webhook_validator {
         const char *path, *kind;
         object_decode_fn decode; /* NULL if the validator reads the JSON directly. */
         /* Returns the mask of kinds that validate() needs. NULL if it needs none. */
-        unsigned (*needs)(const struct admit *a);
+        unsigned (*required_kinds)(const struct webhook_review *a);
         /* Returns 0 or -ENOMEM. Called only for CREATE, UPDATE and DELETE. */
-        int (*judge)(struct admit *a, const struct admit_world *w);
+        int (*validate)(struct webhook_review *a, const struct webhook_snapshot *snapshot);
 };
 
 /* Denies the request; only the first denial is kept. Always returns 0, so that a validator can end with
  * `return webhook_deny(a, "...")`. */
-int admit_deny(struct admit *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
-void admit_warn(struct admit *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+int webhook_deny(struct webhook_review *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+void webhook_warn(struct webhook_review *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
 /* ---- validate_l2.c ---- */
 /* Returns the objects of @list sorted by name, as common/diagnose/l2adv.h requires. The caller frees the
  * array but not the objects. Returns NULL if out of memory. */
-const struct object **admit_sorted(const struct admit_view *view);
-unsigned admit_pool_needs(const struct admit *a);
-int admit_pool(struct admit *a, const struct admit_world *w);
-unsigned admit_ad_needs(const struct admit *a);
-int admit_ad(struct admit *a, const struct admit_world *w);
+const struct object **webhook_sort_by_name(const struct webhook_object_list *list);
+unsigned webhook_pool_required_kinds(const struct webhook_review *a);
+int webhook_validate_pool(struct webhook_review *a, const struct webhook_snapshot *snapshot);
+unsigned webhook_l2adv_required_kinds(const struct webhook_review *a);
+int webhook_validate_l2adv(struct webhook_review *a, const struct webhook_snapshot *snapshot);
 
 /* Defined in pool_impact.c. Adds a warning that names the Services that would lose an address if the pool
  * @old were replaced by @updated. @updated is NULL for a deletion. */
-int admit_lost(struct admit *a, const struct admit_world *w, const struct pool *old,
-        const struct pool *now) MUST_CHECK;
+int webhook_warn_pool_impact(struct webhook_review *a, const struct webhook_snapshot *snapshot, const struct pool *old,
+        const struct pool *updated) MUST_CHECK;
 
 /* ---- validate_bgp.c ---- */
-int admit_peer(struct admit *a, const struct admit_world *w);
-int admit_bgp_ad(struct admit *a, const struct admit_world *w);
-int admit_community(struct admit *a, const struct admit_world *w);
-unsigned admit_bfd_needs(const struct admit *a);
-int admit_bfd(struct admit *a, const struct admit_world *w);
+int webhook_validate_bgp_peer(struct webhook_review *a, const struct webhook_snapshot *snapshot);
+int webhook_validate_bgp_adv(struct webhook_review *a, const struct webhook_snapshot *snapshot);
+int webhook_validate_community(struct webhook_review *a, const struct webhook_snapshot *snapshot);
+unsigned webhook_bfd_required_kinds(const struct webhook_review *a);
+int webhook_validate_bfd(struct webhook_review *a, const struct webhook_snapshot *snapshot);

@@ -23,54 +23,54 @@
 #include "controller/webhook/cert_rotator.h"
 #include "controller/webhook/convert.h"
 
-#define CONNECTIONS 128
+#define CONNECTIONS_MAX 128
 #define BODIES_MAX  ((size_t)16 << 20) /* Total size of all request bodies being read. */
 /* Maximum number of waiting requests. Further requests are validated against the cached data only. */
 #define WAITING_MAX 16
 /* A larger request never waits, because it would tie up too much memory. */
-#define WAIT_BODY ((size_t)256 * 1024)
-#define LOOK_MS   4000 /* The API server's timeout for a webhook call is 10 s. */
+#define WAITING_BODY_MAX ((size_t)256 * 1024)
+#define LIST_TIMEOUT_MS   4000 /* The API server's timeout for a webhook call is 10 s. */
 /* Longest wait for the watch to deliver an admitted change. It usually takes a few milliseconds. */
-#define SEEN_MS     300
-#define AWAITED_MAX 32
-#define LISTEN_MS   2000 /* Wait before trying again to listen. */
-#define SAY_MS      60000
+#define CACHE_WAIT_MS     300
+#define EXPECTATIONS_MAX 32
+#define LISTEN_RETRY_MS   2000 /* Wait before trying again to listen. */
+#define LOG_INTERVAL_MS      60000
 #define JSON        "application/json"
 
 /* One admission request, from its arrival until its response. */
-struct question {
-        TAILQ_ENTRY(question) next; /* Link in waiting_for_cache or waiting_for_list. */
-        struct webhook *w;
-        struct http_server_request *r;
-        struct admit *a;
-        struct list_once *look; /* The one-shot list in progress; NULL if none. */
-        enum admit_kind looked[LIST_ONCE_MAX];
-        size_t n_looked;
-        uint64_t since_ns;
+struct webhook_request {
+        TAILQ_ENTRY(webhook_request) next; /* Link in waiting_for_cache or waiting_for_list. */
+        struct webhook_server *w;
+        struct http_server_request *http;
+        struct webhook_review *review;
+        struct list_once *list; /* The one-shot list in progress; NULL if none. */
+        enum webhook_kind listed_kinds[LIST_ONCE_MAX];
+        size_t n_listed;
+        uint64_t started_ns;
 };
-TAILQ_HEAD(questions, question);
+TAILQ_HEAD(webhook_request_list, webhook_request);
 
-struct awaited { /* A pool change that was admitted but has not been observed in the cache yet. */
+struct webhook_expectation { /* A pool change that was admitted but has not been observed in the cache yet. */
         char name[254];
         uint64_t until_ms;
 };
 
-struct webhook {
-        struct webhook_conf conf;
+struct webhook_server {
+        struct webhook_server_conf conf;
         uv_loop_t *loop;
         uv_timer_t timer; /* Fires for the next attempt to listen and for requests that wait for the cache. */
-        struct http_server *serve;
-        struct certstore *certs;
-        struct informer *pools, *ads;
-        bool files; /* The certificate is read from cert_dir, until the rotator delivers one. */
+        struct http_server *http;
+        struct cert_rotator *rotator;
+        struct informer *pools, *l2advs;
+        bool use_files; /* The certificate is read from cert_dir, until the rotator delivers one. */
         char *crt, *key; /* PEM from the rotator; NULL until it delivers a certificate. */
         char crt_file[256], key_file[256];
         uint64_t listen_ms; /* When to try to listen; UINT64_MAX if not scheduled. */
-        struct questions parked, looking;
+        struct webhook_request_list waiting_for_cache, waiting_for_list;
         unsigned n_waiting;
-        struct awaited awaited[AWAITED_MAX];
-        size_t n_awaited;
-        struct log_limit say;
+        struct webhook_expectation expectations[EXPECTATIONS_MAX];
+        size_t n_expectations;
+        struct log_limit log_limit;
         struct metrics_family *m_requests, *m_latency;
         bool closing;
         unsigned n_open;
@@ -82,18 +82,18 @@ static const struct {
         const char *group, *version, *resource;
         bool own_namespace;
         object_decode_fn decode;
-} kinds[N_ADMIT_KINDS] = {
-        [ADMIT_POOLS] = { "metallb.io", "v1beta1", "ipaddresspools", true, pool_decode },
-        [ADMIT_ADS] = { "metallb.io", "v1beta1", "l2advertisements", true, l2adv_decode },
-        [ADMIT_NODES] = { "", "v1", "nodes", false, node_decode },
-        [ADMIT_SERVICES] = { "", "v1", "services", false, service_decode_brief },
-        [ADMIT_NAMESPACES] = { "", "v1", "namespaces", false, metadata_decode },
-        [ADMIT_PEERS] = { "metallb.io", "v1beta2", "bgppeers", true, bgppeer_decode },
+} kinds[WEBHOOK_N_KINDS] = {
+        [WEBHOOK_POOLS] = { "metallb.io", "v1beta1", "ipaddresspools", true, pool_decode },
+        [WEBHOOK_L2ADVS] = { "metallb.io", "v1beta1", "l2advertisements", true, l2adv_decode },
+        [WEBHOOK_NODES] = { "", "v1", "nodes", false, node_decode },
+        [WEBHOOK_SERVICES] = { "", "v1", "services", false, service_decode_brief },
+        [WEBHOOK_NAMESPACES] = { "", "v1", "namespaces", false, metadata_decode },
+        [WEBHOOK_BGP_PEERS] = { "metallb.io", "v1beta2", "bgppeers", true, bgppeer_decode },
 };
 
 static void on_timer(uv_timer_t *t);
 
-static void arm(struct webhook *w, uint64_t at_ms)
+static void arm_timer(struct webhook_server *w, uint64_t at_ms)
 {
         uint64_t now = uv_now(w->loop), in_ms = at_ms > now ? at_ms - now : 0;
 
@@ -105,243 +105,243 @@ static void arm(struct webhook *w, uint64_t at_ms)
 
 /* ---- reading the caches ---- */
 
-static const struct informer *cache_of(const struct webhook *w, enum admit_kind kind)
+static const struct informer *synced_informer(const struct webhook_server *w, enum webhook_kind kind)
 {
-        const struct informer *own = kind == ADMIT_POOLS ? w->pools : kind == ADMIT_ADS ? w->ads : NULL;
+        const struct informer *own = kind == WEBHOOK_POOLS ? w->pools : kind == WEBHOOK_L2ADVS ? w->l2advs : NULL;
 
         if (own)
                 return informer_is_synced(own) ? own : NULL;
-        return w->conf.cache && !w->closing ? w->conf.cache(w->conf.ctx, kind) : NULL;
+        return w->conf.shared_informer && !w->closing ? w->conf.shared_informer(w->conf.ctx, kind) : NULL;
 }
 
-struct gathered {
+struct webhook_object_array {
         const struct object **v;
         size_t n;
 };
 
-static int gather_one(void *ctx, const struct object *o)
+static int collect_one(void *ctx, const struct object *o)
 {
-        struct gathered *g = ctx;
+        struct webhook_object_array *g = ctx;
 
         g->v[g->n++] = o;
         return 0;
 }
 
-static int gather(struct admit_view *ret, const struct object ***owner, const struct informer *inf)
+static int collect_objects(struct webhook_object_list *ret, const struct object ***owner, const struct informer *inf)
 {
-        struct gathered g = { .v = calloc(informer_count(inf) + 1, sizeof(const struct object *)) };
+        struct webhook_object_array g = { .v = calloc(informer_count(inf) + 1, sizeof(const struct object *)) };
 
         if (!g.v)
                 return -ENOMEM;
-        (void)informer_each(inf, gather_one, &g); /* collect_one() never fails. */
-        *ret = (struct admit_view){ .v = g.v, .n = g.n, .known = true };
+        (void)informer_each(inf, collect_one, &g); /* collect_one() never fails. */
+        *ret = (struct webhook_object_list){ .v = g.v, .n = g.n, .known = true };
         *owner = g.v;
         return 0;
 }
 
-static const struct informer *source_of(const struct question *q, enum admit_kind kind)
+static const struct informer *informer_for_request(const struct webhook_request *req, enum webhook_kind kind)
 {
-        for (size_t i = 0; i < q->n_looked; i++)
-                if (q->look && q->looked[i] == kind)
-                        return list_once_informer(q->look, i);
-        return cache_of(q->w, kind);
+        for (size_t i = 0; i < req->n_listed; i++)
+                if (req->list && req->listed_kinds[i] == kind)
+                        return list_once_informer(req->list, i);
+        return synced_informer(req->w, kind);
 }
 
 /* ---- responses ---- */
 
-static void question_free(struct question *q)
+static void request_free(struct webhook_request *req)
 {
-        if (q->look)
-                list_once_close(TAKE(q->look), NULL, NULL);
-        admit_free(q->a);
-        free(q);
+        if (req->list)
+                list_once_close(TAKE(req->list), NULL, NULL);
+        webhook_review_free(req->review);
+        free(req);
 }
 
-static void count(struct webhook *w, const char *path, int status, uint64_t since_ns)
+static void observe_request(struct webhook_server *w, const char *path, int status, uint64_t started_ns)
 {
         char code[16];
 
         (void)snprintf(code, sizeof(code), "%d", status);
         series_add(metrics_with(w->m_requests, path, code), 1);
-        series_observe(metrics_with(w->m_latency, path), (double)(uv_hrtime() - since_ns) / 1e9);
+        series_observe(metrics_with(w->m_latency, path), (double)(uv_hrtime() - started_ns) / 1e9);
 }
 
-static void reply_error(struct webhook *w, struct http_server_request *r, const char *path, int code,
-        const char *words, uint64_t since_ns)
+static void reply_error(struct webhook_server *w, struct http_server_request *r, const char *path, int code,
+        const char *message, uint64_t started_ns)
 {
         int status = code == ERR_MISSING ? 404 : code == ERR_TOO_BIG ? 413 : code == -ENOMEM ? 503 : 400;
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
-        if (log_limit_ok(&w->say, uv_now(w->loop), SAY_MS, NULL))
+        if (log_limit_ok(&w->log_limit, uv_now(w->loop), LOG_INTERVAL_MS, NULL))
                 log_warn("a webhook request cannot be answered", F_STR("webhook", path),
-                        F_STR("error", words));
-        buf_addf(&text, "%s\n", words);
-        count(w, path, status, since_ns);
+                        F_STR("error", message));
+        buf_addf(&text, "%s\n", message);
+        observe_request(w, path, status, started_ns);
         http_server_reply(r, status, "text/plain; charset=utf-8", buf_str(&text), text.len);
 }
 
-static void await_pool(struct webhook *w, const char *name)
+static void expect_pool_change(struct webhook_server *w, const char *name)
 {
-        struct awaited *a = &w->awaited[w->n_awaited];
+        struct webhook_expectation *a = &w->expectations[w->n_expectations];
 
-        if (w->n_awaited == AWAITED_MAX || strlen(name) >= sizeof(a->name))
+        if (w->n_expectations == EXPECTATIONS_MAX || strlen(name) >= sizeof(a->name))
                 return;
         (void)snprintf(a->name, sizeof(a->name), "%s", name);
-        a->until_ms = uv_now(w->loop) + SEEN_MS;
-        w->n_awaited++;
+        a->until_ms = uv_now(w->loop) + CACHE_WAIT_MS;
+        w->n_expectations++;
 }
 
-static void log_verdict(const struct admit *a)
+static void log_result(const struct webhook_review *a)
 {
-        if (admit_denial(a))
-                log_info("denied", F_STR("webhook", admit_path(a)), F_STR("action", admit_operation(a)),
-                        F_STR("kind", admit_what(a)), F_STR("name", admit_name(a)),
-                        F_STR("reason", admit_denial(a)));
+        if (webhook_review_denial(a))
+                log_info("denied", F_STR("webhook", webhook_review_path(a)), F_STR("action", webhook_review_operation(a)),
+                        F_STR("kind", webhook_review_kind(a)), F_STR("name", webhook_review_name(a)),
+                        F_STR("reason", webhook_review_denial(a)));
         else
-                log_debug("admitted", F_STR("webhook", admit_path(a)), F_STR("action", admit_operation(a)),
-                        F_STR("kind", admit_what(a)), F_STR("name", admit_name(a)));
+                log_debug("admitted", F_STR("webhook", webhook_review_path(a)), F_STR("action", webhook_review_operation(a)),
+                        F_STR("kind", webhook_review_kind(a)), F_STR("name", webhook_review_name(a)));
 }
 
 /* Validates the request, sends the response and frees @req, which must not be in a waiting list. */
-static void settle(struct question *q)
+static void respond(struct webhook_request *req)
 {
-        const struct object **owned[N_ADMIT_KINDS] = { NULL };
-        struct webhook *w = q->w;
-        struct admit_world world = { .ns = w->conf.ns, .lb_class = w->conf.lb_class };
+        const struct object **owned[WEBHOOK_N_KINDS] = { NULL };
+        struct webhook_server *w = req->w;
+        struct webhook_snapshot snapshot = { .ns = w->conf.ns, .lb_class = w->conf.lb_class };
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        unsigned needs = admit_needs(q->a);
+        unsigned required = webhook_review_required_kinds(req->review);
         int r = 0;
 
-        for (unsigned k = 0; k < N_ADMIT_KINDS && r == 0; k++) {
-                const struct informer *inf = needs & 1u << k ? source_of(q, (enum admit_kind)k) : NULL;
+        for (unsigned k = 0; k < WEBHOOK_N_KINDS && r == 0; k++) {
+                const struct informer *inf = required & 1u << k ? informer_for_request(req, (enum webhook_kind)k) : NULL;
 
                 if (inf)
-                        r = gather(&world.view[k], &owned[k], inf);
+                        r = collect_objects(&snapshot.lists[k], &owned[k], inf);
         }
         if (r == 0)
-                r = admit_answer(q->a, &world, &out);
-        for (size_t k = 0; k < N_ADMIT_KINDS; k++)
+                r = webhook_review_respond(req->review, &snapshot, &out);
+        for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
                 free(owned[k]);
-        http_server_set_user_data(q->r, NULL);
+        http_server_set_user_data(req->http, NULL);
         if (r < 0) {
-                reply_error(w, q->r, admit_path(q->a), r, "no memory", q->since_ns);
+                reply_error(w, req->http, webhook_review_path(req->review), r, "no memory", req->started_ns);
         } else {
-                log_verdict(q->a);
-                if (admit_changes_pools(q->a))
-                        await_pool(w, admit_name(q->a));
-                count(w, admit_path(q->a), 200, q->since_ns);
-                http_server_reply(q->r, 200, JSON, buf_str(&out), out.len);
+                log_result(req->review);
+                if (webhook_review_changes_pools(req->review))
+                        expect_pool_change(w, webhook_review_name(req->review));
+                observe_request(w, webhook_review_path(req->review), 200, req->started_ns);
+                http_server_reply(req->http, 200, JSON, buf_str(&out), out.len);
         }
-        question_free(q);
+        request_free(req);
 }
 
-static void on_looked(void *ctx, bool ok)
+static void on_listed(void *ctx, bool ok)
 {
-        struct question *q = ctx;
-        struct webhook *w = q->w;
+        struct webhook_request *req = ctx;
+        struct webhook_server *w = req->w;
 
         if (!ok)
                 log_warn(
                         "not all that a question needs could be looked up; it is answered with what is known",
-                        F_STR("webhook", admit_path(q->a)), F_STR("name", admit_name(q->a)));
-        TAILQ_REMOVE(&w->looking, q, next);
+                        F_STR("webhook", webhook_review_path(req->review)), F_STR("name", webhook_review_name(req->review)));
+        TAILQ_REMOVE(&w->waiting_for_list, req, next);
         w->n_waiting--;
-        settle(q);
+        respond(req);
 }
 
 /* Starts listing the required kinds that are not cached. Returns true if the request now waits for that
  * list. */
-static bool begin_look(struct question *q)
+static bool start_list(struct webhook_request *req)
 {
-        struct webhook *w = q->w;
-        struct list_once_spec at[LIST_ONCE_MAX];
-        unsigned needs = admit_needs(q->a);
+        struct webhook_server *w = req->w;
+        struct list_once_spec targets[LIST_ONCE_MAX];
+        unsigned required = webhook_review_required_kinds(req->review);
         size_t n = 0;
 
-        for (unsigned k = 0; k < N_ADMIT_KINDS && n < LIST_ONCE_MAX; k++) {
-                if (!(needs & 1u << k) || cache_of(w, (enum admit_kind)k))
+        for (unsigned k = 0; k < WEBHOOK_N_KINDS && n < LIST_ONCE_MAX; k++) {
+                if (!(required & 1u << k) || synced_informer(w, (enum webhook_kind)k))
                         continue;
-                at[n] = (struct list_once_spec){ .group = kinds[k].group,
+                targets[n] = (struct list_once_spec){ .group = kinds[k].group,
                         .version = kinds[k].version,
                         .ns = kinds[k].own_namespace ? w->conf.ns : NULL,
                         .resource = kinds[k].resource,
                         .decode = kinds[k].decode };
-                q->looked[n++] = (enum admit_kind)k;
+                req->listed_kinds[n++] = (enum webhook_kind)k;
         }
         if (n == 0 || w->n_waiting >= WAITING_MAX ||
-                list_once_new(&q->look, w->conf.kube, at, n, LOOK_MS, on_looked, q) < 0)
+                list_once_new(&req->list, w->conf.kube, targets, n, LIST_TIMEOUT_MS, on_listed, req) < 0)
                 return false;
-        q->n_looked = n;
-        TAILQ_INSERT_TAIL(&w->looking, q, next);
+        req->n_listed = n;
+        TAILQ_INSERT_TAIL(&w->waiting_for_list, req, next);
         w->n_waiting++;
         return true;
 }
 
-static void drop_late(struct webhook *w)
+static void drop_expired_expectations(struct webhook_server *w)
 {
         size_t kept = 0;
 
-        for (size_t i = 0; i < w->n_awaited; i++)
-                if (w->awaited[i].until_ms > uv_now(w->loop))
-                        w->awaited[kept++] = w->awaited[i];
-        w->n_awaited = kept;
+        for (size_t i = 0; i < w->n_expectations; i++)
+                if (w->expectations[i].until_ms > uv_now(w->loop))
+                        w->expectations[kept++] = w->expectations[i];
+        w->n_expectations = kept;
 }
 
 /* Resumes the requests that wait for the cache, in order. If one of them admits another pool change, the
  * remaining requests keep waiting. */
-static void unpark(struct webhook *w)
+static void resume_waiting(struct webhook_server *w)
 {
-        struct question *q;
+        struct webhook_request *req;
 
-        drop_late(w);
-        while (w->n_awaited == 0 && (q = TAILQ_FIRST(&w->parked)) && !w->closing) {
-                TAILQ_REMOVE(&w->parked, q, next);
+        drop_expired_expectations(w);
+        while (w->n_expectations == 0 && (req = TAILQ_FIRST(&w->waiting_for_cache)) && !w->closing) {
+                TAILQ_REMOVE(&w->waiting_for_cache, req, next);
                 w->n_waiting--;
-                if (!begin_look(q))
-                        settle(q);
+                if (!start_list(req))
+                        respond(req);
         }
-        if (!TAILQ_EMPTY(&w->parked) && w->n_awaited > 0)
-                arm(w, w->awaited[0].until_ms); /* The first expectation is the oldest. */
+        if (!TAILQ_EMPTY(&w->waiting_for_cache) && w->n_expectations > 0)
+                arm_timer(w, w->expectations[0].until_ms); /* The first expectation is the oldest. */
 }
 
-static void ask(struct question *q, bool may_wait)
+static void dispatch(struct webhook_request *req, bool may_wait)
 {
-        struct webhook *w = q->w;
+        struct webhook_server *w = req->w;
 
-        drop_late(w);
-        if (may_wait && w->n_awaited > 0 && (admit_needs(q->a) & 1u << ADMIT_POOLS) &&
+        drop_expired_expectations(w);
+        if (may_wait && w->n_expectations > 0 && (webhook_review_required_kinds(req->review) & 1u << WEBHOOK_POOLS) &&
                 w->n_waiting < WAITING_MAX) {
-                TAILQ_INSERT_TAIL(&w->parked, q, next);
+                TAILQ_INSERT_TAIL(&w->waiting_for_cache, req, next);
                 w->n_waiting++;
-                arm(w, w->awaited[0].until_ms);
+                arm_timer(w, w->expectations[0].until_ms);
                 return;
         }
-        if (!may_wait || !begin_look(q))
-                settle(q);
+        if (!may_wait || !start_list(req))
+                respond(req);
 }
 
 /* ---- HTTP requests ---- */
 
-static void answer_conversion(
-        struct webhook *w, struct http_server_request *r, const char *body, size_t len, uint64_t since_ns)
+static void handle_conversion(
+        struct webhook_server *w, struct http_server_request *r, const char *body, size_t len, uint64_t started_ns)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct err e = { "" };
         int code = convert_review(&out, body, len, &e);
 
         if (code < 0) {
-                reply_error(w, r, CONVERT_PATH, code, e.text, since_ns);
+                reply_error(w, r, CONVERT_PATH, code, e.text, started_ns);
                 return;
         }
-        count(w, CONVERT_PATH, 200, since_ns);
+        observe_request(w, CONVERT_PATH, 200, started_ns);
         http_server_reply(r, 200, JSON, buf_str(&out), out.len);
 }
 
 static void on_request(void *ctx, struct http_server_request *r)
 {
-        struct webhook *w = ctx;
-        uint64_t since_ns = uv_hrtime();
-        struct question *q = NULL;
+        struct webhook_server *w = ctx;
+        uint64_t started_ns = uv_hrtime();
+        struct webhook_request *req = NULL;
         struct err e = { "" };
         size_t len;
         const char *body = http_server_body(r, &len);
@@ -352,45 +352,45 @@ static void on_request(void *ctx, struct http_server_request *r)
                 return;
         }
         if (strcmp(http_server_path(r), CONVERT_PATH) == 0) {
-                answer_conversion(w, r, body, len, since_ns);
+                handle_conversion(w, r, body, len, started_ns);
                 return;
         }
-        q = calloc(1, sizeof(*q));
-        if (q)
-                code = admit_new(&q->a, http_server_path(r), body, len, &e);
+        req = calloc(1, sizeof(*req));
+        if (req)
+                code = webhook_review_new(&req->review, http_server_path(r), body, len, &e);
         if (code < 0) {
                 /* Do not use an unknown path as a metric label, because any client could then create
                  * unlimited series. */
                 reply_error(w, r, code == ERR_MISSING ? "unknown" : http_server_path(r), code,
-                        e.text[0] != '\0' ? e.text : err_name(code), since_ns);
-                free(q);
+                        e.text[0] != '\0' ? e.text : err_name(code), started_ns);
+                free(req);
                 return;
         }
-        q->w = w;
-        q->r = r;
-        q->since_ns = since_ns;
-        http_server_set_user_data(r, q);
-        ask(q, len <= WAIT_BODY);
+        req->w = w;
+        req->http = r;
+        req->started_ns = started_ns;
+        http_server_set_user_data(r, req);
+        dispatch(req, len <= WAITING_BODY_MAX);
 }
 
-static void on_gone(void *ctx, struct http_server_request *r)
+static void on_request_aborted(void *ctx, struct http_server_request *r)
 {
-        struct webhook *w = ctx;
-        struct question *q = http_server_user_data(r);
+        struct webhook_server *w = ctx;
+        struct webhook_request *req = http_server_user_data(r);
 
-        if (!q)
+        if (!req)
                 return;
-        if (q->look)
-                TAILQ_REMOVE(&w->looking, q, next);
+        if (req->list)
+                TAILQ_REMOVE(&w->waiting_for_list, req, next);
         else
-                TAILQ_REMOVE(&w->parked, q, next);
+                TAILQ_REMOVE(&w->waiting_for_cache, req, next);
         w->n_waiting--;
-        question_free(q);
+        request_free(req);
 }
 
 /* ---- listener and certificates ---- */
 
-static void fill_tls(const struct webhook *w, struct http_server_tls *tls)
+static void fill_tls(const struct webhook_server *w, struct http_server_tls *tls)
 {
         *tls = (struct http_server_tls){ .min_version = w->conf.tls->min_version,
                 .ciphers = w->conf.tls->ciphers,
@@ -404,36 +404,36 @@ static void fill_tls(const struct webhook *w, struct http_server_tls *tls)
         }
 }
 
-static void listen_now(struct webhook *w)
+static void start_listening(struct webhook_server *w)
 {
         struct http_server_tls tls;
         struct http_server_conf conf = { .port = (uint16_t)w->conf.port,
                 .tls = &tls,
                 .name = "webhook",
-                .max_connections = CONNECTIONS,
-                .max_body = ADMIT_BODY_MAX,
+                .max_connections = CONNECTIONS_MAX,
+                .max_body = WEBHOOK_BODY_MAX,
                 .max_total_body = BODIES_MAX,
                 .on_request = on_request,
-                .on_abort = on_gone,
+                .on_abort = on_request_aborted,
                 .ctx = w,
                 .reg = kube_metrics(w->conf.kube) };
         struct err e = { "" };
         int r;
 
         w->listen_ms = UINT64_MAX;
-        if (w->serve || w->closing || (!w->files && !w->crt))
+        if (w->http || w->closing || (!w->use_files && !w->crt))
                 return;
         fill_tls(w, &tls);
-        r = http_server_new(&w->serve, w->loop, &conf, &e);
+        r = http_server_new(&w->http, w->loop, &conf, &e);
         if (r == 0) {
                 w->n_open++;
-                log_info("webhooks are served", F_UINT("port", http_server_port(w->serve)));
+                log_info("webhooks are served", F_UINT("port", http_server_port(w->http)));
                 return;
         }
-        if (log_limit_ok(&w->say, uv_now(w->loop), SAY_MS, NULL))
+        if (log_limit_ok(&w->log_limit, uv_now(w->loop), LOG_INTERVAL_MS, NULL))
                 log_error("webhooks cannot be served, retrying", F_STR("error", e.text));
-        w->listen_ms = uv_now(w->loop) + LISTEN_MS;
-        arm(w, w->listen_ms);
+        w->listen_ms = uv_now(w->loop) + LISTEN_RETRY_MS;
+        arm_timer(w, w->listen_ms);
 }
 
 static void wipe(char **text)
@@ -446,7 +446,7 @@ static void wipe(char **text)
 
 static void on_cert(void *ctx, const char *crt, const char *key)
 {
-        struct webhook *w = ctx;
+        struct webhook_server *w = ctx;
         struct http_server_tls tls;
         struct err e = { "" };
 
@@ -460,11 +460,11 @@ static void on_cert(void *ctx, const char *crt, const char *key)
                 log_error("no memory for a certificate, the old one stays");
                 return;
         }
-        w->files = false;
+        w->use_files = false;
         fill_tls(w, &tls);
-        if (!w->serve)
-                arm(w, w->listen_ms = uv_now(w->loop));
-        else if (http_server_set_tls(w->serve, &tls, &e) < 0)
+        if (!w->http)
+                arm_timer(w, w->listen_ms = uv_now(w->loop));
+        else if (http_server_set_tls(w->http, &tls, &e) < 0)
                 log_error("the new webhook certificate cannot be used, the old one stays",
                         F_STR("error", e.text));
         else
@@ -473,33 +473,33 @@ static void on_cert(void *ctx, const char *crt, const char *key)
 
 /* Falls back to the certificate files when the Secret cannot be read. Existing files are used even before the
  * denial is confirmed, because they are normally mounted from that same Secret. */
-static void on_denied(void *ctx, bool is_certain)
+static void on_denied(void *ctx, bool is_confirmed)
 {
-        struct webhook *w = ctx;
+        struct webhook_server *w = ctx;
 
-        if (!is_certain && access(w->crt_file, R_OK) < 0)
+        if (!is_confirmed && access(w->crt_file, R_OK) < 0)
                 return;
-        w->files = true;
-        arm(w, w->listen_ms = uv_now(w->loop));
+        w->use_files = true;
+        arm_timer(w, w->listen_ms = uv_now(w->loop));
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct webhook *w = container_of(t, struct webhook, timer);
+        struct webhook_server *w = container_of(t, struct webhook_server, timer);
 
         if (w->closing)
                 return;
         if (w->listen_ms <= uv_now(w->loop))
-                listen_now(w);
-        unpark(w);
-        arm(w, w->listen_ms);
+                start_listening(w);
+        resume_waiting(w);
+        arm_timer(w, w->listen_ms);
 }
 
 /* ---- informers ---- */
 
-static void on_pool(void *ctx, const struct object *old, const struct object *o)
+static void on_pool_change(void *ctx, const struct object *old, const struct object *o)
 {
-        struct webhook *w = ctx;
+        struct webhook_server *w = ctx;
         const char *name = (o ? o : old)->name;
         size_t kept = 0;
 
@@ -508,20 +508,20 @@ static void on_pool(void *ctx, const struct object *old, const struct object *o)
         if (old && o && old->generation == o->generation && o->generation != 0 &&
                 strcmp(old->uid, o->uid) == 0)
                 return;
-        for (size_t i = 0; i < w->n_awaited; i++)
-                if (strcmp(w->awaited[i].name, name) != 0)
-                        w->awaited[kept++] = w->awaited[i];
-        w->n_awaited = kept;
-        if (kept == 0 && !TAILQ_EMPTY(&w->parked))
-                arm(w, uv_now(w->loop));
+        for (size_t i = 0; i < w->n_expectations; i++)
+                if (strcmp(w->expectations[i].name, name) != 0)
+                        w->expectations[kept++] = w->expectations[i];
+        w->n_expectations = kept;
+        if (kept == 0 && !TAILQ_EMPTY(&w->waiting_for_cache))
+                arm_timer(w, uv_now(w->loop));
 }
 
-static int open_cache(struct webhook *w, struct informer **ret, enum admit_kind kind)
+static int open_informer(struct webhook_server *w, struct informer **ret, enum webhook_kind kind)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct informer_conf conf = { .resource = kinds[kind].resource,
                 .decode = kinds[kind].decode,
-                .on_change = kind == ADMIT_POOLS ? on_pool : NULL,
+                .on_change = kind == WEBHOOK_POOLS ? on_pool_change : NULL,
                 .ctx = w };
         int r;
 
@@ -537,9 +537,9 @@ static int open_cache(struct webhook *w, struct informer **ret, enum admit_kind 
 
 /* ---- lifecycle ---- */
 
-static void released(void *ctx)
+static void release_ref(void *ctx)
 {
-        struct webhook *w = ctx;
+        struct webhook_server *w = ctx;
         void (*closed)(void *ctx) = w->closed;
         void *closed_ctx = w->closed_ctx;
 
@@ -554,45 +554,45 @@ static void released(void *ctx)
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        released(container_of(h, struct webhook, timer));
+        release_ref(container_of(h, struct webhook_server, timer));
 }
 
-void webhook_close(struct webhook *w, void (*closed)(void *ctx), void *ctx)
+void webhook_server_close(struct webhook_server *w, void (*closed)(void *ctx), void *ctx)
 {
         if (w->closing)
                 return;
         w->closing = true;
         w->closed = closed;
         w->closed_ctx = ctx;
-        if (w->certs)
-                certstore_close(TAKE(w->certs), released, w);
-        if (w->serve)
+        if (w->rotator)
+                cert_rotator_close(TAKE(w->rotator), release_ref, w);
+        if (w->http)
                 /* Frees every waiting request through on_request_aborted(). */
-                http_server_close(TAKE(w->serve), released, w);
+                http_server_close(TAKE(w->http), release_ref, w);
         if (w->pools)
-                informer_close(TAKE(w->pools), released, w);
-        if (w->ads)
-                informer_close(TAKE(w->ads), released, w);
+                informer_close(TAKE(w->pools), release_ref, w);
+        if (w->l2advs)
+                informer_close(TAKE(w->l2advs), release_ref, w);
         uv_close((uv_handle_t *)&w->timer, on_timer_closed);
 }
 
-static int open_certs(struct webhook *w)
+static int start_rotator(struct webhook_server *w)
 {
-        const struct certstore_conf conf = { .kube = w->conf.kube,
+        const struct cert_rotator_conf conf = { .kube = w->conf.kube,
                 .ns = w->conf.ns,
                 .secret = w->conf.secret,
                 .dns = w->conf.dns,
-                .life_s = w->conf.cert_life_s,
+                .lifetime_s = w->conf.cert_lifetime_s,
                 .on_cert = on_cert,
                 .on_denied = on_denied,
                 .ctx = w };
-        int r = certstore_new(&w->certs, &conf);
+        int r = cert_rotator_new(&w->rotator, &conf);
 
         w->n_open += r == 0;
         return r;
 }
 
-static void register_metrics(struct webhook *w, struct metrics *reg)
+static void register_metrics(struct webhook_server *w, struct metrics *reg)
 {
         static const char *const by_path[] = { "webhook", NULL },
                                  *const by_code[] = { "webhook", "code", NULL };
@@ -608,19 +608,19 @@ static void register_metrics(struct webhook *w, struct metrics *reg)
                 ARRAY_LEN(bounds));
 }
 
-int webhook_new(struct webhook **ret, const struct webhook_conf *conf)
+int webhook_server_new(struct webhook_server **ret, const struct webhook_server_conf *conf)
 {
-        struct webhook *w = calloc(1, sizeof(*w));
+        struct webhook_server *w = calloc(1, sizeof(*w));
         int r;
 
         if (!w)
                 return -ENOMEM;
         w->conf = *conf;
         w->loop = kube_loop(conf->kube);
-        w->files = !conf->rotate;
-        w->listen_ms = w->files ? uv_now(w->loop) : UINT64_MAX;
-        TAILQ_INIT(&w->parked);
-        TAILQ_INIT(&w->looking);
+        w->use_files = !conf->rotate;
+        w->listen_ms = w->use_files ? uv_now(w->loop) : UINT64_MAX;
+        TAILQ_INIT(&w->waiting_for_cache);
+        TAILQ_INIT(&w->waiting_for_list);
         (void)snprintf(w->crt_file, sizeof(w->crt_file), "%s/tls.crt", conf->cert_dir);
         (void)snprintf(w->key_file, sizeof(w->key_file), "%s/tls.key", conf->cert_dir);
         r = uv_timer_init(w->loop, &w->timer);
@@ -630,51 +630,51 @@ int webhook_new(struct webhook **ret, const struct webhook_conf *conf)
         }
         w->n_open = 1;
         register_metrics(w, kube_metrics(conf->kube));
-        r = open_cache(w, &w->pools, ADMIT_POOLS);
+        r = open_informer(w, &w->pools, WEBHOOK_POOLS);
         if (r == 0)
-                r = open_cache(w, &w->ads, ADMIT_ADS);
+                r = open_informer(w, &w->l2advs, WEBHOOK_L2ADVS);
         if (r == 0 && conf->rotate)
-                r = open_certs(w);
+                r = start_rotator(w);
         if (r < 0) {
-                webhook_close(w, NULL, NULL); /* Frees the object asynchronously. */
+                webhook_server_close(w, NULL, NULL); /* Frees the object asynchronously. */
                 return r;
         }
-        arm(w, w->listen_ms);
+        arm_timer(w, w->listen_ms);
         *ret = w;
         return 0;
 }
 
 /* True if the installation has no webhooks. The manifests of metallb-c's first release are such a case: they
  * grant no webhook permissions and mount no certificate directory. */
-static bool is_not_installed(const struct webhook *w)
+static bool is_not_installed(const struct webhook_server *w)
 {
-        return w->certs && certstore_is_shut_out(w->certs) && access(w->conf.cert_dir, F_OK) < 0;
+        return w->rotator && cert_rotator_has_no_access(w->rotator) && access(w->conf.cert_dir, F_OK) < 0;
 }
 
-bool webhook_is_ready(const struct webhook *w, struct buf *why)
+bool webhook_server_is_ready(const struct webhook_server *w, struct buf *reason)
 {
         if (is_not_installed(w))
                 return true;
-        if (w->certs && !w->files && !certstore_is_ready(w->certs, why))
+        if (w->rotator && !w->use_files && !cert_rotator_is_ready(w->rotator, reason))
                 return false;
-        if (!w->serve) {
-                buf_adds(why, "webhooks are not served yet");
+        if (!w->http) {
+                buf_adds(reason, "webhooks are not served yet");
                 return false;
         }
-        switch (http_server_cert_state(w->serve, why)) {
+        switch (http_server_cert_state(w->http, reason)) {
         case HTTP_SERVER_CERT_NONE:
         case HTTP_SERVER_CERT_EXPIRED: return false; /* The API server would reject the certificate. */
-        case HTTP_SERVER_CERT_STALE: buf_reset(why); break;
+        case HTTP_SERVER_CERT_STALE: buf_reset(reason); break;
         case HTTP_SERVER_CERT_GOOD: break;
         }
-        if (!informer_is_synced(w->pools) || !informer_is_synced(w->ads)) {
-                buf_adds(why, "webhooks: pools and advertisements are not listed yet");
+        if (!informer_is_synced(w->pools) || !informer_is_synced(w->l2advs)) {
+                buf_adds(reason, "webhooks: pools and advertisements are not listed yet");
                 return false;
         }
         return true;
 }
 
-uint16_t webhook_port(const struct webhook *w)
+uint16_t webhook_server_port(const struct webhook_server *w)
 {
-        return w->serve ? http_server_port(w->serve) : 0;
+        return w->http ? http_server_port(w->http) : 0;
 }

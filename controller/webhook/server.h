@@ -15,10 +15,10 @@
 #include "common/kube/informer.h"
 #include "controller/webhook/validate.h"
 
-struct webhook;
+struct webhook_server;
 
 /* The strings and the client are borrowed and must stay valid until the @closed callback has run. */
-struct webhook_conf {
+struct webhook_server_conf {
         struct kube *kube;
         const char *ns, *lb_class;
         int port; /* TCP port; 0 picks a free port, see webhook_server_port(). */
@@ -28,19 +28,19 @@ struct webhook_conf {
         const char *cert_dir; /* Directory that contains tls.crt and tls.key. */
         const char *secret; /* Name of the Secret that stores the certificates; used with @rotate. */
         const char *dns; /* DNS name for the certificate. */
-        int64_t cert_life_s;
+        int64_t cert_lifetime_s;
         /* Returns a synced informer for @kind, or NULL if there is none. Called for each request. The
          * callback itself may be NULL. */
-        const struct informer *(*cache)(void *ctx, enum admit_kind kind);
+        const struct informer *(*shared_informer)(void *ctx, enum webhook_kind kind);
         void *ctx;
 };
 
-int webhook_new(struct webhook **ret, const struct webhook_conf *conf) MUST_CHECK;
+int webhook_server_new(struct webhook_server **ret, const struct webhook_server_conf *conf) MUST_CHECK;
 /* Closes asynchronously, then calls @closed. */
-void webhook_close(struct webhook *w, void (*closed)(void *ctx), void *ctx);
+void webhook_server_close(struct webhook_server *w, void (*closed)(void *ctx), void *ctx);
 
 /* True if the server listens with a valid certificate, clients are configured to trust it, and the caches
  * have synced. Also true if the installation has no webhooks. Otherwise appends an explanation to @reason. */
-bool webhook_is_ready(const struct webhook *w, struct buf *why);
+bool webhook_server_is_ready(const struct webhook_server *w, struct buf *reason);
 /* Returns the TCP port, or 0 if the server is not listening yet. */
-uint16_t webhook_port(const struct webhook *w);
+uint16_t webhook_server_port(const struct webhook_server *w);

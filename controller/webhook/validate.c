@@ -16,29 +16,29 @@
 #define UID_MAX        128
 #define UNNAMED        "(unnamed)" /* Placeholder name that no real object can have. */
 
-static const struct admit_rule rules[] = {
-        { "/validate-metallb-io-v1beta1-ipaddresspool", "IPAddressPool", pool_decode, admit_pool_needs,
-                admit_pool },
-        { "/validate-metallb-io-v1beta1-l2advertisement", "L2Advertisement", l2adv_decode, admit_ad_needs,
-                admit_ad },
-        { "/validate-metallb-io-v1beta1-bgpadvertisement", "BGPAdvertisement", NULL, NULL, admit_bgp_ad },
-        { "/validate-metallb-io-v1beta1-community", "Community", NULL, NULL, admit_community },
-        { "/validate-metallb-io-v1beta1-bfdprofile", "BFDProfile", NULL, admit_bfd_needs, admit_bfd },
-        { "/validate-metallb-io-v1beta2-bgppeer", "BGPPeer", NULL, NULL, admit_peer },
+static const struct webhook_validator validators[] = {
+        { "/validate-metallb-io-v1beta1-ipaddresspool", "IPAddressPool", pool_decode, webhook_pool_required_kinds,
+                webhook_validate_pool },
+        { "/validate-metallb-io-v1beta1-l2advertisement", "L2Advertisement", l2adv_decode, webhook_l2adv_required_kinds,
+                webhook_validate_l2adv },
+        { "/validate-metallb-io-v1beta1-bgpadvertisement", "BGPAdvertisement", NULL, NULL, webhook_validate_bgp_adv },
+        { "/validate-metallb-io-v1beta1-community", "Community", NULL, NULL, webhook_validate_community },
+        { "/validate-metallb-io-v1beta1-bfdprofile", "BFDProfile", NULL, webhook_bfd_required_kinds, webhook_validate_bfd },
+        { "/validate-metallb-io-v1beta2-bgppeer", "BGPPeer", NULL, NULL, webhook_validate_bgp_peer },
 };
 
 /* ---- denials and warnings ---- */
 
-static int PRINTF_LIKE(3, 0) deny(struct admit *a, int code, const char *fmt, va_list ap)
+static int PRINTF_LIKE(3, 0) deny(struct webhook_review *a, int code, const char *fmt, va_list ap)
 {
         if (a->code)
                 return 0;
         a->code = code;
-        (void)vsnprintf(a->why.text, sizeof(a->why.text), fmt, ap); /* Truncates a long message. */
+        (void)vsnprintf(a->denial.text, sizeof(a->denial.text), fmt, ap); /* Truncates a long message. */
         return 0;
 }
 
-int admit_deny(struct admit *a, const char *fmt, ...)
+int webhook_deny(struct webhook_review *a, const char *fmt, ...)
 {
         va_list ap;
 
@@ -48,7 +48,7 @@ int admit_deny(struct admit *a, const char *fmt, ...)
         return 0;
 }
 
-static int PRINTF_LIKE(2, 3) bad_request(struct admit *a, const char *fmt, ...)
+static int PRINTF_LIKE(2, 3) bad_request(struct webhook_review *a, const char *fmt, ...)
 {
         va_list ap;
 
@@ -58,15 +58,15 @@ static int PRINTF_LIKE(2, 3) bad_request(struct admit *a, const char *fmt, ...)
         return 0;
 }
 
-void admit_warn(struct admit *a, const char *fmt, ...)
+void webhook_warn(struct webhook_review *a, const char *fmt, ...)
 {
         struct err *to = &a->warnings[a->n_warnings];
         va_list ap;
 
-        if (a->n_warnings == ADMIT_WARNINGS_MAX)
+        if (a->n_warnings == WEBHOOK_WARNINGS_MAX)
                 return;
         va_start(ap, fmt);
-        (void)vsnprintf(to->text, MIN(sizeof(to->text), (size_t)ADMIT_WARNING_TEXT), fmt, ap);
+        (void)vsnprintf(to->text, MIN(sizeof(to->text), (size_t)WEBHOOK_WARNING_BYTES), fmt, ap);
         va_end(ap);
         a->n_warnings++;
 }
@@ -76,26 +76,26 @@ void admit_warn(struct admit *a, const char *fmt, ...)
 /* Estimates the number of JSON values before parsing. A malicious body of 7 MiB could hold millions of
  * values, and each one takes 64 bytes in the parsed tree. The estimate counts separators, including those
  * inside strings; a slight overestimate is harmless. */
-static bool is_too_rich(const char *body, size_t len)
+static bool has_too_many_values(const char *body, size_t len)
 {
         size_t n = 0;
 
         for (size_t i = 0; i < len; i++)
                 n += body[i] == ',' || body[i] == '[' || body[i] == '{';
-        return n > ADMIT_NODES_MAX;
+        return n > WEBHOOK_JSON_VALUES_MAX;
 }
 
-static enum admit_verb op_of(const char *text)
+static enum webhook_operation parse_operation(const char *text)
 {
         static const char *const names[] = { "CREATE", "UPDATE", "DELETE" };
 
         for (size_t i = 0; i < ARRAY_LEN(names); i++)
                 if (strcmp(text, names[i]) == 0)
-                        return (enum admit_verb)i;
-        return ADMIT_OTHER;
+                        return (enum webhook_operation)i;
+        return WEBHOOK_OP_OTHER;
 }
 
-static int read_review(struct admit *a, struct err *e)
+static int parse_review(struct webhook_review *a, struct err *e)
 {
         const cJSON *request = NULL, *object = NULL;
 
@@ -108,7 +108,7 @@ static int read_review(struct admit *a, struct err *e)
         if (*a->uid == '\0' || strlen(a->uid) > UID_MAX)
                 return err_set(e, ERR_MALFORMED, "the request has no uid");
         a->op_text = json_str_at(request, "operation", "");
-        a->op = op_of(a->op_text);
+        a->op = parse_operation(a->op_text);
         a->name = json_str_at(request, "name", "");
         a->ns = json_str_at(request, "namespace", "");
         a->subresource = *json_str_at(request, "subResource", "") != '\0';
@@ -120,29 +120,29 @@ static int read_review(struct admit *a, struct err *e)
                 a->old_json = object;
         if (*a->name == '\0')
                 a->name = json_str_at(a->json ? a->json : a->old_json, "metadata.name", "");
-        if (strcmp(json_str_at(request, "kind.kind", ""), a->rule->kind) != 0 ||
+        if (strcmp(json_str_at(request, "kind.kind", ""), a->validator->kind) != 0 ||
                 strcmp(json_str_at(request, "kind.group", ""), GROUP) != 0)
-                (void)bad_request(a, "%s judges objects of kind %s." GROUP ", not %.60s.%.60s", a->rule->path,
-                        a->rule->kind, json_str_at(request, "kind.kind", ""),
+                (void)bad_request(a, "%s judges objects of kind %s." GROUP ", not %.60s.%.60s", a->validator->path,
+                        a->validator->kind, json_str_at(request, "kind.kind", ""),
                         json_str_at(request, "kind.group", ""));
         return 0;
 }
 
 /* Decodes an object. An object that uses generateName may have no name yet. It gets a placeholder, because
  * the decoders require a name. */
-static int decode(struct object **ret, const struct admit *a, const cJSON *json)
+static int decode(struct object **ret, const struct webhook_review *a, const cJSON *json)
 {
         cJSON *meta = cJSON_GetObjectItemCaseSensitive(json, "metadata");
 
         if (cJSON_IsObject(meta) && !cJSON_GetObjectItemCaseSensitive(meta, "name") &&
                 !cJSON_AddStringToObject(meta, "name", UNNAMED))
                 return -ENOMEM;
-        return a->rule->decode(ret, json);
+        return a->validator->decode(ret, json);
 }
 
 /* Compares two JSON trees by their printed text, because cJSON_Compare() takes quadratic time. The API server
  * writes members in a fixed order, so equal trees give equal text. */
-static bool same_text(const cJSON *a, const cJSON *b)
+static bool json_text_equal(const cJSON *a, const cJSON *b)
 {
         char *x = a ? cJSON_PrintUnformatted(a) : NULL, *y = b ? cJSON_PrintUnformatted(b) : NULL;
         bool same = x && y ? strcmp(x, y) == 0 : !a && !b;
@@ -152,13 +152,13 @@ static bool same_text(const cJSON *a, const cJSON *b)
         return same;
 }
 
-static int decode_both(struct admit *a)
+static int decode_objects(struct webhook_review *a)
 {
         int r = 0;
 
-        a->spec_same =
-                a->json && a->old_json && same_text(json_at(a->json, "spec"), json_at(a->old_json, "spec"));
-        if (!a->rule->decode || a->code)
+        a->spec_unchanged =
+                a->json && a->old_json && json_text_equal(json_at(a->json, "spec"), json_at(a->old_json, "spec"));
+        if (!a->validator->decode || a->code)
                 return 0;
         if (a->json)
                 r = decode(&a->object, a, a->json);
@@ -169,34 +169,34 @@ static int decode_both(struct admit *a)
         return r;
 }
 
-int admit_new(struct admit **ret, const char *path, const char *body, size_t len, struct err *e)
+int webhook_review_new(struct webhook_review **ret, const char *path, const char *body, size_t len, struct err *e)
 {
-        CLEANUP(admit_freep) struct admit *a = calloc(1, sizeof(*a));
+        CLEANUP(webhook_review_freep) struct webhook_review *a = calloc(1, sizeof(*a));
         int r;
 
         if (!a)
                 return err_set(e, -ENOMEM, "no memory");
-        for (size_t i = 0; i < ARRAY_LEN(rules); i++)
-                if (strcmp(rules[i].path, path) == 0)
-                        a->rule = &rules[i];
-        if (!a->rule)
+        for (size_t i = 0; i < ARRAY_LEN(validators); i++)
+                if (strcmp(validators[i].path, path) == 0)
+                        a->validator = &validators[i];
+        if (!a->validator)
                 return err_set(e, ERR_MISSING, "nothing is judged at this path");
-        if (len > ADMIT_BODY_MAX || is_too_rich(body, len))
+        if (len > WEBHOOK_BODY_MAX || has_too_many_values(body, len))
                 return err_set(e, ERR_TOO_BIG, "the review is too big");
         r = json_parse(&a->review, body, len);
         if (r < 0)
                 return err_set(e, r, r == -ENOMEM ? "no memory" : "the body is no JSON that can be read");
-        r = read_review(a, e);
+        r = parse_review(a, e);
         if (r < 0)
                 return r;
-        r = decode_both(a);
+        r = decode_objects(a);
         if (r < 0)
                 return err_set(e, r, "no memory");
         *ret = TAKE(a);
         return 0;
 }
 
-struct admit *admit_free(struct admit *a)
+struct webhook_review *webhook_review_free(struct webhook_review *a)
 {
         if (!a)
                 return NULL;
@@ -209,32 +209,32 @@ struct admit *admit_free(struct admit *a)
 
 /* ---- responding ---- */
 
-static bool is_judged(const struct admit *a)
+static bool needs_validation(const struct webhook_review *a)
 {
-        return !a->code && !a->subresource && a->op != ADMIT_OTHER;
+        return !a->code && !a->subresource && a->op != WEBHOOK_OP_OTHER;
 }
 
-unsigned admit_needs(const struct admit *a)
+unsigned webhook_review_required_kinds(const struct webhook_review *a)
 {
-        return is_judged(a) && a->rule->needs ? a->rule->needs(a) : 0;
+        return needs_validation(a) && a->validator->required_kinds ? a->validator->required_kinds(a) : 0;
 }
 
-static int judge(struct admit *a, const struct admit_world *w)
+static int validate_review(struct webhook_review *a, const struct webhook_snapshot *snapshot)
 {
-        if (!is_judged(a))
+        if (!needs_validation(a))
                 return 0;
-        if (a->op != ADMIT_DELETE && !a->json)
+        if (a->op != WEBHOOK_OP_DELETE && !a->json)
                 return bad_request(a, "the request holds no object");
-        if (a->op != ADMIT_DELETE && json_at(a->json, "metadata.deletionTimestamp"))
+        if (a->op != WEBHOOK_OP_DELETE && json_at(a->json, "metadata.deletionTimestamp"))
                 return 0;
-        if (a->op == ADMIT_CREATE && strcmp(a->ns, w->ns) != 0)
-                return admit_deny(a,
-                        "resource must be created in %s namespace: in %.80s a %s counts for nothing", w->ns,
-                        a->ns, a->rule->kind);
-        return a->rule->judge(a, w);
+        if (a->op == WEBHOOK_OP_CREATE && strcmp(a->ns, snapshot->ns) != 0)
+                return webhook_deny(a,
+                        "resource must be created in %s namespace: in %.80s a %s counts for nothing", snapshot->ns,
+                        a->ns, a->validator->kind);
+        return a->validator->validate(a, snapshot);
 }
 
-static void write_status(const struct admit *a, struct buf *out)
+static void write_status(const struct webhook_review *a, struct buf *out)
 {
         if (!a->code) {
                 buf_adds(out, ",\"status\":{\"code\":200}");
@@ -243,17 +243,17 @@ static void write_status(const struct admit *a, struct buf *out)
         buf_addf(out,
                 ",\"status\":{\"status\":\"Failure\",\"code\":%d,\"reason\":\"%s\",\"message\":", a->code,
                 a->code == 400 ? "BadRequest" : "Forbidden");
-        buf_add_json(out, a->why.text);
+        buf_add_json(out, a->denial.text);
         buf_addc(out, '}');
 }
 
-int admit_answer(struct admit *a, const struct admit_world *w, struct buf *out)
+int webhook_review_respond(struct webhook_review *a, const struct webhook_snapshot *snapshot, struct buf *out)
 {
-        int r = judge(a, w);
+        int r = validate_review(a, snapshot);
 
         if (r < 0)
                 return r;
-        a->answered = true;
+        a->responded = true;
         buf_adds(out,
                 "{\"apiVersion\":\"" REVIEW_VERSION "\",\"kind\":\"AdmissionReview\",\"response\":{\"uid\":");
         buf_add_json(out, a->uid);
@@ -267,33 +267,33 @@ int admit_answer(struct admit *a, const struct admit_world *w, struct buf *out)
         return buf_ok(out) ? 0 : -ENOMEM;
 }
 
-const char *admit_path(const struct admit *a)
+const char *webhook_review_path(const struct webhook_review *a)
 {
-        return a->rule->path;
+        return a->validator->path;
 }
 
-const char *admit_what(const struct admit *a)
+const char *webhook_review_kind(const struct webhook_review *a)
 {
-        return a->rule->kind;
+        return a->validator->kind;
 }
 
-const char *admit_operation(const struct admit *a)
+const char *webhook_review_operation(const struct webhook_review *a)
 {
         return a->op_text;
 }
 
-const char *admit_name(const struct admit *a)
+const char *webhook_review_name(const struct webhook_review *a)
 {
         return a->name;
 }
 
-const char *admit_denial(const struct admit *a)
+const char *webhook_review_denial(const struct webhook_review *a)
 {
-        return a->code ? a->why.text : NULL;
+        return a->code ? a->denial.text : NULL;
 }
 
-bool admit_changes_pools(const struct admit *a)
+bool webhook_review_changes_pools(const struct webhook_review *a)
 {
-        return a->answered && !a->code && !a->dry_run && !a->subresource && a->rule->judge == admit_pool &&
-                (a->op == ADMIT_CREATE || (a->op == ADMIT_UPDATE && !a->spec_same));
+        return a->responded && !a->code && !a->dry_run && !a->subresource && a->validator->validate == webhook_validate_pool &&
+                (a->op == WEBHOOK_OP_CREATE || (a->op == WEBHOOK_OP_UPDATE && !a->spec_unchanged));
 }

@@ -24,54 +24,54 @@
 #include "common/api/object.h"
 #include "common/base/buf.h"
 
-#define ADMIT_BODY_MAX ((size_t)7 * 1024 * 1024) /* The same limit as in controller-runtime. */
+#define WEBHOOK_BODY_MAX ((size_t)7 * 1024 * 1024) /* The same limit as in controller-runtime. */
 /* Limit on the JSON values in a review, which bounds the memory of the parsed tree. */
-#define ADMIT_NODES_MAX 200000u
+#define WEBHOOK_JSON_VALUES_MAX 200000u
 
-enum admit_kind {
-        ADMIT_POOLS, /* IPAddressPools in the installation's namespace (common/api/pool.h). */
-        ADMIT_ADS, /* L2Advertisements in the installation's namespace (common/api/l2adv.h). */
-        ADMIT_NODES, /* Nodes (common/api/node.h). */
-        ADMIT_SERVICES, /* Services in all namespaces (common/api/service.h). */
-        ADMIT_NAMESPACES, /* Namespaces, metadata only. */
-        ADMIT_PEERS, /* BGPPeers in the installation's namespace (common/api/misc.h). */
-        N_ADMIT_KINDS,
+enum webhook_kind {
+        WEBHOOK_POOLS, /* IPAddressPools in the installation's namespace (common/api/pool.h). */
+        WEBHOOK_L2ADVS, /* L2Advertisements in the installation's namespace (common/api/l2adv.h). */
+        WEBHOOK_NODES, /* Nodes (common/api/node.h). */
+        WEBHOOK_SERVICES, /* Services in all namespaces (common/api/service.h). */
+        WEBHOOK_NAMESPACES, /* Namespaces, metadata only. */
+        WEBHOOK_BGP_PEERS, /* BGPPeers in the installation's namespace (common/api/misc.h). */
+        WEBHOOK_N_KINDS,
 };
 
-struct admit_view { /* The objects of one kind, borrowed and in any order. */
+struct webhook_object_list { /* The objects of one kind, borrowed and in any order. */
         const struct object *const *v;
         size_t n;
         bool known; /* If false, the rules and warnings that need this kind are skipped. */
 };
 
-struct admit_world { /* The cluster state that a review is validated against. All pointers are borrowed. */
+struct webhook_snapshot { /* The cluster state that a review is validated against. All pointers are borrowed. */
         const char *ns; /* The installation's namespace. */
         const char *lb_class;
-        struct admit_view view[N_ADMIT_KINDS];
+        struct webhook_object_list lists[WEBHOOK_N_KINDS];
 };
 
-struct admit; /* One admission request and its result. */
+struct webhook_review; /* One admission request and its result. */
 
 /* Parses the review in @body. @path selects the expected kind. @body is not used after the call. Returns 0,
  * or one of these errors with a message in @e: ERR_MISSING (unknown path), ERR_MALFORMED (not JSON, or not a
  * usable review), ERR_TOO_BIG, -ENOMEM. */
-int admit_new(struct admit **ret, const char *path, const char *body, size_t len, struct err *e) MUST_CHECK;
-struct admit *admit_free(struct admit *a);
-DEFINE_CLEANUP(struct admit, admit_free);
+int webhook_review_new(struct webhook_review **ret, const char *path, const char *body, size_t len, struct err *e) MUST_CHECK;
+struct webhook_review *webhook_review_free(struct webhook_review *a);
+DEFINE_CLEANUP(struct webhook_review, webhook_review_free);
 
 /* Returns a mask with the bit (1u << kind) set for each kind that the response depends on. */
-unsigned admit_needs(const struct admit *a);
+unsigned webhook_review_required_kinds(const struct webhook_review *a);
 
 /* Validates the request and appends the AdmissionReview response to @out. Returns 0 or -ENOMEM. */
-int admit_answer(struct admit *a, const struct admit_world *w, struct buf *out) MUST_CHECK;
+int webhook_review_respond(struct webhook_review *a, const struct webhook_snapshot *snapshot, struct buf *out) MUST_CHECK;
 
 /* Accessors for logs and metrics. */
-const char *admit_path(const struct admit *a);
-const char *admit_what(const struct admit *a); /* For example "IPAddressPool". */
-const char *admit_operation(const struct admit *a); /* For example "CREATE". */
-const char *admit_name(const struct admit *a); /* The object's name; "" if unknown. */
+const char *webhook_review_path(const struct webhook_review *a);
+const char *webhook_review_kind(const struct webhook_review *a); /* For example "IPAddressPool". */
+const char *webhook_review_operation(const struct webhook_review *a); /* For example "CREATE". */
+const char *webhook_review_name(const struct webhook_review *a); /* The object's name; "" if unknown. */
 /* Returns the denial message, or NULL if the request was allowed. Call after webhook_review_respond(). */
-const char *admit_denial(const struct admit *a);
+const char *webhook_review_denial(const struct webhook_review *a);
 /* True if the review allowed creating a pool or changing its spec, so the change will be stored unless a
  * later admission step rejects it. Subsequent reviews should wait until the cache contains the change. */
-bool admit_changes_pools(const struct admit *a);
+bool webhook_review_changes_pools(const struct webhook_review *a);

@@ -9,24 +9,24 @@
 
 #define COMMUNITY_PARTS 3
 
-static void warn_inert(struct admit *a)
+static void warn_unsupported(struct webhook_review *a)
 {
-        if (a->op != ADMIT_DELETE)
-                admit_warn(a,
+        if (a->op != WEBHOOK_OP_DELETE)
+                webhook_warn(a,
                         "this installation announces by layer 2 only: objects of kind %s are kept, but nothing acts on them",
-                        admit_what(a));
+                        webhook_review_kind(a));
 }
 
 /* ---- field checks ---- */
 
 /* True if the request is already denied, is a DELETE, or leaves the spec unchanged. An unchanged spec is not
  * checked, so that the labels of an object accepted under older rules remain editable. */
-static bool is_settled(const struct admit *a)
+static bool skip_spec_checks(const struct webhook_review *a)
 {
-        return a->code != 0 || a->op == ADMIT_DELETE || a->spec_same;
+        return a->code != 0 || a->op == WEBHOOK_OP_DELETE || a->spec_unchanged;
 }
 
-static int check_selectors(struct admit *a, const cJSON *spec, const char *field)
+static int check_selectors(struct webhook_review *a, const cJSON *spec, const char *field)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(1024);
         const cJSON *list = cJSON_GetObjectItemCaseSensitive(spec, field);
@@ -39,34 +39,34 @@ static int check_selectors(struct admit *a, const cJSON *spec, const char *field
         r = selector_list_parse(&parsed, arena, list, field, false, &e);
         if (r == -ENOMEM)
                 return r;
-        return r < 0 ? admit_deny(a, "%s", e.text) : 0;
+        return r < 0 ? webhook_deny(a, "%s", e.text) : 0;
 }
 
 /* Denies the request unless @field is a list of strings without duplicates. */
-static int check_names(struct admit *a, const cJSON *spec, const char *field)
+static int check_names(struct webhook_review *a, const cJSON *spec, const char *field)
 {
         CLEANUP(arena_freep) struct arena *arena = arena_new(1024);
-        const char *error = NULL, *twice;
+        const char *error = NULL, *duplicate;
         struct str_list names;
 
         if (!arena)
                 return -ENOMEM;
         names = str_list_field(arena, spec, field, &error);
-        twice = str_list_find_duplicate(&names, arena);
+        duplicate = str_list_find_duplicate(&names, arena);
         if (!arena_ok(arena))
                 return -ENOMEM;
         if (error)
-                return admit_deny(a, "%s", error);
-        return twice ? admit_deny(a, "duplicate definition of %s \"%.80s\"", field, twice) : 0;
+                return webhook_deny(a, "%s", error);
+        return duplicate ? webhook_deny(a, "duplicate definition of %s \"%.80s\"", field, duplicate) : 0;
 }
 
-static void check_ip(struct admit *a, const cJSON *spec, const char *field)
+static void check_ip(struct webhook_review *a, const cJSON *spec, const char *field)
 {
         const char *text = json_str_at(spec, field, "");
         struct ip ip;
 
         if (*text != '\0' && ip_parse(&ip, text) < 0)
-                (void)admit_deny(a, "invalid BGPPeer address: %s \"%.60s\" is no address", field, text);
+                (void)webhook_deny(a, "invalid BGPPeer address: %s \"%.60s\" is no address", field, text);
 }
 
 /* Parses a duration in the syntax of Go's time.ParseDuration(), such as "90s", "1m30s", "1.5h" or "0". */
@@ -84,25 +84,25 @@ static bool parse_duration(double *ret_s, const char *p)
         if (strcmp(p, "0") == 0)
                 return true;
         do {
-                size_t whole = strspn(p, "0123456789"), part = 0, unit = 0;
-                double n = 0, unit_s = 0, tenth = 1;
+                size_t int_digits = strspn(p, "0123456789"), frac_digits = 0, unit_len = 0;
+                double n = 0, unit_s = 0, scale = 1;
 
-                for (size_t i = 0; i < whole; i++)
+                for (size_t i = 0; i < int_digits; i++)
                         n = n * 10 + (*p++ - '0');
                 if (*p == '.') {
-                        part = strspn(++p, "0123456789");
-                        for (size_t i = 0; i < part; i++)
-                                n += (*p++ - '0') * (tenth /= 10);
+                        frac_digits = strspn(++p, "0123456789");
+                        for (size_t i = 0; i < frac_digits; i++)
+                                n += (*p++ - '0') * (scale /= 10);
                 }
                 for (size_t i = 0; i < ARRAY_LEN(units); i++)
                         if (strncmp(p, units[i].name, strlen(units[i].name)) == 0 &&
-                                strlen(units[i].name) > unit) {
-                                unit = strlen(units[i].name);
+                                strlen(units[i].name) > unit_len) {
+                                unit_len = strlen(units[i].name);
                                 unit_s = units[i].s;
                         }
-                if (whole + part == 0 || unit == 0)
+                if (int_digits + frac_digits == 0 || unit_len == 0)
                         return false;
-                p += unit;
+                p += unit_len;
                 sum += n * unit_s;
         } while (*p != '\0');
         *ret_s = sign * sum;
@@ -111,32 +111,32 @@ static bool parse_duration(double *ret_s, const char *p)
 
 /* Reads a duration field and denies the request if the value is invalid. Returns false if the field is
  * absent. */
-static bool read_duration(struct admit *a, const cJSON *spec, const char *field, double *ret_s)
+static bool read_duration(struct webhook_review *a, const cJSON *spec, const char *field, double *ret_s)
 {
         const char *text = json_str_at(spec, field, NULL);
 
         *ret_s = 0;
         if (text && !parse_duration(ret_s, text))
-                (void)admit_deny(a, "%s \"%.60s\" is no duration such as 90s", field, text);
+                (void)webhook_deny(a, "%s \"%.60s\" is no duration such as 90s", field, text);
         return text;
 }
 
 /* Checks the BGP timers. The hold time must be zero or at least three seconds, and it is transmitted in whole
  * seconds (RFC 4271, section 4.2). */
-static void check_timers(struct admit *a, const cJSON *spec)
+static void check_timers(struct webhook_review *a, const cJSON *spec)
 {
-        double hold, keepalive, connect;
-        bool has_hold = read_duration(a, spec, "holdTime", &hold),
+        double hold_time, keepalive, connect;
+        bool has_hold_time = read_duration(a, spec, "holdTime", &hold_time),
              has_keepalive = read_duration(a, spec, "keepaliveTime", &keepalive);
 
         (void)read_duration(a, spec, "connectTime", &connect);
-        if (!has_hold && has_keepalive)
-                hold = 3 * keepalive;
-        if (hold <= -1 || (hold >= 1 && hold < 3))
-                (void)admit_deny(a, "invalid BGPPeer timers: holdTime%s must be 0 or at least 3s",
-                        has_hold ? "" : ", three times keepaliveTime,");
-        if (has_hold && has_keepalive && keepalive > hold)
-                (void)admit_deny(a, "invalid BGPPeer timers: keepaliveTime must not be longer than holdTime");
+        if (!has_hold_time && has_keepalive)
+                hold_time = 3 * keepalive;
+        if (hold_time <= -1 || (hold_time >= 1 && hold_time < 3))
+                (void)webhook_deny(a, "invalid BGPPeer timers: holdTime%s must be 0 or at least 3s",
+                        has_hold_time ? "" : ", three times keepaliveTime,");
+        if (has_hold_time && has_keepalive && keepalive > hold_time)
+                (void)webhook_deny(a, "invalid BGPPeer timers: keepaliveTime must not be longer than holdTime");
 }
 
 /* ---- Community (RFC 1997: two 16-bit parts; RFC 8092: "large:" and three 32-bit parts) ---- */
@@ -146,7 +146,7 @@ static bool is_community(const char *text)
         static const char large[] = "large:";
         bool is_large = strncmp(text, large, sizeof(large) - 1) == 0;
         uint64_t max = is_large ? UINT32_MAX : UINT16_MAX;
-        int parts = 0, want = is_large ? COMMUNITY_PARTS : COMMUNITY_PARTS - 1;
+        int parts = 0, expected_parts = is_large ? COMMUNITY_PARTS : COMMUNITY_PARTS - 1;
 
         text += is_large ? sizeof(large) - 1 : 0;
         for (;;) {
@@ -157,25 +157,25 @@ static bool is_community(const char *text)
                 parts++;
                 text += n;
                 if (*text == '\0')
-                        return parts == want;
+                        return parts == expected_parts;
                 if (*text++ != ':')
                         return false;
         }
 }
 
-int admit_community(struct admit *a, const struct admit_world *w UNUSED)
+int webhook_validate_community(struct webhook_review *a, const struct webhook_snapshot *snapshot UNUSED)
 {
         const cJSON *list = NULL, *item;
 
-        warn_inert(a);
-        if (is_settled(a))
+        warn_unsupported(a);
+        if (skip_spec_checks(a))
                 return 0;
         (void)json_arr(json_at(a->json, "spec"), "communities", &list);
         cJSON_ArrayForEach (item, list) {
                 const char *name = json_str_at(item, "name", ""), *value = json_str_at(item, "value", "");
 
                 if (!is_community(value))
-                        return admit_deny(a,
+                        return webhook_deny(a,
                                 "parsing community \"%.60s\": invalid community value: \"%.60s\" is neither 1234:5678 nor large:1:2:3",
                                 name, value);
         }
@@ -185,22 +185,22 @@ int admit_community(struct admit *a, const struct admit_world *w UNUSED)
 
                 for (size_t i = 0; other && i < 1000; i++, other = other->next)
                         if (strcmp(json_str_at(other, "name", ""), name) == 0)
-                                return admit_deny(a, "duplicate definition of community \"%.60s\"", name);
+                                return webhook_deny(a, "duplicate definition of community \"%.60s\"", name);
         }
         return 0;
 }
 
 /* ---- BGPAdvertisement ---- */
 
-static void check_length(struct admit *a, const cJSON *spec, const char *field, int64_t max)
+static void check_prefix_length(struct webhook_review *a, const cJSON *spec, const char *field, int64_t max)
 {
         int64_t length = json_int_clamped(spec, field, 1);
 
         if (length < 0 || length > max)
-                (void)admit_deny(a, "%s must be from 0 to %d", field, (int)max);
+                (void)webhook_deny(a, "%s must be from 0 to %d", field, (int)max);
 }
 
-static void check_communities(struct admit *a, const cJSON *spec)
+static void check_communities(struct webhook_review *a, const cJSON *spec)
 {
         const cJSON *list = NULL, *item;
 
@@ -209,13 +209,13 @@ static void check_communities(struct admit *a, const cJSON *spec)
                 /* A value without a colon is the name of an alias, which may be defined later. */
                 if (cJSON_IsString(item) && strchr(item->valuestring, ':') &&
                         !is_community(item->valuestring))
-                        (void)admit_deny(a,
+                        (void)webhook_deny(a,
                                 "invalid community value: \"%.60s\" is neither 1234:5678 nor large:1:2:3",
                                 item->valuestring);
         }
 }
 
-int admit_bgp_ad(struct admit *a, const struct admit_world *w UNUSED)
+int webhook_validate_bgp_adv(struct webhook_review *a, const struct webhook_snapshot *snapshot UNUSED)
 {
         static const char *const selectors[] = { "ipAddressPoolSelectors", "nodeSelectors",
                 "serviceSelectors" };
@@ -223,19 +223,19 @@ int admit_bgp_ad(struct admit *a, const struct admit_world *w UNUSED)
         const cJSON *spec = json_at(a->json, "spec");
         int r = 0;
 
-        warn_inert(a);
-        if (is_settled(a))
+        warn_unsupported(a);
+        if (skip_spec_checks(a))
                 return 0;
         for (size_t i = 0; i < ARRAY_LEN(names) && r == 0; i++)
                 r = check_names(a, spec, names[i]);
         for (size_t i = 0; i < ARRAY_LEN(selectors) && r == 0; i++)
                 r = check_selectors(a, spec, selectors[i]);
-        check_length(a, spec, "aggregationLength", 32);
-        check_length(a, spec, "aggregationLengthV6", 128);
+        check_prefix_length(a, spec, "aggregationLength", 32);
+        check_prefix_length(a, spec, "aggregationLengthV6", 128);
         if (cJSON_GetArraySize(json_at(spec, "serviceSelectors")) > 0 &&
                 (json_int_clamped(spec, "aggregationLength", 32) != 32 ||
                         json_int_clamped(spec, "aggregationLengthV6", 128) != 128))
-                (void)admit_deny(a, "serviceSelectors and a shorter aggregationLength exclude each other");
+                (void)webhook_deny(a, "serviceSelectors and a shorter aggregationLength exclude each other");
         check_communities(a, spec);
         return r;
 }
@@ -247,54 +247,54 @@ static bool has_text(const cJSON *spec, const char *field)
         return *json_str_at(spec, field, "") != '\0';
 }
 
-int admit_peer(struct admit *a, const struct admit_world *w UNUSED)
+int webhook_validate_bgp_peer(struct webhook_review *a, const struct webhook_snapshot *snapshot UNUSED)
 {
         const cJSON *spec = json_at(a->json, "spec");
         int64_t my_asn = json_int_clamped(spec, "myASN", 0);
         bool disable_mp = false, multi_hop = false;
 
-        warn_inert(a);
-        if (is_settled(a))
+        warn_unsupported(a);
+        if (skip_spec_checks(a))
                 return 0;
         (void)json_bool(spec, "disableMP", &disable_mp);
         if (disable_mp)
-                admit_warn(a, "disableMP is deprecated");
+                webhook_warn(a, "disableMP is deprecated");
         check_ip(a, spec, "sourceAddress");
         check_ip(a, spec, "routerID");
         check_ip(a, spec, "peerAddress");
         check_timers(a, spec);
         if (my_asn == 0)
-                return admit_deny(a, "the peer has no myASN");
+                return webhook_deny(a, "the peer has no myASN");
         if (has_text(spec, "peerAddress") && has_text(spec, "interface"))
-                return admit_deny(a, "peerAddress and interface exclude each other");
+                return webhook_deny(a, "peerAddress and interface exclude each other");
         if (!has_text(spec, "peerAddress") && !has_text(spec, "interface"))
-                return admit_deny(a, "the peer has neither peerAddress nor interface");
+                return webhook_deny(a, "the peer has neither peerAddress nor interface");
         if (json_int_clamped(spec, "peerASN", 0) != 0 && has_text(spec, "dynamicASN"))
-                return admit_deny(a, "peerASN and dynamicASN exclude each other");
+                return webhook_deny(a, "peerASN and dynamicASN exclude each other");
         if (json_int_clamped(spec, "peerASN", 0) == 0 && !has_text(spec, "dynamicASN"))
-                return admit_deny(a, "the peer has neither peerASN nor dynamicASN");
+                return webhook_deny(a, "the peer has neither peerASN nor dynamicASN");
         (void)json_bool(spec, "ebgpMultiHop", &multi_hop);
         if (multi_hop && json_int_clamped(spec, "peerASN", 0) == my_asn)
-                return admit_deny(a, "ebgpMultiHop is not for a peer of the same ASN");
+                return webhook_deny(a, "ebgpMultiHop is not for a peer of the same ASN");
         if (has_text(spec, "password") && *json_str_at(spec, "passwordSecret.name", "") != '\0')
-                return admit_deny(a, "password and passwordSecret exclude each other");
+                return webhook_deny(a, "password and passwordSecret exclude each other");
         return check_selectors(a, spec, "nodeSelectors");
 }
 
 /* ---- BFDProfile ---- */
 
-unsigned admit_bfd_needs(const struct admit *a)
+unsigned webhook_bfd_required_kinds(const struct webhook_review *a)
 {
-        return a->op == ADMIT_DELETE ? 1u << ADMIT_PEERS : 0;
+        return a->op == WEBHOOK_OP_DELETE ? 1u << WEBHOOK_BGP_PEERS : 0;
 }
 
-int admit_bfd(struct admit *a, const struct admit_world *w)
+int webhook_validate_bfd(struct webhook_review *a, const struct webhook_snapshot *snapshot)
 {
-        const struct admit_view *peers = &w->view[ADMIT_PEERS];
+        const struct webhook_object_list *peers = &snapshot->lists[WEBHOOK_BGP_PEERS];
 
-        warn_inert(a);
-        for (size_t i = 0; a->op == ADMIT_DELETE && i < peers->n; i++)
+        warn_unsupported(a);
+        for (size_t i = 0; a->op == WEBHOOK_OP_DELETE && i < peers->n; i++)
                 if (strcmp(bgppeer_of(peers->v[i])->bfd_profile, a->name) == 0)
-                        return admit_deny(a, "BGPPeer \"%.80s\" uses it", peers->v[i]->name);
+                        return webhook_deny(a, "BGPPeer \"%.80s\" uses it", peers->v[i]->name);
         return 0;
 }

@@ -44,14 +44,14 @@ static char *pem_of(const uint8_t *data, size_t size)
 
 static void judge(const struct cert_set *s)
 {
-        const struct cert_terms t = { .dns = "a.b.svc", .also = "c.b.svc", .now_s = NOW, .life_s = 86400 };
-        struct cert_verdict v;
+        const struct cert_params t = { .dns = "a.b.svc", .alt_dns = "c.b.svc", .now_s = NOW, .lifetime_s = 86400 };
+        struct cert_result v;
 
-        cert_judge(&v, s, &t);
-        require((v.work == CERT_NOTHING) == (v.why[0] == '\0'));
-        require(v.work != CERT_NOTHING || (v.is_usable && v.due_s > NOW && v.due_s < v.end_s));
-        require(!v.is_usable || v.end_s > NOW);
-        require(!v.is_usable || cert_vouches(s->ca_crt, s->tls_crt, NOW));
+        cert_validate(&v, s, &t);
+        require((v.renewal == CERT_RENEW_NONE) == (v.reason[0] == '\0'));
+        require(v.renewal != CERT_RENEW_NONE || (v.is_usable && v.renew_at_s > NOW && v.renew_at_s < v.not_after_s));
+        require(!v.is_usable || v.not_after_s > NOW);
+        require(!v.is_usable || cert_is_trusted(s->ca_crt, s->tls_crt, NOW));
         require(ERR_peek_error() == 0);
 }
 
@@ -62,9 +62,9 @@ static void keep(const struct cert_set *s)
         struct buf body = BUF_INIT;
         struct cert_set back;
 
-        certobj_secret_body(&body, "ns", "name", NULL, s);
-        require(json_parse(&json, buf_str(&body), body.len) == 0 && certobj_secret_decode(&o, json) == 0);
-        back = certobj_secret_set(o);
+        cert_objects_secret_body(&body, "ns", "name", NULL, s);
+        require(json_parse(&json, buf_str(&body), body.len) == 0 && cert_objects_secret_decode(&o, json) == 0);
+        back = cert_objects_secret_certs(o);
         require(back.tls_crt ? strcmp(back.tls_crt, s->tls_crt) == 0 : *s->tls_crt == '\0');
         buf_fini(&body);
 }

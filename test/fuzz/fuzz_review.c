@@ -31,28 +31,28 @@ static const char *const paths[] = { "/validate-metallb-io-v1beta1-ipaddresspool
 /* ---- A small cluster state ---- */
 
 static const struct {
-        enum admit_kind kind;
+        enum webhook_kind kind;
         object_decode_fn decode;
         const char *json;
 } stored[] = {
-        { ADMIT_POOLS, pool_decode,
+        { WEBHOOK_POOLS, pool_decode,
                 "{\"metadata\":{\"name\":\"gold\"},\"spec\":{\"addresses\":[\"10.0.0.0/28\"]}}" },
-        { ADMIT_POOLS, pool_decode,
+        { WEBHOOK_POOLS, pool_decode,
                 "{\"metadata\":{\"name\":\"six\",\"labels\":{\"a\":\"b\"}},\"spec\":{\"addresses\":[\"fc00::/120\"]}}" },
-        { ADMIT_ADS, l2adv_decode,
+        { WEBHOOK_L2ADVS, l2adv_decode,
                 "{\"metadata\":{\"name\":\"ad\"},\"spec\":{\"ipAddressPools\":[\"gold\"]}}" },
-        { ADMIT_NODES, node_decode, "{\"metadata\":{\"name\":\"n\",\"labels\":{\"rack\":\"a\"}}}" },
-        { ADMIT_SERVICES, service_decode,
+        { WEBHOOK_NODES, node_decode, "{\"metadata\":{\"name\":\"n\",\"labels\":{\"rack\":\"a\"}}}" },
+        { WEBHOOK_SERVICES, service_decode,
                 "{\"metadata\":{\"name\":\"s\",\"namespace\":\"d\"},\"spec\":{\"type\":\"LoadBalancer\",\"clusterIPs\":[\"10.96."
                 "0.1\"]},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"10.0.0.1\"}]}}}" },
-        { ADMIT_NAMESPACES, metadata_decode, "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"x\"}}}" },
-        { ADMIT_PEERS, bgppeer_decode, "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"bfdProfile\":\"used\"}}" },
+        { WEBHOOK_NAMESPACES, metadata_decode, "{\"metadata\":{\"name\":\"d\",\"labels\":{\"team\":\"x\"}}}" },
+        { WEBHOOK_BGP_PEERS, bgppeer_decode, "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"bfdProfile\":\"used\"}}" },
 };
 
 struct world {
-        const struct object *v[N_ADMIT_KINDS][ARRAY_LEN(stored)];
+        const struct object *v[WEBHOOK_N_KINDS][ARRAY_LEN(stored)];
         struct object *all[ARRAY_LEN(stored)];
-        struct admit_world w;
+        struct webhook_snapshot w;
 };
 
 static void world_init(struct world *w)
@@ -60,10 +60,10 @@ static void world_init(struct world *w)
         memset(w, 0, sizeof(*w));
         w->w.ns = "lb";
         w->w.lb_class = "";
-        for (size_t k = 0; k < N_ADMIT_KINDS; k++)
-                w->w.view[k] = (struct admit_view){ w->v[k], 0, true };
+        for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
+                w->w.lists[k] = (struct webhook_object_list){ w->v[k], 0, true };
         for (size_t i = 0; i < ARRAY_LEN(stored); i++) {
-                struct admit_view *view = &w->w.view[stored[i].kind];
+                struct webhook_object_list *view = &w->w.lists[stored[i].kind];
                 cJSON *json = NULL;
 
                 require(json_parse(&json, stored[i].json, strlen(stored[i].json)) == 0 &&
@@ -81,19 +81,19 @@ static void world_fini(struct world *w)
 
 /* ---- Response checks ---- */
 
-static char *judge(const struct admit_world *w, const char *path, const char *body, size_t len)
+static char *judge(const struct webhook_snapshot *w, const char *path, const char *body, size_t len)
 {
-        CLEANUP(admit_freep) struct admit *a = NULL;
+        CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
         struct buf out = BUF_INIT;
         struct err e = { "" };
-        int r = admit_new(&a, path, body, len, &e);
+        int r = webhook_review_new(&a, path, body, len, &e);
 
         if (r < 0) {
                 require(r != -ENOMEM && e.text[0] != '\0' && !a);
                 return NULL;
         }
-        require(admit_needs(a) < 1u << N_ADMIT_KINDS);
-        require(admit_answer(a, w, &out) == 0 && out.len > 0);
+        require(webhook_review_required_kinds(a) < 1u << WEBHOOK_N_KINDS);
+        require(webhook_review_respond(a, w, &out) == 0 && out.len > 0);
         return buf_take(&out);
 }
 
@@ -111,7 +111,7 @@ static void check_answer(const char *text)
 
 static void check_review(const char *path, const char *body, size_t len)
 {
-        const struct admit_world nothing = { .ns = "lb", .lb_class = "" };
+        const struct webhook_snapshot nothing = { .ns = "lb", .lb_class = "" };
         struct world w;
         char *once, *twice;
 

@@ -46,16 +46,16 @@ END_TEST
 
 START_TEST(certificates_after_2038)
 {
-        const struct cert_terms terms = { .dns = "a.b.svc", .now_s = YEAR_2100, .life_s = 1000000 };
+        const struct cert_params terms = { .dns = "a.b.svc", .now_s = YEAR_2100, .lifetime_s = 1000000 };
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
-        struct cert_verdict v;
+        struct cert_result v;
 
-        ck_assert_int_eq(cert_make(&s, &(struct cert_set)CERT_SET_INIT, CERT_ALL, &terms, 1), 0);
-        cert_judge(&v, &s, &terms);
-        ck_assert_int_eq(v.work, CERT_NOTHING);
-        ck_assert_int_eq(v.end_s, YEAR_2100 + 1000000);
-        ck_assert(cert_vouches(s.ca_crt, s.tls_crt, YEAR_2100) &&
-                !cert_vouches(s.ca_crt, s.tls_crt, INT32_MAX));
+        ck_assert_int_eq(cert_generate(&s, &(struct cert_set)CERT_SET_INIT, CERT_RENEW_ALL, &terms, 1), 0);
+        cert_validate(&v, &s, &terms);
+        ck_assert_int_eq(v.renewal, CERT_RENEW_NONE);
+        ck_assert_int_eq(v.not_after_s, YEAR_2100 + 1000000);
+        ck_assert(cert_is_trusted(s.ca_crt, s.tls_crt, YEAR_2100) &&
+                !cert_is_trusted(s.ca_crt, s.tls_crt, INT32_MAX));
 }
 END_TEST
 

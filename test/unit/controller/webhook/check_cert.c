@@ -22,18 +22,18 @@
 #define DAY  86400
 #define YEAR (365LL * DAY)
 
-static const struct cert_terms terms = { .dns = DNS, .now_s = NOW, .life_s = YEAR };
+static const struct cert_params terms = { .dns = DNS, .now_s = NOW, .lifetime_s = YEAR };
 
 /* One certificate set shared by all tests, because key generation is slow. */
 static struct cert_set first;
 
-static struct cert_verdict judge(const struct cert_set *s, int64_t now_s)
+static struct cert_result judge(const struct cert_set *s, int64_t now_s)
 {
-        struct cert_terms t = terms;
-        struct cert_verdict v;
+        struct cert_params t = terms;
+        struct cert_result v;
 
         t.now_s = now_s;
-        cert_judge(&v, s, &t);
+        cert_validate(&v, s, &t);
         return v;
 }
 
@@ -106,31 +106,31 @@ END_TEST
 static const struct {
         const char *name;
         int64_t now_s;
-        enum cert_work work;
+        enum cert_renewal work;
         bool usable;
 } times[] = {
-        { "at once", NOW, CERT_NOTHING, true },
-        { "an hour before", NOW - 3600, CERT_NOTHING, true },
-        { "more than that", NOW - 3601, CERT_ALL, false },
-        { "nine months", NOW + YEAR * 3 / 4 - 1, CERT_NOTHING, true },
-        { "a quarter left", NOW + YEAR * 3 / 4, CERT_LEAF, true },
-        { "the last second", NOW + YEAR - 1, CERT_LEAF, true },
-        { "over", NOW + YEAR, CERT_LEAF, false },
-        { "of the CA, a quarter", NOW + 10 * YEAR - YEAR / 4, CERT_ALL, false },
-        { "the CA is over", NOW + 10 * YEAR, CERT_ALL, false },
+        { "at once", NOW, CERT_RENEW_NONE, true },
+        { "an hour before", NOW - 3600, CERT_RENEW_NONE, true },
+        { "more than that", NOW - 3601, CERT_RENEW_ALL, false },
+        { "nine months", NOW + YEAR * 3 / 4 - 1, CERT_RENEW_NONE, true },
+        { "a quarter left", NOW + YEAR * 3 / 4, CERT_RENEW_LEAF, true },
+        { "the last second", NOW + YEAR - 1, CERT_RENEW_LEAF, true },
+        { "over", NOW + YEAR, CERT_RENEW_LEAF, false },
+        { "of the CA, a quarter", NOW + 10 * YEAR - YEAR / 4, CERT_RENEW_ALL, false },
+        { "the CA is over", NOW + 10 * YEAR, CERT_RENEW_ALL, false },
 };
 
 START_TEST(time_passes)
 {
-        struct cert_verdict v;
+        struct cert_result v;
 
         v = judge(&first, times[_i].now_s);
-        ck_assert_msg(v.work == times[_i].work && v.is_usable == times[_i].usable, "%s: %d %d (%s)",
-                times[_i].name, v.work, v.is_usable, v.why);
-        ck_assert_int_eq(v.end_s, NOW + YEAR);
-        if (v.work == CERT_NOTHING)
-                ck_assert_int_eq(v.due_s, NOW + YEAR * 3 / 4);
-        ck_assert_int_eq(v.why[0] == '\0', v.work == CERT_NOTHING);
+        ck_assert_msg(v.renewal == times[_i].work && v.is_usable == times[_i].usable, "%s: %d %d (%s)",
+                times[_i].name, v.renewal, v.is_usable, v.reason);
+        ck_assert_int_eq(v.not_after_s, NOW + YEAR);
+        if (v.renewal == CERT_RENEW_NONE)
+                ck_assert_int_eq(v.renew_at_s, NOW + YEAR * 3 / 4);
+        ck_assert_int_eq(v.reason[0] == '\0', v.renewal == CERT_RENEW_NONE);
 }
 END_TEST
 
@@ -138,42 +138,42 @@ START_TEST(misfits)
 {
         char empty[] = "", rubbish[] = "x", cut[] = "-----BEGIN CERTIFICATE-----\nMIIC";
         struct cert_set other = CERT_SET_INIT;
-        struct cert_terms elsewhere = terms;
+        struct cert_params elsewhere = terms;
 
         elsewhere.dns = "other.svc";
-        ck_assert_int_eq(cert_make(&other, NULL, CERT_ALL, &elsewhere, 1), 0);
+        ck_assert_int_eq(cert_generate(&other, NULL, CERT_RENEW_ALL, &elsewhere, 1), 0);
         {
                 const struct {
                         const char *name;
                         struct cert_set s;
-                        enum cert_work work;
+                        enum cert_renewal work;
                         bool usable;
                 } rows[] = {
-                        { "nothing", CERT_SET_INIT, CERT_ALL, false },
-                        { "empty texts", { empty, empty, empty, empty }, CERT_ALL, false },
-                        { "rubbish", { rubbish, rubbish, rubbish, rubbish }, CERT_ALL, false },
-                        { "no CA key", { first.ca_crt, NULL, first.tls_crt, first.tls_key }, CERT_ALL, true },
+                        { "nothing", CERT_SET_INIT, CERT_RENEW_ALL, false },
+                        { "empty texts", { empty, empty, empty, empty }, CERT_RENEW_ALL, false },
+                        { "rubbish", { rubbish, rubbish, rubbish, rubbish }, CERT_RENEW_ALL, false },
+                        { "no CA key", { first.ca_crt, NULL, first.tls_crt, first.tls_key }, CERT_RENEW_ALL, true },
                         { "other CA key", { first.ca_crt, other.ca_key, first.tls_crt, first.tls_key },
-                                CERT_ALL, true },
-                        { "no leaf", { first.ca_crt, first.ca_key, NULL, NULL }, CERT_LEAF, false },
-                        { "no leaf key", { first.ca_crt, first.ca_key, first.tls_crt, NULL }, CERT_LEAF,
+                                CERT_RENEW_ALL, true },
+                        { "no leaf", { first.ca_crt, first.ca_key, NULL, NULL }, CERT_RENEW_LEAF, false },
+                        { "no leaf key", { first.ca_crt, first.ca_key, first.tls_crt, NULL }, CERT_RENEW_LEAF,
                                 false },
                         { "other leaf key", { first.ca_crt, first.ca_key, first.tls_crt, other.tls_key },
-                                CERT_LEAF, false },
-                        { "cut leaf", { first.ca_crt, first.ca_key, cut, first.tls_key }, CERT_LEAF, false },
-                        { "other name", other, CERT_LEAF, false },
-                        { "other CA", { other.ca_crt, other.ca_key, first.tls_crt, first.tls_key }, CERT_LEAF,
+                                CERT_RENEW_LEAF, false },
+                        { "cut leaf", { first.ca_crt, first.ca_key, cut, first.tls_key }, CERT_RENEW_LEAF, false },
+                        { "other name", other, CERT_RENEW_LEAF, false },
+                        { "other CA", { other.ca_crt, other.ca_key, first.tls_crt, first.tls_key }, CERT_RENEW_LEAF,
                                 false },
                         { "leaf as CA", { first.tls_crt, first.tls_key, first.tls_crt, first.tls_key },
-                                CERT_ALL, false },
-                        { "CA as leaf", { first.ca_crt, first.ca_key, first.ca_crt, first.ca_key }, CERT_LEAF,
+                                CERT_RENEW_ALL, false },
+                        { "CA as leaf", { first.ca_crt, first.ca_key, first.ca_crt, first.ca_key }, CERT_RENEW_LEAF,
                                 false },
                 };
                 for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-                        struct cert_verdict v = judge(&rows[i].s, NOW);
+                        struct cert_result v = judge(&rows[i].s, NOW);
 
-                        ck_assert_msg(v.work == rows[i].work && v.is_usable == rows[i].usable,
-                                "%s: %d %d (%s)", rows[i].name, v.work, v.is_usable, v.why);
+                        ck_assert_msg(v.renewal == rows[i].work && v.is_usable == rows[i].usable,
+                                "%s: %d %d (%s)", rows[i].name, v.renewal, v.is_usable, v.reason);
                 }
         }
         cert_set_fini(&other);
@@ -183,16 +183,16 @@ END_TEST
 START_TEST(renews_leaf)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
-        struct cert_terms t = terms;
-        struct cert_verdict v;
+        struct cert_params t = terms;
+        struct cert_result v;
 
         t.now_s = NOW + 300 * DAY;
-        ck_assert_int_eq(cert_make(&s, &first, CERT_LEAF, &t, 7), 0);
+        ck_assert_int_eq(cert_generate(&s, &first, CERT_RENEW_LEAF, &t, 7), 0);
         ck_assert_str_eq(s.ca_crt, first.ca_crt);
         ck_assert_str_eq(s.ca_key, first.ca_key);
         ck_assert_str_ne(s.tls_crt, first.tls_crt);
         v = judge(&s, t.now_s);
-        ck_assert_int_eq(v.work, CERT_NOTHING);
+        ck_assert_int_eq(v.renewal, CERT_RENEW_NONE);
         ck_assert(v.is_usable);
 }
 END_TEST
@@ -202,24 +202,24 @@ START_TEST(a_second_name)
 {
         static const struct {
                 const char *also;
-                enum cert_work first; /* The renewal required for a certificate that lacks alt_dns. */
-        } rows[] = { { DNS, CERT_NOTHING }, { "webhook-service.metallb-system.svc", CERT_LEAF },
-                { "no name,IP:1.2.3.4", CERT_NOTHING } };
+                enum cert_renewal first; /* The renewal required for a certificate that lacks alt_dns. */
+        } rows[] = { { DNS, CERT_RENEW_NONE }, { "webhook-service.metallb-system.svc", CERT_RENEW_LEAF },
+                { "no name,IP:1.2.3.4", CERT_RENEW_NONE } };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
-                struct cert_terms t = terms;
-                struct cert_verdict v;
+                struct cert_params t = terms;
+                struct cert_result v;
 
-                (void)snprintf(t.also, sizeof(t.also), "%s", rows[i].also);
-                cert_judge(&v, &first, &t);
-                ck_assert_msg(v.work == rows[i].first && v.is_usable == (v.work == CERT_NOTHING), "%s: %s",
-                        t.also, v.why);
-                ck_assert_int_eq(cert_make(&s, &first, CERT_LEAF, &t, 7), 0);
-                cert_judge(&v, &s, &t);
-                ck_assert_int_eq(v.work, CERT_NOTHING);
+                (void)snprintf(t.alt_dns, sizeof(t.alt_dns), "%s", rows[i].also);
+                cert_validate(&v, &first, &t);
+                ck_assert_msg(v.renewal == rows[i].first && v.is_usable == (v.renewal == CERT_RENEW_NONE), "%s: %s",
+                        t.alt_dns, v.reason);
+                ck_assert_int_eq(cert_generate(&s, &first, CERT_RENEW_LEAF, &t, 7), 0);
+                cert_validate(&v, &s, &t);
+                ck_assert_int_eq(v.renewal, CERT_RENEW_NONE);
                 /* The certificate is also valid for the primary name alone. */
-                ck_assert_int_eq(judge(&s, NOW).work, CERT_NOTHING);
+                ck_assert_int_eq(judge(&s, NOW).renewal, CERT_RENEW_NONE);
         }
 }
 END_TEST
@@ -230,27 +230,27 @@ START_TEST(renews_ca)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT, third = CERT_SET_INIT;
         struct cert_set mixed;
-        struct cert_terms t = terms;
-        struct cert_verdict v;
+        struct cert_params t = terms;
+        struct cert_result v;
 
         t.now_s = NOW + 100;
-        ck_assert_int_eq(cert_make(&s, &first, CERT_ALL, &t, 7), 0);
+        ck_assert_int_eq(cert_generate(&s, &first, CERT_RENEW_ALL, &t, 7), 0);
         ck_assert_ptr_nonnull(strstr(s.ca_crt, first.ca_crt)); /* The old CA follows the new one. */
         ck_assert_ptr_ne(strstr(s.ca_crt, first.ca_crt), s.ca_crt);
-        ck_assert_int_eq(judge(&s, t.now_s).work, CERT_NOTHING);
+        ck_assert_int_eq(judge(&s, t.now_s).renewal, CERT_RENEW_NONE);
         mixed = (struct cert_set){ s.ca_crt, s.ca_key, first.tls_crt, first.tls_key };
         v = judge(&mixed, t.now_s);
         ck_assert(v.is_usable);
-        ck_assert_int_eq(v.work, CERT_LEAF);
+        ck_assert_int_eq(v.renewal, CERT_RENEW_LEAF);
         ck_assert(
-                cert_vouches(s.ca_crt, first.tls_crt, t.now_s) && cert_vouches(s.ca_crt, s.tls_crt, t.now_s));
-        ck_assert(!cert_vouches(first.ca_crt, s.tls_crt, t.now_s) && !cert_vouches("", s.tls_crt, t.now_s));
+                cert_is_trusted(s.ca_crt, first.tls_crt, t.now_s) && cert_is_trusted(s.ca_crt, s.tls_crt, t.now_s));
+        ck_assert(!cert_is_trusted(first.ca_crt, s.tls_crt, t.now_s) && !cert_is_trusted("", s.tls_crt, t.now_s));
         /* A bundle never holds more than two CAs. */
-        ck_assert_int_eq(cert_make(&third, &s, CERT_ALL, &t, 8), 0);
+        ck_assert_int_eq(cert_generate(&third, &s, CERT_RENEW_ALL, &t, 8), 0);
         ck_assert_ptr_null(strstr(third.ca_crt, first.ca_crt));
         cert_set_fini(&third);
         t.now_s = NOW + 11 * YEAR; /* An expired CA is left out of the bundle. */
-        ck_assert_int_eq(cert_make(&third, &first, CERT_ALL, &t, 8), 0);
+        ck_assert_int_eq(cert_generate(&third, &first, CERT_RENEW_ALL, &t, 8), 0);
         ck_assert_ptr_null(strstr(third.ca_crt, first.ca_crt));
 }
 END_TEST
@@ -259,11 +259,11 @@ END_TEST
 START_TEST(ends_with_ca)
 {
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
-        struct cert_terms t = terms;
+        struct cert_params t = terms;
 
         t.now_s = NOW + 10 * YEAR - 10 * DAY;
-        ck_assert_int_eq(cert_make(&s, &first, CERT_LEAF, &t, 7), 0);
-        ck_assert_int_eq(judge(&s, t.now_s).end_s, NOW + 10 * YEAR);
+        ck_assert_int_eq(cert_generate(&s, &first, CERT_RENEW_LEAF, &t, 7), 0);
+        ck_assert_int_eq(judge(&s, t.now_s).not_after_s, NOW + 10 * YEAR);
 }
 END_TEST
 
@@ -272,13 +272,13 @@ START_TEST(refuses)
         static const char *const names[] = { "", "a,IP:1.2.3.4", "a b", "a\nb", "*" };
         CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
         struct cert_set bad = { (char[]){ "x" }, (char[]){ "y" }, NULL, NULL };
-        struct cert_terms t = terms;
+        struct cert_params t = terms;
 
         for (size_t i = 0; i < ARRAY_LEN(names); i++) {
                 t.dns = names[i];
-                ck_assert_int_eq(cert_make(&s, NULL, CERT_ALL, &t, 1), -EINVAL);
+                ck_assert_int_eq(cert_generate(&s, NULL, CERT_RENEW_ALL, &t, 1), -EINVAL);
         }
-        ck_assert_int_eq(cert_make(&s, &bad, CERT_LEAF, &terms, 1), -EINVAL);
+        ck_assert_int_eq(cert_generate(&s, &bad, CERT_RENEW_LEAF, &terms, 1), -EINVAL);
         ck_assert_ptr_null(s.ca_crt);
 }
 END_TEST
@@ -293,7 +293,7 @@ START_TEST(out_of_memory)
                 int r;
 
                 fault_arm(n);
-                r = cert_make(&s, &first, CERT_LEAF, &terms, 7);
+                r = cert_generate(&s, &first, CERT_RENEW_LEAF, &terms, 7);
                 failed = fault_disarm();
                 ck_assert_msg(r == 0 || (failed && r == -ENOMEM), "allocation %u: %d", n, r);
         }
@@ -318,18 +318,18 @@ START_TEST(secret_round_trip)
         CLEANUP(json_deletep) cJSON *p = NULL, *c = NULL;
         struct cert_set back;
 
-        certobj_secret_body(&patch, "ns", "name", "77", &first);
+        cert_objects_secret_body(&patch, "ns", "name", "77", &first);
         p = parsed(&patch);
         ck_assert_str_eq(json_str_at(p, "metadata.resourceVersion", ""), "77");
         ck_assert_int_eq(cJSON_GetArraySize(json_at(p, "metadata")), 1);
         ck_assert_int_eq(cJSON_GetArraySize(json_at(p, "data")), 4);
         ck_assert_int_eq(cJSON_GetArraySize(p), 2); /* The patch contains no other fields. */
-        certobj_secret_body(&create, "ns", "name", NULL, &first);
+        cert_objects_secret_body(&create, "ns", "name", NULL, &first);
         c = parsed(&create);
         ck_assert_str_eq(json_str_at(c, "kind", ""), "Secret");
-        ck_assert_int_eq(certobj_secret_decode(&o, c), 0);
+        ck_assert_int_eq(cert_objects_secret_decode(&o, c), 0);
         ck_assert_str_eq(o->name, "name");
-        back = certobj_secret_set(o);
+        back = cert_objects_secret_certs(o);
         ck_assert_str_eq(back.ca_crt, first.ca_crt);
         ck_assert_str_eq(back.ca_key, first.ca_key);
         ck_assert_str_eq(back.tls_crt, first.tls_crt);
@@ -345,55 +345,55 @@ START_TEST(strange_secrets)
 {
         CLEANUP(object_freep)
         struct object *o = object_from(
-                certobj_secret_decode, "{'metadata':{'name':'a'}%s%s}", *secrets[_i] ? "," : "", secrets[_i]);
+                cert_objects_secret_decode, "{'metadata':{'name':'a'}%s%s}", *secrets[_i] ? "," : "", secrets[_i]);
 
-        ck_assert_ptr_null(certobj_secret_set(o).ca_crt);
-        ck_assert_ptr_null(certobj_secret_set(NULL).ca_crt);
+        ck_assert_ptr_null(cert_objects_secret_certs(o).ca_crt);
+        ck_assert_ptr_null(cert_objects_secret_certs(NULL).ca_crt);
 }
 END_TEST
 
 START_TEST(bundles)
 {
         CLEANUP(object_freep)
-        struct object *hooks = object_from(certobj_hooks_decode,
+        struct object *hooks = object_from(cert_objects_webhook_config_decode,
                 "{'metadata':{'name':'h','resourceVersion':'5'},'webhooks':[{'name':'b','clientConfig':{'service':{}}},"
                 "{'name':'a','clientConfig':{'caBundle':'Y2E='}}]}");
         CLEANUP(object_freep)
-        struct object *crd = object_from(certobj_crd_decode,
+        struct object *crd = object_from(cert_objects_crd_decode,
                 "{'metadata':{'name':'c','resourceVersion':'6'},'spec':{'conversion':{'strategy':'Webhook','webhook':{"
                 "'clientConfig':{'caBundle':'Y2E='}}}}}");
         CLEANUP(object_freep)
         struct object *none = object_from(
-                certobj_crd_decode, "{'metadata':{'name':'c'},'spec':{'conversion':{'strategy':'None'}}}");
+                cert_objects_crd_decode, "{'metadata':{'name':'c'},'spec':{'conversion':{'strategy':'None'}}}");
         CLEANUP(object_freep)
-        struct object *theirs = object_from(certobj_hooks_decode,
+        struct object *theirs = object_from(cert_objects_webhook_config_decode,
                 "{'metadata':{'name':'h'},'webhooks':[{'name':'a','clientConfig':{}},"
                 "{'name':'b','clientConfig':{'service':{'namespace':'there','name':'hook'}}}]}");
         CLEANUP(object_freep)
-        struct object *their_crd = object_from(certobj_crd_decode,
+        struct object *their_crd = object_from(cert_objects_crd_decode,
                 "{'metadata':{'name':'c'},'spec':{'conversion':{'strategy':'Webhook','webhook':{"
                 "'clientConfig':{'service':{'namespace':'there'}}}}}}");
         CLEANUP(buf_fini) struct buf p = BUF_INIT, q = BUF_INIT;
 
-        ck_assert_int_eq(certobj_bundles_hold(hooks, "ca"), 0);
-        ck_assert_int_eq(certobj_bundles_hold(crd, "ca"), 1);
-        ck_assert_int_eq(certobj_bundles_hold(crd, "cab"), 0);
-        ck_assert_int_eq(certobj_bundles_hold(crd, "c"), 0);
-        ck_assert_int_eq(certobj_bundles_hold(none, "ca"), 1);
-        ck_assert_ptr_null(certobj_bundles_elsewhere(hooks, "here"));
-        ck_assert_ptr_null(certobj_bundles_elsewhere(none, "here"));
-        ck_assert_ptr_null(certobj_bundles_elsewhere(theirs, "there"));
-        ck_assert_str_eq(certobj_bundles_elsewhere(theirs, "here"), "there");
-        ck_assert_str_eq(certobj_bundles_elsewhere(their_crd, "here"), "there");
-        ck_assert_str_eq(certobj_bundles_service(theirs, "there"), "hook");
-        ck_assert_ptr_null(certobj_bundles_service(theirs, "here"));
-        ck_assert_ptr_null(certobj_bundles_service(hooks, "here"));
-        ck_assert_ptr_null(certobj_bundles_service(NULL, "here"));
-        certobj_hooks_patch(&p, hooks, "ca");
+        ck_assert_int_eq(cert_objects_bundles_match(hooks, "ca"), 0);
+        ck_assert_int_eq(cert_objects_bundles_match(crd, "ca"), 1);
+        ck_assert_int_eq(cert_objects_bundles_match(crd, "cab"), 0);
+        ck_assert_int_eq(cert_objects_bundles_match(crd, "c"), 0);
+        ck_assert_int_eq(cert_objects_bundles_match(none, "ca"), 1);
+        ck_assert_ptr_null(cert_objects_foreign_namespace(hooks, "here"));
+        ck_assert_ptr_null(cert_objects_foreign_namespace(none, "here"));
+        ck_assert_ptr_null(cert_objects_foreign_namespace(theirs, "there"));
+        ck_assert_str_eq(cert_objects_foreign_namespace(theirs, "here"), "there");
+        ck_assert_str_eq(cert_objects_foreign_namespace(their_crd, "here"), "there");
+        ck_assert_str_eq(cert_objects_service_name(theirs, "there"), "hook");
+        ck_assert_ptr_null(cert_objects_service_name(theirs, "here"));
+        ck_assert_ptr_null(cert_objects_service_name(hooks, "here"));
+        ck_assert_ptr_null(cert_objects_service_name(NULL, "here"));
+        cert_objects_webhook_config_patch(&p, hooks, "ca");
         ck_assert_str_eq(buf_str(&p),
                 "{\"metadata\":{\"resourceVersion\":\"5\"},\"webhooks\":[{\"name\":\"b\",\"clientConfig\":{\"caBundle\":"
                 "\"Y2E=\"}},{\"name\":\"a\",\"clientConfig\":{\"caBundle\":\"Y2E=\"}}]}");
-        certobj_crd_patch(&q, crd, "ca");
+        cert_objects_crd_patch(&q, crd, "ca");
         ck_assert_str_eq(buf_str(&q),
                 "{\"metadata\":{\"resourceVersion\":\"6\"},\"spec\":{\"conversion\":{\"webhook\":{\"clientConfig\":{"
                 "\"caBundle\":\"Y2E=\"}}}}}");
@@ -407,7 +407,7 @@ int main(void)
         int failed;
 
         /* Generate once, before the test processes are forked. */
-        if (cert_make(&first, NULL, CERT_ALL, &terms, 0x1234567890abcdef) < 0)
+        if (cert_generate(&first, NULL, CERT_RENEW_ALL, &terms, 0x1234567890abcdef) < 0)
                 return 1;
         tcase_set_timeout(tc, 60);
         tcase_add_test(tc, openssl_agrees);

@@ -84,26 +84,26 @@ static void cluster_close(uv_loop_t *loop, struct rig *r, struct kube *kube, str
 START_TEST(only_a_missing_right_is_said)
 {
         struct rig r = { .refusals = _i == 0 ? 7 : 1000 };
-        struct certstore_conf conf = { .ns = "lb",
+        struct cert_rotator_conf conf = { .ns = "lb",
                 .secret = "cert",
                 .dns = "hook.lb.svc",
-                .life_s = 365LL * 86400,
+                .lifetime_s = 365LL * 86400,
                 .on_cert = on_cert,
                 .on_denied = on_denied,
                 .ctx = &r };
         struct fakecluster *api;
-        struct certstore *s;
+        struct cert_rotator *s;
         FILE *log = tmpfile();
         uv_loop_t loop;
 
         log_set_fd(fileno(log));
         api = cluster_open(&loop, &r, &conf.kube);
-        ck_assert_int_eq(certstore_new(&s, &conf), 0);
+        ck_assert_int_eq(cert_rotator_new(&s, &conf), 0);
         fake_run_for(&loop, 60000);
         ck_assert_uint_eq(r.n_certs, _i == 0);
         ck_assert_uint_eq(r.n_denied, _i == 1);
         ck_assert_uint_eq(unit_logged(log, "rbac.create=true"), (unsigned)_i);
-        certstore_close(s, on_closed, &r);
+        cert_rotator_close(s, on_closed, &r);
         cluster_close(&loop, &r, conf.kube, api);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);
@@ -124,46 +124,46 @@ static void write_file(const char *path, const char *text)
 START_TEST(files_serve_while_a_refusal_may_pass)
 {
         char dir[] = "/tmp/check_certstore.XXXXXX", crt[64], key[64];
-        const struct cert_terms terms = {
-                .dns = "hook.lb.svc", .now_s = (int64_t)time(NULL), .life_s = 365LL * 86400
+        const struct cert_params terms = {
+                .dns = "hook.lb.svc", .now_s = (int64_t)time(NULL), .lifetime_s = 365LL * 86400
         };
         CLEANUP(cert_set_fini) struct cert_set set = CERT_SET_INIT;
         CLEANUP(buf_fini) struct buf why = BUF_INIT;
         struct rig r = { .refusals = 1000, .outages = _i == 2 };
         struct tlsopt tls;
-        struct webhook_conf conf = { .ns = "lb",
+        struct webhook_server_conf conf = { .ns = "lb",
                 .lb_class = "",
                 .tls = &tls,
                 .rotate = true,
                 .cert_dir = dir,
                 .secret = "cert",
                 .dns = terms.dns,
-                .cert_life_s = terms.life_s };
+                .cert_lifetime_s = terms.lifetime_s };
         struct fakecluster *api;
-        struct webhook *w;
+        struct webhook_server *w;
         uv_loop_t loop;
 
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(crt, sizeof(crt), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
-        ck_assert_int_eq(cert_make(&set, NULL, CERT_ALL, &terms, 1), 0);
+        ck_assert_int_eq(cert_generate(&set, NULL, CERT_RENEW_ALL, &terms, 1), 0);
         write_file(crt, set.tls_crt);
         write_file(key, set.tls_key);
         ck_assert_int_eq(tlsopt_parse(&tls, "", "", "", NULL), 0);
         api = cluster_open(&loop, &r, &conf.kube);
-        ck_assert_int_eq(webhook_new(&w, &conf), 0);
+        ck_assert_int_eq(webhook_server_new(&w, &conf), 0);
         fake_run_for(&loop, 2000);
-        ck_assert_msg(webhook_is_ready(w, &why), "%s", buf_str(&why));
+        ck_assert_msg(webhook_server_is_ready(w, &why), "%s", buf_str(&why));
         if (_i == 1)
                 r.refusals = 0;
         fake_run_for(&loop, 60000);
         ck_assert_int_eq(unlink(crt), 0);
         ck_assert_int_eq(unlink(key), 0);
         fake_run_for(&loop, 10000);
-        ck_assert_msg(webhook_is_ready(w, &why), "%s", buf_str(&why));
+        ck_assert_msg(webhook_server_is_ready(w, &why), "%s", buf_str(&why));
         ck_assert_uint_eq(fakecluster_count(api, "secrets"), _i == 1);
-        webhook_close(w, on_closed, &r);
+        webhook_server_close(w, on_closed, &r);
         cluster_close(&loop, &r, conf.kube, api);
         tlsopt_fini(&tls);
         ck_assert_int_eq(rmdir(dir), 0);
@@ -184,7 +184,7 @@ START_TEST(ready_where_no_webhooks_are_installed)
         CLEANUP(buf_fini) struct buf why = BUF_INIT;
         struct rig r = { .refusals = 1000, .hides_hooks = installations[_i].hides_hooks };
         struct tlsopt tls;
-        struct webhook_conf conf = { .ns = "lb",
+        struct webhook_server_conf conf = { .ns = "lb",
                 .lb_class = "",
                 .tls = &tls,
                 .rotate = true,
@@ -192,18 +192,18 @@ START_TEST(ready_where_no_webhooks_are_installed)
                 .secret = "cert",
                 .dns = "hook.lb.svc" };
         struct fakecluster *api;
-        struct webhook *w;
+        struct webhook_server *w;
         uv_loop_t loop;
 
         ck_assert_int_eq(log_set_level("none"), 0);
         ck_assert_int_eq(tlsopt_parse(&tls, "", "", "", NULL), 0);
         api = cluster_open(&loop, &r, &conf.kube);
-        ck_assert_int_eq(webhook_new(&w, &conf), 0);
+        ck_assert_int_eq(webhook_server_new(&w, &conf), 0);
         fake_run_for(&loop, 10000);
-        ck_assert(!webhook_is_ready(w, &why)); /* The denial may still be temporary. */
+        ck_assert(!webhook_server_is_ready(w, &why)); /* The denial may still be temporary. */
         fake_run_for(&loop, 50000);
-        ck_assert(webhook_is_ready(w, &why) == installations[_i].is_ready);
-        webhook_close(w, on_closed, &r);
+        ck_assert(webhook_server_is_ready(w, &why) == installations[_i].is_ready);
+        webhook_server_close(w, on_closed, &r);
         cluster_close(&loop, &r, conf.kube, api);
         tlsopt_fini(&tls);
 }

@@ -30,22 +30,22 @@
 /* ---- cluster fixture ---- */
 
 struct world {
-        struct object *v[N_ADMIT_KINDS][SEEN];
-        size_t n[N_ADMIT_KINDS];
-        struct admit_world w;
+        struct object *v[WEBHOOK_N_KINDS][SEEN];
+        size_t n[WEBHOOK_N_KINDS];
+        struct webhook_snapshot w;
 };
 
-static const object_decode_fn decoders[N_ADMIT_KINDS] = { pool_decode, l2adv_decode, node_decode,
+static const object_decode_fn decoders[WEBHOOK_N_KINDS] = { pool_decode, l2adv_decode, node_decode,
         service_decode, metadata_decode, bgppeer_decode };
 
-static void add(struct world *w, enum admit_kind kind, const struct object_text *t)
+static void add(struct world *w, enum webhook_kind kind, const struct object_text *t)
 {
         w->v[kind][w->n[kind]++] = object_make(decoders[kind], t);
 }
 
 static void world_fini(struct world *w)
 {
-        for (size_t k = 0; k < N_ADMIT_KINDS; k++)
+        for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
                 for (size_t i = 0; i < w->n[k]; i++)
                         object_free(w->v[k][i]);
 }
@@ -54,8 +54,8 @@ static void know_all(struct world *w)
 {
         w->w.ns = NS;
         w->w.lb_class = "";
-        for (size_t k = 0; k < N_ADMIT_KINDS; k++)
-                w->w.view[k] = (struct admit_view){ (const struct object *const *)w->v[k], w->n[k], true };
+        for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
+                w->w.lists[k] = (struct webhook_object_list){ (const struct object *const *)w->v[k], w->n[k], true };
 }
 
 /* Creates the pools "gold" (10.0.0.0/28), "silver" (10.0.1.0/28, younger) and "broken" (invalid, includes
@@ -63,18 +63,18 @@ static void know_all(struct world *w)
 static void world_init(struct world *w)
 {
         *w = (struct world){ .n = { 0 } };
-        add(w, ADMIT_POOLS,
+        add(w, WEBHOOK_POOLS,
                 &(struct object_text){ NS, "gold", 100, NULL, "'addresses':['10.0.0.0/28']", NULL });
-        add(w, ADMIT_POOLS,
+        add(w, WEBHOOK_POOLS,
                 &(struct object_text){ NS, "silver", 200, NULL, "'addresses':['10.0.1.0/28']", NULL });
-        add(w, ADMIT_POOLS,
+        add(w, WEBHOOK_POOLS,
                 &(struct object_text){
                         NS, "broken", 50, NULL, "'addresses':['10.0.2.0/28','10.0.3.9-10.0.3.1']", NULL });
-        add(w, ADMIT_ADS, &(struct object_text){ NS, "ad", 100, NULL, "'ipAddressPools':['gold']", NULL });
-        add(w, ADMIT_NODES, &(struct object_text){ NULL, "n1", 1, "'labels':{'rack':'a'}", NULL, NULL });
-        add(w, ADMIT_NAMESPACES,
+        add(w, WEBHOOK_L2ADVS, &(struct object_text){ NS, "ad", 100, NULL, "'ipAddressPools':['gold']", NULL });
+        add(w, WEBHOOK_NODES, &(struct object_text){ NULL, "n1", 1, "'labels':{'rack':'a'}", NULL, NULL });
+        add(w, WEBHOOK_NAMESPACES,
                 &(struct object_text){ NULL, "default", 1, "'labels':{'team':'x'}", NULL, NULL });
-        add(w, ADMIT_PEERS, &(struct object_text){ NS, "peer", 1, NULL, "'bfdProfile':'used'", NULL });
+        add(w, WEBHOOK_BGP_PEERS, &(struct object_text){ NS, "peer", 1, NULL, "'bfdProfile':'used'", NULL });
         know_all(w);
 }
 
@@ -137,18 +137,18 @@ struct answer {
         char warnings[4096];
 };
 
-static void ask(struct answer *ret, const struct row *row, const struct admit_world *w)
+static void ask(struct answer *ret, const struct row *row, const struct webhook_snapshot *w)
 {
-        CLEANUP(admit_freep) struct admit *a = NULL;
+        CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
         CLEANUP(freep) char *text = review(row);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         const cJSON *list = NULL, *item;
         struct err e = { "" };
-        int r = admit_new(&a, row->path, text, strlen(text), &e);
+        int r = webhook_review_new(&a, row->path, text, strlen(text), &e);
 
         ck_assert_msg(r == 0, "%s: %s", row->name, e.text);
-        (void)admit_needs(a);
-        ck_assert_int_eq(admit_answer(a, w, &out), 0);
+        (void)webhook_review_required_kinds(a);
+        ck_assert_int_eq(webhook_review_respond(a, w, &out), 0);
         ck_assert_int_eq(json_parse(&ret->tree, buf_str(&out), out.len), 0);
         ck_assert_str_eq(json_str_at(ret->tree, "kind", ""), "AdmissionReview");
         ck_assert_str_eq(json_str_at(ret->tree, "apiVersion", ""), "admission.k8s.io/v1");
@@ -163,10 +163,10 @@ static void ask(struct answer *ret, const struct row *row, const struct admit_wo
                 (void)snprintf(ret->warnings + n, sizeof(ret->warnings) - n, "%s\n", item->valuestring);
         }
         ck_assert_int_eq(
-                admit_denial(a) == NULL, cJSON_IsTrue(cJSON_GetObjectItem(ret->response, "allowed")));
+                webhook_review_denial(a) == NULL, cJSON_IsTrue(cJSON_GetObjectItem(ret->response, "allowed")));
 }
 
-static void check(const struct row *row, const struct admit_world *w)
+static void check(const struct row *row, const struct webhook_snapshot *w)
 {
         struct answer a = { .tree = NULL };
         const char *message;
@@ -434,7 +434,7 @@ END_TEST
 /* Without any cluster state, only the object itself is validated, and validation must not crash. */
 START_TEST(knows_nothing)
 {
-        const struct admit_world w = { .ns = NS, .lb_class = "" };
+        const struct webhook_snapshot w = { .ns = NS, .lb_class = "" };
         struct answer a = { .tree = NULL };
 
         ask(&a, &pool_rows[_i], &w);
@@ -449,7 +449,7 @@ START_TEST(profile_in_use)
         const struct row row = { "", BFD, "BFDProfile", "DELETE", NULL, NULL, "{'metadata':{'name':'used'}}",
                 "BGPPeer \"peer\" uses it", NULL, 0 };
         CLEANUP(freep) char *text = review(&row), *at = NULL;
-        CLEANUP(admit_freep) struct admit *a = NULL;
+        CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct world w;
         struct err e;
@@ -459,11 +459,11 @@ START_TEST(profile_in_use)
         memcpy(at, "\"name\":\"\"   ",
                 12); /* With an empty request.name, the name is taken from the object. */
         at = NULL;
-        ck_assert_int_eq(admit_new(&a, row.path, text, strlen(text), &e), 0);
-        ck_assert_uint_eq(admit_needs(a), 1u << ADMIT_PEERS);
-        ck_assert_int_eq(admit_answer(a, &w.w, &out), 0);
-        ck_assert_ptr_nonnull(admit_denial(a));
-        ck_assert_ptr_nonnull(strstr(admit_denial(a), "BGPPeer \"peer\" uses it"));
+        ck_assert_int_eq(webhook_review_new(&a, row.path, text, strlen(text), &e), 0);
+        ck_assert_uint_eq(webhook_review_required_kinds(a), 1u << WEBHOOK_BGP_PEERS);
+        ck_assert_int_eq(webhook_review_respond(a, &w.w, &out), 0);
+        ck_assert_ptr_nonnull(webhook_review_denial(a));
+        ck_assert_ptr_nonnull(strstr(webhook_review_denial(a), "BGPPeer \"peer\" uses it"));
         world_fini(&w);
 }
 END_TEST
@@ -515,13 +515,13 @@ START_TEST(overlaps_of_old)
 {
         struct world w = { .n = { 0 } };
 
-        add(&w, ADMIT_POOLS,
+        add(&w, WEBHOOK_POOLS,
                 &(struct object_text){ NS, "old", 10, NULL, "'addresses':['10.5.0.0/24']", NULL });
-        add(&w, ADMIT_POOLS,
+        add(&w, WEBHOOK_POOLS,
                 &(struct object_text){ NS, "young", 20, NULL,
                         _i == 5 ? "'addresses':['10.5.0.9/32','10.5.1.9/32']" : "'addresses':['10.5.0.9/32']",
                         NULL });
-        add(&w, ADMIT_POOLS,
+        add(&w, WEBHOOK_POOLS,
                 &(struct object_text){ NS, "good", 30, NULL, "'addresses':['10.7.0.0/24']", NULL });
         know_all(&w);
         check(&settled_rows[_i], &w.w);
@@ -563,16 +563,16 @@ static const struct {
 
 static void put_services(struct world *w)
 {
-        add(w, ADMIT_SERVICES,
+        add(w, WEBHOOK_SERVICES,
                 &(struct object_text){ "default", "a", 10, "'labels':{'app':'a'}", LB, HOLDS("10.0.0.1") });
-        add(w, ADMIT_SERVICES, &(struct object_text){ "other", "b", 20, NULL, LB, HOLDS("10.0.0.5") });
-        add(w, ADMIT_SERVICES,
+        add(w, WEBHOOK_SERVICES, &(struct object_text){ "other", "b", 20, NULL, LB, HOLDS("10.0.0.5") });
+        add(w, WEBHOOK_SERVICES,
                 &(struct object_text){ "default", "elsewhere", 5, NULL, LB, HOLDS("10.0.1.1") });
-        add(w, ADMIT_SERVICES, &(struct object_text){ "default", "pending", 5, NULL, LB, NULL });
-        add(w, ADMIT_SERVICES,
+        add(w, WEBHOOK_SERVICES, &(struct object_text){ "default", "pending", 5, NULL, LB, NULL });
+        add(w, WEBHOOK_SERVICES,
                 &(struct object_text){ "default", "other-class", 5, NULL, LB ",'loadBalancerClass':'x'",
                         HOLDS("10.0.0.2") });
-        add(w, ADMIT_SERVICES,
+        add(w, WEBHOOK_SERVICES,
                 &(struct object_text){
                         "default", "no-lb", 5, NULL, "'type':'ClusterIP'", HOLDS("10.0.0.3") });
         know_all(w);
@@ -624,7 +624,7 @@ START_TEST(lost_by_many)
                 (void)snprintf(
                         name, sizeof(name), "a-rather-long-name-of-a-service-as-charts-make-them-%02d", i);
                 (void)snprintf(holds, sizeof(holds), HOLDS("10.0.0.%d"), i);
-                add(&w, ADMIT_SERVICES, &(struct object_text){ "default", name, 100 - i, NULL, LB, holds });
+                add(&w, WEBHOOK_SERVICES, &(struct object_text){ "default", name, 100 - i, NULL, LB, holds });
         }
         know_all(&w);
         ask(&a, &row, &w.w);
@@ -642,24 +642,24 @@ START_TEST(needs)
                 const char *op, *object, *old;
                 unsigned want;
         } rows[] = {
-                { "CREATE", ADDR("10.9.0.0/24"), NULL, 1u << ADMIT_POOLS | 1u << ADMIT_ADS },
-                { "UPDATE", ADDR("10.9.0.0/24"), ADDR("10.9.0.0/24"), 1u << ADMIT_POOLS | 1u << ADMIT_ADS },
+                { "CREATE", ADDR("10.9.0.0/24"), NULL, 1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
+                { "UPDATE", ADDR("10.9.0.0/24"), ADDR("10.9.0.0/24"), 1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
                 { "UPDATE", ADDR("10.9.0.0/25"), ADDR("10.9.0.0/24"),
-                        1u << ADMIT_POOLS | 1u << ADMIT_ADS | 1u << ADMIT_SERVICES },
+                        1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS | 1u << WEBHOOK_SERVICES },
                 { "UPDATE", ADDR("10.9.0.0/25"),
                         ADDR("10.9.0.0/24") ",'serviceAllocation':{'namespaceSelectors':[{'matchLabels':{'a':'b'}}]}",
-                        1u << ADMIT_POOLS | 1u << ADMIT_ADS | 1u << ADMIT_SERVICES | 1u << ADMIT_NAMESPACES },
-                { "UPDATE", ADDR("10.9.0.1"), ADDR("10.9.0.0/24"), 1u << ADMIT_POOLS | 1u << ADMIT_ADS },
+                        1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS | 1u << WEBHOOK_SERVICES | 1u << WEBHOOK_NAMESPACES },
+                { "UPDATE", ADDR("10.9.0.1"), ADDR("10.9.0.0/24"), 1u << WEBHOOK_POOLS | 1u << WEBHOOK_L2ADVS },
         };
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 const struct row row = { "", POOLS, "IPAddressPool", rows[i].op, NULL, rows[i].object,
                         rows[i].old, NULL, NULL, 0 };
                 CLEANUP(freep) char *text = review(&row);
-                CLEANUP(admit_freep) struct admit *a = NULL;
+                CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
                 struct err e;
 
-                ck_assert_int_eq(admit_new(&a, POOLS, text, strlen(text), &e), 0);
-                ck_assert_msg(admit_needs(a) == rows[i].want, "row %zu: %x", i, admit_needs(a));
+                ck_assert_int_eq(webhook_review_new(&a, POOLS, text, strlen(text), &e), 0);
+                ck_assert_msg(webhook_review_required_kinds(a) == rows[i].want, "row %zu: %x", i, webhook_review_required_kinds(a));
         }
 }
 END_TEST
@@ -679,14 +679,14 @@ START_TEST(changes)
                 { "UPDATE", ADDR("10.9.0.0/24"), ADDR("10.9.0.0/25"), "'subResource':'status',", false },
                 { "DELETE", NULL, ADDR("10.9.0.0/25"), "", false },
         };
-        const struct admit_world w = { .ns = NS, .lb_class = "" };
+        const struct webhook_snapshot w = { .ns = NS, .lb_class = "" };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 const struct row row = { "", POOLS, "IPAddressPool", rows[i].op, NULL, rows[i].object,
                         rows[i].old, NULL, NULL, 0 };
                 CLEANUP(freep) char *text = review(&row);
                 CLEANUP(buf_fini) struct buf all = BUF_INIT, out = BUF_INIT;
-                CLEANUP(admit_freep) struct admit *a = NULL;
+                CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
                 char *at = strstr(text, "\"uid\"");
                 struct err e;
 
@@ -694,10 +694,10 @@ START_TEST(changes)
                 buf_adds(&all, rows[i].extra);
                 buf_adds(&all, at);
                 quote(all.p);
-                ck_assert_int_eq(admit_new(&a, POOLS, all.p, all.len, &e), 0);
-                ck_assert(!admit_changes_pools(a));
-                ck_assert_int_eq(admit_answer(a, &w, &out), 0);
-                ck_assert_msg(admit_changes_pools(a) == rows[i].want, "row %zu", i);
+                ck_assert_int_eq(webhook_review_new(&a, POOLS, all.p, all.len, &e), 0);
+                ck_assert(!webhook_review_changes_pools(a));
+                ck_assert_int_eq(webhook_review_respond(a, &w, &out), 0);
+                ck_assert_msg(webhook_review_changes_pools(a) == rows[i].want, "row %zu", i);
         }
 }
 END_TEST
@@ -731,11 +731,11 @@ static const struct {
 START_TEST(alien)
 {
         CLEANUP(freep) char *text = strdup(alien_rows[_i].body);
-        struct admit *a = NULL;
+        struct webhook_review *a = NULL;
         struct err e = { "" };
 
         quote(text);
-        ck_assert_int_eq(admit_new(&a, alien_rows[_i].path, text, strlen(text), &e), alien_rows[_i].want);
+        ck_assert_int_eq(webhook_review_new(&a, alien_rows[_i].path, text, strlen(text), &e), alien_rows[_i].want);
         ck_assert_ptr_null(a);
         ck_assert_str_ne(e.text, "");
 }
@@ -743,18 +743,18 @@ END_TEST
 
 START_TEST(huge)
 {
-        CLEANUP(freep) char *text = malloc(ADMIT_BODY_MAX + 2);
-        struct admit *a = NULL;
+        CLEANUP(freep) char *text = malloc(WEBHOOK_BODY_MAX + 2);
+        struct webhook_review *a = NULL;
         struct err e;
 
         ck_assert_ptr_nonnull(text);
-        memset(text, ' ', ADMIT_BODY_MAX + 1);
-        ck_assert_int_eq(admit_new(&a, POOLS, text, ADMIT_BODY_MAX + 1, &e), ERR_TOO_BIG);
-        memset(text, ',', ADMIT_NODES_MAX + 1); /* Each comma counts as one JSON value. */
-        ck_assert_int_eq(admit_new(&a, POOLS, text, ADMIT_BODY_MAX, &e), ERR_TOO_BIG);
+        memset(text, ' ', WEBHOOK_BODY_MAX + 1);
+        ck_assert_int_eq(webhook_review_new(&a, POOLS, text, WEBHOOK_BODY_MAX + 1, &e), ERR_TOO_BIG);
+        memset(text, ',', WEBHOOK_JSON_VALUES_MAX + 1); /* Each comma counts as one JSON value. */
+        ck_assert_int_eq(webhook_review_new(&a, POOLS, text, WEBHOOK_BODY_MAX, &e), ERR_TOO_BIG);
         memset(text, '[', 1000);
         memset(text + 1000, ']', 1000);
-        ck_assert_int_eq(admit_new(&a, POOLS, text, 2000, &e), ERR_TOO_BIG); /* The nesting is too deep. */
+        ck_assert_int_eq(webhook_review_new(&a, POOLS, text, 2000, &e), ERR_TOO_BIG); /* The nesting is too deep. */
         ck_assert_ptr_null(a);
 }
 END_TEST
@@ -766,9 +766,9 @@ START_TEST(truncated)
         struct err e;
 
         for (size_t len = 0; len < strlen(text); len++) {
-                struct admit *a = NULL;
+                struct webhook_review *a = NULL;
 
-                ck_assert_int_eq(admit_new(&a, POOLS, text, len, &e), ERR_MALFORMED);
+                ck_assert_int_eq(webhook_review_new(&a, POOLS, text, len, &e), ERR_MALFORMED);
         }
 }
 END_TEST
@@ -789,17 +789,17 @@ START_TEST(out_of_memory)
         cJSON_InitHooks(&hooks);
         for (unsigned n = 0; failed; n++) {
                 struct buf out = BUF_INIT;
-                struct admit *a = NULL;
+                struct webhook_review *a = NULL;
                 struct err e;
                 int r;
 
                 fault_arm(n);
-                r = admit_new(&a, fault_rows[_i]->path, text, strlen(text), &e);
+                r = webhook_review_new(&a, fault_rows[_i]->path, text, strlen(text), &e);
                 if (r == 0)
-                        r = admit_answer(a, &w.w, &out);
+                        r = webhook_review_respond(a, &w.w, &out);
                 failed = fault_disarm();
                 ck_assert_msg(r == 0 || (failed && r == -ENOMEM), "allocation %u: %d", n, r);
-                admit_free(a);
+                webhook_review_free(a);
                 buf_fini(&out);
         }
         cJSON_InitHooks(NULL);

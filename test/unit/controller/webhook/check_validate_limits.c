@@ -62,8 +62,8 @@ START_TEST(many_entries)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT, out = BUF_INIT;
         struct object **v = calloc(2 * N + 2, sizeof(*v)), **services = v + 2, **namespaces = services + N;
-        struct admit_world w = { .ns = "lb", .lb_class = "" };
-        struct admit *a;
+        struct webhook_snapshot w = { .ns = "lb", .lb_class = "" };
+        struct webhook_review *a;
         double start;
         struct err e;
 
@@ -77,9 +77,9 @@ START_TEST(many_entries)
                 add_namespace(&b, i);
                 namespaces[i] = decoded(&b, metadata_decode);
         }
-        w.view[ADMIT_POOLS] = (struct admit_view){ (const struct object *const *)v, 2, true };
-        w.view[ADMIT_SERVICES] = (struct admit_view){ (const struct object *const *)services, N, true };
-        w.view[ADMIT_NAMESPACES] = (struct admit_view){ (const struct object *const *)namespaces, N, true };
+        w.lists[WEBHOOK_POOLS] = (struct webhook_object_list){ (const struct object *const *)v, 2, true };
+        w.lists[WEBHOOK_SERVICES] = (struct webhook_object_list){ (const struct object *const *)services, N, true };
+        w.lists[WEBHOOK_NAMESPACES] = (struct webhook_object_list){ (const struct object *const *)namespaces, N, true };
         buf_adds(&b,
                 "{\"apiVersion\":\"admission.k8s.io/v1\",\"kind\":\"AdmissionReview\",\"request\":{\"uid\":\"u\",\"kind\":"
                 "{\"group\":\"metallb.io\",\"version\":\"v1beta1\",\"kind\":\"IPAddressPool\"},"
@@ -89,13 +89,13 @@ START_TEST(many_entries)
         add_pool(&b, 10, ENTRIES);
         buf_adds(&b, "}}");
         ck_assert_int_eq(
-                admit_new(&a, "/validate-metallb-io-v1beta1-ipaddresspool", buf_str(&b), b.len, &e), 0);
+                webhook_review_new(&a, "/validate-metallb-io-v1beta1-ipaddresspool", buf_str(&b), b.len, &e), 0);
         start = unit_cpu_s();
-        ck_assert_int_eq(admit_answer(a, &w, &out), 0);
+        ck_assert_int_eq(webhook_review_respond(a, &w, &out), 0);
         start = unit_cpu_s() - start;
         ck_assert_msg(strstr(buf_str(&out), "from Service n0/s;"), "%.300s", buf_str(&out));
         ck_assert_msg(start < 3, "one edit took %.2f s", start);
-        admit_free(a);
+        webhook_review_free(a);
         for (int i = 0; i < 2 * N + 2; i++)
                 object_free(v[i]);
         free(v);

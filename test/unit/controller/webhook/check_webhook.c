@@ -40,7 +40,7 @@ struct rig {
         struct fakecluster *api;
         struct kube *kube;
         struct metrics *reg;
-        struct webhook *w;
+        struct webhook_server *w;
         struct tlsopt tls;
         unsigned n_closed;
         bool is_closed;
@@ -76,12 +76,12 @@ static void put_secret(struct rig *r, const struct cert_set *s)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-        certobj_secret_body(&b, NS, "cert", NULL, s);
+        cert_objects_secret_body(&b, NS, "cert", NULL, s);
         ck_assert(buf_ok(&b));
         fakecluster_put(r->api, "secrets", buf_str(&b));
 }
 
-static void open_webhook(struct rig *r, struct webhook_conf conf)
+static void open_webhook(struct rig *r, struct webhook_server_conf conf)
 {
         conf.kube = r->kube;
         conf.ns = NS;
@@ -89,10 +89,10 @@ static void open_webhook(struct rig *r, struct webhook_conf conf)
         conf.tls = &r->tls;
         conf.secret = "cert";
         conf.dns = DNS;
-        conf.cert_life_s = LIFE;
+        conf.cert_lifetime_s = LIFE;
         if (!conf.cert_dir)
                 conf.cert_dir = "/nonexistent";
-        ck_assert_int_eq(webhook_new(&r->w, &conf), 0);
+        ck_assert_int_eq(webhook_server_new(&r->w, &conf), 0);
 }
 
 static void on_closed(void *ctx)
@@ -110,7 +110,7 @@ static bool one_closed(void *ctx)
 static void rig_fini(struct rig *r)
 {
         if (r->w) {
-                webhook_close(r->w, on_closed, r);
+                webhook_server_close(r->w, on_closed, r);
                 client_run_until(&r->loop, one_closed, r);
         } else {
                 r->n_closed++;
@@ -127,7 +127,7 @@ static bool is_ready(void *ctx)
 {
         struct rig *r = ctx;
         CLEANUP(buf_fini) struct buf why = BUF_INIT;
-        bool ready = webhook_is_ready(r->w, &why);
+        bool ready = webhook_server_is_ready(r->w, &why);
 
         ck_assert_int_eq(ready, why.len == 0);
         return ready;
@@ -179,7 +179,7 @@ static void say(struct client *c, const char *path, const char *text)
 
 static void connect_to(struct rig *r, struct client *c)
 {
-        client_open(c, &r->loop, webhook_port(r->w));
+        client_open(c, &r->loop, webhook_server_port(r->w));
         ck_assert(client_handshake(c, NULL));
 }
 
@@ -265,7 +265,7 @@ START_TEST(makes_certificates)
         if (births[_i].is_made)
                 fakecluster_put(
                         r.api, "secrets", "{\"metadata\":{\"name\":\"cert\",\"namespace\":\"" NS "\"}}");
-        open_webhook(&r, (struct webhook_conf){ .rotate = true });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         ck_assert_int_eq(r.faults, 0);
         check_bundles(&r);
@@ -281,7 +281,7 @@ START_TEST(takes_over)
 
         rig_init(&r);
         put_secret(&r, &good);
-        open_webhook(&r, (struct webhook_conf){ .rotate = true });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         check_bundles(&r);
         ck_assert_uint_eq(fakecluster_requests(r.api, "PATCH", "secrets"), 0);
@@ -304,7 +304,7 @@ START_TEST(is_asked_by_another_name)
                 "\"service\":{\"name\":\"webhook-service\",\"namespace\":\"" NS "\"}}}]}");
         if (_i == 1)
                 put_secret(&r, &good);
-        open_webhook(&r, (struct webhook_conf){ .rotate = true });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         connect_to(&r, &c);
         for (size_t i = 0; i < 2; i++)
@@ -346,17 +346,17 @@ static void wait_renewed(struct rig *r)
 START_TEST(replaces_what_is_not_good)
 {
         CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
-        struct cert_terms past = { .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFE, .life_s = LIFE };
+        struct cert_params past = { .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFE, .lifetime_s = LIFE };
         struct cert_set mixed = good;
         struct rig r;
 
-        ck_assert_int_eq(cert_make(&old, &good, CERT_LEAF, &past, 3), 0);
+        ck_assert_int_eq(cert_generate(&old, &good, CERT_RENEW_LEAF, &past, 3), 0);
         mixed.tls_key = _i == 0 ? good.ca_key : old.tls_key;
         /* Case 0 has a mismatched key; the other cases have an expired certificate. */
         mixed.tls_crt = _i == 0 ? good.tls_crt : old.tls_crt;
         rig_init(&r);
         put_secret(&r, _i == 2 ? &good : &mixed);
-        open_webhook(&r, (struct webhook_conf){ .rotate = true });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         if (_i == 2) {
                 wait_ready(&r);
                 put_secret(&r, &mixed);
@@ -397,21 +397,21 @@ static bool bundle_is_new(void *ctx)
 START_TEST(changes_the_ca_without_a_gap)
 {
         CLEANUP(cert_set_fini) struct cert_set next = CERT_SET_INIT;
-        struct cert_terms t = { .dns = DNS, .now_s = (int64_t)time(NULL), .life_s = LIFE };
+        struct cert_params t = { .dns = DNS, .now_s = (int64_t)time(NULL), .lifetime_s = LIFE };
         CLEANUP(freep) char *first = NULL, *then = NULL, *before = NULL;
         struct rig r;
 
-        ck_assert_int_eq(cert_make(&next, &good, CERT_ALL, &t, 3), 0);
+        ck_assert_int_eq(cert_generate(&next, &good, CERT_RENEW_ALL, &t, 3), 0);
         rig_init(&r);
         put_secret(&r, &good);
-        open_webhook(&r, (struct webhook_conf){ .rotate = true });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         before = strdup(bundle_of(&r, "validatingwebhookconfigurations", HOOKS, "clientConfig.caBundle", 0));
         put_secret(&r, &next);
         client_run_until(&r.loop, bundle_is_new, &(struct served){ &r, before });
         first = served(&r);
         ck_assert_str_eq(first, good.tls_crt);
-        ck_assert(is_ready(&r) && cert_vouches(next.ca_crt, first, t.now_s));
+        ck_assert(is_ready(&r) && cert_is_trusted(next.ca_crt, first, t.now_s));
         for (int i = 0; i < 200 && (!then || strcmp(then, next.tls_crt) != 0); i++) {
                 free(then);
                 fake_run_for(&r.loop, 100);
@@ -435,7 +435,7 @@ START_TEST(puts_the_bundle_back)
 
         rig_init(&r);
         put_secret(&r, &good);
-        open_webhook(&r, (struct webhook_conf){ .rotate = true });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         fakecluster_put(r.api, "validatingwebhookconfigurations",
                 "{\"metadata\":{\"name\":\"" HOOKS "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
@@ -456,7 +456,7 @@ START_TEST(a_passing_refusal_ends_no_care)
 
         rig_init(&r);
         put_secret(&r, &good);
-        open_webhook(&r, (struct webhook_conf){ .rotate = true });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         set_fault(&r, "GET", refused[_i], 403, 1);
         for (unsigned s = 0; s < 120; s++) { /* An idle watch is reopened within this time. */
@@ -480,7 +480,7 @@ START_TEST(a_bundle_refused_for_a_moment_is_written)
         rig_init(&r);
         put_secret(&r, &good);
         set_fault(&r, "PATCH", "validatingwebhookconfigurations", 403, 2);
-        open_webhook(&r, (struct webhook_conf){ .rotate = true });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         fake_run_for(&r.loop, 12000);
         ck_assert(bundle_is_back(&r));
@@ -500,7 +500,7 @@ START_TEST(without_the_webhook_configuration)
                 fakecluster_delete(r.api, "validatingwebhookconfigurations", "", HOOKS);
         else
                 set_fault(&r, _i == 1 ? "GET" : "PATCH", "validatingwebhookconfigurations", 403, 1000);
-        open_webhook(&r, (struct webhook_conf){ .rotate = true });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(&r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
         rig_fini(&r);
@@ -512,7 +512,7 @@ static bool says_files(void *ctx)
         struct rig *r = ctx;
         CLEANUP(buf_fini) struct buf why = BUF_INIT;
 
-        return !webhook_is_ready(r->w, &why) && strstr(buf_str(&why), "tls.crt: No such file");
+        return !webhook_server_is_ready(r->w, &why) && strstr(buf_str(&why), "tls.crt: No such file");
 }
 
 static void write_file(const char *dir, const char *name, const char *text)
@@ -548,7 +548,7 @@ START_TEST(serves_files)
         ck_assert_ptr_nonnull(mkdtemp(dir));
         rig_init(&r);
         set_fault(&r, "GET", "secrets", 403, 1000);
-        open_webhook(&r, (struct webhook_conf){ .rotate = _i == 1, .cert_dir = dir });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = _i == 1, .cert_dir = dir });
         /* A missing permission is confirmed within a minute. */
         for (int i = 0; i < 600 && !says_files(&r); i++)
                 fake_run_for(&r.loop, 100);
@@ -565,28 +565,28 @@ END_TEST
 
 static bool is_served(void *ctx)
 {
-        return webhook_port(((struct rig *)ctx)->w) != 0;
+        return webhook_server_port(((struct rig *)ctx)->w) != 0;
 }
 
 /* An expired certificate file causes a warning. Clients that connect anyway get a response, and renewed files
  * are picked up. */
 START_TEST(an_expired_file)
 {
-        const struct cert_terms past = {
-                .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFE, .life_s = LIFE
+        const struct cert_params past = {
+                .dns = DNS, .now_s = (int64_t)time(NULL) - 2 * LIFE, .lifetime_s = LIFE
         };
         CLEANUP(cert_set_fini) struct cert_set old = CERT_SET_INIT;
         char dir[] = "/tmp/check_webhook.XXXXXX", said[4096] = "";
         FILE *log = tmpfile();
         struct rig r;
 
-        ck_assert_int_eq(cert_make(&old, &good, CERT_LEAF, &past, 3), 0);
+        ck_assert_int_eq(cert_generate(&old, &good, CERT_RENEW_LEAF, &past, 3), 0);
         ck_assert_ptr_nonnull(mkdtemp(dir));
         write_file(dir, "tls.key", old.tls_key);
         write_file(dir, "tls.crt", old.tls_crt);
         rig_init(&r);
         log_set_fd(fileno(log));
-        open_webhook(&r, (struct webhook_conf){ .cert_dir = dir });
+        open_webhook(&r, (struct webhook_server_conf){ .cert_dir = dir });
         client_run_until(&r.loop, is_served, &r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
         ck_assert(!is_ready(&r));
@@ -619,10 +619,10 @@ START_TEST(waits_for_its_port)
         ck_assert_int_eq(getsockname(fd, (struct sockaddr *)&at, &len), 0);
         rig_init(&r);
         put_secret(&r, &good);
-        open_webhook(&r, (struct webhook_conf){ .rotate = true, .port = ntohs(at.sin6_port) });
+        open_webhook(&r, (struct webhook_server_conf){ .rotate = true, .port = ntohs(at.sin6_port) });
         fake_run_for(&r.loop, 300);
         ck_assert(!is_ready(&r));
-        ck_assert_uint_eq(webhook_port(r.w), 0);
+        ck_assert_uint_eq(webhook_server_port(r.w), 0);
         ck_assert_int_eq(close(fd), 0);
         wait_ready(&r);
         rig_fini(&r);
@@ -636,7 +636,7 @@ static void rig_ready(struct rig *r)
         rig_init(r);
         put_secret(r, &good);
         fakecluster_put(r->api, "ipaddresspools", STORED("gold", "10.0.0.0/24"));
-        open_webhook(r, (struct webhook_conf){ .rotate = true });
+        open_webhook(r, (struct webhook_server_conf){ .rotate = true });
         wait_ready(r);
 }
 
@@ -762,7 +762,7 @@ START_TEST(closes_at_any_step)
 
                 rig_init(&r);
                 put_secret(&r, &good);
-                open_webhook(&r, (struct webhook_conf){ .rotate = n % 2 == 0 });
+                open_webhook(&r, (struct webhook_server_conf){ .rotate = n % 2 == 0 });
                 for (unsigned i = 0; i < n; i++)
                         step(&r.loop);
                 rig_fini(&r);
@@ -777,7 +777,7 @@ START_TEST(closes_while_keys_are_made)
                 struct rig r;
 
                 rig_init(&r);
-                open_webhook(&r, (struct webhook_conf){ .rotate = true });
+                open_webhook(&r, (struct webhook_server_conf){ .rotate = true });
                 for (unsigned i = 0; i < n; i++)
                         step(&r.loop);
                 rig_fini(&r);
@@ -872,14 +872,14 @@ END_TEST
 
 int main(void)
 {
-        struct cert_terms terms = { .dns = DNS, .now_s = (int64_t)time(NULL), .life_s = LIFE };
+        struct cert_params terms = { .dns = DNS, .now_s = (int64_t)time(NULL), .lifetime_s = LIFE };
         Suite *s = suite_create("webhook");
         TCase *tc = tcase_create("webhook");
         int failed;
 
         keys_make();
         /* Generate once, before the test processes are forked. */
-        if (cert_make(&good, NULL, CERT_ALL, &terms, 1) < 0)
+        if (cert_generate(&good, NULL, CERT_RENEW_ALL, &terms, 1) < 0)
                 return 1;
         tcase_set_timeout(tc, 60);
         tcase_add_loop_test(tc, makes_certificates, 0, (int)ARRAY_LEN(births));
