@@ -30,14 +30,14 @@
 #include "speaker/net/packet_socket.h"
 #include "speaker/options.h"
 
-#define DESCRIPTORS 65536
-#define MMAP_BYTES  (128 << 10)
-#define LEAVE_MS    4000 /* Longest wait for the dataplane thread to finish the handover at shutdown. */
+#define MAX_OPEN_FILES 65536
+#define MMAP_THRESHOLD_BYTES  (128 << 10)
+#define LEAVE_TIMEOUT_MS    4000 /* Longest wait for the dataplane thread to finish the handover at shutdown. */
 /* Longest wait for pending Kubernetes events to be written, counted from the signal. */
-#define EVENTS_MS  4000
-#define DRAIN_STEP 10
-#define SECRET_MS  5000 /* Interval at which the memberlist secret file is checked for changes. */
-#define FORBIDDEN  "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
+#define EVENT_FLUSH_TIMEOUT_MS  4000
+#define DRAIN_POLL_MS 10
+#define SECRET_POLL_MS  5000 /* Interval at which the memberlist secret file is checked for changes. */
+#define NO_NET_RAW_MESSAGE  "no packet socket can be opened without the capability NET_RAW, so nothing is announced"
 
 struct speaker {
         struct speaker_options opt;
@@ -45,28 +45,28 @@ struct speaker {
         struct tlsopt tls;
         /* Stays empty, which means that every Node counts as alive. Used when memberlist is disabled. */
         struct members members;
-        bool ring;
+        bool use_memberlist;
         struct gossip_conf gossip;
         struct buf secret_path;
-        uv_fs_poll_t secret;
+        uv_fs_poll_t secret_poll;
         /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
-        struct keyring_key next;
-        uv_timer_t leave, rekey;
+        struct keyring_key pending_key;
+        uv_timer_t leave_timer, rekey_timer;
         struct memtrim trim;
-        bool leaving, left, has_secret;
+        bool leaving, left, has_secret_poll;
         uint64_t leaving_ms;
         uv_loop_t loop;
         struct signals stop;
         struct metrics *metrics;
-        struct wire *wire;
+        struct wire *dataplane;
         struct kube *kube;
         struct telemetry *telemetry;
         struct control *control;
         unsigned n_open; /* Number of components that are still closing. */
-        bool ending;
+        bool closing;
         /* Packet sockets are not permitted. Checked at startup, because the problem would otherwise only show
          * with the first VIP. */
-        bool forbidden;
+        bool lacks_net_raw;
 };
 
 /* ---- shutdown ---- */
@@ -77,15 +77,15 @@ static void on_kube_closed(void *ctx)
 
         s->kube = NULL;
         signals_close(&s->stop);
-        uv_close((uv_handle_t *)&s->leave, NULL);
-        uv_close((uv_handle_t *)&s->rekey, NULL);
+        uv_close((uv_handle_t *)&s->leave_timer, NULL);
+        uv_close((uv_handle_t *)&s->rekey_timer, NULL);
         memtrim_close(&s->trim);
-        OPENSSL_cleanse(&s->next, sizeof(s->next));
-        if (s->has_secret)
-                uv_close((uv_handle_t *)&s->secret, NULL);
+        OPENSSL_cleanse(&s->pending_key, sizeof(s->pending_key));
+        if (s->has_secret_poll)
+                uv_close((uv_handle_t *)&s->secret_poll, NULL);
 }
 
-static void on_part_closed(void *ctx)
+static void on_child_closed(void *ctx)
 {
         struct speaker *s = ctx;
 
@@ -97,54 +97,54 @@ static void on_part_closed(void *ctx)
                 on_kube_closed(s);
 }
 
-static void end(struct speaker *s)
+static void close_all(struct speaker *s)
 {
-        if (s->ending)
+        if (s->closing)
                 return;
-        s->ending = true;
-        s->n_open = 1u + (s->wire ? 1 : 0) + (s->telemetry ? 1 : 0) + (s->control ? 1 : 0);
+        s->closing = true;
+        s->n_open = 1u + (s->dataplane ? 1 : 0) + (s->telemetry ? 1 : 0) + (s->control ? 1 : 0);
         if (s->control)
-                control_close(TAKE(s->control), on_part_closed, s);
-        if (s->wire)
-                wire_close(TAKE(s->wire), on_part_closed, s);
+                control_close(TAKE(s->control), on_child_closed, s);
+        if (s->dataplane)
+                wire_close(TAKE(s->dataplane), on_child_closed, s);
         if (s->telemetry)
-                telemetry_close(TAKE(s->telemetry), on_part_closed, s);
-        on_part_closed(s);
+                telemetry_close(TAKE(s->telemetry), on_child_closed, s);
+        on_child_closed(s);
 }
 
 static void on_leave_timer(uv_timer_t *t);
 
 /* Called once announcements have stopped. Waits for pending Kubernetes events to be written, then closes all
  * components. */
-static void drain(struct speaker *s)
+static void drain_events(struct speaker *s)
 {
         s->left = true;
-        if (s->control && !control_has_said(s->control) && uv_now(&s->loop) < s->leaving_ms + EVENTS_MS)
-                (void)uv_timer_start(&s->leave, on_leave_timer, DRAIN_STEP, 0);
+        if (s->control && !control_has_said(s->control) && uv_now(&s->loop) < s->leaving_ms + EVENT_FLUSH_TIMEOUT_MS)
+                (void)uv_timer_start(&s->leave_timer, on_leave_timer, DRAIN_POLL_MS, 0);
         else
-                end(s);
+                close_all(s);
 }
 
 static void on_leave_timer(uv_timer_t *t)
 {
-        struct speaker *s = container_of(t, struct speaker, leave);
+        struct speaker *s = container_of(t, struct speaker, leave_timer);
 
         if (!s->left)
                 log_warn("handing over takes too long, ending");
-        drain(s);
+        drain_events(s);
 }
 
 static void on_left(struct speaker *s)
 {
         log_info("left memberlist cluster", F_STR("op", "shutdown"));
-        drain(s);
+        drain_events(s);
 }
 
 static void on_stop(void *ctx, int number)
 {
         struct speaker *s = ctx;
 
-        if (s->ending || s->leaving) {
+        if (s->closing || s->leaving) {
                 log_error("second signal, ending at once", F_INT("signal", number));
                 _exit(1);
         }
@@ -153,18 +153,18 @@ static void on_stop(void *ctx, int number)
         s->leaving_ms = uv_now(&s->loop);
         if (s->control)
                 control_hurry(s->control);
-        if (!s->ring || !s->wire) {
-                drain(s);
+        if (!s->use_memberlist || !s->dataplane) {
+                drain_events(s);
                 return;
         }
         log_info("leaving memberlist cluster", F_STR("op", "shutdown"));
-        (void)uv_timer_start(&s->leave, on_leave_timer, LEAVE_MS, 0); /* Fails only for a closing handle. */
-        wire_leave(s->wire);
+        (void)uv_timer_start(&s->leave_timer, on_leave_timer, LEAVE_TIMEOUT_MS, 0); /* Fails only for a closing handle. */
+        wire_leave(s->dataplane);
 }
 
 /* ---- callbacks that connect the components ---- */
 
-static void on_wire(void *ctx, const struct wire_event *ev)
+static void on_dataplane_event(void *ctx, const struct wire_event *ev)
 {
         struct speaker *s = ctx;
 
@@ -178,50 +178,50 @@ static void on_synced(void *ctx)
 {
         struct speaker *s = ctx;
 
-        if (s->wire)
-                wire_begin(s->wire);
+        if (s->dataplane)
+                wire_begin(s->dataplane);
 }
 
 static void on_peers(void *ctx, const struct ip *ips, size_t n)
 {
         struct speaker *s = ctx;
 
-        if (s->wire && wire_peers(s->wire, ips, n) < 0)
+        if (s->dataplane && wire_peers(s->dataplane, ips, n) < 0)
                 log_error("no memory for the addresses of other speakers");
 }
 
-static void tell_keys(struct speaker *s, const char *words)
+static void publish_keys(struct speaker *s, const char *message)
 {
-        if (wire_keys(s->wire, &s->gossip.keys) < 0)
+        if (wire_keys(s->dataplane, &s->gossip.keys) < 0)
                 log_error("the memberlist secret has changed and cannot be used", F_ERR(-ENOMEM));
         else
-                log_info("the memberlist secret has changed", F_STR("now", words),
+                log_info("the memberlist secret has changed", F_STR("now", message),
                         F_UINT("keys", s->gossip.keys.n));
 }
 
 static void on_rekey(uv_timer_t *t)
 {
-        struct speaker *s = container_of(t, struct speaker, rekey);
+        struct speaker *s = container_of(t, struct speaker, rekey_timer);
 
-        if (s->ending || !s->wire || keyring_use(&s->gossip.keys, &s->next) < 0)
+        if (s->closing || !s->dataplane || keyring_use(&s->gossip.keys, &s->pending_key) < 0)
                 /* keyring_use() should not fail: the key was added to the keyring when the secret changed. */
                 return;
-        tell_keys(s, "the new key sends, the one before is still accepted");
+        publish_keys(s, "the new key sends, the one before is still accepted");
 }
 
 /* Handles a change of the memberlist secret. The kubelets of different nodes deliver a new secret up to a
  * minute or two apart, and a node that lacks the new key drops messages encrypted with that key. The new key
  * is therefore accepted for decryption at once, but used for encryption only after --ml-key-delay. */
-static void on_secret(uv_fs_poll_t *h, int status, const uv_stat_t *was, const uv_stat_t *is)
+static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev, const uv_stat_t *curr)
 {
-        struct speaker *s = container_of(h, struct speaker, secret);
+        struct speaker *s = container_of(h, struct speaker, secret_poll);
         struct keyring fresh = { .n = 0 };
         struct err e = { "" };
         int r;
 
-        (void)was;
-        (void)is;
-        if (status < 0 || s->ending || !s->wire)
+        (void)prev;
+        (void)curr;
+        if (status < 0 || s->closing || !s->dataplane)
                 return;
         r = ringfiles_key(&fresh, s->opt.ml_secret_key_path, &e);
         if (r == 0 && fresh.n == 0)
@@ -231,21 +231,21 @@ static void on_secret(uv_fs_poll_t *h, int status, const uv_stat_t *was, const u
         if (r < 0) {
                 log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
         } else if (r == 0) {
-                (void)uv_timer_stop(&s->rekey); /* The secret was reverted to the current primary key. */
+                (void)uv_timer_stop(&s->rekey_timer); /* The secret was reverted to the current primary key. */
         } else {
-                s->next = fresh.keys[0];
-                tell_keys(s, "the new key is accepted");
-                (void)uv_timer_start(&s->rekey, on_rekey, (uint64_t)s->opt.ml_key_delay_s * 1000, 0);
+                s->pending_key = fresh.keys[0];
+                publish_keys(s, "the new key is accepted");
+                (void)uv_timer_start(&s->rekey_timer, on_rekey, (uint64_t)s->opt.ml_key_delay_s * 1000, 0);
         }
         keyring_wipe(&fresh);
 }
 
-static void post(void *ctx, struct desired *d)
+static void publish_desired(void *ctx, struct desired *d)
 {
         struct speaker *s = ctx;
 
-        if (s->wire)
-                wire_post(s->wire, d);
+        if (s->dataplane)
+                wire_post(s->dataplane, d);
         else
                 desired_free(d);
 }
@@ -254,7 +254,7 @@ static bool is_alive(void *ctx, struct buf *why)
 {
         const struct speaker *s = ctx;
 
-        if (!s->wire || wire_is_alive(s->wire))
+        if (!s->dataplane || wire_is_alive(s->dataplane))
                 return true;
         buf_adds(why, "the thread that answers on the LAN stands still");
         return false;
@@ -264,12 +264,12 @@ static bool is_ready(void *ctx, struct buf *why)
 {
         struct speaker *s = ctx;
 
-        if (s->ending || !s->control) {
-                buf_adds(why, s->ending ? "ending" : "starting");
+        if (s->closing || !s->control) {
+                buf_adds(why, s->closing ? "ending" : "starting");
                 return false;
         }
-        if (s->forbidden) {
-                buf_adds(why, FORBIDDEN);
+        if (s->lacks_net_raw) {
+                buf_adds(why, NO_NET_RAW_MESSAGE);
                 return false;
         }
         return control_is_ready(s->control, why);
@@ -279,30 +279,30 @@ static bool is_ready(void *ctx, struct buf *why)
 
 /* Records this start and returns the failback delay that applies to it: the time for which this node leaves
  * its VIPs with other nodes. The delay grows when the speaker restarts repeatedly. */
-static uint32_t return_ms(const struct speaker *s)
+static uint32_t initial_failback_ms(const struct speaker *s)
 {
-        uint32_t usual = (uint32_t)s->opt.failback_s * 1000, ms;
+        uint32_t configured_ms = (uint32_t)s->opt.failback_s * 1000, ms;
         unsigned starts;
 
-        if (!s->ring || usual == 0)
-                return usual;
-        starts = ringlives_count(s->opt.saved_file, (uint64_t)time(NULL));
-        ms = ringlives_delay(starts, usual);
-        if (ms > usual)
+        if (!s->use_memberlist || configured_ms == 0)
+                return configured_ms;
+        starts = ringlives_count(s->opt.state_file, (uint64_t)time(NULL));
+        ms = ringlives_delay(starts, configured_ms);
+        if (ms > configured_ms)
                 log_warn("started again and again: this node is given its addresses back later",
                         F_STR("event", "failbackDelayed"), F_UINT("starts", starts),
                         F_UINT("seconds", ms / 1000));
         return ms;
 }
 
-static int open_wire(struct speaker *s, struct err *e)
+static int open_dataplane(struct speaker *s, struct err *e)
 {
         const bool full = strcmp(s->opt.conflict_probe, "full") == 0;
         const struct wire_conf conf = { .exclude_file = s->opt.exclude_file,
                 .refresh_ms = s->opt.refresh_s > 0 ? (uint32_t)s->opt.refresh_s * 1000 : UINT32_MAX,
                 .reg = s->metrics,
                 .node = s->opt.node_name,
-                .gossip = s->ring ? &s->gossip : NULL,
+                .gossip = s->use_memberlist ? &s->gossip : NULL,
                 .require_subnet = strcmp(s->opt.require_subnet, "off") != 0,
                 .policy = strcmp(s->opt.conflict_policy, "yield") == 0 ? DUTY_GIVE_IN
                         : strcmp(s->opt.conflict_policy, "warn") == 0  ? DUTY_WARN
@@ -310,13 +310,13 @@ static int open_wire(struct speaker *s, struct err *e)
                 .probes = strcmp(s->opt.conflict_probe, "off") == 0 ? 0 : DUTY_PROBES,
                 .probe_gap_ms = full ? DUTY_FULL_GAP_MS : DUTY_PROBE_GAP_MS,
                 .failback_ms = (uint32_t)s->opt.failback_s * 1000,
-                .return_ms = return_ms(s),
+                .return_ms = initial_failback_ms(s),
                 .selftest_ms = (uint32_t)s->opt.selftest_s * 1000,
-                .on_event = on_wire,
+                .on_event = on_dataplane_event,
                 .ctx = s };
 
         s->gossip.reg = s->metrics;
-        return wire_new(&s->wire, &s->loop, &conf, e);
+        return wire_new(&s->dataplane, &s->loop, &conf, e);
 }
 
 static int open_telemetry(struct speaker *s, struct err *e)
@@ -346,15 +346,15 @@ static int open_control(struct speaker *s)
                 .pod = s->opt.pod_name,
                 .lb_class = s->opt.lb_class,
                 .ignore_exclude = s->opt.ignore_exclude_lb,
-                .hold_ms = (uint32_t)s->opt.hold_ms,
-                .saved_path = s->opt.saved_file,
+                .hold_ms = (uint32_t)s->opt.api_grace_ms,
+                .saved_path = s->opt.state_file,
                 .members = &s->members,
-                .ring = s->ring,
+                .ring = s->use_memberlist,
                 .ml_labels = s->opt.ml_labels,
                 .ring_family = s->gossip.bind.family,
                 .on_peers = on_peers,
                 .on_synced = on_synced,
-                .post = post,
+                .post = publish_desired,
                 .ctx = s };
 
         return control_new(&s->control, &conf);
@@ -372,11 +372,11 @@ static int open_all(struct speaker *s, struct err *e)
 {
         int r = signals_start(&s->stop, &s->loop, on_stop, s);
 
-        (void)uv_timer_init(&s->loop, &s->leave); /* Never fails. */
-        (void)uv_timer_init(&s->loop, &s->rekey);
+        (void)uv_timer_init(&s->loop, &s->leave_timer); /* Never fails. */
+        (void)uv_timer_init(&s->loop, &s->rekey_timer);
         memtrim_start(&s->trim, &s->loop, on_trim, s);
         if (r == 0)
-                r = open_wire(s, e);
+                r = open_dataplane(s, e);
         if (r == 0)
                 r = kube_new(&s->kube, &s->loop, &s->kube_conf, NULL, s->metrics, e);
         if (r == 0) {
@@ -385,21 +385,21 @@ static int open_all(struct speaker *s, struct err *e)
         }
         if (r == 0)
                 r = open_control(s);
-        if (r == 0 && s->gossip.keys.n > 0 && uv_fs_poll_init(&s->loop, &s->secret) == 0) {
-                s->has_secret = true;
-                r = uv_fs_poll_start(&s->secret, on_secret, buf_str(&s->secret_path), SECRET_MS);
+        if (r == 0 && s->gossip.keys.n > 0 && uv_fs_poll_init(&s->loop, &s->secret_poll) == 0) {
+                s->has_secret_poll = true;
+                r = uv_fs_poll_start(&s->secret_poll, on_secret_changed, buf_str(&s->secret_path), SECRET_POLL_MS);
         }
         return r;
 }
 
 /* Configures memberlist. As in MetalLB, memberlist is enabled only if both a bind address and Pod labels are
  * given. Otherwise MetalLB's log messages for that case are written. */
-static int configure_ring(struct speaker *s, struct err *e)
+static int configure_memberlist(struct speaker *s, struct err *e)
 {
         int r;
 
-        s->ring = speaker_options_ring(&s->opt);
-        if (!s->ring) {
+        s->use_memberlist = speaker_options_use_memberlist(&s->opt);
+        if (!s->use_memberlist) {
                 log_info(
                         "not starting fast dead node detection (memberlist), need ml-bindaddr / ml-labels config",
                         F_STR("op", "startup"));
@@ -409,7 +409,7 @@ static int configure_ring(struct speaker *s, struct err *e)
         }
         s->gossip = (struct gossip_conf){ .name = s->opt.node_name,
                 .port = (uint16_t)strtol(s->opt.ml_bind_port, NULL, 10) };
-        r = speaker_options_ring_at(&s->gossip.bind, &s->gossip.at, &s->opt, e);
+        r = speaker_options_memberlist_addrs(&s->gossip.bind, &s->gossip.at, &s->opt, e);
         if (r == 0)
                 r = ringfiles_tuning(&s->gossip.tuning, s->opt.ml_wan, RINGFILES_TUNING, e);
         if (r > 0)
@@ -435,13 +435,13 @@ static int run(struct speaker *s)
                 log_error("cannot start", F_ERR(r));
                 return 1;
         }
-        s->forbidden = responder_is_forbidden();
-        if (s->forbidden)
-                log_error(FORBIDDEN, F_STR("op", "startup"));
+        s->lacks_net_raw = responder_is_forbidden();
+        if (s->lacks_net_raw)
+                log_error(NO_NET_RAW_MESSAGE, F_STR("op", "startup"));
         r = open_all(s, &e);
         if (r < 0) {
                 log_error("cannot start", F_STR("error", e.text[0] != '\0' ? e.text : err_name(r)));
-                end(s);
+                close_all(s);
         }
         (void)uv_run(&s->loop, UV_RUN_DEFAULT); /* Returns when every handle is closed. */
         closed = uv_loop_close(&s->loop);
@@ -473,13 +473,13 @@ static int configure(struct speaker *s)
                 r = err_set(&e, -EINVAL,
                         "no namespace: not in a pod, and neither --namespace nor METALLB_NAMESPACE given");
         if (r == 0)
-                r = configure_ring(s, &e);
+                r = configure_memberlist(s, &e);
         if (r < 0)
                 log_error("cannot start", F_STR("error", e.text));
         return r;
 }
 
-static void say_settings(const struct speaker *s, const struct flags_result *found)
+static void log_ignored_settings(const struct speaker *s, const struct flags_result *found)
 {
         if (s->tls.skipped)
                 log_warn("TLS settings unknown to this OpenSSL are left out",
@@ -491,25 +491,25 @@ static void say_settings(const struct speaker *s, const struct flags_result *fou
 
 /* Raises the limit on open files. Each interface needs two packet sockets with two descriptors each, so the
  * common limit of 1,024 is quickly reached. */
-static void raise_descriptors(void)
+static void raise_open_file_limit(void)
 {
         struct rlimit l;
 
-        if (getrlimit(RLIMIT_NOFILE, &l) < 0 || l.rlim_cur >= DESCRIPTORS)
+        if (getrlimit(RLIMIT_NOFILE, &l) < 0 || l.rlim_cur >= MAX_OPEN_FILES)
                 return;
-        l.rlim_cur = MIN(l.rlim_max, (rlim_t)DESCRIPTORS);
+        l.rlim_cur = MIN(l.rlim_max, (rlim_t)MAX_OPEN_FILES);
         (void)setrlimit(RLIMIT_NOFILE, &l); /* On failure the previous limit stays in effect. */
 }
 
-static int usage(const char *words)
+static int usage(const char *error)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
 
-        if (words)
-                (void)fprintf(stderr, "%s\n", words);
+        if (error)
+                (void)fprintf(stderr, "%s\n", error);
         flags_usage(&text, &speaker_flags, "speaker");
         (void)fputs(buf_str(&text), stderr);
-        return words ? 2 : 0;
+        return error ? 2 : 0;
 }
 
 int main(int argc, char **argv)
@@ -524,14 +524,14 @@ int main(int argc, char **argv)
         if (found.help)
                 return usage(NULL);
         (void)signal(SIGPIPE, SIG_IGN);
-        raise_descriptors();
+        raise_open_file_limit();
         (void)mallopt(M_ARENA_MAX, 2); /* One malloc arena for each of the two busy threads. */
         /* Sets and tables for thousands of VIPs are allocated and freed often. Serve each from its own
          * mapping, so that freeing returns the memory to the kernel. */
-        (void)mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);
+        (void)mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES);
         if (configure(&s) < 0)
                 return 1;
-        say_settings(&s, &found);
+        log_ignored_settings(&s, &found);
         status = run(&s);
         (void)metrics_free(s.metrics);
         keyring_wipe(&s.gossip.keys);

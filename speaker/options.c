@@ -26,11 +26,11 @@ static const struct flag_def defs[] = {
                 "usual interfaces when it may not be read"),
         FLAG_INT("refresh-interval", struct speaker_options, refresh_s, "30", NULL, 0, REFRESH_MAX_S,
                 "seconds between unasked announcements of a settled address; 0 for none"),
-        FLAG_INT("gratuitous-arp-interval", struct speaker_options, theirs_refresh_s, "0", NULL, 0, INT_MAX,
+        FLAG_INT("gratuitous-arp-interval", struct speaker_options, legacy_refresh_s, "0", NULL, 0, INT_MAX,
                 "MetalLB's name of --refresh-interval, which it overrides unless 0; a day at most"),
-        FLAG_INT("api-hold-ms", struct speaker_options, hold_ms, "1000", NULL, 0, 60000,
+        FLAG_INT("api-hold-ms", struct speaker_options, api_grace_ms, "1000", NULL, 0, 60000,
                 "for how long a vanished Node or L2Advertisement, or a Service's last endpoint, still counts"),
-        FLAG_STRING("announced-file", struct speaker_options, saved_file, "/var/lib/metallb/announced", NULL,
+        FLAG_STRING("announced-file", struct speaker_options, state_file, "/var/lib/metallb/announced", NULL,
                 "where to keep what is announced, for a restart without the API server; empty: nowhere"),
         FLAG_INT("failback-delay", struct speaker_options, failback_s, "30", NULL, 0, 3600,
                 "seconds that a node which comes (back) leaves addresses to those that announce them; 0: none"),
@@ -76,54 +76,54 @@ int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_
                 return r;
         o.bgp_type = bgp ? bgp : "";
         o.host = host ? host : "";
-        if (o.theirs_refresh_s > 0)
-                o.refresh_s = o.theirs_refresh_s < REFRESH_MAX_S ? o.theirs_refresh_s : REFRESH_MAX_S;
+        if (o.legacy_refresh_s > 0)
+                o.refresh_s = o.legacy_refresh_s < REFRESH_MAX_S ? o.legacy_refresh_s : REFRESH_MAX_S;
         *ret = o;
         *ret_found = found;
         return 0;
 }
 
-int speaker_options_ring_at(
-        struct ip *ret_bind, struct ip *ret_at, const struct speaker_options *o, struct err *e)
+int speaker_options_memberlist_addrs(
+        struct ip *ret_bind, struct ip *ret_advertise, const struct speaker_options *o, struct err *e)
 {
         static const uint8_t any[16];
-        struct ip bind, at;
+        struct ip bind, advertise;
 
         if (ip_parse(&bind, o->ml_bind_addr) < 0)
                 return err_set(e, -EINVAL, "--ml-bindaddr is no address: \"%.60s\"", o->ml_bind_addr);
-        at = bind;
+        advertise = bind;
         if (memcmp(bind.b, any, sizeof(any)) == 0) {
-                if (ip_parse(&at, o->host) < 0)
+                if (ip_parse(&advertise, o->host) < 0)
                         return err_set(e, -EINVAL,
                                 "--ml-bindaddr=%s needs the node's address in METALLB_HOST, which is \"%.60s\"",
                                 o->ml_bind_addr, o->host);
-                bind.family = at.family;
+                bind.family = advertise.family;
         }
         *ret_bind = bind;
-        *ret_at = at;
+        *ret_advertise = advertise;
         return 0;
 }
 
-static int check_word(const char *flag, const char *word, const char *const *words, struct err *e)
+static int check_choice(const char *flag, const char *value, const char *const *choices, struct err *e)
 {
-        for (size_t i = 0; words[i]; i++)
-                if (strcmp(word, words[i]) == 0)
+        for (size_t i = 0; choices[i]; i++)
+                if (strcmp(value, choices[i]) == 0)
                         return 0;
-        return err_set(e, -EINVAL, "--%s is %s%s%s%s%s, not \"%.40s\"", flag, words[0],
-                words[2] ? ", " : " or ", words[1], words[2] ? " or " : "", words[2] ? words[2] : "", word);
+        return err_set(e, -EINVAL, "--%s is %s%s%s%s%s, not \"%.40s\"", flag, choices[0],
+                choices[2] ? ", " : " or ", choices[1], choices[2] ? " or " : "", choices[2] ? choices[2] : "", value);
 }
 
-static int check_words(const struct speaker_options *o, struct err *e)
+static int check_choices(const struct speaker_options *o, struct err *e)
 {
         static const char *const policies[] = { "defend", "yield", "warn", NULL },
                                  *const probes[] = { "quick", "full", "off", NULL },
                                  *const subnets[] = { "auto", "off", NULL };
-        int r = check_word("conflict-policy", o->conflict_policy, policies, e);
+        int r = check_choice("conflict-policy", o->conflict_policy, policies, e);
 
         if (r == 0)
-                r = check_word("conflict-probe", o->conflict_probe, probes, e);
+                r = check_choice("conflict-probe", o->conflict_probe, probes, e);
         if (r == 0)
-                r = check_word("require-subnet", o->require_subnet, subnets, e);
+                r = check_choice("require-subnet", o->require_subnet, subnets, e);
         return r;
 }
 
@@ -135,5 +135,5 @@ int speaker_options_check(const struct speaker_options *o, struct err *e)
                 return err_set(e, -EINVAL, "--node-name or METALLB_NODE_NAME is required");
         if (strspn(port, "0123456789") != strlen(port) || strlen(port) > 5 || strtol(port, NULL, 10) > 65535)
                 return err_set(e, -EINVAL, "--ml-bindport is no port number: \"%.40s\"", port);
-        return check_words(o, e);
+        return check_choices(o, e);
 }

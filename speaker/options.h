@@ -26,10 +26,10 @@ struct speaker_options { /* The strings point into argv and the environment, and
         const char *exclude_file;
         int refresh_s; /* Seconds between periodic announcements; 0 means announce only on changes. */
         /* --gratuitous-arp-interval, MetalLB's name for refresh_s. Overrides refresh_s unless 0. */
-        int theirs_refresh_s;
-        int hold_ms; /* Grace period for deleted objects; see view_conf.grace_ms. */
+        int legacy_refresh_s;
+        int api_grace_ms; /* Grace period for deleted objects; see view_conf.grace_ms. */
         /* Path of the warm start file (control/warm_start.h); "" disables the file. */
-        const char *saved_file;
+        const char *state_file;
         int ml_key_delay_s; /* Seconds between receiving a new memberlist key and encrypting with that key. */
         int selftest_s; /* Self-test interval in seconds; 0 disables the self-test. */
         /* Failback delay in seconds (see failover_conf); 0 fails back at once, as MetalLB does. */
@@ -46,15 +46,15 @@ extern const struct flag_set speaker_flags;
 int speaker_options_parse(struct speaker_options *ret, struct flags_result *ret_found, int argc,
         char *const *argv, char *(*env)(const char *name), struct err *e) MUST_CHECK;
 /* True if memberlist is enabled. As in MetalLB, that requires both a bind address and Pod labels. */
-static inline bool speaker_options_ring(const struct speaker_options *o)
+static inline bool speaker_options_use_memberlist(const struct speaker_options *o)
 {
         return o->ml_bind_addr[0] != '\0' && o->ml_labels[0] != '\0';
 }
 /* Returns the address that memberlist listens on and the address that memberlist advertises to other members.
  * With a wildcard bind address, the node's address (METALLB_HOST) is advertised. Returns 0, or -EINVAL with a
  * message in @e. */
-int speaker_options_ring_at(
-        struct ip *ret_bind, struct ip *ret_at, const struct speaker_options *o, struct err *e) MUST_CHECK;
+int speaker_options_memberlist_addrs(
+        struct ip *ret_bind, struct ip *ret_advertise, const struct speaker_options *o, struct err *e) MUST_CHECK;
 /* Rejects values that the flag parser accepts but the speaker cannot use. Returns 0, or -EINVAL with a
  * message in @e; the caller then logs the message and exits with status 1. */
 int speaker_options_check(const struct speaker_options *o, struct err *e) MUST_CHECK;

@@ -64,7 +64,7 @@ START_TEST(defaults_are_those_of_metallb)
         ck_assert_str_eq(o.lb_class, "");
         ck_assert_str_eq(o.exclude_file, "/etc/metallb/excludel2.yaml");
         ck_assert_int_eq(o.refresh_s, 30);
-        ck_assert_int_eq(o.hold_ms, 1000);
+        ck_assert_int_eq(o.api_grace_ms, 1000);
         ck_assert(!o.ignore_exclude_lb && !o.metrics_plain && !o.ml_wan);
         ck_assert_str_eq(o.bgp_type, "");
         ck_assert_str_eq(found.ignored, "");
@@ -201,7 +201,7 @@ START_TEST(where_the_ring_is)
         struct err e = { "" };
         struct ip bind, at;
 
-        ck_assert_int_eq(speaker_options_ring_at(&bind, &at, &o, &e), listens ? 0 : -EINVAL);
+        ck_assert_int_eq(speaker_options_memberlist_addrs(&bind, &at, &o, &e), listens ? 0 : -EINVAL);
         ck_assert_int_eq(e.text[0] == '\0', listens != NULL);
         if (!listens)
                 return;
