@@ -119,7 +119,7 @@ static void on_leave_timer(uv_timer_t *t);
 static void drain_events(struct speaker *s)
 {
         s->left = true;
-        if (s->control && !control_has_said(s->control) && uv_now(&s->loop) < s->leaving_ms + EVENT_FLUSH_TIMEOUT_MS)
+        if (s->control && !control_events_flushed(s->control) && uv_now(&s->loop) < s->leaving_ms + EVENT_FLUSH_TIMEOUT_MS)
                 (void)uv_timer_start(&s->leave_timer, on_leave_timer, DRAIN_POLL_MS, 0);
         else
                 close_all(s);
@@ -152,7 +152,7 @@ static void on_stop(void *ctx, int number)
         s->leaving = true;
         s->leaving_ms = uv_now(&s->loop);
         if (s->control)
-                control_hurry(s->control);
+                control_flush_events(s->control);
         if (!s->use_memberlist || !s->dataplane) {
                 drain_events(s);
                 return;
@@ -171,7 +171,7 @@ static void on_dataplane_event(void *ctx, const struct wire_event *ev)
         if (ev->type == WIRE_LEFT && s->leaving)
                 on_left(s);
         else if (s->control)
-                control_on_wire(s->control, ev);
+                control_on_dataplane_event(s->control, ev);
 }
 
 static void on_synced(void *ctx)
@@ -286,8 +286,8 @@ static uint32_t initial_failback_ms(const struct speaker *s)
 
         if (!s->use_memberlist || configured_ms == 0)
                 return configured_ms;
-        starts = ringlives_count(s->opt.state_file, (uint64_t)time(NULL));
-        ms = ringlives_delay(starts, configured_ms);
+        starts = restart_count_record(s->opt.state_file, (uint64_t)time(NULL));
+        ms = restart_count_delay(starts, configured_ms);
         if (ms > configured_ms)
                 log_warn("started again and again: this node is given its addresses back later",
                         F_STR("event", "failbackDelayed"), F_UINT("starts", starts),
@@ -346,15 +346,15 @@ static int open_control(struct speaker *s)
                 .pod = s->opt.pod_name,
                 .lb_class = s->opt.lb_class,
                 .ignore_exclude = s->opt.ignore_exclude_lb,
-                .hold_ms = (uint32_t)s->opt.api_grace_ms,
-                .saved_path = s->opt.state_file,
+                .grace_ms = (uint32_t)s->opt.api_grace_ms,
+                .state_file_path = s->opt.state_file,
                 .members = &s->members,
-                .ring = s->use_memberlist,
+                .use_memberlist = s->use_memberlist,
                 .ml_labels = s->opt.ml_labels,
-                .ring_family = s->gossip.bind.family,
+                .memberlist_family = s->gossip.bind.family,
                 .on_peers = on_peers,
                 .on_synced = on_synced,
-                .post = publish_desired,
+                .publish = publish_desired,
                 .ctx = s };
 
         return control_new(&s->control, &conf);

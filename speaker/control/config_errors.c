@@ -8,20 +8,20 @@
 #include "common/diagnose/l2adv.h"
 #include "common/runtime/log.h"
 
-#define LINES_MAX 64
-#define SAID_MAX  1024 /* Maximum number of L2Advertisements that are checked against the pools. */
+#define LISTED_MAX 64
+#define CHECKED_L2ADVS_MAX  1024 /* Maximum number of L2Advertisements that are checked against the pools. */
 
 static const char *const kinds[] = { "IPAddressPool", "L2Advertisement" };
 
-struct found {
-        const struct object *v[LINES_MAX];
+struct invalid_objects {
+        const struct object *v[LISTED_MAX];
         size_t n, total;
-        enum mistakes_kind kind;
+        enum config_errors_kind kind;
 };
 
-static const char *error_of(enum mistakes_kind kind, const struct object *o)
+static const char *error_of(enum config_errors_kind kind, const struct object *o)
 {
-        return kind == MISTAKES_POOLS ? pool_of(o)->error : l2adv_config_error(l2adv_of(o));
+        return kind == CONFIG_ERRORS_POOLS ? pool_of(o)->error : l2adv_config_error(l2adv_of(o));
 }
 
 static int by_name(const void *a, const void *b)
@@ -33,19 +33,19 @@ static int by_name(const void *a, const void *b)
 
 static int collect(void *ctx, const struct object *o)
 {
-        struct found *f = ctx;
+        struct invalid_objects *f = ctx;
 
         if (!error_of(f->kind, o))
                 return 0;
         f->total++;
-        if (f->n < LINES_MAX)
+        if (f->n < LISTED_MAX)
                 f->v[f->n++] = o;
         return 0;
 }
 
-void mistakes_add(struct buf *out, enum mistakes_kind kind, const struct informer *inf)
+void config_errors_format(struct buf *out, enum config_errors_kind kind, const struct informer *inf)
 {
-        struct found f = { .kind = kind };
+        struct invalid_objects f = { .kind = kind };
 
         (void)informer_each(inf, collect, &f); /* collect() never aborts the iteration. */
         qsort(f.v, f.n, sizeof(f.v[0]), by_name);
@@ -56,22 +56,22 @@ void mistakes_add(struct buf *out, enum mistakes_kind kind, const struct informe
                 buf_addf(out, "\nand %zu more of kind %s", f.total - f.n, kinds[kind]);
 }
 
-void mistakes_say(enum mistakes_kind kind, const struct object *old, const struct object *now)
+void config_errors_log_change(enum config_errors_kind kind, const struct object *old, const struct object *now)
 {
-        const char *was = old ? error_of(kind, old) : NULL, *is = now ? error_of(kind, now) : NULL;
+        const char *old_error = old ? error_of(kind, old) : NULL, *new_error = now ? error_of(kind, now) : NULL;
 
-        if (is && (!was || strcmp(was, is) != 0)) {
-                if (kind == MISTAKES_POOLS)
+        if (new_error && (!old_error || strcmp(old_error, new_error) != 0)) {
+                if (kind == CONFIG_ERRORS_POOLS)
                         log_warn("an IPAddressPool has an error; only what could be read of it is in use",
-                                F_STR("pool", now->name), F_STR("error", is));
+                                F_STR("pool", now->name), F_STR("error", new_error));
                 else if (l2adv_of(now)->error || l2adv_of(now)->has_invalid_selector)
                         log_warn(
                                 "an L2Advertisement has an error; what it said before stays in use, else what can be read of it",
-                                F_STR("advertisement", now->name), F_STR("error", is));
+                                F_STR("advertisement", now->name), F_STR("error", new_error));
                 else
                         log_warn("an L2Advertisement has an error that changes nothing",
-                                F_STR("advertisement", now->name), F_STR("error", is));
-        } else if (was && now && !is) {
+                                F_STR("advertisement", now->name), F_STR("error", new_error));
+        } else if (old_error && now && !new_error) {
                 log_info("an error in the configuration is mended", F_STR("kind", kinds[kind]),
                         F_STR("name", now->name));
         }
@@ -79,19 +79,19 @@ void mistakes_say(enum mistakes_kind kind, const struct object *old, const struc
 
 /* ---- L2Advertisements that have no effect ---- */
 
-struct mistakes_said { /* One list entry for each L2Advertisement that was warned about. */
-        struct mistakes_said *next;
-        char *name, *words;
+struct config_errors_logged { /* One list entry for each L2Advertisement that was warned about. */
+        struct config_errors_logged *next;
+        char *name, *message;
 };
 
-struct list {
+struct config_object_list {
         const struct object **v;
         size_t n, cap;
 };
 
 static int add_to_list(void *ctx, const struct object *o)
 {
-        struct list *l = ctx;
+        struct config_object_list *l = ctx;
 
         if (l->n < l->cap)
                 l->v[l->n++] = o;
@@ -100,9 +100,9 @@ static int add_to_list(void *ctx, const struct object *o)
 
 /* Returns all objects of the informer, sorted by name. The caller frees the member v, which is NULL if
  * allocation failed. */
-static struct list list_of(const struct informer *inf)
+static struct config_object_list sorted_objects(const struct informer *inf)
 {
-        struct list l = { .cap = informer_count(inf) };
+        struct config_object_list l = { .cap = informer_count(inf) };
 
         l.v = calloc(l.cap + 1, sizeof(struct object *));
         if (l.v) {
@@ -112,66 +112,66 @@ static struct list list_of(const struct informer *inf)
         return l;
 }
 
-static bool was_said(const struct mistakes_said *s, const char *name, const char *words)
+static bool was_logged(const struct config_errors_logged *s, const char *name, const char *message)
 {
         for (; s; s = s->next)
-                if (strcmp(s->name, name) == 0 && strcmp(s->words, words) == 0)
+                if (strcmp(s->name, name) == 0 && strcmp(s->message, message) == 0)
                         return true;
         return false;
 }
 
-void mistakes_forget(struct mistakes_said **state)
+void config_errors_logged_free(struct config_errors_logged **state)
 {
-        for (struct mistakes_said *s = *state, *next; s; s = next) {
+        for (struct config_errors_logged *s = *state, *next; s; s = next) {
                 next = s->next;
                 free(s->name);
-                free(s->words);
+                free(s->message);
                 free(s);
         }
         *state = NULL;
 }
 
 /* Records a logged warning. If allocation fails, the warning is not recorded and may be logged again. */
-static void remember(struct mistakes_said **state, const char *name, const char *words)
+static void remember(struct config_errors_logged **state, const char *name, const char *message)
 {
-        struct mistakes_said *s = calloc(1, sizeof(*s));
+        struct config_errors_logged *s = calloc(1, sizeof(*s));
 
         if (!s)
                 return;
-        *s = (struct mistakes_said){ .next = *state, .name = strdup(name), .words = strdup(words) };
-        if (s->name && s->words) {
+        *s = (struct config_errors_logged){ .next = *state, .name = strdup(name), .message = strdup(message) };
+        if (s->name && s->message) {
                 *state = s;
                 return;
         }
         free(s->name);
-        free(s->words);
+        free(s->message);
         free(s);
 }
 
-void mistakes_judge(struct mistakes_said **state, const struct informer *pools, const struct informer *ads)
+void config_errors_check_l2advs(struct config_errors_logged **state, const struct informer *pools, const struct informer *l2advs)
 {
-        struct list p = list_of(pools), a = list_of(ads);
-        const struct diagnose_l2adv_input world = {
+        struct config_object_list p = sorted_objects(pools), a = sorted_objects(l2advs);
+        const struct diagnose_l2adv_input cluster = {
                 .pools = p.v, .n_pools = p.n, .l2advs = a.v, .n_l2advs = a.n, .nodes_known = false
         };
-        struct mistakes_said *now = NULL;
-        struct diagnose_l2adv_result verdict;
+        struct config_errors_logged *now = NULL;
+        struct diagnose_l2adv_result result;
 
-        for (size_t i = 0; p.v && a.v && i < MIN(a.n, (size_t)SAID_MAX); i++) {
-                const struct l2adv *ad = l2adv_of(a.v[i]);
+        for (size_t i = 0; p.v && a.v && i < MIN(a.n, (size_t)CHECKED_L2ADVS_MAX); i++) {
+                const struct l2adv *l2adv = l2adv_of(a.v[i]);
 
-                diagnose_l2adv(&verdict, &world, ad);
+                diagnose_l2adv(&result, &cluster, l2adv);
                 /* Invalid objects are logged by config_errors_log_change(). */
-                if (verdict.ok || l2adv_config_error(ad))
+                if (result.ok || l2adv_config_error(l2adv))
                         continue;
-                if (!was_said(*state, ad->meta.name, verdict.message))
+                if (!was_logged(*state, l2adv->meta.name, result.message))
                         log_warn("an L2Advertisement is without effect, in whole or in part",
-                                F_STR("advertisement", ad->meta.name), F_STR("reason", verdict.reason),
-                                F_STR("error", verdict.message));
-                remember(&now, ad->meta.name, verdict.message);
+                                F_STR("advertisement", l2adv->meta.name), F_STR("reason", result.reason),
+                                F_STR("error", result.message));
+                remember(&now, l2adv->meta.name, result.message);
         }
         if (p.v && a.v) {
-                mistakes_forget(state);
+                config_errors_logged_free(state);
                 *state = now;
         }
         free(p.v);

@@ -32,70 +32,70 @@
 #include "speaker/status/service_events.h"
 #include "speaker/view/view.h"
 
-#define TURN_BUDGET  25000 /* Number of candidate nodes evaluated in one batch; takes about 10 ms. */
-#define NO_MEMORY_MS 1000
+#define BATCH_BUDGET  25000 /* Number of candidate nodes evaluated in one batch; takes about 10 ms. */
+#define OOM_RETRY_MS 1000
 /* How long existing status objects are kept after startup. This node becomes active for a VIP only after it
  * has probed the LAN and heard from the memberlist cluster. */
 #define KEEP_STATUS_MS 10000
 /* Minimum interval between repeated log messages about an unusable API server or a lack of memory. */
-#define REMIND_MS 300000
+#define LOG_REPEAT_MS 300000
 
-enum source { SERVICES, SLICES, NODES, POOLS, ADS, N_SOURCES };
+enum control_resource { SERVICES, ENDPOINTSLICES, NODES, POOLS, L2ADVS, N_RESOURCES };
 
-struct feed { /* One informer and its error state. */
+struct control_informer { /* One informer and its error state. */
         struct control *c;
-        enum source source;
+        enum control_resource resource;
         struct informer *informer; /* NULL until the informer has been opened. */
         bool failing;
-        bool cut; /* The informer is failing for a reason other than a denial of this particular resource. */
+        bool unreachable; /* The informer is failing for a reason other than a denial of this particular resource. */
 };
 
 struct control {
         uv_loop_t *loop;
         struct kube *kube;
         char *ns, *node, *pod;
-        void (*post)(void *ctx, struct desired *d);
+        void (*publish)(void *ctx, struct desired *d);
         void *ctx;
         struct view *view;
-        struct feed feeds[N_SOURCES];
+        struct control_informer informers[N_RESOURCES];
         struct events *events;
         struct l2status_writer *l2status;
         struct confstate *confstate;
-        struct selfreport *selfreport;
-        struct report report;
-        struct dutyreport dutyreport;
-        bool ring;
-        struct roster roster; /* The alive memberlist members, if memberlist is enabled. */
+        struct selfreport *node_report;
+        struct report service_events;
+        struct dutyreport failover_events;
+        bool use_memberlist;
+        struct control_members alive; /* The alive memberlist members, if memberlist is enabled. */
         struct members members;
         struct peers *peers; /* NULL if memberlist is disabled. */
         void (*on_peers)(void *ctx, const struct ip *ips, size_t n);
         void (*on_synced)(void *ctx);
-        struct mistakes_said *said;
-        struct boot *boot;
+        struct config_errors_logged *logged_config_errors;
+        struct warm_start *warm_start;
         struct series *updates, *update_errors, *loaded, *stale;
 
         uv_timer_t timer;
         uint64_t retry_ms; /* When to resume after an allocation failure; 0 if no retry is pending. */
-        bool live; /* All informers have synced. */
-        bool refused; /* The dataplane thread cannot open any packet socket, so nothing is announced. */
-        bool settled; /* Every VIP has been through the election at least once. */
-        bool no_node; /* No Node has this speaker's node name, and the error has been logged. */
-        bool refeed; /* The view failed to store an object, so all objects must be replayed. */
+        bool synced; /* All informers have synced. */
+        bool no_packet_socket; /* The dataplane thread cannot open any packet socket, so nothing is announced. */
+        bool converged; /* Every VIP has been through the election at least once. */
+        bool missing_node_logged; /* No Node has this speaker's node name, and the error has been logged. */
+        bool needs_replay; /* The view failed to store an object, so all objects must be replayed. */
         /* The ServiceL2Status writer failed to record an announced Service, so all of them must be
          * replayed. */
-        bool restate;
+        bool needs_status_replay;
         bool config_dirty; /* Pools or L2Advertisements have changed since they were last validated. */
-        bool post_needed;
-        uint64_t post_ms; /* Earliest time at which the next desired set may be published. */
-        uint64_t gap_ms; /* Current minimum interval between published sets; 0 before the first set. */
+        bool publish_needed;
+        uint64_t next_publish_ms; /* Earliest time at which the next desired set may be published. */
+        uint64_t publish_gap_ms; /* Current minimum interval between published sets; 0 before the first set. */
         /* Digest of the last published set; 0 if there was none or if that set was partial. */
-        uint64_t posted;
+        uint64_t published_digest;
 
         struct ownpod *ownpod; /* Lookup of this speaker's Pod; NULL if no Pod name was given. */
-        bool pod_asked; /* The UID of this speaker's Pod is known, or will not be known soon. */
+        bool pod_lookup_done; /* The UID of this speaker's Pod is known, or will not be known soon. */
 
-        uv_timer_t remind_timer;
-        struct log_limit memory_said;
+        uv_timer_t outage_log_timer;
+        struct log_limit oom_log_limit;
         unsigned n_failing;
         uint64_t failing_since_ms, started_ms;
 
@@ -105,7 +105,7 @@ struct control {
         void *closed_ctx;
 };
 
-static const char *const source_names[] = { "services", "endpointslices", "nodes", "ipaddresspools",
+static const char *const resource_names[] = { "services", "endpointslices", "nodes", "ipaddresspools",
         "l2advertisements" };
 
 /* ---- acting on the view's decisions ---- */
@@ -113,11 +113,11 @@ static const char *const source_names[] = { "services", "endpointslices", "nodes
 static void on_timer(uv_timer_t *t);
 
 /* Arms the timer for the earliest pending deadline. */
-static void arm(struct control *c)
+static void arm_timer(struct control *c)
 {
         uint64_t due = UINT64_MAX, now = uv_now(c->loop);
 
-        if (c->closing || !c->live)
+        if (c->closing || !c->synced)
                 return;
         if (c->retry_ms)
                 due = c->retry_ms;
@@ -125,29 +125,29 @@ static void arm(struct control *c)
                 due = now;
         else
                 due = view_deadline(c->view);
-        if (c->post_needed && !boot_is_on(c->boot))
-                due = MIN(due, c->post_ms);
+        if (c->publish_needed && !warm_start_is_active(c->warm_start))
+                due = MIN(due, c->next_publish_ms);
         if (due == UINT64_MAX)
                 (void)uv_timer_stop(&c->timer);
         else
                 timer_at(&c->timer, on_timer, due);
 }
 
-static void no_memory(struct control *c)
+static void retry_after_oom(struct control *c)
 {
-        c->retry_ms = uv_now(c->loop) + NO_MEMORY_MS;
+        c->retry_ms = uv_now(c->loop) + OOM_RETRY_MS;
         series_add(c->update_errors, 1);
-        if (log_limit_ok(&c->memory_said, uv_now(c->loop), REMIND_MS, NULL))
+        if (log_limit_ok(&c->oom_log_limit, uv_now(c->loop), LOG_REPEAT_MS, NULL))
                 log_error("out of memory, trying again; announcements stay as they are");
 }
 
-static void on_change(void *ctx, const struct view_change *change)
+static void on_view_change(void *ctx, const struct view_change *change)
 {
         const struct view_address *announced = NULL;
         struct control *c = ctx;
         bool known;
 
-        report_reasons(&c->report, change);
+        report_reasons(&c->service_events, change);
         if (change->reasons_only)
                 return;
         for (size_t i = 0; i < change->n && !announced; i++)
@@ -157,24 +157,24 @@ static void on_change(void *ctx, const struct view_change *change)
          * later. */
         known = announced &&
                 (!l2status_is_known(c->l2status) || l2status_has(c->l2status, change->ns, change->name));
-        boot_changed(c->boot);
-        report_change(&c->report, change, known);
+        warm_start_mark_dirty(c->warm_start);
+        report_change(&c->service_events, change, known);
         if (!announced)
                 l2status_withdrawn(c->l2status, change->ns, change->name);
         else if (l2status_announced(c->l2status, change->ns, change->name, announced->interfaces,
                          announced->n_interfaces) < 0) {
-                c->restate = true;
-                no_memory(c);
+                c->needs_status_replay = true;
+                retry_after_oom(c);
         }
 }
 
-static void state_again(void *ctx, const struct view_mine *m)
+static void replay_status(void *ctx, const struct view_mine *m)
 {
         struct control *c = ctx;
 
         if (view_is_announced(c->view, m->ns, m->name, &m->ip) &&
                 l2status_announced(c->l2status, m->ns, m->name, m->interfaces, m->n_interfaces) < 0)
-                c->restate = true;
+                c->needs_status_replay = true;
 }
 
 /* Records the deferred nodeAssigned event for a Service that turned out to have no status object. When the
@@ -183,56 +183,56 @@ static void state_again(void *ctx, const struct view_mine *m)
 static void on_new_status(void *ctx, const char *ns, const char *name)
 {
         struct control *c = ctx;
-        const struct object *service = informer_get(c->feeds[SERVICES].informer, ns, name);
+        const struct object *service = informer_get(c->informers[SERVICES].informer, ns, name);
 
         if (service)
-                report_assigned(&c->report, ns, name, service->uid);
+                report_assigned(&c->service_events, ns, name, service->uid);
 }
 
 /* Returns the minimum delay before the next desired set. Each set wakes the dataplane thread and may make the
  * kernel install a new packet filter, so publishing is rate limited. After an idle period a set is published
  * at once and the next one soon after (22 ms with 10,000 Services). While changes continue the delay doubles,
  * up to ten times that value. */
-static uint64_t next_gap(struct control *c, uint64_t now)
+static uint64_t next_publish_gap(struct control *c, uint64_t now)
 {
-        uint64_t least = 2 + informer_count(c->feeds[SERVICES].informer) / 500;
-        bool rested = c->gap_ms == 0 || now > c->post_ms + 10 * least;
+        uint64_t min_gap = 2 + informer_count(c->informers[SERVICES].informer) / 500;
+        bool was_idle = c->publish_gap_ms == 0 || now > c->next_publish_ms + 10 * min_gap;
 
-        c->gap_ms = rested ? least : MIN(2 * c->gap_ms, 10 * least);
-        return c->gap_ms;
+        c->publish_gap_ms = was_idle ? min_gap : MIN(2 * c->publish_gap_ms, 10 * min_gap);
+        return c->publish_gap_ms;
 }
 
-static void hand_over(struct control *c)
+static void publish_desired(struct control *c)
 {
         struct desired *d = NULL;
         uint64_t digest, now = uv_now(c->loop);
 
         if (view_next(c->view, &d) < 0) {
-                no_memory(c);
-                c->post_ms = c->retry_ms;
+                retry_after_oom(c);
+                c->next_publish_ms = c->retry_ms;
                 return;
         }
-        c->post_needed = false;
-        c->post_ms = now + next_gap(c, now);
+        c->publish_needed = false;
+        c->next_publish_ms = now + next_publish_gap(c, now);
         digest = d->is_partial ? 0 : desired_digest(d);
-        if (digest != 0 && digest == c->posted) {
+        if (digest != 0 && digest == c->published_digest) {
                 desired_free(d);
                 return;
         }
-        c->posted = digest;
-        c->post(c->ctx, d);
+        c->published_digest = digest;
+        c->publish(c->ctx, d);
 }
 
 /* Reports configuration errors in the log, the metrics and the ConfigurationState. An error affects only the
  * invalid object; all other objects stay in use. */
-static void judge_config(struct control *c)
+static void validate_config(struct control *c)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         c->config_dirty = false;
-        mistakes_add(&b, MISTAKES_POOLS, c->feeds[POOLS].informer);
-        mistakes_add(&b, MISTAKES_ADS, c->feeds[ADS].informer);
-        mistakes_judge(&c->said, c->feeds[POOLS].informer, c->feeds[ADS].informer);
+        config_errors_format(&b, CONFIG_ERRORS_POOLS, c->informers[POOLS].informer);
+        config_errors_format(&b, CONFIG_ERRORS_L2ADVS, c->informers[L2ADVS].informer);
+        config_errors_check_l2advs(&c->logged_config_errors, c->informers[POOLS].informer, c->informers[L2ADVS].informer);
         series_set(c->loaded, 1);
         series_set(c->stale, b.len > 0);
         confstate_report(c->confstate, b.len > 0 ? CONFSTATE_INVALID : CONFSTATE_VALID, buf_str(&b));
@@ -240,37 +240,37 @@ static void judge_config(struct control *c)
 
 /* ---- passing objects to the view ---- */
 
-static int feed(struct control *c, enum source source, const struct object *old, const struct object *now)
+static int apply_to_view(struct control *c, enum control_resource resource, const struct object *old, const struct object *now)
 {
-        switch (source) {
+        switch (resource) {
         case SERVICES: return view_service(c->view, old, now);
-        case SLICES: return view_slice(c->view, old, now);
+        case ENDPOINTSLICES: return view_slice(c->view, old, now);
         case NODES: return view_node(c->view, old, now, uv_now(c->loop));
         case POOLS: return view_pool(c->view, old, now, uv_now(c->loop));
-        case ADS: return view_l2adv(c->view, old, now, uv_now(c->loop));
-        case N_SOURCES: break;
+        case L2ADVS: return view_l2adv(c->view, old, now, uv_now(c->loop));
+        case N_RESOURCES: break;
         }
         return 0;
 }
 
-static int feed_again(void *ctx, const struct object *o)
+static int replay_object(void *ctx, const struct object *o)
 {
-        const struct feed *f = ctx;
+        const struct control_informer *f = ctx;
 
-        return feed(f->c, f->source, o, o);
+        return apply_to_view(f->c, f->resource, o, o);
 }
 
-static void feed_all_again(struct control *c)
+static void replay_all_objects(struct control *c)
 {
-        c->refeed = false;
-        for (int i = 0; i < N_SOURCES; i++)
-                if (informer_each(c->feeds[i].informer, feed_again, &c->feeds[i]) < 0)
-                        c->refeed = true;
-        if (c->refeed)
-                no_memory(c);
+        c->needs_replay = false;
+        for (int i = 0; i < N_RESOURCES; i++)
+                if (informer_each(c->informers[i].informer, replay_object, &c->informers[i]) < 0)
+                        c->needs_replay = true;
+        if (c->needs_replay)
+                retry_after_oom(c);
 }
 
-static void learn_servers(struct control *c, const struct endpointslice_api_servers *s)
+static void update_api_server_endpoints(struct control *c, const struct endpointslice_api_servers *s)
 {
         if (s)
                 kube_set_fallback_servers(c->kube, s->ips, s->n, s->port);
@@ -278,85 +278,85 @@ static void learn_servers(struct control *c, const struct endpointslice_api_serv
 
 static void on_object(void *ctx, const struct object *old, const struct object *now)
 {
-        struct feed *f = ctx;
+        struct control_informer *f = ctx;
         struct control *c = f->c;
 
         if (c->closing)
                 return;
         series_add(c->updates, 1);
-        if (f->source == POOLS || f->source == ADS) {
-                mistakes_say(f->source == POOLS ? MISTAKES_POOLS : MISTAKES_ADS, old, now);
+        if (f->resource == POOLS || f->resource == L2ADVS) {
+                config_errors_log_change(f->resource == POOLS ? CONFIG_ERRORS_POOLS : CONFIG_ERRORS_L2ADVS, old, now);
                 c->config_dirty = true;
         }
-        if (f->source == SLICES && now)
-                learn_servers(c, endpointslice_of(now)->api_servers);
-        if (feed(c, f->source, old, now) < 0) {
-                c->refeed = true;
-                no_memory(c);
+        if (f->resource == ENDPOINTSLICES && now)
+                update_api_server_endpoints(c, endpointslice_of(now)->api_servers);
+        if (apply_to_view(c, f->resource, old, now) < 0) {
+                c->needs_replay = true;
+                retry_after_oom(c);
         }
-        arm(c);
+        arm_timer(c);
 }
 
-static void on_bad(void *ctx, const char *ns, const char *name, const char *words)
+static void on_decode_error(void *ctx, const char *ns, const char *name, const char *message)
 {
-        const struct feed *f = ctx;
+        const struct control_informer *f = ctx;
 
         series_add(f->c->update_errors, 1);
         log_warn("an object cannot be read and keeps its last state",
-                F_STR("resource", source_names[f->source]), F_STR("namespace", ns), F_STR("name", name),
-                F_STR("error", words));
+                F_STR("resource", resource_names[f->resource]), F_STR("namespace", ns), F_STR("name", name),
+                F_STR("error", message));
 }
 
 /* ---- batch processing ---- */
 
-static void begin_status(struct control *c)
+static void start_status_writer_if_ready(struct control *c)
 {
-        if (c->settled && c->pod_asked)
+        if (c->converged && c->pod_lookup_done)
                 l2status_begin(c->l2status);
 }
 
-static void settle(struct control *c)
+static void on_converged(struct control *c)
 {
         struct view_counts counts;
 
         view_count(c->view, &counts);
-        report_counts(&c->report, &counts);
-        if (counts.own_nodes == 0 && !c->no_node)
+        report_counts(&c->service_events, &counts);
+        if (counts.own_nodes == 0 && !c->missing_node_logged)
                 log_error("this node is no Node of the cluster, so nothing is announced from it",
                         F_STR("node", c->node), F_STR("mend", "--node-name must be the Node's name"));
-        c->no_node = counts.own_nodes == 0;
-        if (c->settled)
+        c->missing_node_logged = counts.own_nodes == 0;
+        if (c->converged)
                 return;
-        c->settled = true;
-        boot_settled(c->boot, c->view);
+        c->converged = true;
+        warm_start_on_converged(c->warm_start, c->view);
         log_info("synced with the API server",
-                F_UINT("services", informer_count(c->feeds[SERVICES].informer)),
+                F_UINT("services", informer_count(c->informers[SERVICES].informer)),
                 F_UINT("nodes", counts.nodes), F_UINT("addresses", counts.addresses),
                 F_UINT("announced", counts.announced), F_UINT("ms", uv_now(c->loop) - c->started_ms));
-        begin_status(c);
+        start_status_writer_if_ready(c);
 }
 
-static void turn(struct control *c)
+static void run_batch(struct control *c)
 {
         int r;
 
-        if (c->refeed)
-                feed_all_again(c);
+        if (c->needs_replay)
+                replay_all_objects(c);
         if (c->config_dirty)
-                judge_config(c);
-        if (c->restate) {
-                c->restate = false;
-                view_each_mine(c->view, state_again, c);
-                if (c->restate)
-                        no_memory(c);
+                validate_config(c);
+        if (c->needs_status_replay) {
+                c->needs_status_replay = false;
+                view_each_mine(c->view, replay_status, c);
+                if (c->needs_status_replay)
+                        retry_after_oom(c);
         }
-        r = view_run(c->view, uv_now(c->loop), TURN_BUDGET, on_change, c);
+        r = view_run(c->view, uv_now(c->loop), BATCH_BUDGET, on_view_change, c);
         if (view_desired_changed(c->view))
-                c->post_needed = true;
+                c->publish_needed = true;
         if (r < 0)
-                no_memory(c);
+                retry_after_oom(c);
         else if (r == 0)
-                settle(c);
+                on_converged(c);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -369,23 +369,23 @@ static void on_timer(uv_timer_t *t)
         if (c->retry_ms && now >= c->retry_ms)
                 c->retry_ms = 0;
         if (c->retry_ms == 0)
-                turn(c);
-        if (c->post_needed && !boot_is_on(c->boot) && now >= c->post_ms)
-                hand_over(c);
-        arm(c);
+                run_batch(c);
+        if (c->publish_needed && !warm_start_is_active(c->warm_start) && now >= c->next_publish_ms)
+                publish_desired(c);
+        arm_timer(c);
 }
 
 /* ---- API server availability ---- */
 
-static void remind(uv_timer_t *t)
+static void log_ongoing_outage(uv_timer_t *t)
 {
-        struct control *c = container_of(t, struct control, remind_timer);
+        struct control *c = container_of(t, struct control, outage_log_timer);
         CLEANUP(buf_fini) struct buf names = BUF_INIT;
 
-        for (int i = 0; i < N_SOURCES; i++)
-                if (c->feeds[i].failing)
-                        buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", source_names[i]);
-        if (c->n_failing > 0 && c->n_failing < N_SOURCES)
+        for (int i = 0; i < N_RESOURCES; i++)
+                if (c->informers[i].failing)
+                        buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", resource_names[i]);
+        if (c->n_failing > 0 && c->n_failing < N_RESOURCES)
                 log_warn("some of the API still cannot be read; what it said last counts",
                         F_STR("server", kube_server(c->kube)), F_STR("resource", buf_str(&names)),
                         F_UINT("seconds", (uv_now(c->loop) - c->failing_since_ms) / 1000));
@@ -395,92 +395,92 @@ static void remind(uv_timer_t *t)
                         F_UINT("seconds", (uv_now(c->loop) - c->failing_since_ms) / 1000));
 }
 
-static bool is_cut(const struct control *c)
+static bool is_api_unreachable(const struct control *c)
 {
-        for (int i = 0; i < N_SOURCES; i++)
-                if (c->feeds[i].cut)
+        for (int i = 0; i < N_RESOURCES; i++)
+                if (c->informers[i].unreachable)
                         return true;
         return false;
 }
 
-static void on_state(void *ctx, bool ok, int code, const char *words)
+static void on_informer_state(void *ctx, bool ok, int code, const char *message)
 {
-        struct feed *f = ctx;
+        struct control_informer *f = ctx;
         struct control *c = f->c;
         /* A denied or missing resource concerns this informer alone. Such an error may be reported after a
          * different failure. */
-        bool own = code == ERR_DENIED || code == ERR_MISSING, was_cut = is_cut(c);
+        bool resource_specific = code == ERR_DENIED || code == ERR_MISSING, was_unreachable = is_api_unreachable(c);
         unsigned before = c->n_failing;
 
         if (c->closing)
                 return;
         c->n_failing = before - f->failing + !ok;
         f->failing = !ok;
-        f->cut = !ok && !own && code != -EAGAIN;
+        f->unreachable = !ok && !resource_specific && code != -EAGAIN;
         if (before > 0 && c->n_failing == 0) {
-                (void)uv_timer_stop(&c->remind_timer);
+                (void)uv_timer_stop(&c->outage_log_timer);
                 log_info("the API server can be used again", F_STR("server", kube_server(c->kube)));
         } else if (before == 0 && c->n_failing > 0) {
                 c->failing_since_ms = uv_now(c->loop);
-                (void)uv_timer_start(&c->remind_timer, remind, REMIND_MS, REMIND_MS);
+                (void)uv_timer_start(&c->outage_log_timer, log_ongoing_outage, LOG_REPEAT_MS, LOG_REPEAT_MS);
         }
         /* Log a general outage once, rather than once for each resource. */
-        if (!ok && (before == 0 || own || (f->cut && !was_cut)))
+        if (!ok && (before == 0 || resource_specific || (f->unreachable && !was_unreachable)))
                 log_warn("the API server cannot be used; trying again", F_STR("server", kube_server(c->kube)),
-                        F_STR("resource", source_names[f->source]), F_STR("reason", words),
+                        F_STR("resource", resource_names[f->resource]), F_STR("reason", message),
                         F_STR("mend", kube_error_hint(code)), F_ERR(code));
 }
 
 /* Starts making decisions once all informers have synced and the memberlist members are known. */
-static void go_live(struct control *c)
+static void start_if_synced(struct control *c)
 {
-        if (c->live)
+        if (c->synced)
                 return;
-        for (int i = 0; i < N_SOURCES; i++)
-                if (!c->feeds[i].informer || !informer_is_synced(c->feeds[i].informer))
+        for (int i = 0; i < N_RESOURCES; i++)
+                if (!c->informers[i].informer || !informer_is_synced(c->informers[i].informer))
                         return;
-        if (!c->roster.known) {
+        if (!c->alive.known) {
                 c->on_synced(c->ctx);
                 return;
         }
-        c->live = true;
-        boot_synced(c->boot);
+        c->synced = true;
+        warm_start_on_synced(c->warm_start);
         c->config_dirty = true;
         /* Publish even an empty set, which tells the dataplane thread that all decisions have been made. */
-        c->post_needed = true;
-        arm(c);
+        c->publish_needed = true;
+        arm_timer(c);
 }
 
 static void on_synced(void *ctx)
 {
-        go_live(((struct feed *)ctx)->c);
+        start_if_synced(((struct control_informer *)ctx)->c);
 }
 
-bool control_is_ready(const struct control *c, struct buf *words)
+bool control_is_ready(const struct control *c, struct buf *message)
 {
         bool first = true;
 
-        if (!c->live) {
-                buf_adds(words, "waiting for the first list of");
-                for (int i = 0; i < N_SOURCES; i++) {
-                        if (informer_is_synced(c->feeds[i].informer))
+        if (!c->synced) {
+                buf_adds(message, "waiting for the first list of");
+                for (int i = 0; i < N_RESOURCES; i++) {
+                        if (informer_is_synced(c->informers[i].informer))
                                 continue;
-                        buf_addf(words, "%s %s", first ? "" : ",", source_names[i]);
+                        buf_addf(message, "%s %s", first ? "" : ",", resource_names[i]);
                         first = false;
                 }
-                if (!c->roster.known)
-                        buf_adds(words, first ? " other speakers" : ", other speakers");
-                if (boot_is_on(c->boot))
-                        buf_adds(words, "; announcing what this node did before its start");
+                if (!c->alive.known)
+                        buf_adds(message, first ? " other speakers" : ", other speakers");
+                if (warm_start_is_active(c->warm_start))
+                        buf_adds(message, "; announcing what this node did before its start");
         } else {
-                buf_adds(words, c->settled ? "synced" : "synced, deciding who announces what");
+                buf_adds(message, c->converged ? "synced" : "synced, deciding who announces what");
         }
         if (c->n_failing > 0)
-                buf_addf(words, "; the API server cannot be used for %llu s",
+                buf_addf(message, "; the API server cannot be used for %llu s",
                         (unsigned long long)((uv_now(c->loop) - c->failing_since_ms) / 1000));
-        if (c->refused)
-                buf_adds(words, "; no packet socket can be opened, so nothing is announced: see the log");
-        return c->settled && !c->refused;
+        if (c->no_packet_socket)
+                buf_adds(message, "; no packet socket can be opened, so nothing is announced: see the log");
+        return c->converged && !c->no_packet_socket;
 }
 
 static void on_uid(void *ctx, const char *uid)
@@ -493,70 +493,70 @@ static void on_uid(void *ctx, const char *uid)
                 l2status_set_owner(c->l2status, c->pod, uid);
                 confstate_set_owner(c->confstate, c->pod, uid);
         }
-        c->pod_asked = true;
-        begin_status(c);
+        c->pod_lookup_done = true;
+        start_status_writer_if_ready(c);
 }
 
 /* ---- events from the dataplane thread ---- */
 
-static void on_duty(struct control *c, const struct duty_event *ev)
+static void on_failover_event(struct control *c, const struct duty_event *ev)
 {
-        dutyreport_say(&c->dutyreport, c->view, ev);
+        dutyreport_say(&c->failover_events, c->view, ev);
         if (ev->type == DUTY_TAKEN && view_taken(c->view, &ev->ip) < 0)
-                no_memory(c);
+                retry_after_oom(c);
         /* For a Service, a blocked VIP is the same as a lost VIP. */
         if (ev->type == DUTY_LOST || ev->type == DUTY_PASSED || ev->state == DUTY_HOLD)
                 view_lost(c->view, &ev->ip, ev->node, ev->cause == DUTY_STRANGER);
-        arm(c);
+        arm_timer(c);
 }
 
 static void on_member(void *ctx, const char *node, const struct ip *ip, bool joined)
 {
         char text[IP_TEXT_MAX];
-        bool *moved = ctx;
+        bool *changed = ctx;
 
-        *moved = true;
+        *changed = true;
         log_info("node event - forcing sync", F_STR("node addr", ip_format(ip, text)),
                 F_STR("node name", node), F_STR("node event", joined ? "NodeJoin" : "NodeLeave"));
 }
 
 static void on_members(struct control *c, const struct wire_member *members, size_t n)
 {
-        bool moved = !c->roster.known;
-        uint64_t links = c->roster.links;
+        bool changed = !c->alive.known;
+        uint64_t links = c->alive.links_hash;
 
-        if (roster_set(&c->roster, members, n, on_member, &moved) < 0) {
-                no_memory(c); /* The next membership change retries the update. */
+        if (control_members_set(&c->alive, members, n, on_member, &changed) < 0) {
+                retry_after_oom(c); /* The next membership change retries the update. */
                 return;
         }
         /* In a small cluster every eligible node fits in the candidate list, so a link change concerns only
          * the dataplane thread and needs no new election. */
-        moved |= c->roster.links != links && c->roster.n > LINE_PLACES;
-        if (!moved)
+        changed |= c->alive.links_hash != links && c->alive.n > LINE_PLACES;
+        if (!changed)
                 return;
         view_members_changed(c->view);
-        go_live(c);
-        arm(c);
+        start_if_synced(c);
+        arm_timer(c);
 }
 
-void control_on_wire(struct control *c, const struct wire_event *ev)
+void control_on_dataplane_event(struct control *c, const struct wire_event *ev)
 {
         if (c->closing)
                 return;
-        selfreport_on_wire(c->selfreport, ev);
+        selfreport_on_wire(c->node_report, ev);
         switch (ev->type) {
         case WIRE_LINKS:
-                c->refused = voice_is_refused(ev->links, ev->n_links);
-                boot_on_links(c->boot, ev->links, ev->n_links);
+                c->no_packet_socket = voice_is_refused(ev->links, ev->n_links);
+                warm_start_on_links(c->warm_start, ev->links, ev->n_links);
                 if (view_links(c->view, ev->links, ev->n_links, uv_now(c->loop)) < 0)
-                        no_memory(c); /* The next link change retries the update. */
-                arm(c);
+                        retry_after_oom(c); /* The next link change retries the update. */
+                arm_timer(c);
                 break;
-        case WIRE_DUTY: on_duty(c, ev->duty); break;
+        case WIRE_DUTY: on_failover_event(c, ev->duty); break;
         case WIRE_MEMBERS: on_members(c, ev->members, ev->n_members); break;
-        case WIRE_SELF: dutyreport_wrong(&c->dutyreport, c->view, ev->self->wrong, ev->self->n_wrong); break;
+        case WIRE_SELF: dutyreport_wrong(&c->failover_events, c->view, ev->self->wrong, ev->self->n_wrong); break;
         case WIRE_LEFT: break; /* Handled by the caller of dataplane_leave(). */
-        case WIRE_ASKED: boot_on_asked(c->boot, ev->asked, ev->n_asked); break;
+        case WIRE_ASKED: warm_start_on_probe_results(c->warm_start, ev->asked, ev->n_asked); break;
         case WIRE_WARNING: log_warn("wire", F_STR("reason", ev->words)); break;
         }
 }
@@ -565,17 +565,17 @@ void control_on_wire(struct control *c, const struct wire_event *ev)
 
 static void control_free(struct control *c)
 {
-        mistakes_forget(&c->said);
+        config_errors_logged_free(&c->logged_config_errors);
         view_free(c->view);
-        roster_fini(&c->roster);
-        dutyreport_fini(&c->dutyreport);
+        control_members_fini(&c->alive);
+        dutyreport_fini(&c->failover_events);
         free(c->ns);
         free(c->node);
         free(c->pod);
         free(c);
 }
 
-static void one_less(struct control *c)
+static void release_ref(struct control *c)
 {
         void (*closed)(void *ctx) = c->closed;
         void *ctx = c->closed_ctx;
@@ -587,30 +587,30 @@ static void one_less(struct control *c)
                 closed(ctx);
 }
 
-static void on_part_closed(void *ctx)
+static void on_child_closed(void *ctx)
 {
-        one_less(ctx);
+        release_ref(ctx);
 }
 
 static void on_handle_closed(uv_handle_t *h)
 {
-        one_less(h->data);
+        release_ref(h->data);
 }
 
-void control_hurry(struct control *c)
+void control_flush_events(struct control *c)
 {
         if (c->events && !c->closing)
                 events_flush(c->events);
 }
 
-bool control_has_said(const struct control *c)
+bool control_events_flushed(const struct control *c)
 {
         return !c->events || events_is_idle(c->events);
 }
 
 void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
 {
-        uv_timer_t *timers[] = { &c->timer, &c->remind_timer };
+        uv_timer_t *timers[] = { &c->timer, &c->outage_log_timer };
 
         if (c->closing)
                 return;
@@ -618,60 +618,60 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
         c->closed = closed;
         c->closed_ctx = ctx;
         if (c->ownpod)
-                ownpod_close(c->ownpod, on_part_closed, c);
-        for (int i = 0; i < N_SOURCES; i++)
-                if (c->feeds[i].informer)
-                        informer_close(c->feeds[i].informer, on_part_closed, c);
+                ownpod_close(c->ownpod, on_child_closed, c);
+        for (int i = 0; i < N_RESOURCES; i++)
+                if (c->informers[i].informer)
+                        informer_close(c->informers[i].informer, on_child_closed, c);
         if (c->peers)
-                peers_close(c->peers, on_part_closed, c);
-        if (c->boot)
-                boot_close(c->boot, on_part_closed, c);
+                peers_close(c->peers, on_child_closed, c);
+        if (c->warm_start)
+                warm_start_close(c->warm_start, on_child_closed, c);
         if (c->events)
-                events_close(c->events, on_part_closed, c);
+                events_close(c->events, on_child_closed, c);
         if (c->l2status)
-                l2status_close(c->l2status, on_part_closed, c);
-        if (c->selfreport)
-                selfreport_close(c->selfreport, on_part_closed, c);
+                l2status_close(c->l2status, on_child_closed, c);
+        if (c->node_report)
+                selfreport_close(c->node_report, on_child_closed, c);
         if (c->confstate)
-                confstate_close(c->confstate, on_part_closed, c);
+                confstate_close(c->confstate, on_child_closed, c);
         for (size_t i = 0; i < ARRAY_LEN(timers); i++)
                 uv_close((uv_handle_t *)timers[i], on_handle_closed);
 }
 
-static int open_feeds(struct control *c)
+static int open_informers(struct control *c)
 {
         static const struct {
                 const char *group, *version;
                 bool own_ns;
                 object_decode_fn decode;
-        } kinds[N_SOURCES] = {
+        } kinds[N_RESOURCES] = {
                 [SERVICES] = { "", "v1", false, service_decode_announced },
-                [SLICES] = { "discovery.k8s.io", "v1", false, endpointslice_decode },
+                [ENDPOINTSLICES] = { "discovery.k8s.io", "v1", false, endpointslice_decode },
                 [NODES] = { "", "v1", false, node_decode },
                 [POOLS] = { "metallb.io", "v1beta1", true, pool_decode },
-                [ADS] = { "metallb.io", "v1beta1", true, l2adv_decode },
+                [L2ADVS] = { "metallb.io", "v1beta1", true, l2adv_decode },
         };
 
-        for (int i = 0; i < N_SOURCES; i++) {
+        for (int i = 0; i < N_RESOURCES; i++) {
                 CLEANUP(buf_fini) struct buf path = BUF_INIT;
-                struct feed *f = &c->feeds[i];
+                struct control_informer *f = &c->informers[i];
                 int r;
 
                 f->c = c;
-                f->source = (enum source)i;
+                f->resource = (enum control_resource)i;
                 kube_path(&path, kinds[i].group, kinds[i].version, kinds[i].own_ns ? c->ns : NULL,
-                        source_names[i], NULL, NULL);
+                        resource_names[i], NULL, NULL);
                 if (!buf_ok(&path))
                         return -ENOMEM;
                 r = informer_new(&f->informer, c->kube,
                         &(struct informer_conf){ .path = buf_str(&path),
-                                .resource = source_names[i],
+                                .resource = resource_names[i],
                                 .decode = kinds[i].decode,
                                 .on_change = on_object,
                                 .on_synced = on_synced,
-                                .on_state = on_state,
+                                .on_state = on_informer_state,
                                 .debounce_denials = true,
-                                .on_bad_object = on_bad,
+                                .on_bad_object = on_decode_error,
                                 .ctx = f });
                 if (r < 0)
                         return r;
@@ -680,7 +680,7 @@ static int open_feeds(struct control *c)
         return 0;
 }
 
-static size_t others(void *ctx, struct ip *ips, size_t max)
+static size_t get_inactive_vips(void *ctx, struct ip *ips, size_t max)
 {
         return view_others(((const struct control *)ctx)->view, ips, max);
 }
@@ -699,7 +699,7 @@ static int open_writers(struct control *c, const struct control_conf *conf)
         if (r < 0)
                 return r;
         c->n_open++;
-        c->report.events = c->dutyreport.events = c->events;
+        c->service_events.events = c->failover_events.events = c->events;
         r = l2status_new(&c->l2status,
                 &(struct l2status_conf){ .kube = c->kube,
                         .ns = c->ns,
@@ -715,19 +715,19 @@ static int open_writers(struct control *c, const struct control_conf *conf)
         if (r < 0)
                 return r;
         c->n_open++;
-        r = selfreport_new(&c->selfreport,
+        r = selfreport_new(&c->node_report,
                 &(struct selfreport_conf){ .loop = c->loop,
-                        .ring = c->ring,
+                        .ring = c->use_memberlist,
                         .all_nodes = conf->ignore_exclude,
                         .write = write_report,
-                        .others = others,
+                        .others = get_inactive_vips,
                         .reg = conf->reg,
                         .ctx = c });
         if (r < 0)
                 return r;
         c->n_open++;
-        c->pod_asked = c->pod[0] == '\0';
-        if (c->pod_asked)
+        c->pod_lookup_done = c->pod[0] == '\0';
+        if (c->pod_lookup_done)
                 return 0;
         r = ownpod_new(&c->ownpod,
                 &(struct ownpod_conf){
@@ -762,27 +762,27 @@ static void open_metrics(struct control *c, struct metrics *reg)
 
                 *at = metrics_series(f, (const char *const[]){ NULL });
         }
-        report_init(&c->report, c->node, reg);
-        dutyreport_init(&c->dutyreport, c->node, reg);
+        report_init(&c->service_events, c->node, reg);
+        dutyreport_init(&c->failover_events, c->node, reg);
 }
 
-static void write_mine(void *ctx, const struct view_mine *m)
+static void save_vip(void *ctx, const struct view_mine *m)
 {
-        saved_add(ctx, &m->ip, m->interfaces, m->n_interfaces, m->ns, m->name);
+        state_file_add(ctx, &m->ip, m->interfaces, m->n_interfaces, m->ns, m->name);
 }
 
-static void write_all_mine(void *ctx, struct saved_writer *w)
+static void save_active_vips(void *ctx, struct state_file_writer *w)
 {
         const struct control *c = ctx;
 
-        view_each_mine(c->view, write_mine, w);
+        view_each_mine(c->view, save_vip, w);
 }
 
-static void post_saved(void *ctx, struct desired *d)
+static void publish_saved(void *ctx, struct desired *d)
 {
         struct control *c = ctx;
 
-        c->post(c->ctx, d);
+        c->publish(c->ctx, d);
 }
 
 static void on_peers(void *ctx, const struct ip *ips, size_t n)
@@ -796,29 +796,29 @@ static int open_peers(struct control *c, const struct control_conf *conf)
 {
         int r;
 
-        if (!c->ring)
+        if (!c->use_memberlist)
                 return 0;
         r = peers_new(&c->peers,
                 &(struct peers_conf){ .kube = c->kube,
                         .ns = c->ns,
                         .labels = conf->ml_labels,
-                        .family = conf->ring_family,
+                        .family = conf->memberlist_family,
                         .on_peers = on_peers,
                         .ctx = c });
         c->n_open += c->peers != NULL;
         return r;
 }
 
-static int open_boot(struct control *c, const struct control_conf *conf)
+static int open_warm_start(struct control *c, const struct control_conf *conf)
 {
-        int r = boot_new(&c->boot,
-                &(struct boot_conf){ .loop = c->loop,
-                        .path = conf->saved_path,
+        int r = warm_start_new(&c->warm_start,
+                &(struct warm_start_conf){ .loop = c->loop,
+                        .path = conf->state_file_path,
                         .node = c->node,
                         .reg = conf->reg,
-                        .announced = c->report.announced,
-                        .post = post_saved,
-                        .write = write_all_mine,
+                        .announced = c->service_events.announced,
+                        .publish = publish_saved,
+                        .write = save_active_vips,
                         .ctx = c });
 
         c->n_open += r == 0;
@@ -835,13 +835,13 @@ int control_new(struct control **ret, const struct control_conf *conf)
                 return -ENOMEM;
         c->kube = conf->kube;
         c->loop = kube_loop(conf->kube);
-        c->post = conf->post;
+        c->publish = conf->publish;
         c->on_peers = conf->on_peers;
         c->on_synced = conf->on_synced;
         c->ctx = conf->ctx;
-        c->ring = conf->ring;
-        c->roster.known = !conf->ring;
-        c->members = (struct members){ roster_has, &c->roster };
+        c->use_memberlist = conf->use_memberlist;
+        c->alive.known = !conf->use_memberlist;
+        c->members = (struct members){ control_members_has, &c->alive };
         c->ns = strdup(conf->ns);
         c->node = strdup(conf->node);
         c->pod = strdup(conf->pod);
@@ -850,28 +850,28 @@ int control_new(struct control **ret, const struct control_conf *conf)
                         &(struct view_conf){ .node = conf->node,
                                 .lb_class = conf->lb_class,
                                 .ignore_exclude = conf->ignore_exclude,
-                                .hold_ms = conf->hold_ms,
-                                .lines = conf->ring,
-                                .members = conf->ring ? &c->members : conf->members,
-                                .able = conf->ring ? roster_able : NULL,
-                                .able_ctx = &c->roster });
+                                .hold_ms = conf->grace_ms,
+                                .lines = conf->use_memberlist,
+                                .members = conf->use_memberlist ? &c->members : conf->members,
+                                .able = conf->use_memberlist ? control_members_reachability : NULL,
+                                .able_ctx = &c->alive });
         if (r < 0) {
                 control_free(c);
                 return r;
         }
         c->started_ms = uv_now(c->loop);
         (void)uv_timer_init(c->loop, &c->timer); /* Never fails. */
-        (void)uv_timer_init(c->loop, &c->remind_timer);
-        c->timer.data = c->remind_timer.data = c;
+        (void)uv_timer_init(c->loop, &c->outage_log_timer);
+        c->timer.data = c->outage_log_timer.data = c;
         c->n_open = 2;
         *ret = c;
         open_metrics(c, conf->reg);
-        r = open_boot(c, conf);
+        r = open_warm_start(c, conf);
         if (r == 0)
                 r = open_peers(c, conf);
         if (r == 0)
                 r = open_writers(c, conf);
         if (r < 0)
                 return r;
-        return open_feeds(c);
+        return open_informers(c);
 }

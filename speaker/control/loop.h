@@ -27,22 +27,22 @@ struct control_conf { /* Copied by control_new(), including the strings. */
         const char *pod; /* Name of this speaker's Pod; "" if unknown. */
         const char *lb_class;
         bool ignore_exclude;
-        uint32_t hold_ms; /* See view_conf.grace_ms. */
-        const char *saved_path; /* See warm_start_conf.path. */
+        uint32_t grace_ms; /* See view_conf.grace_ms. */
+        const char *state_file_path; /* See warm_start_conf.path. */
         /* The nodes that count as alive. Borrowed; unused when memberlist is enabled. */
         const struct members *members;
         /* Memberlist is enabled: the dataplane thread reports which nodes are alive (DATAPLANE_MEMBERS) and
          * which VIPs this node answers for (DATAPLANE_FAILOVER). */
-        bool ring;
+        bool use_memberlist;
         const char *ml_labels; /* Label selector of the speaker Pods; used only with memberlist. */
-        enum ip_family ring_family;
+        enum ip_family memberlist_family;
         /* Receives the IP addresses of the speaker Pods, to be passed to dataplane_set_peers(). */
         void (*on_peers)(void *ctx, const struct ip *ips, size_t n);
         /* Called with memberlist when all informers have synced and only the member list is still missing.
          * The callback should call dataplane_join(). */
         void (*on_synced)(void *ctx);
         /* Takes ownership of a sealed desired set, to be passed to dataplane_publish(). */
-        void (*post)(void *ctx, struct desired *d);
+        void (*publish)(void *ctx, struct desired *d);
         void *ctx;
 };
 
@@ -50,15 +50,15 @@ struct control_conf { /* Copied by control_new(), including the strings. */
  * control_close(). */
 int control_new(struct control **ret, const struct control_conf *conf) MUST_CHECK;
 /* Writes delayed Kubernetes events now. Called at shutdown. */
-void control_hurry(struct control *c);
+void control_flush_events(struct control *c);
 /* True if no Kubernetes event is waiting to be written, or if the API server is not responding. */
-bool control_has_said(const struct control *c);
+bool control_events_flushed(const struct control *c);
 /* Must be called before kube_close(). */
 void control_close(struct control *c, void (*closed)(void *ctx), void *ctx);
 
 /* Handles an event from the dataplane thread. */
-void control_on_wire(struct control *c, const struct wire_event *ev);
+void control_on_dataplane_event(struct control *c, const struct wire_event *ev);
 
 /* True once decisions are based on a complete view of the cluster. Always appends a description of the
  * current state to @message. */
-bool control_is_ready(const struct control *c, struct buf *words);
+bool control_is_ready(const struct control *c, struct buf *message);

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-void roster_fini(struct roster *r)
+void control_members_fini(struct control_members *r)
 {
         for (size_t i = 0; i < r->n; i++) {
                 free(r->names[i]);
@@ -15,7 +15,7 @@ void roster_fini(struct roster *r)
         free(r->names);
         free(r->ips);
         free(r->metas);
-        *r = (struct roster){ .known = r->known };
+        *r = (struct control_members){ .known = r->known };
 }
 
 static int by_name(const void *a, const void *b)
@@ -26,7 +26,7 @@ static int by_name(const void *a, const void *b)
         return strcmp(x->name, y->name);
 }
 
-static int fill(struct roster *r, const struct wire_member **sorted, size_t n)
+static int copy_members(struct control_members *r, const struct wire_member **sorted, size_t n)
 {
         r->names = calloc(n + 1, sizeof(*r->names));
         r->ips = calloc(n + 1, sizeof(*r->ips));
@@ -40,12 +40,12 @@ static int fill(struct roster *r, const struct wire_member **sorted, size_t n)
                 if (!r->names[i] || !r->metas[i])
                         return -ENOMEM;
                 r->ips[i] = sorted[i]->ip;
-                r->links = r->links * 31 + meta_links_hash(sorted[i]->meta, sorted[i]->n_meta);
+                r->links_hash = r->links_hash * 31 + meta_links_hash(sorted[i]->meta, sorted[i]->n_meta);
         }
         return 0;
 }
 
-static void compare(const struct roster *old, const struct roster *now,
+static void notify_changes(const struct control_members *old, const struct control_members *now,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined), void *ctx)
 {
         size_t a = 0, b = 0;
@@ -62,11 +62,11 @@ static void compare(const struct roster *old, const struct roster *now,
         }
 }
 
-int roster_set(struct roster *r, const struct wire_member *members, size_t n,
+int control_members_set(struct control_members *r, const struct wire_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined), void *ctx)
 {
         CLEANUP(freep) const struct wire_member **sorted = calloc(n + 1, sizeof(*sorted));
-        struct roster next = { .known = true };
+        struct control_members next = { .known = true };
         size_t alive = 0;
 
         if (!sorted)
@@ -75,12 +75,12 @@ int roster_set(struct roster *r, const struct wire_member *members, size_t n,
                 if (members[i].alive)
                         sorted[alive++] = &members[i];
         qsort(sorted, alive, sizeof(*sorted), by_name);
-        if (fill(&next, sorted, alive) < 0) {
-                roster_fini(&next);
+        if (copy_members(&next, sorted, alive) < 0) {
+                control_members_fini(&next);
                 return -ENOMEM;
         }
-        compare(r, &next, on_change, ctx);
-        roster_fini(r);
+        notify_changes(r, &next, on_change, ctx);
+        control_members_fini(r);
         *r = next;
         return 0;
 }
@@ -90,20 +90,20 @@ static int by_text(const void *a, const void *b)
         return strcmp(a, *(const char *const *)b);
 }
 
-static char **find(const struct roster *r, const char *node)
+static char **find(const struct control_members *r, const char *node)
 {
         return r->n > 0 ? bsearch(node, r->names, r->n, sizeof(r->names[0]), by_text) : NULL;
 }
 
-bool roster_has(void *roster, const char *node)
+bool control_members_has(void *members, const char *node)
 {
-        return find(roster, node) != NULL;
+        return find(members, node) != NULL;
 }
 
-enum meta_able roster_able(
-        void *roster, const char *node, const struct ip *ip, const char *const *interfaces, size_t n)
+enum meta_able control_members_reachability(
+        void *members, const char *node, const struct ip *ip, const char *const *interfaces, size_t n)
 {
-        const struct roster *r = roster;
+        const struct control_members *r = members;
         char **at = find(r, node);
 
         return at ? meta_heard(r->metas[at - r->names], ip, interfaces, n) : META_ABLE;

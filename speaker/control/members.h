@@ -6,26 +6,26 @@
 #include "speaker/dataplane/thread.h"
 #include "speaker/failover/node_meta.h"
 
-struct roster {
+struct control_members {
         char **names; /* Node names of the alive members, sorted; owned. */
         struct ip *ips; /* IP address of each member, parallel to names. */
         struct meta **metas; /* Node metadata of each member, parallel to names; owned. */
         /* Hash of the links of all members; changes when any member advertises different links. */
-        uint64_t links;
+        uint64_t links_hash;
         size_t n;
         bool known; /* The memberlist cluster has been joined, or memberlist is disabled. */
 };
 
-void roster_fini(struct roster *r);
+void control_members_fini(struct control_members *r);
 /* Replaces the member list. Calls @on_change for each member that joined or left, before the new list takes
  * effect. Returns 0, or -ENOMEM with the list unchanged. */
-int roster_set(struct roster *r, const struct wire_member *members, size_t n,
+int control_members_set(struct control_members *r, const struct wire_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined),
         void *ctx) MUST_CHECK;
 /* True if @node is alive. Has the signature of the callback in struct members. */
-bool roster_has(void *roster, const char *node);
+bool control_members_has(void *members, const char *node);
 /* Returns how well @node can announce @ip. Has the signature of view_conf.reachability. A node that is
  * unknown or advertises no links counts as reachable. A dampened link (a link that has just recovered) counts
  * as up. */
-enum meta_able roster_able(
-        void *roster, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);
+enum meta_able control_members_reachability(
+        void *members, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);

@@ -10,9 +10,9 @@
 #include "common/kube/informer.h"
 #include "common/runtime/log.h"
 
-#define GATHER_MS 20 /* Changes within this time are reported in one callback. */
+#define DEBOUNCE_MS 20 /* Changes within this time are reported in one callback. */
 /* Longest retry interval, and so the longest time until a newly granted RBAC permission is noticed. */
-#define RETRY_MS 30000
+#define RETRY_MAX_MS 30000
 
 struct peers {
         struct peers_conf conf;
@@ -36,15 +36,15 @@ static const struct ip *address_of(const struct peers *p, const struct object *o
         return NULL;
 }
 
-struct list {
+struct peer_ip_list {
         const struct peers *p;
         struct ip *ips;
         size_t n;
 };
 
-static int add(void *ctx, const struct object *o)
+static int add_pod_ip(void *ctx, const struct object *o)
 {
-        struct list *l = ctx;
+        struct peer_ip_list *l = ctx;
         const struct ip *ip = address_of(l->p, o);
 
         if (ip)
@@ -52,26 +52,26 @@ static int add(void *ctx, const struct object *o)
         return 0;
 }
 
-static void soon(struct peers *p, uint64_t ms);
+static void schedule_notify(struct peers *p, uint64_t ms);
 
 static void on_timer(uv_timer_t *t)
 {
         struct peers *p = container_of(t, struct peers, timer);
-        struct list l = { .p = p };
+        struct peer_ip_list l = { .p = p };
 
         if (p->closing || !informer_is_synced(p->informer))
                 return;
         l.ips = calloc(informer_count(p->informer) + 1, sizeof(*l.ips));
         if (!l.ips) {
-                soon(p, 1000);
+                schedule_notify(p, 1000);
                 return;
         }
-        (void)informer_each(p->informer, add, &l); /* add_pod_ip() never fails. */
+        (void)informer_each(p->informer, add_pod_ip, &l); /* add_pod_ip() never fails. */
         p->conf.on_peers(p->conf.ctx, l.ips, l.n);
         free(l.ips);
 }
 
-static void soon(struct peers *p, uint64_t ms)
+static void schedule_notify(struct peers *p, uint64_t ms)
 {
         if (!p->closing && !uv_is_active((uv_handle_t *)&p->timer))
                 (void)uv_timer_start(&p->timer, on_timer, ms, 0);
@@ -81,17 +81,17 @@ static void on_change(void *ctx, const struct object *old, const struct object *
 {
         (void)old;
         (void)now;
-        soon(ctx, GATHER_MS);
+        schedule_notify(ctx, DEBOUNCE_MS);
 }
 
 static void on_synced(void *ctx)
 {
-        soon(ctx, 0);
+        schedule_notify(ctx, 0);
 }
 
 /* Warns about missing RBAC permissions. MetalLB's own roles allow speakers to list Pods but not to watch
  * them. */
-static void on_state(void *ctx, bool ok UNUSED, int code, const char *words UNUSED)
+static void on_state(void *ctx, bool ok UNUSED, int code, const char *message UNUSED)
 {
         const struct peers *p = ctx;
 
@@ -106,7 +106,7 @@ static void on_state(void *ctx, bool ok UNUSED, int code, const char *words UNUS
                         F_STR("op", "memberDiscovery"), F_STR("mend", kube_error_hint(ERR_DENIED)));
 }
 
-static void one_less(struct peers *p)
+static void release_ref(struct peers *p)
 {
         void (*closed)(void *ctx) = p->closed;
         void *ctx = p->closed_ctx;
@@ -120,12 +120,12 @@ static void one_less(struct peers *p)
 
 static void on_informer_closed(void *ctx)
 {
-        one_less(ctx);
+        release_ref(ctx);
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        one_less(h->data);
+        release_ref(h->data);
 }
 
 void peers_close(struct peers *p, void (*closed)(void *ctx), void *ctx)
@@ -146,7 +146,7 @@ int peers_new(struct peers **ret, const struct peers_conf *conf)
         struct peers *p = calloc(1, sizeof(*p));
         struct informer_conf informer = { .resource = "pods",
                 .decode = pod_decode,
-                .retry_cap_ms = RETRY_MS,
+                .retry_cap_ms = RETRY_MAX_MS,
                 .on_change = on_change,
                 .on_synced = on_synced,
                 .on_state = on_state,

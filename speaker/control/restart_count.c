@@ -15,7 +15,7 @@
 #define TEXT_MAX   80
 #define STARTS_MAX 1000
 
-unsigned ringlives_next(const char *text, uint64_t now_s)
+unsigned restart_count_next(const char *text, uint64_t now_s)
 {
         uint64_t last_s;
         unsigned starts;
@@ -24,18 +24,18 @@ unsigned ringlives_next(const char *text, uint64_t now_s)
         if (!text || sscanf(text, FORMAT_IN, &starts, &last_s, &end) != 3 || end != '\n' || starts == 0)
                 return 1;
         /* A clock that was set back also resets the count. */
-        if (now_s < last_s || now_s - last_s >= RINGLIVES_REST_S)
+        if (now_s < last_s || now_s - last_s >= RESTART_COUNT_RESET_S)
                 return 2;
         return MIN(starts, STARTS_MAX - 1u) + 1;
 }
 
-uint32_t ringlives_delay(unsigned starts, uint32_t failback_ms)
+uint32_t restart_count_delay(unsigned starts, uint32_t failback_ms)
 {
         uint32_t ms = failback_ms;
 
-        for (unsigned i = 2; i < starts && ms < RINGLIVES_MAX_MS; i++)
+        for (unsigned i = 2; i < starts && ms < RESTART_COUNT_MAX_DELAY_MS; i++)
                 ms *= 2;
-        return failback_ms == 0 ? 0 : MIN(ms, MAX(failback_ms, RINGLIVES_MAX_MS));
+        return failback_ms == 0 ? 0 : MIN(ms, MAX(failback_ms, RESTART_COUNT_MAX_DELAY_MS));
 }
 
 static const char *read_text(const char *path, char text[static TEXT_MAX])
@@ -64,18 +64,18 @@ static void write_text(const char *path, const char *text)
         (void)close(fd);
 }
 
-unsigned ringlives_count(const char *announced, uint64_t now_s)
+unsigned restart_count_record(const char *state_file_path, uint64_t now_s)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         char text[TEXT_MAX];
         unsigned starts;
 
-        if (announced[0] == '\0')
+        if (state_file_path[0] == '\0')
                 return 1;
-        buf_addf(&path, "%s.starts", announced);
+        buf_addf(&path, "%s.starts", state_file_path);
         if (!buf_ok(&path))
                 return 1;
-        starts = ringlives_next(read_text(buf_str(&path), text), now_s);
+        starts = restart_count_next(read_text(buf_str(&path), text), now_s);
         (void)snprintf(text, sizeof(text), FORMAT, starts, now_s);
         write_text(buf_str(&path), text);
         return starts;

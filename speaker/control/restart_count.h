@@ -11,15 +11,15 @@
  * start. If the file is missing, invalid or not writable, the configured failback delay applies unchanged. */
 #include "common/base/base.h"
 
-#define RINGLIVES_REST_S 600 /* The count is reset after this many seconds without a restart. */
-#define RINGLIVES_MAX_MS 300000u
+#define RESTART_COUNT_RESET_S 600 /* The count is reset after this many seconds without a restart. */
+#define RESTART_COUNT_MAX_DELAY_MS 300000u
 
 /* Returns the number of consecutive starts, including a start at @now_s (Unix time). @text is the content of
  * the file, or NULL for the very first start. */
-unsigned ringlives_next(const char *text, uint64_t now_s);
+unsigned restart_count_next(const char *text, uint64_t now_s);
 /* Returns the failback delay for the given number of consecutive starts. The first start is not a restart and
  * a single restart is tolerated, so the delay doubles from the third start on. */
-uint32_t ringlives_delay(unsigned starts, uint32_t failback_ms);
+uint32_t restart_count_delay(unsigned starts, uint32_t failback_ms);
 /* Records a start in the file "<state_file_path>.starts" and returns the number of consecutive starts. If the
  * path is "", nothing is stored. */
-unsigned ringlives_count(const char *announced, uint64_t now_s);
+unsigned restart_count_record(const char *state_file_path, uint64_t now_s);

@@ -11,10 +11,10 @@
 #define MAGIC      "metallb-speaker-announces "
 #define VERSION_1  "1\n"
 #define END        "end "
-#define NAME_MAX_  15 /* Longest interface name: IFNAMSIZ minus the terminator. */
+#define IFNAME_MAX  15 /* Longest interface name: IFNAMSIZ minus the terminator. */
 #define SUM_DIGITS 8
 
-struct word {
+struct state_file_span {
         const char *p;
         size_t len;
 };
@@ -37,7 +37,7 @@ static uint32_t crc32_of(const char *p, size_t len)
 }
 
 /* True for a non-empty string without spaces or control characters. */
-static bool is_word(const char *p, size_t len)
+static bool is_token(const char *p, size_t len)
 {
         for (size_t i = 0; i < len; i++)
                 if ((unsigned char)p[i] <= ' ' || p[i] == 0x7f)
@@ -48,29 +48,29 @@ static bool is_word(const char *p, size_t len)
 /* True if the kernel would accept the string as an interface name. */
 static bool is_interface(const char *p, size_t len)
 {
-        return is_word(p, len) && len <= NAME_MAX_ && !memchr(p, '/', len) && !memchr(p, ':', len);
+        return is_token(p, len) && len <= IFNAME_MAX && !memchr(p, '/', len) && !memchr(p, ':', len);
 }
 
 static bool is_service(const char *p, size_t len)
 {
         const char *slash = memchr(p, '/', len);
 
-        return is_word(p, len) && slash && slash > p && slash < p + len - 1 &&
+        return is_token(p, len) && slash && slash > p && slash < p + len - 1 &&
                 !memchr(slash + 1, '/', len - (size_t)(slash + 1 - p));
 }
 
 /* ---- writer ---- */
 
-void saved_begin(struct saved_writer *w, const char *node)
+void state_file_begin(struct state_file_writer *w, const char *node)
 {
         buf_reset(&w->out);
-        w->out.max = SAVED_BYTES_MAX;
+        w->out.max = STATE_FILE_BYTES_MAX;
         w->n = 0;
         w->last = (struct ip){ .family = IP_NONE };
         buf_addf(&w->out, MAGIC VERSION_1 "node %s", node);
 }
 
-static bool any_fits(const char *const *interfaces, size_t n)
+static bool has_valid_interface(const char *const *interfaces, size_t n)
 {
         for (size_t i = 0; i < n; i++)
                 if (is_interface(interfaces[i], strlen(interfaces[i])))
@@ -78,12 +78,12 @@ static bool any_fits(const char *const *interfaces, size_t n)
         return n == 0;
 }
 
-void saved_add(struct saved_writer *w, const struct ip *ip, const char *const *interfaces, size_t n,
+void state_file_add(struct state_file_writer *w, const struct ip *ip, const char *const *interfaces, size_t n,
         const char *ns, const char *name)
 {
         char text[IP_TEXT_MAX];
 
-        if (!any_fits(interfaces, n))
+        if (!has_valid_interface(interfaces, n))
                 return;
         if (!ip_equal(ip, &w->last)) {
                 w->last = *ip;
@@ -96,7 +96,7 @@ void saved_add(struct saved_writer *w, const struct ip *ip, const char *const *i
         buf_addf(&w->out, " %s/%s", ns, name);
 }
 
-void saved_end(struct saved_writer *w)
+void state_file_end(struct state_file_writer *w)
 {
         uint32_t sum;
 
@@ -108,45 +108,45 @@ void saved_end(struct saved_writer *w)
 
 /* ---- parser ---- */
 
-struct reader {
+struct state_file_reader {
         const char *p, *end; /* The unread text between the version line and the "end" line. */
-        struct saved *s;
+        struct state_file *s;
 };
 
 /* Reads the next line, without its newline. Returns false if no line is left. */
-static bool next_line(struct reader *r, struct word *ret)
+static bool next_line(struct state_file_reader *r, struct state_file_span *ret)
 {
         const char *end = memchr(r->p, '\n', (size_t)(r->end - r->p));
 
         if (!end)
                 return false;
-        *ret = (struct word){ r->p, (size_t)(end - r->p) };
+        *ret = (struct state_file_span){ r->p, (size_t)(end - r->p) };
         r->p = end + 1;
         return true;
 }
 
 /* Removes the next token from @line and stores it in @ret. The token may be empty. Returns false if no token
  * is left. */
-static bool next_word(struct word *line, struct word *ret)
+static bool next_token(struct state_file_span *line, struct state_file_span *ret)
 {
-        const char *blank;
+        const char *space;
 
         if (!line->p)
                 return false;
-        blank = memchr(line->p, ' ', line->len);
-        *ret = (struct word){ line->p, blank ? (size_t)(blank - line->p) : line->len };
-        line->len -= blank ? ret->len + 1 : ret->len;
-        line->p = blank ? blank + 1 : NULL;
+        space = memchr(line->p, ' ', line->len);
+        *ret = (struct state_file_span){ line->p, space ? (size_t)(space - line->p) : line->len };
+        line->len -= space ? ret->len + 1 : ret->len;
+        line->p = space ? space + 1 : NULL;
         return true;
 }
 
 /* Counts the interface names and the Services that follow them in @line. At least one Service is required. */
-static int count_words(struct word line, size_t *ret_interfaces, size_t *ret_services)
+static int count_tokens(struct state_file_span line, size_t *ret_interfaces, size_t *ret_services)
 {
-        struct word w;
+        struct state_file_span w;
 
         *ret_interfaces = *ret_services = 0;
-        while (next_word(&line, &w)) {
+        while (next_token(&line, &w)) {
                 if (*ret_services == 0 && is_interface(w.p, w.len))
                         ++*ret_interfaces;
                 else if (is_service(w.p, w.len))
@@ -157,45 +157,45 @@ static int count_words(struct word line, size_t *ret_interfaces, size_t *ret_ser
         return *ret_services > 0 ? 0 : ERR_MALFORMED;
 }
 
-static const char **take_words(struct arena *a, struct word *line, size_t n)
+static const char **copy_tokens(struct arena *a, struct state_file_span *line, size_t n)
 {
         const char **v = arena_calloc(a, n, sizeof(*v));
-        struct word w;
+        struct state_file_span w;
 
-        for (size_t i = 0; v && i < n && next_word(line, &w); i++)
+        for (size_t i = 0; v && i < n && next_token(line, &w); i++)
                 v[i] = arena_dup_n(a, w.p, w.len);
         return v;
 }
 
-static int read_vip(struct reader *r, struct saved_vip *v)
+static int read_vip(struct state_file_reader *r, struct state_file_vip *v)
 {
-        struct word line, w;
+        struct state_file_span line, w;
         int e;
 
-        if (!next_line(r, &line) || !next_word(&line, &w) || ip_parse_n(&v->ip, w.p, w.len) < 0)
+        if (!next_line(r, &line) || !next_token(&line, &w) || ip_parse_n(&v->ip, w.p, w.len) < 0)
                 return ERR_MALFORMED;
-        e = count_words(line, &v->n_interfaces, &v->n_services);
+        e = count_tokens(line, &v->n_interfaces, &v->n_services);
         if (e < 0)
                 return e;
-        v->interfaces = take_words(r->s->arena, &line, v->n_interfaces);
-        v->services = take_words(r->s->arena, &line, v->n_services);
+        v->interfaces = copy_tokens(r->s->arena, &line, v->n_interfaces);
+        v->services = copy_tokens(r->s->arena, &line, v->n_services);
         return arena_ok(r->s->arena) ? 0 : -ENOMEM;
 }
 
 static int by_ip(const void *a, const void *b)
 {
-        const struct saved_vip *x = a, *y = b;
+        const struct state_file_vip *x = a, *y = b;
 
         return ip_cmp(&x->ip, &y->ip);
 }
 
-static int read_all(struct reader *r, size_t n_vips)
+static int read_all(struct state_file_reader *r, size_t n_vips)
 {
-        struct word line, w;
+        struct state_file_span line, w;
         int e;
 
-        if (!next_line(r, &line) || !next_word(&line, &w) || w.len != 4 || memcmp(w.p, "node", 4) != 0 ||
-                !is_word(line.p ? line.p : "", line.p ? line.len : 0))
+        if (!next_line(r, &line) || !next_token(&line, &w) || w.len != 4 || memcmp(w.p, "node", 4) != 0 ||
+                !is_token(line.p ? line.p : "", line.p ? line.len : 0))
                 return ERR_MALFORMED;
         r->s->node = arena_dup_n(r->s->arena, line.p, line.len);
         r->s->vips = arena_calloc(r->s->arena, n_vips, sizeof(*r->s->vips));
@@ -217,7 +217,7 @@ static int read_all(struct reader *r, size_t n_vips)
 
 /* Finds the final line "end <n> <checksum>" of @text. Returns the start of that line and stores n in @ret_n.
  * Returns NULL if the line is missing or the checksum is wrong. */
-static const char *find_end(const char *text, size_t len, size_t *ret_n)
+static const char *find_trailer(const char *text, size_t len, size_t *ret_n)
 {
         static const char digits[] = "0123456789abcdef";
         const char *end, *p;
@@ -242,24 +242,24 @@ static const char *find_end(const char *text, size_t len, size_t *ret_n)
                 return NULL;
         *ret_n = 0;
         for (const char *d = p + strlen(END); d < end - 1; d++) {
-                if (*d < '0' || *d > '9' || *ret_n > SAVED_BYTES_MAX)
+                if (*d < '0' || *d > '9' || *ret_n > STATE_FILE_BYTES_MAX)
                         return NULL;
                 *ret_n = *ret_n * 10 + (size_t)(*d - '0');
         }
         return p;
 }
 
-int saved_parse(struct saved **ret, const char *text, size_t len, struct err *e)
+int state_file_parse(struct state_file **ret, const char *text, size_t len, struct err *e)
 {
-        CLEANUP(saved_freep) struct saved *s = NULL;
-        struct reader r;
+        CLEANUP(state_file_freep) struct state_file *s = NULL;
+        struct state_file_reader r;
         const char *end;
         size_t n;
         int code;
 
-        if (len > SAVED_BYTES_MAX)
-                return err_set(e, ERR_TOO_BIG, "it has more than %u bytes", SAVED_BYTES_MAX);
-        end = find_end(text, len, &n);
+        if (len > STATE_FILE_BYTES_MAX)
+                return err_set(e, ERR_TOO_BIG, "it has more than %u bytes", STATE_FILE_BYTES_MAX);
+        end = find_trailer(text, len, &n);
         if (!end || n > len / 2) /* Each VIP line is longer than two bytes, which bounds n. */
                 return err_set(e, ERR_MALFORMED, "it is not whole, or was changed");
         if (len < strlen(MAGIC) || memcmp(text, MAGIC, strlen(MAGIC)) != 0)
@@ -273,7 +273,7 @@ int saved_parse(struct saved **ret, const char *text, size_t len, struct err *e)
         s->arena = arena_new(256);
         if (!s->arena)
                 return err_set(e, -ENOMEM, "no memory");
-        r = (struct reader){ .p = text + strlen(VERSION_1), .end = end, .s = s };
+        r = (struct state_file_reader){ .p = text + strlen(VERSION_1), .end = end, .s = s };
         code = read_all(&r, n);
         if (code < 0)
                 return err_set(e, code, code == -ENOMEM ? "no memory" : "its content is wrong");
@@ -281,7 +281,7 @@ int saved_parse(struct saved **ret, const char *text, size_t len, struct err *e)
         return 0;
 }
 
-struct saved *saved_free(struct saved *s)
+struct state_file *state_file_free(struct state_file *s)
 {
         if (!s)
                 return NULL;

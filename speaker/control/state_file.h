@@ -18,9 +18,9 @@
 #include "common/base/ip.h"
 
 /* Enough for about 60,000 VIPs. A larger file is neither written nor read. */
-#define SAVED_BYTES_MAX (4u << 20)
+#define STATE_FILE_BYTES_MAX (4u << 20)
 
-struct saved_vip {
+struct state_file_vip {
         struct ip ip;
         const char **interfaces; /* Interface names; n_interfaces == 0 means all interfaces. */
         size_t n_interfaces;
@@ -28,30 +28,30 @@ struct saved_vip {
         size_t n_services;
 };
 
-struct saved {
+struct state_file {
         struct arena *arena; /* Owns all strings and arrays of this struct. */
         const char *node;
-        struct saved_vip *vips; /* Sorted by IP address, without duplicates. */
+        struct state_file_vip *vips; /* Sorted by IP address, without duplicates. */
         size_t n;
 };
 
 /* Parses a state file. Returns 0, or an error with a message in @e: -ENOMEM, ERR_MALFORMED, ERR_TOO_BIG, or
  * ERR_REJECTED if the file has a different format version. */
-int saved_parse(struct saved **ret, const char *text, size_t len, struct err *e) MUST_CHECK;
-struct saved *saved_free(struct saved *s);
-DEFINE_CLEANUP(struct saved, saved_free);
+int state_file_parse(struct state_file **ret, const char *text, size_t len, struct err *e) MUST_CHECK;
+struct state_file *state_file_free(struct state_file *s);
+DEFINE_CLEANUP(struct state_file, state_file_free);
 
-struct saved_writer {
+struct state_file_writer {
         struct buf out; /* The output. Errors are sticky, and exceeding STATE_FILE_BYTES_MAX is an error. */
         struct ip last;
         size_t n;
 };
 
 /* Starts a new file. @w must be zero-initialized, or left over from an earlier file. */
-void saved_begin(struct saved_writer *w, const char *node);
+void state_file_begin(struct state_file_writer *w, const char *node);
 /* Adds one Service of one VIP. All Services of a VIP must be added consecutively, or the parser will reject
  * the file. Names that no interface can have (too long, or containing spaces, slashes or colons) are omitted.
  * A VIP that has only such interface names is omitted too. */
-void saved_add(struct saved_writer *w, const struct ip *ip, const char *const *interfaces, size_t n,
+void state_file_add(struct state_file_writer *w, const struct ip *ip, const char *const *interfaces, size_t n,
         const char *ns, const char *name);
-void saved_end(struct saved_writer *w);
+void state_file_end(struct state_file_writer *w);

@@ -15,30 +15,30 @@
 #include "common/runtime/log.h"
 #include "common/runtime/timer.h"
 
-#define AGAIN_MS 60000 /* Delay before a failed write is retried. */
+#define WRITE_RETRY_MS 60000 /* Delay before a failed write is retried. */
 /* Large files are written less often: each time this many bytes adds 1 ms to the interval. */
-#define BYTES_MS 100
+#define BYTES_PER_DELAY_MS 100
 #define PROTOCOL "layer2"
 
-enum state { WAITING, ON, SETTLED };
-enum { ASKED, MINE, ELSEWHERE, N_FATES };
+enum warm_start_phase { WAITING, ACTIVE, CONVERGED };
+enum { PROBING, ANNOUNCED, ELSEWHERE, N_OUTCOMES };
 
-struct boot {
-        struct boot_conf conf;
-        char *path, *next_path, *node;
-        struct metrics_family *fates; /* The metric metallb_speaker_saved_addresses. */
-        struct series *is_on;
-        enum state state;
+struct warm_start {
+        struct warm_start_conf conf;
+        char *path, *tmp_path, *node;
+        struct metrics_family *outcome_metric; /* The metric metallb_speaker_saved_addresses. */
+        struct series *active_gauge;
+        enum warm_start_phase state;
         /* The parsed state file, kept until the CONVERGED phase; NULL if there is none. */
-        struct saved *saved;
-        uint8_t *fate; /* The probe outcome of each saved VIP, during the ACTIVE phase. */
-        size_t n_fates[N_FATES];
-        struct voices voices;
+        struct state_file *saved;
+        uint8_t *outcome; /* The probe outcome of each saved VIP, during the ACTIVE phase. */
+        size_t n_outcomes[N_OUTCOMES];
+        struct voices link_health;
         uv_timer_t timer;
         uv_work_t work;
-        struct saved_writer writer; /* Owned by the thread pool while busy is set. */
-        int code; /* Result of the last write. Owned by the thread pool while busy is set. */
-        uint64_t rest_ms; /* Earliest time for the next write. */
+        struct state_file_writer writer; /* Owned by the thread pool while busy is set. */
+        int write_result; /* Result of the last write. Owned by the thread pool while busy is set. */
+        uint64_t next_write_ms; /* Earliest time for the next write. */
         bool busy, changed, failed, closing;
         unsigned n_open; /* Counts the timer and any write in progress. */
         void (*closed)(void *ctx);
@@ -47,15 +47,15 @@ struct boot {
 
 /* ---- announcing the saved VIPs ---- */
 
-static void show_fates(struct boot *b)
+static void update_outcome_metric(struct warm_start *b)
 {
-        static const char *const names[N_FATES] = { "asking", "announced", "elsewhere" };
+        static const char *const names[N_OUTCOMES] = { "asking", "announced", "elsewhere" };
 
-        for (int i = 0; i < N_FATES; i++)
-                series_set(metrics_with(b->fates, names[i]), (double)b->n_fates[i]);
+        for (int i = 0; i < N_OUTCOMES; i++)
+                series_set(metrics_with(b->outcome_metric, names[i]), (double)b->n_outcomes[i]);
 }
 
-static void gauge(const struct boot *b, const struct saved_vip *v, const char *service, bool on)
+static void set_announced_gauge(const struct warm_start *b, const struct state_file_vip *v, const char *service, bool on)
 {
         char ip[IP_TEXT_MAX];
 
@@ -66,7 +66,7 @@ static void gauge(const struct boot *b, const struct saved_vip *v, const char *s
                 metrics_drop(b->conf.announced, ip, b->node, PROTOCOL, service);
 }
 
-static int make_set(const struct saved *s, struct desired **ret)
+static int build_desired(const struct state_file *s, struct desired **ret)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         int r = desired_new(&d, s->n);
@@ -82,42 +82,42 @@ static int make_set(const struct saved *s, struct desired **ret)
         return 0;
 }
 
-static void forget_saved(struct boot *b)
+static void forget_saved(struct warm_start *b)
 {
-        b->saved = saved_free(b->saved);
-        voices_fini(&b->voices);
-        free(b->fate);
-        b->fate = NULL;
+        b->saved = state_file_free(b->saved);
+        voices_fini(&b->link_health);
+        free(b->outcome);
+        b->outcome = NULL;
 }
 
-static void go_on_from_saved(struct boot *b)
+static void activate_saved_vips(struct warm_start *b)
 {
         struct desired *d = NULL;
 
-        b->fate = calloc(b->saved->n, sizeof(*b->fate)); /* Zero means PROBING. */
-        if (!b->fate || make_set(b->saved, &d) < 0) {
+        b->outcome = calloc(b->saved->n, sizeof(*b->outcome)); /* Zero means PROBING. */
+        if (!b->outcome || build_desired(b->saved, &d) < 0) {
                 log_error("out of memory: nothing is announced before the API server can be used");
                 forget_saved(b);
                 return;
         }
-        b->state = ON;
-        b->n_fates[ASKED] = b->saved->n;
-        series_set(b->is_on, 1);
-        show_fates(b);
+        b->state = ACTIVE;
+        b->n_outcomes[PROBING] = b->saved->n;
+        series_set(b->active_gauge, 1);
+        update_outcome_metric(b);
         log_warn(
                 "no complete picture from the API server yet: going on with what this node announced before, where "
                 "nobody else answers",
                 F_STR("event", "savedAnnouncements"), F_STR("file", b->path),
                 F_UINT("addresses", b->saved->n));
-        b->conf.post(b->conf.ctx, d);
+        b->conf.publish(b->conf.ctx, d);
 }
 
 static int by_ip(const void *ip, const void *vip)
 {
-        return ip_cmp(ip, &((const struct saved_vip *)vip)->ip);
+        return ip_cmp(ip, &((const struct state_file_vip *)vip)->ip);
 }
 
-static void say(const struct boot *b, const struct saved_vip *v, const struct wire_asked *a)
+static void log_probe_result(const struct warm_start *b, const struct state_file_vip *v, const struct wire_asked *a)
 {
         char ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
 
@@ -133,46 +133,46 @@ static void say(const struct boot *b, const struct saved_vip *v, const struct wi
                         F_STR("node", b->node), F_BOOL("saved", true));
 }
 
-static void show(const struct boot *b, const struct saved_vip *v)
+static void update_announced_gauges(const struct warm_start *b, const struct state_file_vip *v)
 {
-        bool on = b->fate[v - b->saved->vips] == MINE &&
-                voices_of(&b->voices, &v->ip, v->interfaces, v->n_interfaces) >= VOICE_UNKNOWN;
+        bool on = b->outcome[v - b->saved->vips] == ANNOUNCED &&
+                voices_of(&b->link_health, &v->ip, v->interfaces, v->n_interfaces) >= VOICE_UNKNOWN;
 
         for (size_t k = 0; k < v->n_services; k++)
-                gauge(b, v, v->services[k], on);
+                set_announced_gauge(b, v, v->services[k], on);
 }
 
-void boot_on_links(struct boot *b, const struct wire_link *links, size_t n)
+void warm_start_on_links(struct warm_start *b, const struct wire_link *links, size_t n)
 {
         uint64_t now = uv_now(b->conf.loop);
 
-        if (!b->saved || b->closing || voices_set(&b->voices, links, n, now) < 0)
+        if (!b->saved || b->closing || voices_set(&b->link_health, links, n, now) < 0)
                 return;
         /* Skip the debounce period: a brief flap may show in the gauge. */
-        (void)voices_tick(&b->voices, now + VOICE_HOLD_MS);
-        for (size_t i = 0; b->state == ON && i < b->saved->n; i++)
-                if (b->fate[i] == MINE)
-                        show(b, &b->saved->vips[i]);
+        (void)voices_tick(&b->link_health, now + VOICE_HOLD_MS);
+        for (size_t i = 0; b->state == ACTIVE && i < b->saved->n; i++)
+                if (b->outcome[i] == ANNOUNCED)
+                        update_announced_gauges(b, &b->saved->vips[i]);
 }
 
-void boot_on_asked(struct boot *b, const struct wire_asked *v, size_t n)
+void warm_start_on_probe_results(struct warm_start *b, const struct wire_asked *v, size_t n)
 {
-        if (b->state != ON || b->closing)
+        if (b->state != ACTIVE || b->closing)
                 return;
         for (size_t i = 0; i < n; i++) {
-                const struct saved_vip *vip =
+                const struct state_file_vip *vip =
                         bsearch(&v[i].ip, b->saved->vips, b->saved->n, sizeof(*vip), by_ip);
-                uint8_t *fate = vip ? &b->fate[vip - b->saved->vips] : NULL;
+                uint8_t *outcome = vip ? &b->outcome[vip - b->saved->vips] : NULL;
 
-                if (!fate)
+                if (!outcome)
                         continue;
-                b->n_fates[*fate]--;
-                *fate = v[i].answered ? ELSEWHERE : MINE;
-                b->n_fates[*fate]++;
-                say(b, vip, &v[i]);
-                show(b, vip);
+                b->n_outcomes[*outcome]--;
+                *outcome = v[i].answered ? ELSEWHERE : ANNOUNCED;
+                b->n_outcomes[*outcome]++;
+                log_probe_result(b, vip, &v[i]);
+                update_announced_gauges(b, vip);
         }
-        show_fates(b);
+        update_outcome_metric(b);
 }
 
 /* True if the view announces @ip for @service, which is given as "<namespace>/<name>". */
@@ -186,29 +186,29 @@ static bool still_announced(struct view *view, const struct ip *ip, const char *
         return view_is_announced(view, ns, slash + 1, ip);
 }
 
-static void end_saved(struct boot *b, struct view *view)
+static void deactivate_saved_vips(struct warm_start *b, struct view *view)
 {
-        size_t kept = 0, gone = 0;
+        size_t kept = 0, withdrawn = 0;
 
         for (size_t i = 0; i < b->saved->n; i++) {
-                const struct saved_vip *v = &b->saved->vips[i];
+                const struct state_file_vip *v = &b->saved->vips[i];
                 bool stays = false;
 
-                for (size_t k = 0; k < v->n_services && b->fate[i] == MINE; k++) {
-                        bool is = still_announced(view, &v->ip, v->services[k]);
+                for (size_t k = 0; k < v->n_services && b->outcome[i] == ANNOUNCED; k++) {
+                        bool announced = still_announced(view, &v->ip, v->services[k]);
 
-                        stays |= is;
-                        if (!is)
-                                gauge(b, v, v->services[k], false);
+                        stays |= announced;
+                        if (!announced)
+                                set_announced_gauge(b, v, v->services[k], false);
                 }
                 kept += stays;
-                gone += b->fate[i] == MINE && !stays;
+                withdrawn += b->outcome[i] == ANNOUNCED && !stays;
         }
-        memset(b->n_fates, 0, sizeof(b->n_fates));
-        series_set(b->is_on, 0);
-        show_fates(b);
+        memset(b->n_outcomes, 0, sizeof(b->n_outcomes));
+        series_set(b->active_gauge, 0);
+        update_outcome_metric(b);
         log_info("the picture from the API server is complete: it decides again", F_UINT("kept", kept),
-                F_UINT("withdrawn", gone));
+                F_UINT("withdrawn", withdrawn));
 }
 
 /* ---- writing the state file ---- */
@@ -230,65 +230,65 @@ static int write_all(int fd, const char *p, size_t len)
  * power failure the file is either complete or fails its checksum. */
 static void write_work(uv_work_t *w)
 {
-        struct boot *b = container_of(w, struct boot, work);
+        struct warm_start *b = container_of(w, struct warm_start, work);
         int fd;
 
         if (!buf_ok(&b->writer.out)) {
-                b->code = ERR_TOO_BIG;
+                b->write_result = ERR_TOO_BIG;
         } else {
-                fd = open(b->next_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-                b->code = fd < 0 ? -errno : write_all(fd, b->writer.out.p, b->writer.out.len);
-                if (fd >= 0 && close(fd) < 0 && b->code == 0)
-                        b->code = -errno;
-                if (b->code == 0 && rename(b->next_path, b->path) < 0)
-                        b->code = -errno;
+                fd = open(b->tmp_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+                b->write_result = fd < 0 ? -errno : write_all(fd, b->writer.out.p, b->writer.out.len);
+                if (fd >= 0 && close(fd) < 0 && b->write_result == 0)
+                        b->write_result = -errno;
+                if (b->write_result == 0 && rename(b->tmp_path, b->path) < 0)
+                        b->write_result = -errno;
         }
-        if (b->code == 0)
+        if (b->write_result == 0)
                 return;
-        (void)unlink(b->next_path); /* The file may not exist. */
+        (void)unlink(b->tmp_path); /* The file may not exist. */
         (void)unlink(b->path);
 }
 
 static void on_timer(uv_timer_t *t);
-static void one_less(struct boot *b);
+static void release_ref(struct warm_start *b);
 
-static void arm(struct boot *b, uint64_t ms)
+static void arm_timer(struct warm_start *b, uint64_t ms)
 {
         if (!uv_is_active((uv_handle_t *)&b->timer))
-                timer_at(&b->timer, on_timer, MAX(uv_now(b->conf.loop), b->rest_ms) + ms);
+                timer_at(&b->timer, on_timer, MAX(uv_now(b->conf.loop), b->next_write_ms) + ms);
 }
 
 static void after_write(uv_work_t *w, int status)
 {
-        struct boot *b = container_of(w, struct boot, work);
+        struct warm_start *b = container_of(w, struct warm_start, work);
 
         (void)status; /* The work is never cancelled. */
         b->busy = false;
-        b->rest_ms = uv_now(b->conf.loop) + b->writer.out.len / BYTES_MS;
+        b->next_write_ms = uv_now(b->conf.loop) + b->writer.out.len / BYTES_PER_DELAY_MS;
         /* Free the buffer, which may be large, rather than keep it for the next write. */
         buf_fini(&b->writer.out);
         if (b->closing) {
-                one_less(b);
+                release_ref(b);
                 return;
         }
         b->n_open--;
-        if (b->code < 0 && !b->failed)
+        if (b->write_result < 0 && !b->failed)
                 log_warn(
                         "what this node announces cannot be kept; a start without the API server would announce "
                         "nothing",
-                        F_STR("file", b->path), F_ERR(b->code));
-        b->failed = b->code < 0;
+                        F_STR("file", b->path), F_ERR(b->write_result));
+        b->failed = b->write_result < 0;
         b->changed |= b->failed;
         if (b->changed)
-                arm(b, b->failed ? AGAIN_MS : b->conf.save_ms);
+                arm_timer(b, b->failed ? WRITE_RETRY_MS : b->conf.save_ms);
 }
 
-static void save(struct boot *b)
+static void save(struct warm_start *b)
 {
         b->changed = false;
-        saved_begin(&b->writer, b->node);
+        state_file_begin(&b->writer, b->node);
         b->conf.write(b->conf.ctx, &b->writer);
-        saved_end(&b->writer);
+        state_file_end(&b->writer);
         b->busy = true;
         b->n_open++;
         /* Fails only if the work callback is NULL. */
@@ -297,48 +297,48 @@ static void save(struct boot *b)
 
 static void on_timer(uv_timer_t *t)
 {
-        struct boot *b = container_of(t, struct boot, timer);
+        struct warm_start *b = container_of(t, struct warm_start, timer);
 
         if (b->closing)
                 return;
         if (b->state == WAITING && b->saved)
-                go_on_from_saved(b);
-        else if (b->state == SETTLED && b->changed && !b->busy)
+                activate_saved_vips(b);
+        else if (b->state == CONVERGED && b->changed && !b->busy)
                 save(b);
 }
 
-void boot_changed(struct boot *b)
+void warm_start_mark_dirty(struct warm_start *b)
 {
         if (b->path[0] == '\0' || b->closing)
                 return;
         b->changed = true;
-        if (b->state == SETTLED && !b->busy)
-                arm(b, b->conf.save_ms);
+        if (b->state == CONVERGED && !b->busy)
+                arm_timer(b, b->conf.save_ms);
 }
 
 /* ---- lifecycle ---- */
 
-bool boot_is_on(const struct boot *b)
+bool warm_start_is_active(const struct warm_start *b)
 {
-        return b->state == ON;
+        return b->state == ACTIVE;
 }
 
-void boot_synced(struct boot *b)
+void warm_start_on_synced(struct warm_start *b)
 {
         if (b->state == WAITING && !b->closing)
                 (void)uv_timer_stop(&b->timer);
 }
 
-void boot_settled(struct boot *b, struct view *view)
+void warm_start_on_converged(struct warm_start *b, struct view *view)
 {
-        if (b->closing || b->state == SETTLED)
+        if (b->closing || b->state == CONVERGED)
                 return;
-        if (b->state == ON)
-                end_saved(b, view);
-        b->state = SETTLED;
+        if (b->state == ACTIVE)
+                deactivate_saved_vips(b, view);
+        b->state = CONVERGED;
         forget_saved(b);
         (void)uv_timer_stop(&b->timer);
-        boot_changed(b); /* The existing file may be out of date. */
+        warm_start_mark_dirty(b); /* The existing file may be out of date. */
 }
 
 /* Reads the whole file. If the file does not exist, returns 0 and leaves *ret unchanged. */
@@ -355,7 +355,7 @@ static int read_file(char **ret, size_t *ret_len, const char *path)
         size = lseek(fd, 0, SEEK_END);
         if (size < 0 || lseek(fd, 0, SEEK_SET) < 0)
                 r = -errno;
-        else if (size > SAVED_BYTES_MAX)
+        else if (size > STATE_FILE_BYTES_MAX)
                 r = ERR_TOO_BIG;
         else if (!(text = malloc((size_t)size + 1)))
                 r = -ENOMEM;
@@ -374,10 +374,10 @@ static int read_file(char **ret, size_t *ret_len, const char *path)
         return 0;
 }
 
-static void read_saved(struct boot *b)
+static void read_saved(struct warm_start *b)
 {
         CLEANUP(freep) char *text = NULL;
-        CLEANUP(saved_freep) struct saved *s = NULL;
+        CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct err e = { "" };
         size_t len = 0;
         int r = read_file(&text, &len, b->path);
@@ -387,7 +387,7 @@ static void read_saved(struct boot *b)
         if (r < 0)
                 (void)err_set(&e, r, "%s", err_name(r));
         else
-                r = saved_parse(&s, text, len, &e);
+                r = state_file_parse(&s, text, len, &e);
         if (r == 0 && strcmp(s->node, b->node) != 0)
                 r = err_set(&e, ERR_REJECTED, "it is from another node");
         if (r < 0)
@@ -397,41 +397,41 @@ static void read_saved(struct boot *b)
                 b->saved = TAKE(s);
 }
 
-static void boot_free(struct boot *b)
+static void warm_start_free(struct warm_start *b)
 {
         buf_fini(&b->writer.out);
         forget_saved(b);
         free(b->path);
-        free(b->next_path);
+        free(b->tmp_path);
         free(b->node);
         free(b);
 }
 
-int boot_new(struct boot **ret, const struct boot_conf *conf)
+int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf)
 {
         static const char *const state[] = { "state", NULL };
-        struct boot *b = calloc(1, sizeof(*b));
-        size_t room = strlen(conf->path) + sizeof(".new");
+        struct warm_start *b = calloc(1, sizeof(*b));
+        size_t size = strlen(conf->path) + sizeof(".new");
 
         if (!b)
                 return -ENOMEM;
         b->conf = *conf;
-        b->conf.wait_ms = conf->wait_ms ? conf->wait_ms : BOOT_WAIT_MS;
-        b->conf.save_ms = conf->save_ms ? conf->save_ms : BOOT_SAVE_MS;
+        b->conf.wait_ms = conf->wait_ms ? conf->wait_ms : WARM_START_WAIT_MS;
+        b->conf.save_ms = conf->save_ms ? conf->save_ms : WARM_START_SAVE_MS;
         b->path = strdup(conf->path);
-        b->next_path = malloc(room);
+        b->tmp_path = malloc(size);
         b->node = strdup(conf->node);
-        if (!b->path || !b->next_path || !b->node) {
-                boot_free(b);
+        if (!b->path || !b->tmp_path || !b->node) {
+                warm_start_free(b);
                 return -ENOMEM;
         }
-        (void)snprintf(b->next_path, room, "%s.new", conf->path);
-        b->is_on = metrics_series(
+        (void)snprintf(b->tmp_path, size, "%s.new", conf->path);
+        b->active_gauge = metrics_series(
                 metrics_family(conf->reg, METRIC_GAUGE, "metallb_speaker_saved_announcements_bool",
                         "1 while the node announces what it did before its start, for want of the API server.",
                         NULL, NULL, 0),
                 NULL);
-        b->fates = metrics_family(conf->reg, METRIC_GAUGE, "metallb_speaker_saved_addresses",
+        b->outcome_metric = metrics_family(conf->reg, METRIC_GAUGE, "metallb_speaker_saved_addresses",
                 "Addresses announced before the start, while the API server is missing: by what became of them.",
                 state, NULL, 0);
         (void)uv_timer_init(conf->loop, &b->timer); /* Never fails. */
@@ -440,28 +440,28 @@ int boot_new(struct boot **ret, const struct boot_conf *conf)
         if (b->path[0] != '\0')
                 read_saved(b);
         if (b->saved)
-                arm(b, b->conf.wait_ms);
+                arm_timer(b, b->conf.wait_ms);
         *ret = b;
         return 0;
 }
 
-static void one_less(struct boot *b)
+static void release_ref(struct warm_start *b)
 {
         void (*closed)(void *ctx) = b->closed;
         void *ctx = b->closed_ctx;
 
         if (--b->n_open > 0)
                 return;
-        boot_free(b);
+        warm_start_free(b);
         closed(ctx);
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        one_less(h->data);
+        release_ref(h->data);
 }
 
-void boot_close(struct boot *b, void (*closed)(void *ctx), void *ctx)
+void warm_start_close(struct warm_start *b, void (*closed)(void *ctx), void *ctx)
 {
         if (b->closing)
                 return;

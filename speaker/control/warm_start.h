@@ -18,12 +18,12 @@
 #include "speaker/dataplane/thread.h"
 #include "speaker/view/view.h"
 
-#define BOOT_WAIT_MS 2000
-#define BOOT_SAVE_MS 2000
+#define WARM_START_WAIT_MS 2000
+#define WARM_START_SAVE_MS 2000
 
-struct boot;
+struct warm_start;
 
-struct boot_conf { /* Copied by warm_start_new(), including the strings. */
+struct warm_start_conf { /* Copied by warm_start_new(), including the strings. */
         uv_loop_t *loop;
         const char *path; /* Path of the state file; "" disables both reading and writing. */
         uint32_t wait_ms, save_ms; /* 0 selects WARM_START_WAIT_MS and WARM_START_SAVE_MS respectively. */
@@ -31,27 +31,27 @@ struct boot_conf { /* Copied by warm_start_new(), including the strings. */
         struct metrics *reg;
         struct metrics_family *announced; /* The metric metallb_speaker_announced; borrowed. */
         /* Takes ownership of a sealed desired set and sends the set to the dataplane thread. */
-        void (*post)(void *ctx, struct desired *d);
+        void (*publish)(void *ctx, struct desired *d);
         /* Must call state_file_add() for every VIP that this node announces. */
-        void (*write)(void *ctx, struct saved_writer *w);
+        void (*write)(void *ctx, struct state_file_writer *w);
         void *ctx;
 };
 
 /* Reads the state file, if it exists. An unusable file is logged and ignored. Returns 0 or -ENOMEM. */
-int boot_new(struct boot **ret, const struct boot_conf *conf) MUST_CHECK;
+int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf) MUST_CHECK;
 /* True while the saved VIPs are in effect. During that time the caller must not publish another set until all
  * elections have run. */
-bool boot_is_on(const struct boot *b);
+bool warm_start_is_active(const struct warm_start *b);
 /* Handles a DATAPLANE_PROBE_RESULTS event. */
-void boot_on_asked(struct boot *b, const struct wire_asked *v, size_t n);
+void warm_start_on_probe_results(struct warm_start *b, const struct wire_asked *v, size_t n);
 /* Handles a DATAPLANE_LINKS event. */
-void boot_on_links(struct boot *b, const struct wire_link *links, size_t n);
+void warm_start_on_links(struct warm_start *b, const struct wire_link *links, size_t n);
 /* Called when the view of the cluster is complete and elections are about to run. If the saved VIPs are not
  * in effect yet, they will never be used. */
-void boot_synced(struct boot *b);
+void warm_start_on_synced(struct warm_start *b);
 /* Called when all elections have run and the caller is about to publish its own set. From this call on, the
  * state file is written. */
-void boot_settled(struct boot *b, struct view *view);
+void warm_start_on_converged(struct warm_start *b, struct view *view);
 /* Schedules a write, because this node's VIPs or their Services have changed. */
-void boot_changed(struct boot *b);
-void boot_close(struct boot *b, void (*closed)(void *ctx), void *ctx);
+void warm_start_mark_dirty(struct warm_start *b);
+void warm_start_close(struct warm_start *b, void (*closed)(void *ctx), void *ctx);

@@ -23,11 +23,11 @@ static uint32_t crc(const uint8_t *p, size_t len)
         return ~c;
 }
 
-static void write_back(struct saved_writer *w, const struct saved *s)
+static void write_back(struct state_file_writer *w, const struct state_file *s)
 {
-        saved_begin(w, s->node);
+        state_file_begin(w, s->node);
         for (size_t i = 0; i < s->n; i++) {
-                const struct saved_vip *v = &s->vips[i];
+                const struct state_file_vip *v = &s->vips[i];
 
                 for (size_t k = 0; k < v->n_services; k++) {
                         char *name = strdup(v->services[k]), *slash = name ? strchr(name, '/') : NULL;
@@ -35,34 +35,34 @@ static void write_back(struct saved_writer *w, const struct saved *s)
                         if (!slash)
                                 abort();
                         *slash = '\0';
-                        saved_add(w, &v->ip, v->interfaces, v->n_interfaces, name, slash + 1);
+                        state_file_add(w, &v->ip, v->interfaces, v->n_interfaces, name, slash + 1);
                         free(name);
                 }
         }
-        saved_end(w);
+        state_file_end(w);
 }
 
 /* Parsed state is already sorted, so writing, parsing and writing again must give identical text. */
-static void check(const struct saved *s)
+static void check(const struct state_file *s)
 {
-        struct saved_writer w = { .n = 0 }, twice = { .n = 0 };
-        struct saved *again = NULL;
+        struct state_file_writer w = { .n = 0 }, twice = { .n = 0 };
+        struct state_file *again = NULL;
 
         write_back(&w, s);
-        if (!buf_ok(&w.out) || saved_parse(&again, buf_str(&w.out), w.out.len, NULL) < 0)
+        if (!buf_ok(&w.out) || state_file_parse(&again, buf_str(&w.out), w.out.len, NULL) < 0)
                 abort();
         write_back(&twice, again);
         if (strcmp(buf_str(&w.out), buf_str(&twice.out)) != 0)
                 abort();
         buf_fini(&w.out);
         buf_fini(&twice.out);
-        (void)saved_free(again);
+        (void)state_file_free(again);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         char *exact = malloc(size + 9), sum[10];
-        struct saved *s = NULL;
+        struct state_file *s = NULL;
         struct err e = { "" };
 
         if (!exact)
@@ -70,11 +70,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         memcpy(exact, data, size);
         (void)snprintf(sum, sizeof(sum), "%08x\n", crc(data, size));
         memcpy(exact + size, sum, 9);
-        if (saved_parse(&s, exact, size + 9, &e) == 0)
+        if (state_file_parse(&s, exact, size + 9, &e) == 0)
                 check(s);
         else if (s || e.text[0] == '\0')
                 abort();
-        (void)saved_free(s);
+        (void)state_file_free(s);
         free(exact);
         return 0;
 }

@@ -130,7 +130,7 @@ static void on_wire(void *ctx, const struct wire_event *ev)
 {
         (void)ctx;
         if (w.control)
-                control_on_wire(w.control, ev);
+                control_on_dataplane_event(w.control, ev);
 }
 
 static void post(void *ctx, struct desired *d)
@@ -169,9 +169,9 @@ static void open_world(void)
                                          .node = "n1",
                                          .pod = "",
                                          .lb_class = "",
-                                         .saved_path = "",
+                                         .state_file_path = "",
                                          .members = &w.members,
-                                         .post = post }),
+                                         .publish = post }),
                 0);
 }
 

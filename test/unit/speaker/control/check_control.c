@@ -56,7 +56,7 @@ static void tell_duty(struct rig *r, const struct ip *ip, enum duty_event_type t
         const enum duty_state state = type == DUTY_CONFLICT ? DUTY_HOLD : DUTY_SILENT;
         const struct duty_event duty = { .type = type, .ip = *ip, .cause = cause, .state = state };
 
-        control_on_wire(r->control, &(struct wire_event){ .type = WIRE_DUTY, .duty = &duty });
+        control_on_dataplane_event(r->control, &(struct wire_event){ .type = WIRE_DUTY, .duty = &duty });
 }
 
 static void on_post(void *ctx, struct desired *d)
@@ -151,14 +151,14 @@ static int start(struct rig *r, struct control **ret)
                         .node = "n1",
                         .pod = "speaker-x",
                         .lb_class = "",
-                        .hold_ms = r->hold_ms,
-                        .saved_path = r->saved_path ? r->saved_path : "",
+                        .grace_ms = r->hold_ms,
+                        .state_file_path = r->saved_path ? r->saved_path : "",
                         .members = &r->members,
-                        .ring = r->ring,
+                        .use_memberlist = r->ring,
                         .ml_labels = "app=metallb",
-                        .ring_family = IP_V4,
+                        .memberlist_family = IP_V4,
                         .on_peers = on_peers,
-                        .post = on_post,
+                        .publish = on_post,
                         .ctx = r });
 }
 
@@ -508,7 +508,7 @@ START_TEST(an_interface_that_is_not_there)
         put_ad(&r, "a", "{\"interfaces\":[\"eth8\",\"eth7\"]}");
         put_service(&r, "web", "192.168.1.200");
         rig_start(&r);
-        control_on_wire(r.control, &(struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = 1 });
+        control_on_dataplane_event(r.control, &(struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = 1 });
         /* The VIP is published anyway, so that it is answered as soon as an interface appears. */
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 300);
@@ -520,11 +520,11 @@ START_TEST(an_interface_that_is_not_there)
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 0);
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(fakekube_count(r.api, STATE_C), 0);
-        control_on_wire(r.control, &(struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = 2 });
+        control_on_dataplane_event(r.control, &(struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = 2 });
         ck_assert(fake_run_until(&r.loop, has_state, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(logged(&r, "announcing", "\"interfaces\":[\"eth7\",\"eth8\"]"), 1);
-        control_on_wire(r.control, &(struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = 1 });
+        control_on_dataplane_event(r.control, &(struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = 1 });
         ck_assert(fake_run_until(&r.loop, has_no_state, &r));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         rig_fini(&r);
@@ -540,7 +540,7 @@ static void tell_link(struct rig *r, enum voice arp)
 {
         const struct wire_link eth0 = { .name = "eth0", .arp = arp, .ndp = arp };
 
-        control_on_wire(r->control, &(struct wire_event){ .type = WIRE_LINKS, .links = &eth0, .n_links = 1 });
+        control_on_dataplane_event(r->control, &(struct wire_event){ .type = WIRE_LINKS, .links = &eth0, .n_links = 1 });
 }
 
 /* Logs, events and status follow the link state that the dataplane reports. A brief flap is not reported. */
@@ -599,10 +599,10 @@ START_TEST(the_wire_reports)
 
         rig_init(&r);
         rig_start(&r);
-        control_on_wire(r.control, &(struct wire_event){ .type = WIRE_DUTY, .duty = &duty });
+        control_on_dataplane_event(r.control, &(struct wire_event){ .type = WIRE_DUTY, .duty = &duty });
         ck_assert_uint_eq(
                 logged(&r, "\"event\":\"addressConflict\",\"interface\":\"eth0\"", "02:00:00:00:00:09"), 1);
-        control_on_wire(r.control, &(struct wire_event){ .type = WIRE_WARNING, .words = "no socket" });
+        control_on_dataplane_event(r.control, &(struct wire_event){ .type = WIRE_WARNING, .words = "no socket" });
         ck_assert_uint_eq(logged(&r, "\"level\":\"warn\"", "no socket"), 1);
         rig_fini(&r);
 }
@@ -610,7 +610,7 @@ END_TEST
 
 static bool has_said(void *ctx)
 {
-        return control_has_said(((struct rig *)ctx)->control);
+        return control_events_flushed(((struct rig *)ctx)->control);
 }
 
 /* A repeated Kubernetes event is delayed for up to a minute, unless the speaker is shutting down. */
@@ -625,13 +625,13 @@ START_TEST(what_waits_is_said_before_the_end)
         put_service(&r, "web", "192.168.1.200");
         rig_start(&r);
         expect_desired(&r, "192.168.1.200");
-        control_on_wire(r.control, &ev);
+        control_on_dataplane_event(r.control, &ev);
         ck_assert(!has_said(&r));
         ck_assert(fake_run_until(&r.loop, has_said, &r));
-        control_on_wire(r.control, &ev);
+        control_on_dataplane_event(r.control, &ev);
         fake_run_for(&r.loop, 100);
         ck_assert(!has_said(&r));
-        control_hurry(r.control);
+        control_flush_events(r.control);
         ck_assert(fake_run_until(&r.loop, has_said, &r));
         ck_assert_uint_eq(events(&r, "addressConflict"), 1);
         rig_fini(&r);
@@ -736,7 +736,7 @@ static void tell_members(struct rig *r)
                 { .name = "n2", .alive = true }, { .name = "n3", .alive = true } };
         const struct wire_event ev = { .type = WIRE_MEMBERS, .members = members, .n_members = 3 };
 
-        control_on_wire(r->control, &ev);
+        control_on_dataplane_event(r->control, &ev);
 }
 
 static bool is_saved(void *ctx)
@@ -778,7 +778,7 @@ START_TEST(a_start_without_the_api)
         ck_assert(!is_ready(&r));
         for (size_t i = 0; i < 2; i++)
                 tell_duty(&r, &asked[i].ip, DUTY_TAKEN, DUTY_FIRST);
-        control_on_wire(r.control, &ev);
+        control_on_dataplane_event(r.control, &ev);
         if (r.ring)
                 tell_members(&r);
         ck_assert(has_metric(&r,

@@ -40,9 +40,9 @@ static void world_open(struct world *w)
                         .node = "n1",
                         .pod = "",
                         .lb_class = "",
-                        .saved_path = "",
+                        .state_file_path = "",
                         .members = &members,
-                        .post = on_post } };
+                        .publish = on_post } };
         log_set_fd(fileno(w->log));
         ck_assert_int_eq(uv_loop_init(&w->loop), 0);
         ck_assert_int_eq(metrics_new(&w->conf.reg), 0);

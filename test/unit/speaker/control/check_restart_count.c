@@ -36,8 +36,8 @@ static const struct {
 
 START_TEST(starts_in_a_row)
 {
-        ck_assert_msg(ringlives_next(files[_i].text, NOW) == files[_i].starts, "%s: %u",
-                files[_i].text ? files[_i].text : "none", ringlives_next(files[_i].text, NOW));
+        ck_assert_msg(restart_count_next(files[_i].text, NOW) == files[_i].starts, "%s: %u",
+                files[_i].text ? files[_i].text : "none", restart_count_next(files[_i].text, NOW));
 }
 END_TEST
 
@@ -52,7 +52,7 @@ static const struct {
 
 START_TEST(delay_grows)
 {
-        ck_assert_uint_eq(ringlives_delay(delays[_i].starts, delays[_i].failback_ms), delays[_i].delay_ms);
+        ck_assert_uint_eq(restart_count_delay(delays[_i].starts, delays[_i].failback_ms), delays[_i].delay_ms);
 }
 END_TEST
 
@@ -63,18 +63,18 @@ START_TEST(kept_in_a_file)
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(path, sizeof(path), "%s/announced", dir);
         (void)snprintf(file, sizeof(file), "%s.starts", path);
-        ck_assert_uint_eq(ringlives_count(path, NOW), 1);
-        ck_assert_uint_eq(ringlives_count(path, NOW + 5), 2);
-        ck_assert_uint_eq(ringlives_count(path, NOW + 10), 3);
-        ck_assert_uint_eq(ringlives_count(path, NOW + 10 + RINGLIVES_REST_S), 2);
-        ck_assert_uint_eq(ringlives_count("", NOW), 1);
+        ck_assert_uint_eq(restart_count_record(path, NOW), 1);
+        ck_assert_uint_eq(restart_count_record(path, NOW + 5), 2);
+        ck_assert_uint_eq(restart_count_record(path, NOW + 10), 3);
+        ck_assert_uint_eq(restart_count_record(path, NOW + 10 + RESTART_COUNT_RESET_S), 2);
+        ck_assert_uint_eq(restart_count_record("", NOW), 1);
         ck_assert_int_eq(unlink(file), 0);
         /* A directory in place of the file can be neither read nor written. */
         ck_assert_int_eq(mkdir(file, 0700), 0);
-        ck_assert_uint_eq(ringlives_count(path, NOW), 1);
+        ck_assert_uint_eq(restart_count_record(path, NOW), 1);
         ck_assert_int_eq(rmdir(file), 0);
         ck_assert_int_eq(rmdir(dir), 0);
-        ck_assert_uint_eq(ringlives_count(path, NOW), 1);
+        ck_assert_uint_eq(restart_count_record(path, NOW), 1);
 }
 END_TEST
 

@@ -19,7 +19,7 @@ static struct ip ip_of(const char *text)
 
 /* Adds one VIP of one Service. @names is a list such as "eth0,eth1", or "" for all interfaces. */
 static void add(
-        struct saved_writer *w, const char *ip_text, const char *names, const char *ns, const char *name)
+        struct state_file_writer *w, const char *ip_text, const char *names, const char *ns, const char *name)
 {
         char text[128], *rest = text;
         const char *v[8];
@@ -31,16 +31,16 @@ static void add(
         (void)snprintf(text, sizeof(text), "%s", names);
         while (*names && (v[n] = strsep(&rest, ",")))
                 n++;
-        saved_add(w, &ip, v, n, ns, name);
+        state_file_add(w, &ip, v, n, ns, name);
 }
 
-static void write_some(struct saved_writer *w)
+static void write_some(struct state_file_writer *w)
 {
-        saved_begin(w, "worker-1");
+        state_file_begin(w, "worker-1");
         add(w, "10.4.11.1", "eth0,eth1", "default", "web");
         add(w, "fd00::1", "", "default", "web");
         add(w, "fd00::1", "", "kube-system", "other");
-        saved_end(w);
+        state_file_end(w);
 }
 
 /* The checksum was computed independently, with Python's zlib.crc32. */
@@ -52,7 +52,7 @@ static const char some[] = "metallb-speaker-announces 1\n"
 
 START_TEST(writes_what_is_documented)
 {
-        struct saved_writer w = { .n = 0 };
+        struct state_file_writer w = { .n = 0 };
 
         write_some(&w);
         ck_assert(buf_ok(&w.out));
@@ -65,11 +65,11 @@ END_TEST
 
 START_TEST(reads_what_was_written)
 {
-        CLEANUP(saved_freep) struct saved *s = NULL;
+        CLEANUP(state_file_freep) struct state_file *s = NULL;
         struct ip four = ip_of("10.4.11.1"), six = ip_of("fd00::1");
         struct err e = { "" };
 
-        ck_assert_msg(saved_parse(&s, some, strlen(some), &e) == 0, "%s", e.text);
+        ck_assert_msg(state_file_parse(&s, some, strlen(some), &e) == 0, "%s", e.text);
         ck_assert_str_eq(s->node, "worker-1");
         ck_assert_uint_eq(s->n, 2);
         ck_assert(ip_equal(&s->vips[0].ip, &four));
@@ -85,12 +85,12 @@ END_TEST
 
 START_TEST(an_empty_set_is_one)
 {
-        CLEANUP(saved_freep) struct saved *s = NULL;
-        struct saved_writer w = { .n = 0 };
+        CLEANUP(state_file_freep) struct state_file *s = NULL;
+        struct state_file_writer w = { .n = 0 };
 
-        saved_begin(&w, "n");
-        saved_end(&w);
-        ck_assert_int_eq(saved_parse(&s, buf_str(&w.out), w.out.len, NULL), 0);
+        state_file_begin(&w, "n");
+        state_file_end(&w);
+        ck_assert_int_eq(state_file_parse(&s, buf_str(&w.out), w.out.len, NULL), 0);
         ck_assert_uint_eq(s->n, 0);
         buf_fini(&w.out);
 }
@@ -112,13 +112,13 @@ static const struct {
 
 START_TEST(odd_interface_names)
 {
-        CLEANUP(saved_freep) struct saved *s = NULL;
-        struct saved_writer w = { .n = 0 };
+        CLEANUP(state_file_freep) struct state_file *s = NULL;
+        struct state_file_writer w = { .n = 0 };
 
-        saved_begin(&w, "n");
+        state_file_begin(&w, "n");
         add(&w, "10.4.11.1", odd_cases[_i].names, "default", "web");
-        saved_end(&w);
-        ck_assert_int_eq(saved_parse(&s, buf_str(&w.out), w.out.len, NULL), 0);
+        state_file_end(&w);
+        ck_assert_int_eq(state_file_parse(&s, buf_str(&w.out), w.out.len, NULL), 0);
         ck_assert_uint_eq(s->n, odd_cases[_i].line ? 1 : 0);
         if (odd_cases[_i].line)
                 ck_assert_ptr_nonnull(strstr(buf_str(&w.out), odd_cases[_i].line));
@@ -129,12 +129,12 @@ END_TEST
 START_TEST(every_cut_is_refused)
 {
         for (size_t len = 0; len < strlen(some); len++) {
-                struct saved *s = NULL;
+                struct state_file *s = NULL;
                 struct err e = { "" };
                 char *exact = malloc(len + 1);
 
                 memcpy(exact, some, len);
-                ck_assert_msg(saved_parse(&s, exact, len, &e) < 0, "cut at %zu", len);
+                ck_assert_msg(state_file_parse(&s, exact, len, &e) < 0, "cut at %zu", len);
                 ck_assert(!s && e.text[0] != '\0');
                 free(exact);
         }
@@ -144,12 +144,12 @@ END_TEST
 START_TEST(every_flipped_bit_is_refused)
 {
         for (size_t bit = 0; bit < 8 * strlen(some); bit++) {
-                struct saved *s = NULL;
+                struct state_file *s = NULL;
                 char *exact = malloc(strlen(some));
 
                 memcpy(exact, some, strlen(some));
                 exact[bit / 8] = (char)(exact[bit / 8] ^ 1 << bit % 8);
-                ck_assert_msg(saved_parse(&s, exact, strlen(some), NULL) < 0, "bit %zu", bit);
+                ck_assert_msg(state_file_parse(&s, exact, strlen(some), NULL) < 0, "bit %zu", bit);
                 ck_assert_ptr_null(s);
                 free(exact);
         }
@@ -219,14 +219,14 @@ static const struct {
 
 START_TEST(foreign_text)
 {
-        CLEANUP(saved_freep) struct saved *s = NULL;
+        CLEANUP(state_file_freep) struct state_file *s = NULL;
         const char *text = foreign_cases[_i].text;
         struct err e = { "" };
         char whole[512];
         int r;
 
         (void)snprintf(whole, sizeof(whole), "%s%08x\n", text, slow_crc(text, strlen(text)));
-        r = saved_parse(&s, whole, strlen(whole), &e);
+        r = state_file_parse(&s, whole, strlen(whole), &e);
         ck_assert_msg(r == foreign_cases[_i].want, "%d %s: %s", r, e.text, whole);
         ck_assert((s != NULL) == (r == 0) && (e.text[0] == '\0') == (r == 0));
 }
@@ -235,13 +235,13 @@ END_TEST
 START_TEST(a_nul_is_no_end)
 {
         char whole[128] = HEAD "1.2.3.4 a/b";
-        struct saved *s = NULL;
+        struct state_file *s = NULL;
         size_t len = strlen(whole);
 
         whole[len++] = '\0';
         len += (size_t)snprintf(whole + len, sizeof(whole) - len, "x\nend 1 ");
         len += (size_t)snprintf(whole + len, sizeof(whole) - len, "%08x\n", slow_crc(whole, len));
-        ck_assert_int_eq(saved_parse(&s, whole, len, NULL), ERR_MALFORMED);
+        ck_assert_int_eq(state_file_parse(&s, whole, len, NULL), ERR_MALFORMED);
 }
 END_TEST
 
@@ -255,20 +255,20 @@ static struct ip plus(const struct ip *ip, unsigned n)
 
 START_TEST(ten_thousand_come_back)
 {
-        CLEANUP(saved_freep) struct saved *s = NULL;
-        struct saved_writer w = { .n = 0 };
+        CLEANUP(state_file_freep) struct state_file *s = NULL;
+        struct state_file_writer w = { .n = 0 };
         struct ip ip = ip_of("10.0.0.0");
         char name[32];
 
-        saved_begin(&w, "n");
+        state_file_begin(&w, "n");
         for (int i = 0; i < 10000; i++) {
                 (void)snprintf(name, sizeof(name), "service-%d", i);
-                saved_add(&w, &ip, NULL, 0, "default", name);
+                state_file_add(&w, &ip, NULL, 0, "default", name);
                 ip = plus(&ip, 1);
         }
-        saved_end(&w);
+        state_file_end(&w);
         ck_assert(buf_ok(&w.out));
-        ck_assert_int_eq(saved_parse(&s, buf_str(&w.out), w.out.len, NULL), 0);
+        ck_assert_int_eq(state_file_parse(&s, buf_str(&w.out), w.out.len, NULL), 0);
         ck_assert_uint_eq(s->n, 10000);
         ck_assert_str_eq(s->vips[9999].services[0], "default/service-9999");
         buf_fini(&w.out);
@@ -277,22 +277,22 @@ END_TEST
 
 START_TEST(too_large_is_refused)
 {
-        struct saved_writer w = { .n = 0 };
+        struct state_file_writer w = { .n = 0 };
         struct ip ip = ip_of("fd00::");
-        char name[254], *zeros = calloc(1, SAVED_BYTES_MAX + 1);
-        struct saved *s = NULL;
+        char name[254], *zeros = calloc(1, STATE_FILE_BYTES_MAX + 1);
+        struct state_file *s = NULL;
 
         memset(name, 'a', sizeof(name) - 1);
         name[sizeof(name) - 1] = '\0';
-        saved_begin(&w, "n");
+        state_file_begin(&w, "n");
         for (int i = 0; i < 20000; i++) {
-                saved_add(&w, &ip, NULL, 0, "default", name);
+                state_file_add(&w, &ip, NULL, 0, "default", name);
                 ip = plus(&ip, 1);
         }
-        saved_end(&w);
+        state_file_end(&w);
         ck_assert(!buf_ok(&w.out));
-        ck_assert_int_eq(saved_parse(&s, zeros, SAVED_BYTES_MAX + 1, NULL), ERR_TOO_BIG);
-        ck_assert_int_eq(saved_parse(&s, zeros, SAVED_BYTES_MAX, NULL), ERR_MALFORMED);
+        ck_assert_int_eq(state_file_parse(&s, zeros, STATE_FILE_BYTES_MAX + 1, NULL), ERR_TOO_BIG);
+        ck_assert_int_eq(state_file_parse(&s, zeros, STATE_FILE_BYTES_MAX, NULL), ERR_MALFORMED);
         buf_fini(&w.out);
         free(zeros);
 }
@@ -301,21 +301,21 @@ END_TEST
 START_TEST(without_memory)
 {
         for (unsigned n = 0;; n++) {
-                struct saved *s = NULL;
+                struct state_file *s = NULL;
                 int r;
 
                 fault_arm(n);
-                r = saved_parse(&s, some, strlen(some), NULL);
+                r = state_file_parse(&s, some, strlen(some), NULL);
                 if (!fault_disarm()) {
                         ck_assert_int_eq(r, 0);
-                        saved_free(s);
+                        state_file_free(s);
                         break;
                 }
                 ck_assert_int_eq(r, -ENOMEM);
                 ck_assert_ptr_null(s);
         }
         for (unsigned n = 0;; n++) {
-                struct saved_writer w = { .n = 0 };
+                struct state_file_writer w = { .n = 0 };
 
                 fault_arm(n);
                 write_some(&w);

@@ -17,7 +17,7 @@
 
 struct rig {
         uv_loop_t loop;
-        struct boot *boot;
+        struct warm_start *boot;
         struct metrics *reg;
         struct metrics_family *announced;
         struct view *view;
@@ -49,13 +49,13 @@ static void on_post(void *ctx, struct desired *d)
         desired_free(d);
 }
 
-static void on_write(void *ctx, struct saved_writer *w)
+static void on_write(void *ctx, struct state_file_writer *w)
 {
         struct rig *r = ctx;
 
         r->n_writes++;
         for (unsigned i = 0; i < r->n_more; i++)
-                saved_add(w, &(struct ip){ IP_V4, { 10, 0, (uint8_t)(i >> 8), (uint8_t)i } }, NULL, 0,
+                state_file_add(w, &(struct ip){ IP_V4, { 10, 0, (uint8_t)(i >> 8), (uint8_t)i } }, NULL, 0,
                         "default", "web");
         for (size_t i = 0; i < ARRAY_LEN(r->services) && r->services[i]; i++) {
                 char ip_text[64], ns[64], name[64];
@@ -63,7 +63,7 @@ static void on_write(void *ctx, struct saved_writer *w)
 
                 ck_assert_int_eq(sscanf(r->services[i], "%63s %63s %63s", ip_text, ns, name), 3);
                 ck_assert_int_eq(ip_parse(&ip, ip_text), 0);
-                saved_add(w, &ip, NULL, 0, ns, name);
+                state_file_add(w, &ip, NULL, 0, ns, name);
         }
 }
 
@@ -93,15 +93,15 @@ static void rig_init(struct rig *r)
 
 static int start_conf(struct rig *r, const char *path, uint32_t wait_ms)
 {
-        return boot_new(&r->boot,
-                &(struct boot_conf){ .loop = &r->loop,
+        return warm_start_new(&r->boot,
+                &(struct warm_start_conf){ .loop = &r->loop,
                         .path = path,
                         .wait_ms = wait_ms,
                         .save_ms = 1,
                         .node = "n1",
                         .reg = r->reg,
                         .announced = r->announced,
-                        .post = on_post,
+                        .publish = on_post,
                         .write = on_write,
                         .ctx = r });
 }
@@ -119,8 +119,8 @@ static bool is_closed(void *ctx)
 static void stop(struct rig *r)
 {
         r->n_closed = 0;
-        boot_close(r->boot, on_closed, r);
-        boot_close(r->boot, on_closed, r);
+        warm_start_close(r->boot, on_closed, r);
+        warm_start_close(r->boot, on_closed, r);
         ck_assert_uint_eq(r->n_closed, 0);
         ck_assert(fake_run_until(&r->loop, is_closed, r));
         ck_assert_uint_eq(r->n_closed, 1);
@@ -156,17 +156,17 @@ static void put_file(struct rig *r, const char *text, size_t len)
 /* Writes a state file as a speaker on @node would. */
 static void put_saved(struct rig *r, const char *node)
 {
-        struct saved_writer w = { .n = 0 };
+        struct state_file_writer w = { .n = 0 };
         struct ip a, b;
         const char *const eth0 = "eth0";
 
         ck_assert_int_eq(ip_parse(&a, "192.0.2.1"), 0);
         ck_assert_int_eq(ip_parse(&b, "2001:db8::1"), 0);
-        saved_begin(&w, node);
-        saved_add(&w, &a, NULL, 0, "default", "web");
-        saved_add(&w, &a, NULL, 0, "default", "shares");
-        saved_add(&w, &b, &eth0, 1, "default", "web");
-        saved_end(&w);
+        state_file_begin(&w, node);
+        state_file_add(&w, &a, NULL, 0, "default", "web");
+        state_file_add(&w, &a, NULL, 0, "default", "shares");
+        state_file_add(&w, &b, &eth0, 1, "default", "web");
+        state_file_end(&w);
         put_file(r, w.out.p, w.out.len);
         buf_fini(&w.out);
 }
@@ -207,7 +207,7 @@ static void asked(struct rig *r, const char *ip, bool answered)
         struct wire_asked v = { .answered = answered, .mac = { 2, 0, 0, 0, 0, 9 } };
 
         ck_assert_int_eq(ip_parse(&v.ip, ip), 0);
-        boot_on_asked(r->boot, &v, 1);
+        warm_start_on_probe_results(r->boot, &v, 1);
 }
 
 static bool has_posted(void *ctx)
@@ -224,10 +224,10 @@ START_TEST(goes_on_and_ends)
         rig_init(&r);
         put_saved(&r, "n1");
         start(&r);
-        ck_assert(!boot_is_on(r.boot));
+        ck_assert(!warm_start_is_active(r.boot));
         ck_assert(fake_run_until(&r.loop, has_posted, &r));
         ck_assert_str_eq(r.posted, "192.0.2.1? 2001:db8::1?eth0");
-        ck_assert(boot_is_on(r.boot));
+        ck_assert(warm_start_is_active(r.boot));
         ck_assert(has_metric(&r, "metallb_speaker_saved_announcements_bool 1\n"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_addresses{state=\"asking\"} 2\n"));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
@@ -248,8 +248,8 @@ START_TEST(goes_on_and_ends)
         ck_assert(!has_announced(&r, "2001:db8::1", "default/web"));
         asked(&r, "2001:db8::1", false);
 
-        boot_settled(r.boot, r.view); /* The view has no Services, so all VIPs are withdrawn. */
-        ck_assert(!boot_is_on(r.boot));
+        warm_start_on_converged(r.boot, r.view); /* The view has no Services, so all VIPs are withdrawn. */
+        ck_assert(!warm_start_is_active(r.boot));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_announcements_bool 0\n"));
         ck_assert(has_metric(&r, "metallb_speaker_saved_addresses{state=\"announced\"} 0\n"));
@@ -272,7 +272,7 @@ START_TEST(what_nobody_hears_is_not_shown_as_announced)
         ck_assert(fake_run_until(&r.loop, has_posted, &r));
         asked(&r, "192.0.2.1", false);
         for (size_t i = 0; i < ARRAY_LEN(voices); i++) {
-                boot_on_links(r.boot, &(struct wire_link){ .name = "eth0", .arp = voices[i] }, 1);
+                warm_start_on_links(r.boot, &(struct wire_link){ .name = "eth0", .arp = voices[i] }, 1);
                 ck_assert(has_announced(&r, "192.0.2.1", "default/web") == (voices[i] == VOICE_HEARD));
         }
         rig_fini(&r);
@@ -286,10 +286,10 @@ START_TEST(not_when_the_picture_comes_first)
         rig_init(&r);
         put_saved(&r, "n1");
         start(&r);
-        boot_synced(r.boot);
+        warm_start_on_synced(r.boot);
         fake_run_for(&r.loop, 50);
         ck_assert_uint_eq(r.n_posts, 0);
-        boot_settled(r.boot, r.view);
+        warm_start_on_converged(r.boot, r.view);
         fake_run_for(&r.loop, 50);
         ck_assert_uint_eq(r.n_posts, 0);
         rig_fini(&r);
@@ -331,7 +331,7 @@ START_TEST(neither_of_another_node_nor_a_folder_nor_a_giant)
         fake_run_for(&r.loop, 30);
         ck_assert_uint_eq(logged(&r, "it is from another node"), 1);
         stop(&r);
-        ck_assert_int_eq(truncate(r.path, SAVED_BYTES_MAX + 1), 0);
+        ck_assert_int_eq(truncate(r.path, STATE_FILE_BYTES_MAX + 1), 0);
         start(&r);
         fake_run_for(&r.loop, 30);
         stop(&r);
@@ -380,11 +380,11 @@ START_TEST(writes_what_is_ours)
         rig_init(&r);
         start(&r);
         r.services[0] = "192.0.2.1 default a";
-        boot_changed(r.boot);
+        warm_start_mark_dirty(r.boot);
         fake_run_for(&r.loop, 20);
         /* The file is not written before all elections have run. */
         ck_assert_int_lt(access(r.path, F_OK), 0);
-        boot_settled(r.boot, r.view);
+        warm_start_on_converged(r.boot, r.view);
         ck_assert(fake_run_until(&r.loop, file_has_a, &r));
         ck_assert_int_eq(stat(r.path, &st), 0);
         ck_assert_uint_eq(st.st_mode & 0777, 0600);
@@ -394,12 +394,12 @@ START_TEST(writes_what_is_ours)
         ck_assert_int_lt(access(r.path, F_OK), 0); /* Without changes, nothing is written. */
         for (int i = 0; i < 50; i++) { /* Changes that arrive during a write must reach the file too. */
                 r.services[0] = i % 2 ? "192.0.2.2 default b" : "192.0.2.1 default a";
-                boot_changed(r.boot);
+                warm_start_mark_dirty(r.boot);
                 fake_run_for(&r.loop, (unsigned)i % 3);
         }
         ck_assert(fake_run_until(&r.loop, file_has_b, &r));
         r.services[0] = NULL;
-        boot_changed(r.boot);
+        warm_start_mark_dirty(r.boot);
         ck_assert(fake_run_until(&r.loop, file_is_empty_set, &r));
         stop(&r);
         start(&r);
@@ -416,10 +416,10 @@ START_TEST(a_long_file_is_written_less_often)
         rig_init(&r);
         r.n_more = 10000; /* About 250,000 bytes. */
         start(&r);
-        boot_settled(r.boot, r.view);
+        warm_start_on_converged(r.boot, r.view);
         for (int i = 0; i < 100; i++) { /* Writes are short, so few of these changes arrive during a write. */
                 fake_run_for(&r.loop, 100);
-                boot_changed(r.boot);
+                warm_start_mark_dirty(r.boot);
         }
         ck_assert_uint_ge(r.n_writes, 3);
         ck_assert_uint_le(r.n_writes, 5);
@@ -438,8 +438,8 @@ START_TEST(what_cannot_be_written_is_removed)
         (void)snprintf(block, sizeof(block), "%s.new", r.path);
         ck_assert_int_eq(mkdir(block, 0700), 0); /* Prevents the temporary file from being created. */
         start(&r);
-        boot_synced(r.boot);
-        boot_settled(r.boot, r.view);
+        warm_start_on_synced(r.boot);
+        warm_start_on_converged(r.boot, r.view);
         for (int i = 0; i < 400 && access(r.path, F_OK) == 0; i++)
                 fake_run_for(&r.loop, 5);
         ck_assert_int_lt(access(r.path, F_OK), 0);
@@ -456,8 +456,8 @@ START_TEST(off)
 
         rig_init(&r);
         ck_assert_int_eq(start_conf(&r, "", 1), 0);
-        boot_settled(r.boot, r.view);
-        boot_changed(r.boot);
+        warm_start_on_converged(r.boot, r.view);
+        warm_start_mark_dirty(r.boot);
         fake_run_for(&r.loop, 30);
         ck_assert_uint_eq(logged(&r, "\n"), 0);
         rig_fini(&r);
@@ -476,8 +476,8 @@ START_TEST(closes_at_any_step)
         if (_i >= 1)
                 fake_run_for(&r.loop, (unsigned)_i * 2);
         if (_i >= 4) {
-                boot_settled(r.boot, r.view);
-                boot_changed(r.boot);
+                warm_start_on_converged(r.boot, r.view);
+                warm_start_mark_dirty(r.boot);
         }
         for (int i = 4; i < _i; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
@@ -502,7 +502,7 @@ START_TEST(without_memory)
                 ck_assert(e == 0 || (e == -ENOMEM && hit));
                 if (!hit)
                         ck_assert_str_eq(r.posted, "192.0.2.1? 2001:db8::1?eth0");
-                if (e == 0 && !boot_is_on(r.boot))
+                if (e == 0 && !warm_start_is_active(r.boot))
                         ck_assert_uint_eq(r.n_posts, 0);
                 rig_fini(&r);
                 if (!hit)

@@ -206,46 +206,46 @@ START_TEST(roster_tells_who_came_and_went)
         uint64_t was;
         struct wire_member m[] = { { .name = "b", .alive = true },
                 { .name = "a", .alive = true, .self = true }, { .name = "c", .alive = false } };
-        struct roster r = { .known = false };
+        struct control_members r = { .known = false };
         struct heard h = { "" };
 
-        ck_assert(!roster_has(&r, "a"));
-        ck_assert_int_eq(roster_set(&r, m, 3, on_change, &h), 0);
+        ck_assert(!control_members_has(&r, "a"));
+        ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
         ck_assert_str_eq(h.text, "+a+b");
-        ck_assert(r.known && roster_has(&r, "a") && roster_has(&r, "b") && !roster_has(&r, "c"));
+        ck_assert(r.known && control_members_has(&r, "a") && control_members_has(&r, "b") && !control_members_has(&r, "c"));
         m[0].alive = false;
         m[2].alive = true;
         h.text[0] = '\0';
-        ck_assert_int_eq(roster_set(&r, m, 3, on_change, &h), 0);
+        ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
         ck_assert_str_eq(h.text, "-b+c");
-        was = r.links;
-        ck_assert_int_eq(roster_able(&r, "c", &ip, eth1, 1), META_ABLE);
+        was = r.links_hash;
+        ck_assert_int_eq(control_members_reachability(&r, "c", &ip, eth1, 1), META_ABLE);
         m[2].meta = meta;
         m[2].n_meta = meta_put(meta, &(struct meta){ .links = &eth0, .n_links = 1 });
-        ck_assert_int_eq(roster_set(&r, m, 3, on_change, &h), 0);
-        ck_assert(r.links != was);
-        was = r.links;
-        ck_assert_int_eq(roster_able(&r, "c", &ip, eth1, 1), META_UNABLE);
-        ck_assert_int_eq(roster_able(&r, "a", &ip, eth1, 1), META_ABLE);
+        ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
+        ck_assert(r.links_hash != was);
+        was = r.links_hash;
+        ck_assert_int_eq(control_members_reachability(&r, "c", &ip, eth1, 1), META_UNABLE);
+        ck_assert_int_eq(control_members_reachability(&r, "a", &ip, eth1, 1), META_ABLE);
         m[2].n_meta = meta_put(meta, &(struct meta){ .withhold = true, .links = &eth0, .n_links = 1 });
-        ck_assert_int_eq(roster_set(&r, m, 3, on_change, &h), 0);
-        ck_assert(r.links == was);
+        ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
+        ck_assert(r.links_hash == was);
         for (unsigned n = 0;; n++) {
                 int code;
 
                 m[0].alive = true;
                 h.text[0] = '\0';
                 fault_arm(n);
-                code = roster_set(&r, m, 3, on_change, &h);
+                code = control_members_set(&r, m, 3, on_change, &h);
                 if (!fault_disarm())
                         break;
                 ck_assert_int_lt(code, 0);
-                ck_assert(!roster_has(&r, "b") && h.text[0] == '\0');
+                ck_assert(!control_members_has(&r, "b") && h.text[0] == '\0');
         }
         ck_assert_str_eq(h.text, "+b");
-        roster_fini(&r);
+        control_members_fini(&r);
         /* An unknown node counts as reachable. */
-        ck_assert_int_eq(roster_able(&r, "b", &ip, eth1, 1), META_ABLE);
+        ck_assert_int_eq(control_members_reachability(&r, "b", &ip, eth1, 1), META_ABLE);
 }
 END_TEST
 
@@ -257,14 +257,14 @@ START_TEST(roster_counts_a_link_that_has_just_come_back)
         const struct ip_prefix lan = { { IP_V4, { 10 } }, 24 };
         const struct meta_link eth0 = { .name = "eth0", .shaky = _i, .subnets = &lan, .n_subnets = 1 };
         uint8_t meta[META_MAX];
-        struct roster r = { 0 };
+        struct control_members r = { 0 };
         struct heard h = { "" };
         struct wire_member m = { .name = "a", .alive = true, .meta = meta };
 
         m.n_meta = meta_put(meta, &(struct meta){ .links = &eth0, .n_links = 1 });
-        ck_assert_int_eq(roster_set(&r, &m, 1, on_change, &h), 0);
-        ck_assert_int_eq(roster_able(&r, "a", &ip, NULL, 0), _i ? META_ABLE : META_UNABLE);
-        roster_fini(&r);
+        ck_assert_int_eq(control_members_set(&r, &m, 1, on_change, &h), 0);
+        ck_assert_int_eq(control_members_reachability(&r, "a", &ip, NULL, 0), _i ? META_ABLE : META_UNABLE);
+        control_members_fini(&r);
 }
 END_TEST
 
