@@ -58,7 +58,7 @@ struct speaker {
         uv_loop_t loop;
         struct signals stop;
         struct metrics *metrics;
-        struct wire *dataplane;
+        struct dataplane *dataplane;
         struct kube *kube;
         struct telemetry *telemetry;
         struct control *control;
@@ -106,7 +106,7 @@ static void close_all(struct speaker *s)
         if (s->control)
                 control_close(TAKE(s->control), on_child_closed, s);
         if (s->dataplane)
-                wire_close(TAKE(s->dataplane), on_child_closed, s);
+                dataplane_close(TAKE(s->dataplane), on_child_closed, s);
         if (s->telemetry)
                 telemetry_close(TAKE(s->telemetry), on_child_closed, s);
         on_child_closed(s);
@@ -159,16 +159,16 @@ static void on_stop(void *ctx, int number)
         }
         log_info("leaving memberlist cluster", F_STR("op", "shutdown"));
         (void)uv_timer_start(&s->leave_timer, on_leave_timer, LEAVE_TIMEOUT_MS, 0); /* Fails only for a closing handle. */
-        wire_leave(s->dataplane);
+        dataplane_leave(s->dataplane);
 }
 
 /* ---- callbacks that connect the components ---- */
 
-static void on_dataplane_event(void *ctx, const struct wire_event *ev)
+static void on_dataplane_event(void *ctx, const struct dataplane_event *ev)
 {
         struct speaker *s = ctx;
 
-        if (ev->type == WIRE_LEFT && s->leaving)
+        if (ev->type == DATAPLANE_LEFT && s->leaving)
                 on_left(s);
         else if (s->control)
                 control_on_dataplane_event(s->control, ev);
@@ -179,20 +179,20 @@ static void on_synced(void *ctx)
         struct speaker *s = ctx;
 
         if (s->dataplane)
-                wire_begin(s->dataplane);
+                dataplane_join(s->dataplane);
 }
 
 static void on_peers(void *ctx, const struct ip *ips, size_t n)
 {
         struct speaker *s = ctx;
 
-        if (s->dataplane && wire_peers(s->dataplane, ips, n) < 0)
+        if (s->dataplane && dataplane_set_peers(s->dataplane, ips, n) < 0)
                 log_error("no memory for the addresses of other speakers");
 }
 
 static void publish_keys(struct speaker *s, const char *message)
 {
-        if (wire_keys(s->dataplane, &s->gossip.keys) < 0)
+        if (dataplane_set_keys(s->dataplane, &s->gossip.keys) < 0)
                 log_error("the memberlist secret has changed and cannot be used", F_ERR(-ENOMEM));
         else
                 log_info("the memberlist secret has changed", F_STR("now", message),
@@ -245,7 +245,7 @@ static void publish_desired(void *ctx, struct desired *d)
         struct speaker *s = ctx;
 
         if (s->dataplane)
-                wire_post(s->dataplane, d);
+                dataplane_publish(s->dataplane, d);
         else
                 desired_free(d);
 }
@@ -254,7 +254,7 @@ static bool is_alive(void *ctx, struct buf *why)
 {
         const struct speaker *s = ctx;
 
-        if (!s->dataplane || wire_is_alive(s->dataplane))
+        if (!s->dataplane || dataplane_is_alive(s->dataplane))
                 return true;
         buf_adds(why, "the thread that answers on the LAN stands still");
         return false;
@@ -298,7 +298,7 @@ static uint32_t initial_failback_ms(const struct speaker *s)
 static int open_dataplane(struct speaker *s, struct err *e)
 {
         const bool full = strcmp(s->opt.conflict_probe, "full") == 0;
-        const struct wire_conf conf = { .exclude_file = s->opt.exclude_file,
+        const struct dataplane_conf conf = { .exclude_file = s->opt.exclude_file,
                 .refresh_ms = s->opt.refresh_s > 0 ? (uint32_t)s->opt.refresh_s * 1000 : UINT32_MAX,
                 .reg = s->metrics,
                 .node = s->opt.node_name,
@@ -310,13 +310,13 @@ static int open_dataplane(struct speaker *s, struct err *e)
                 .probes = strcmp(s->opt.conflict_probe, "off") == 0 ? 0 : DUTY_PROBES,
                 .probe_gap_ms = full ? DUTY_FULL_GAP_MS : DUTY_PROBE_GAP_MS,
                 .failback_ms = (uint32_t)s->opt.failback_s * 1000,
-                .return_ms = initial_failback_ms(s),
+                .initial_failback_ms = initial_failback_ms(s),
                 .selftest_ms = (uint32_t)s->opt.selftest_s * 1000,
                 .on_event = on_dataplane_event,
                 .ctx = s };
 
         s->gossip.reg = s->metrics;
-        return wire_new(&s->dataplane, &s->loop, &conf, e);
+        return dataplane_new(&s->dataplane, &s->loop, &conf, e);
 }
 
 static int open_telemetry(struct speaker *s, struct err *e)

@@ -520,7 +520,7 @@ static void on_member(void *ctx, const char *node, const struct ip *ip, bool joi
                 F_STR("node name", node), F_STR("node event", joined ? "NodeJoin" : "NodeLeave"));
 }
 
-static void on_members(struct control *c, const struct wire_member *members, size_t n)
+static void on_members(struct control *c, const struct dataplane_member *members, size_t n)
 {
         bool changed = !c->alive.known;
         uint64_t links = c->alive.links_hash;
@@ -539,25 +539,25 @@ static void on_members(struct control *c, const struct wire_member *members, siz
         arm_timer(c);
 }
 
-void control_on_dataplane_event(struct control *c, const struct wire_event *ev)
+void control_on_dataplane_event(struct control *c, const struct dataplane_event *ev)
 {
         if (c->closing)
                 return;
         selfreport_on_wire(c->node_report, ev);
         switch (ev->type) {
-        case WIRE_LINKS:
+        case DATAPLANE_LINKS:
                 c->no_packet_socket = voice_is_refused(ev->links, ev->n_links);
                 warm_start_on_links(c->warm_start, ev->links, ev->n_links);
                 if (view_links(c->view, ev->links, ev->n_links, uv_now(c->loop)) < 0)
                         retry_after_oom(c); /* The next link change retries the update. */
                 arm_timer(c);
                 break;
-        case WIRE_DUTY: on_failover_event(c, ev->duty); break;
-        case WIRE_MEMBERS: on_members(c, ev->members, ev->n_members); break;
-        case WIRE_SELF: dutyreport_wrong(&c->failover_events, c->view, ev->self->wrong, ev->self->n_wrong); break;
-        case WIRE_LEFT: break; /* Handled by the caller of dataplane_leave(). */
-        case WIRE_ASKED: warm_start_on_probe_results(c->warm_start, ev->asked, ev->n_asked); break;
-        case WIRE_WARNING: log_warn("wire", F_STR("reason", ev->words)); break;
+        case DATAPLANE_FAILOVER: on_failover_event(c, ev->failover); break;
+        case DATAPLANE_MEMBERS: on_members(c, ev->members, ev->n_members); break;
+        case DATAPLANE_NODE_STATUS: dutyreport_wrong(&c->failover_events, c->view, ev->node_status->failures, ev->node_status->n_failures); break;
+        case DATAPLANE_LEFT: break; /* Handled by the caller of dataplane_leave(). */
+        case DATAPLANE_PROBE_RESULTS: warm_start_on_probe_results(c->warm_start, ev->probe_results, ev->n_probe_results); break;
+        case DATAPLANE_WARNING: log_warn("wire", F_STR("reason", ev->message)); break;
         }
 }
 

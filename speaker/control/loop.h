@@ -57,7 +57,7 @@ bool control_events_flushed(const struct control *c);
 void control_close(struct control *c, void (*closed)(void *ctx), void *ctx);
 
 /* Handles an event from the dataplane thread. */
-void control_on_dataplane_event(struct control *c, const struct wire_event *ev);
+void control_on_dataplane_event(struct control *c, const struct dataplane_event *ev);
 
 /* True once decisions are based on a complete view of the cluster. Always appends a description of the
  * current state to @message. */

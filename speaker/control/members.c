@@ -20,13 +20,13 @@ void control_members_fini(struct control_members *r)
 
 static int by_name(const void *a, const void *b)
 {
-        const struct wire_member *x = *(const struct wire_member *const *)a,
-                                 *y = *(const struct wire_member *const *)b;
+        const struct dataplane_member *x = *(const struct dataplane_member *const *)a,
+                                 *y = *(const struct dataplane_member *const *)b;
 
         return strcmp(x->name, y->name);
 }
 
-static int copy_members(struct control_members *r, const struct wire_member **sorted, size_t n)
+static int copy_members(struct control_members *r, const struct dataplane_member **sorted, size_t n)
 {
         r->names = calloc(n + 1, sizeof(*r->names));
         r->ips = calloc(n + 1, sizeof(*r->ips));
@@ -62,10 +62,10 @@ static void notify_changes(const struct control_members *old, const struct contr
         }
 }
 
-int control_members_set(struct control_members *r, const struct wire_member *members, size_t n,
+int control_members_set(struct control_members *r, const struct dataplane_member *members, size_t n,
         void (*on_change)(void *ctx, const char *node, const struct ip *ip, bool joined), void *ctx)
 {
-        CLEANUP(freep) const struct wire_member **sorted = calloc(n + 1, sizeof(*sorted));
+        CLEANUP(freep) const struct dataplane_member **sorted = calloc(n + 1, sizeof(*sorted));
         struct control_members next = { .known = true };
         size_t alive = 0;
 

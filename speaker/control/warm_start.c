@@ -117,7 +117,7 @@ static int by_ip(const void *ip, const void *vip)
         return ip_cmp(ip, &((const struct state_file_vip *)vip)->ip);
 }
 
-static void log_probe_result(const struct warm_start *b, const struct state_file_vip *v, const struct wire_asked *a)
+static void log_probe_result(const struct warm_start *b, const struct state_file_vip *v, const struct dataplane_probe_result *a)
 {
         char ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
 
@@ -155,7 +155,7 @@ void warm_start_on_links(struct warm_start *b, const struct wire_link *links, si
                         update_announced_gauges(b, &b->saved->vips[i]);
 }
 
-void warm_start_on_probe_results(struct warm_start *b, const struct wire_asked *v, size_t n)
+void warm_start_on_probe_results(struct warm_start *b, const struct dataplane_probe_result *v, size_t n)
 {
         if (b->state != ACTIVE || b->closing)
                 return;

@@ -43,7 +43,7 @@ int warm_start_new(struct warm_start **ret, const struct warm_start_conf *conf) 
  * elections have run. */
 bool warm_start_is_active(const struct warm_start *b);
 /* Handles a DATAPLANE_PROBE_RESULTS event. */
-void warm_start_on_probe_results(struct warm_start *b, const struct wire_asked *v, size_t n);
+void warm_start_on_probe_results(struct warm_start *b, const struct dataplane_probe_result *v, size_t n);
 /* Handles a DATAPLANE_LINKS event. */
 void warm_start_on_links(struct warm_start *b, const struct wire_link *links, size_t n);
 /* Called when the view of the cluster is complete and elections are about to run. If the saved VIPs are not

@@ -29,26 +29,26 @@ struct engine_conf { /* Copied by engine_new(). */
         /* Interfaces to exclude; NULL excludes none. The engine takes ownership if engine_new() succeeds. */
         struct exclude *exclude;
         void (*on_links)(void *ctx); /* Called when the result of engine_get_links() has changed. */
-        void (*on_asked)(void *ctx, const struct wire_asked *v, size_t n);
-        void (*on_duty)(void *ctx, const struct duty_event *ev);
+        void (*on_probe_results)(void *ctx, const struct dataplane_probe_result *v, size_t n);
+        void (*on_failover)(void *ctx, const struct duty_event *ev);
         /* This node's name in candidate lists; borrowed. May be NULL if no candidate lists are used. */
         const char *node;
         enum duty_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
-        uint32_t probe_gap_ms, failback_ms, return_ms; /* See failover_conf. */
+        uint32_t probe_gap_ms, failback_ms, initial_failback_ms; /* See failover_conf. */
         uint32_t selftest_ms; /* Self-test interval; 0 disables the self-test. */
         bool require_subnet;
         /* Memberlist settings, which are copied; NULL disables memberlist. */
         const struct gossip_conf *gossip;
         void (*on_members)(void *ctx); /* Called when the result of engine_get_members() has changed. */
-        void (*on_self)(void *ctx); /* Called when the result of engine_get_node_status() has changed. */
+        void (*on_node_status)(void *ctx); /* Called when the result of engine_get_node_status() has changed. */
         void (*on_left)(void *ctx); /* Called when the handover started by engine_leave() has finished. */
-        void (*on_warning)(void *ctx, const char *words);
+        void (*on_warning)(void *ctx, const char *message);
         void *ctx;
 };
 
 /* A snapshot of the interfaces in use, in a single allocation. */
-struct engine_view {
+struct engine_link_list {
         size_t n;
         /* n plus the number of bond members appended to v, which are listed only for their MAC addresses; see
          * linktab_lends_mac(). */
@@ -63,20 +63,20 @@ int engine_new(
 void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx);
 
 /* Takes ownership of @d. The first set must be a full set. */
-void engine_desired(struct engine *e, struct desired *d);
+void engine_set_desired(struct engine *e, struct desired *d);
 /* Memberlist operations. The following three functions do nothing if memberlist is disabled. */
-void engine_begin(struct engine *e); /* See dataplane_join(). */
-void engine_peers(struct engine *e, const struct ip *peers, size_t n);
-void engine_keys(struct engine *e, const struct keyring *keys);
+void engine_join(struct engine *e); /* See dataplane_join(). */
+void engine_set_peers(struct engine *e, const struct ip *peers, size_t n);
+void engine_set_keys(struct engine *e, const struct keyring *keys);
 void engine_leave(struct engine *e); /* Hands all VIPs over to other nodes, then calls on_left. */
 /* Returns the members in a single allocation, which the caller frees with free(). Returns NULL if allocation
  * fails or memberlist is disabled. */
-struct wire_member *engine_members(const struct engine *e, size_t *ret_n) MUST_CHECK;
+struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_n) MUST_CHECK;
 /* Returns this node's status in a single allocation, which the caller frees with free(). Returns NULL if
  * allocation fails. */
-struct wire_self *engine_self(const struct engine *e) MUST_CHECK;
+struct dataplane_node_status *engine_get_node_status(const struct engine *e) MUST_CHECK;
 /* Takes ownership of @x. NULL excludes no interface. */
-void engine_exclude(struct engine *e, struct exclude *x);
+void engine_set_exclude(struct engine *e, struct exclude *x);
 /* Returns a snapshot of the interfaces, which the caller frees with free(). Returns NULL if allocation
  * fails. */
-struct engine_view *engine_links(const struct engine *e) MUST_CHECK;
+struct engine_link_list *engine_get_links(const struct engine *e) MUST_CHECK;

@@ -18,12 +18,12 @@
 #include "speaker/net/arp.h"
 #include "speaker/net/ndp.h"
 
-#define OPENING_MS 1000
-#define LEAVE_MS   1200 /* Slightly longer than the one second allowed for a handover. */
-#define HELD_MAX   256 /* Maximum number of blocked VIPs in a status report. */
+#define SOCKET_WAIT_MS 1000
+#define LEAVE_TIMEOUT_MS   1200 /* Slightly longer than the one second allowed for a handover. */
+#define BLOCKED_MAX   256 /* Maximum number of blocked VIPs in a status report. */
 
 static void build_arp(
-        uint8_t out[static ARP_FRAME_LEN], const struct ip *ip, const struct port *p, const uint8_t *mac)
+        uint8_t out[static ARP_FRAME_LEN], const struct ip *ip, const struct engine_iface *p, const uint8_t *mac)
 {
         struct arp_msg m = { .op = ARP_REQUEST };
 
@@ -37,7 +37,7 @@ static void build_arp(
         arp_build(out, &m);
 }
 
-static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, const struct port *p,
+static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, const struct engine_iface *p,
         const struct ip *from, const uint8_t *mac)
 {
         struct ndp_msg m = { .type = NDP_SOLICIT, .has_lladdr = from != NULL };
@@ -58,7 +58,7 @@ static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, 
         return ndp_build(out, &m);
 }
 
-static const struct ip *link_local(const struct port *p)
+static const struct ip *link_local(const struct engine_iface *p)
 {
         for (size_t i = 0; i < p->link->n_addrs; i++)
                 if (p->link->addrs[i].ip.family == IP_V6 && ip_is_link_local(&p->link->addrs[i].ip))
@@ -66,9 +66,9 @@ static const struct ip *link_local(const struct port *p)
         return NULL;
 }
 
-static unsigned probe_port(struct port *p, const struct ip *ip, const uint8_t *mac, bool claim)
+static unsigned probe_on_iface(struct engine_iface *p, const struct ip *ip, const uint8_t *mac, bool use_dad)
 {
-        struct responder *r = p->side[side_of(ip)].responder;
+        struct responder *r = p->family[engine_family_index(ip)].socket;
         uint8_t frame[MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)];
         const struct ip *from;
         unsigned sent;
@@ -78,7 +78,7 @@ static unsigned probe_port(struct port *p, const struct ip *ip, const uint8_t *m
                 return responder_send(r, frame, ARP_FRAME_LEN) == 0;
         }
         from = link_local(p);
-        sent = (claim || !from) && responder_send(r, frame, build_ndp(frame, ip, p, NULL, mac)) == 0;
+        sent = (use_dad || !from) && responder_send(r, frame, build_ndp(frame, ip, p, NULL, mac)) == 0;
         if (from)
                 sent += responder_send(r, frame, build_ndp(frame, ip, p, from, mac)) == 0;
         return sent;
@@ -87,37 +87,37 @@ static unsigned probe_port(struct port *p, const struct ip *ip, const uint8_t *m
 /* True if frames on interface @p are relevant to the VIP. If any allowed interface is on the VIP's subnet,
  * only such interfaces are relevant, because clients send their requests there. A node that is cut off from
  * that LAN may still answer on another LAN, such as a management network. */
-static bool matters(const struct engine *e, const struct desired_vip *v, const struct port *p)
+static bool is_client_facing(const struct engine *e, const struct desired_vip *v, const struct engine_iface *p)
 {
         if (link_subnet_has(p->link, &v->ip))
                 return true;
-        for (size_t i = 0; i < e->n_ports; i++)
-                if (e->ports[i] != p && engine_allows(v, e->ports[i]) && e->ports[i]->running &&
-                        link_subnet_has(e->ports[i]->link, &v->ip))
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                if (e->ifaces[i] != p && engine_vip_allows_iface(v, e->ifaces[i]) && e->ifaces[i]->running &&
+                        link_subnet_has(e->ifaces[i]->link, &v->ip))
                         return false;
         return true;
 }
 
-unsigned duties_probe(struct engine *e, const struct desired_vip *v, const uint8_t *mac, bool claim)
+unsigned engine_send_probe(struct engine *e, const struct desired_vip *v, const uint8_t *mac, bool use_dad)
 {
         unsigned sent = 0;
 
-        for (size_t i = 0; i < e->n_ports; i++) {
-                struct port *p = e->ports[i];
+        for (size_t i = 0; i < e->n_ifaces; i++) {
+                struct engine_iface *p = e->ifaces[i];
 
-                if (side_speaks(&p->side[side_of(&v->ip)]) && engine_allows(v, p) && matters(e, v, p))
-                        sent += probe_port(p, &v->ip, mac, claim);
+                if (engine_can_send(&p->family[engine_family_index(&v->ip)]) && engine_vip_allows_iface(v, p) && is_client_facing(e, v, p))
+                        sent += probe_on_iface(p, &v->ip, mac, use_dad);
         }
         return sent;
 }
 
-static bool is_opening(const struct engine *e)
+static bool any_socket_opening(const struct engine *e)
 {
-        for (size_t i = 0; i < e->n_ports; i++)
-                for (unsigned f = 0; f < FAMILIES; f++) {
-                        const struct side *s = &e->ports[i]->side[f];
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
+                        const struct engine_iface_family *s = &e->ifaces[i]->family[f];
 
-                        if (s->responder && !s->failed && s->port->running && !side_speaks(s))
+                        if (s->socket && !s->failed && s->iface->running && !engine_can_send(s))
                                 return true;
                 }
         return false;
@@ -127,34 +127,34 @@ static bool is_opening(const struct engine *e)
 
 /* Adds a VIP to the announcement schedule. Doing so immediately keeps the cost for one VIP independent of the
  * number of VIPs. */
-static void owned(struct engine *e, size_t vip)
+static void start_announcing(struct engine *e, size_t vip)
 {
         const struct ip *ip = &e->desired->vips[vip].ip;
-        struct vip *v = &e->vips[vip];
+        struct engine_vip *v = &e->vips[vip];
 
-        if (!v->stat.requests)
-                v->stat = wirestat_vip(&e->stat, ip);
+        if (!v->metrics.requests)
+                v->metrics = dataplane_metrics_vip(&e->metrics, ip);
         if (announce_add(e->announce, ip) < 0)
-                e->owned_unsaid = true;
+                e->schedule_failed = true;
 }
 
-static void on_own(void *ctx, size_t vip, bool answers)
+static void on_set_answering(void *ctx, size_t vip, bool answers)
 {
         struct engine *e = ctx;
-        struct vip *v = &e->vips[vip];
+        struct engine_vip *v = &e->vips[vip];
 
-        if (v->own == answers)
+        if (v->answering == answers)
                 return;
-        v->own = answers;
+        v->answering = answers;
         e->n_owned += answers ? 1 : (size_t)-1;
         e->owned_changed = true;
-        if (answers && !v->asked)
-                engine_let_through(e, vip);
+        if (answers && !v->requests_pass)
+                engine_add_to_ranges(e, vip);
         /* A VIP for which this node is not among the top two candidates has not joined its multicast group in
          * advance. */
-        e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !v->near;
+        e->groups_dirty |= e->desired->vips[vip].ip.family == IP_V6 && !v->in_top_two;
         if (answers)
-                owned(e, vip);
+                start_announcing(e, vip);
         else
                 announce_remove(e->announce, &e->desired->vips[vip].ip);
 }
@@ -164,131 +164,131 @@ static void on_announce(void *ctx, size_t vip)
         struct engine *e = ctx;
 
         announce_restart(e->announce, &e->desired->vips[vip].ip);
-        engine_pump_soon(e);
+        engine_send_announcements_soon(e);
 }
 
-static unsigned on_ask(void *ctx, size_t vip, const uint8_t *mac)
+static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
 {
         struct engine *e = ctx;
 
-        if (uv_now(e->loop) - e->opening_ms < OPENING_MS && is_opening(e))
+        if (uv_now(e->loop) - e->opening_ms < SOCKET_WAIT_MS && any_socket_opening(e))
                 return 0;
-        return duties_probe(e, &e->desired->vips[vip], mac, true);
+        return engine_send_probe(e, &e->desired->vips[vip], mac, true);
 }
 
 /* Reports the probe result for a VIP that was published with probe_first. */
-static void tell_asked(struct engine *e, const struct duty_event *ev)
+static void notify_probe_result(struct engine *e, const struct duty_event *ev)
 {
         const struct desired_vip *v = desired_find(e->desired, &ev->ip);
-        struct wire_asked asked = { .ip = ev->ip, .answered = ev->type != DUTY_TAKEN };
+        struct dataplane_probe_result result = { .ip = ev->ip, .answered = ev->type != DUTY_TAKEN };
 
-        if (!v || !v->ask || !e->conf.on_asked || ev->type == DUTY_LOST || ev->type == DUTY_PASSED)
+        if (!v || !v->ask || !e->conf.on_probe_results || ev->type == DUTY_LOST || ev->type == DUTY_PASSED)
                 return;
         /* This node keeps answering, so the result has not changed. */
         if (ev->type != DUTY_TAKEN && duty_answers(ev->state))
                 return;
-        memcpy(asked.mac, ev->mac, sizeof(asked.mac));
-        e->conf.on_asked(e->conf.ctx, &asked, 1);
+        memcpy(result.mac, ev->mac, sizeof(result.mac));
+        e->conf.on_probe_results(e->conf.ctx, &result, 1);
 }
 
 static void on_event(void *ctx, const struct duty_event *ev)
 {
-        struct duty_event told = *ev;
+        struct duty_event copy = *ev;
         struct engine *e = ctx;
 
-        tell_asked(e, ev);
-        if (e->heard_on)
-                memcpy(told.link, e->heard_on->name, sizeof(told.link));
-        if (e->conf.on_duty)
-                e->conf.on_duty(e->conf.ctx, &told);
+        notify_probe_result(e, ev);
+        if (e->rx_iface)
+                memcpy(copy.link, e->rx_iface->name, sizeof(copy.link));
+        if (e->conf.on_failover)
+                e->conf.on_failover(e->conf.ctx, &copy);
 }
 
 /* Does the work that is needed only once for a whole batch of ownership changes. */
-static void owned_sync(struct engine *e)
+static void apply_ownership_changes(struct engine *e)
 {
-        bool unsaid = e->owned_unsaid;
+        bool retry = e->schedule_failed;
 
         if (e->ranges_changed) {
-                engine_programs(e);
-                ports_filters(e);
+                engine_compile_filters(e);
+                engine_attach_filters(e);
         }
-        e->owned_changed = e->owned_unsaid = false;
-        for (size_t i = 0; i < e->desired->n && unsaid; i++)
-                if (e->vips[i].own)
-                        owned(e, i); /* VIPs that are already scheduled are unaffected. */
-        if (e->owned_unsaid) {
+        e->owned_changed = e->schedule_failed = false;
+        for (size_t i = 0; i < e->desired->n && retry; i++)
+                if (e->vips[i].answering)
+                        start_announcing(e, i); /* VIPs that are already scheduled are unaffected. */
+        if (e->schedule_failed) {
                 e->owned_changed = true;
-                engine_again(e);
+                engine_retry_later(e);
         }
-        series_set(e->stat.owned, (double)e->n_owned);
-        ports_groups(e);
-        engine_pump(e);
+        series_set(e->metrics.owned, (double)e->n_owned);
+        engine_sync_groups(e);
+        engine_send_announcements(e);
 }
 
-static void on_duties(uv_timer_t *t);
+static void on_failover_timer(uv_timer_t *t);
 
-static void arm(struct engine *e)
+static void arm_timer(struct engine *e)
 {
-        timer_at(&e->duties, on_duties, MIN(duty_deadline(e->duty), uv_now(e->loop) + e->stall_ms * 2 / 5));
+        timer_at(&e->failover_timer, on_failover_timer, MIN(duty_deadline(e->failover), uv_now(e->loop) + e->stall_ms * 2 / 5));
 }
 
 /* Calls on_left once this node has left the cluster and handed over all VIPs. If no node takes some VIP,
  * on_left is called shortly after the handover time has run out. */
 static void check_left(struct engine *e)
 {
-        if (!e->leaving || !e->ring_left)
+        if (!e->leaving || !e->cluster_left)
                 return;
-        if (!duty_idle(e->duty) && uv_now(e->loop) - e->leaving_ms < LEAVE_MS)
+        if (!duty_idle(e->failover) && uv_now(e->loop) - e->leaving_ms < LEAVE_TIMEOUT_MS)
                 return;
-        e->ring_left = false;
+        e->cluster_left = false;
         e->conf.on_left(e->conf.ctx);
 }
 
-static void tell_self(struct engine *e)
+static void notify_node_status(struct engine *e)
 {
-        uint64_t until_ms = duty_withheld_until(e->duty);
-        bool joined = e->ring && ring_is_joined(e->ring), held = duty_held_changed(e->duty);
+        uint64_t until_ms = duty_withheld_until(e->failover);
+        bool joined = e->membership && membership_is_joined(e->membership), changed = duty_held_changed(e->failover);
 
-        held |= e->tests_changed;
-        e->tests_changed = false;
-        if (!held && until_ms == e->told.until_ms && joined == e->told.joined &&
-                e->leaving == e->told.leaving)
+        changed |= e->selftest_changed;
+        e->selftest_changed = false;
+        if (!changed && until_ms == e->reported.failback_until_ms && joined == e->reported.joined &&
+                e->leaving == e->reported.leaving)
                 return;
-        e->told.until_ms = until_ms;
-        e->told.joined = joined;
-        e->told.leaving = e->leaving;
-        if (e->conf.on_self)
-                e->conf.on_self(e->conf.ctx);
+        e->reported.failback_until_ms = until_ms;
+        e->reported.joined = joined;
+        e->reported.leaving = e->leaving;
+        if (e->conf.on_node_status)
+                e->conf.on_node_status(e->conf.ctx);
 }
 
-static void on_duties(uv_timer_t *t)
+static void on_failover_timer(uv_timer_t *t)
 {
-        struct engine *e = container_of(t, struct engine, duties);
+        struct engine *e = container_of(t, struct engine, failover_timer);
 
         if (e->closing)
                 return;
-        if (duties_stood_still(e)) {
-                duties_soon(e);
+        if (engine_check_stall(e)) {
+                engine_failover_tick_soon(e);
                 return;
         }
-        duty_tick(e->duty, uv_now(e->loop));
+        duty_tick(e->failover, uv_now(e->loop));
         if (e->owned_changed)
-                owned_sync(e);
-        if (e->ring)
-                ring_after(e->ring);
-        tell_self(e);
+                apply_ownership_changes(e);
+        if (e->membership)
+                membership_after_tick(e->membership);
+        notify_node_status(e);
         check_left(e);
-        arm(e);
+        arm_timer(e);
 }
 
-void duties_soon(struct engine *e)
+void engine_failover_tick_soon(struct engine *e)
 {
-        timer_soon(&e->duties, on_duties);
+        timer_soon(&e->failover_timer, on_failover_timer);
 }
 
 /* ---- inputs to the failover state machine ---- */
 
-int duties_new(struct engine *e)
+int engine_failover_new(struct engine *e)
 {
         struct duty_conf conf = {
                 .node = e->conf.node ? e->conf.node : "",
@@ -299,75 +299,75 @@ int duties_new(struct engine *e)
                 .probe_gap_ms = e->conf.probe_gap_ms ? e->conf.probe_gap_ms : DUTY_PROBE_GAP_MS,
                 .hand_over_ms = 1000,
                 .failback_ms = e->conf.failback_ms,
-                .return_ms = e->conf.return_ms,
-                .own = on_own,
+                .return_ms = e->conf.initial_failback_ms,
+                .own = on_set_answering,
                 .announce = on_announce,
-                .ask = on_ask,
+                .ask = on_probe,
                 .event = on_event,
                 .ctx = e,
         };
 
-        return duty_new(&e->duty, &conf, uv_now(e->loop));
+        return duty_new(&e->failover, &conf, uv_now(e->loop));
 }
 
-int duties_desired(struct engine *e, const struct desired *d)
+int engine_failover_set_desired(struct engine *e, const struct desired *d)
 {
-        int r = duty_desired(e->duty, d, uv_now(e->loop));
+        int r = duty_desired(e->failover, d, uv_now(e->loop));
 
         if (r == 0)
                 /* Join with any first set, including a warm start set from the state file. */
-                engine_begin(e);
+                engine_join(e);
         return r;
 }
 
-void duties_adopted(struct engine *e)
+void engine_failover_on_applied(struct engine *e)
 {
         e->opening_ms = uv_now(e->loop);
         e->owned_changed = true;
-        duties_soon(e);
-        tests_adopted(e);
+        engine_failover_tick_soon(e);
+        engine_selftest_on_applied(e);
 }
 
-void duties_ports(struct engine *e)
+void engine_failover_on_ifaces(struct engine *e)
 {
-        if (is_opening(e))
+        if (any_socket_opening(e))
                 e->opening_ms = uv_now(e->loop);
         if (e->owned_changed)
-                duties_soon(e);
+                engine_failover_tick_soon(e);
 }
 
-void duties_claimed(struct port *p, size_t vip, const struct heard *h)
+void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const struct heard *h)
 {
         struct engine *e = p->engine;
 
-        if (!matters(e, &e->desired->vips[vip], p)) {
-                wirestat_drop(&e->stat, h->claim.family == IP_V6, DROP_NOTHING);
+        if (!is_client_facing(e, &e->desired->vips[vip], p)) {
+                dataplane_metrics_drop(&e->metrics, h->claim.family == IP_V6, DATAPLANE_DROP_IRRELEVANT);
                 return;
         }
-        tests_heard(p, vip, h);
-        if (duty_is_strangers(e->duty, vip, h->sender_mac, uv_now(e->loop))) {
-                wirestat_drop(&e->stat, h->claim.family == IP_V6, DROP_CONFLICT);
-                series_add(e->vips[vip].stat.conflicts, 1);
+        engine_selftest_on_reply(p, vip, h);
+        if (duty_is_strangers(e->failover, vip, h->sender_mac, uv_now(e->loop))) {
+                dataplane_metrics_drop(&e->metrics, h->claim.family == IP_V6, DATAPLANE_DROP_CONFLICT);
+                series_add(e->vips[vip].metrics.conflicts, 1);
         }
-        e->heard_on = p;
-        duty_claimed(e->duty, vip, h->sender_mac, uv_now(e->loop));
-        e->heard_on = NULL;
-        duties_soon(e);
+        e->rx_iface = p;
+        duty_claimed(e->failover, vip, h->sender_mac, uv_now(e->loop));
+        e->rx_iface = NULL;
+        engine_failover_tick_soon(e);
 }
 
-void duties_asked(struct port *p, size_t vip, const struct heard *h)
+void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct heard *h)
 {
         struct engine *e = p->engine;
 
-        if (linktab_by_mac(links_table(e->links), h->sender_mac) || !matters(e, &e->desired->vips[vip], p))
+        if (linktab_by_mac(links_table(e->links), h->sender_mac) || !is_client_facing(e, &e->desired->vips[vip], p))
                 return;
-        e->heard_on = p;
-        duty_asked(e->duty, vip, h->sender_mac, h->sender.family == IP_NONE, p->mac, uv_now(e->loop));
-        e->heard_on = NULL;
-        duties_soon(e);
+        e->rx_iface = p;
+        duty_asked(e->failover, vip, h->sender_mac, h->sender.family == IP_NONE, p->mac, uv_now(e->loop));
+        e->rx_iface = NULL;
+        engine_failover_tick_soon(e);
 }
 
-uint64_t duties_clock(void)
+uint64_t engine_boottime_ms(void)
 {
         struct timespec t = { .tv_sec = 0 };
 
@@ -375,33 +375,33 @@ uint64_t duties_clock(void)
         return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-bool duties_stood_still(struct engine *e)
+bool engine_check_stall(struct engine *e)
 {
-        uint64_t now = duties_clock();
+        uint64_t now = engine_boottime_ms();
 
         if (e->alive_ms == 0 || now - e->alive_ms < e->stall_ms)
-                return e->woke_ms == uv_now(e->loop);
+                return e->last_stall_ms == uv_now(e->loop);
         e->alive_ms = now;
-        e->woke_ms = uv_now(e->loop);
-        duty_stalled(e->duty, e->woke_ms);
+        e->last_stall_ms = uv_now(e->loop);
+        duty_stalled(e->failover, e->last_stall_ms);
         for (size_t i = 0; i < e->desired->n; i++)
                 /* No other node can own this VIP, but a resumed machine may be attached elsewhere in the
                  * network. */
-                if (e->vips[i].own)
+                if (e->vips[i].answering)
                         announce_restart(e->announce, &e->desired->vips[i].ip);
-        duties_soon(e);
-        engine_pump_soon(e);
+        engine_failover_tick_soon(e);
+        engine_send_announcements_soon(e);
         return true;
 }
 
 /* ---- memberlist ---- */
 
-static void on_told(void *ctx)
+static void on_failover_input(void *ctx)
 {
         struct engine *e = ctx;
 
         if (!e->closing)
-                duties_soon(e);
+                engine_failover_tick_soon(e);
 }
 
 static void on_members(void *ctx)
@@ -412,35 +412,35 @@ static void on_members(void *ctx)
                 e->conf.on_members(e->conf.ctx);
 }
 
-static void on_relink(void *ctx)
+static void on_damping_expired(void *ctx)
 {
         struct engine *e = ctx;
 
         if (!e->closing)
-                duties_links(e);
+                engine_advertise_links(e);
 }
 
-static void on_ring_warning(void *ctx, const char *words)
+static void on_membership_warning(void *ctx, const char *message)
 {
         struct engine *e = ctx;
 
         if (!e->closing)
-                engine_warn(e, words);
+                engine_warn(e, message);
 }
 
-int duties_ring(struct engine *e, const struct gossip_conf *gossip, struct err *err)
+int engine_membership_new(struct engine *e, const struct gossip_conf *gossip, struct err *err)
 {
-        const struct ring_conf conf = {
+        const struct membership_conf conf = {
                 .gossip = *gossip,
-                .duty = e->duty,
+                .failover = e->failover,
                 .failback_ms = e->conf.failback_ms,
-                .on_duty = on_told,
+                .on_failover_input = on_failover_input,
                 .on_members = on_members,
-                .on_relink = on_relink,
-                .on_warning = on_ring_warning,
+                .on_damping_expired = on_damping_expired,
+                .on_warning = on_membership_warning,
                 .ctx = e,
         };
-        int r = ring_new(&e->ring, e->loop, &conf, err);
+        int r = membership_new(&e->membership, e->loop, &conf, err);
 
         if (r < 0)
                 return r;
@@ -448,44 +448,44 @@ int duties_ring(struct engine *e, const struct gossip_conf *gossip, struct err *
         return 0;
 }
 
-void duties_links(struct engine *e)
+void engine_advertise_links(struct engine *e)
 {
-        struct engine_view *v;
+        struct engine_link_list *v;
 
-        if (!e->ring)
+        if (!e->membership)
                 return;
-        v = engine_links(e);
+        v = engine_get_links(e);
         if (v)
-                ring_links(e->ring, v->v, v->n_all);
+                membership_set_links(e->membership, v->v, v->n_all);
         else
-                engine_again(e);
+                engine_retry_later(e);
         free(v);
 }
 
-void engine_begin(struct engine *e)
+void engine_join(struct engine *e)
 {
-        if (e->ring && !e->closing)
-                ring_begin(e->ring);
+        if (e->membership && !e->closing)
+                membership_join(e->membership);
 }
 
-void engine_peers(struct engine *e, const struct ip *peers, size_t n)
+void engine_set_peers(struct engine *e, const struct ip *peers, size_t n)
 {
-        if (e->ring && !e->closing)
-                ring_peers(e->ring, peers, n);
+        if (e->membership && !e->closing)
+                membership_set_peers(e->membership, peers, n);
 }
 
-void engine_keys(struct engine *e, const struct keyring *keys)
+void engine_set_keys(struct engine *e, const struct keyring *keys)
 {
-        if (e->ring && !e->closing)
-                ring_keys(e->ring, keys);
+        if (e->membership && !e->closing)
+                membership_set_keys(e->membership, keys);
 }
 
-static void on_ring_left(void *ctx)
+static void on_membership_left(void *ctx)
 {
         struct engine *e = ctx;
 
-        e->ring_left = true;
-        on_told(e);
+        e->cluster_left = true;
+        on_failover_input(e);
 }
 
 void engine_leave(struct engine *e)
@@ -494,51 +494,51 @@ void engine_leave(struct engine *e)
                 return;
         e->leaving = true;
         e->leaving_ms = uv_now(e->loop);
-        duty_leave(e->duty, e->leaving_ms);
-        if (e->ring)
-                ring_leave(e->ring, on_ring_left, e);
+        duty_leave(e->failover, e->leaving_ms);
+        if (e->membership)
+                membership_leave(e->membership, on_membership_left, e);
         else
-                e->ring_left = true;
-        duties_soon(e);
+                e->cluster_left = true;
+        engine_failover_tick_soon(e);
 }
 
-struct wire_member *engine_members(const struct engine *e, size_t *ret_n)
+struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_n)
 {
         *ret_n = 0;
-        return e->ring && !e->closing ? ring_members(e->ring, ret_n) : NULL;
+        return e->membership && !e->closing ? membership_get_members(e->membership, ret_n) : NULL;
 }
 
-struct wire_self *engine_self(const struct engine *e)
+struct dataplane_node_status *engine_get_node_status(const struct engine *e)
 {
-        CLEANUP(freep) struct duty_held *held = calloc(HELD_MAX, sizeof(*held));
-        size_t n = held ? duty_held(e->duty, held, HELD_MAX) : 0, room = 1;
+        CLEANUP(freep) struct duty_held *blocked = calloc(BLOCKED_MAX, sizeof(*blocked));
+        size_t n = blocked ? duty_held(e->failover, blocked, BLOCKED_MAX) : 0, names_size = 1;
         struct duty_held *copy;
-        struct wire_self *s;
+        struct dataplane_node_status *s;
         char *names;
 
-        n = MIN(n, (size_t)HELD_MAX);
+        n = MIN(n, (size_t)BLOCKED_MAX);
         for (size_t i = 0; i < n; i++)
-                room += held[i].node ? strlen(held[i].node) + 1 : 0;
-        s = held ? calloc(1, sizeof(*s) + n * sizeof(*held) + room) : NULL;
+                names_size += blocked[i].node ? strlen(blocked[i].node) + 1 : 0;
+        s = blocked ? calloc(1, sizeof(*s) + n * sizeof(*blocked) + names_size) : NULL;
         if (!s)
                 return NULL;
         if (e->selftest)
-                s->n_wrong = selftest_wrong(e->selftest, s->wrong);
+                s->n_failures = selftest_wrong(e->selftest, s->failures);
         copy = (struct duty_held *)(s + 1);
         names = (char *)(copy + n) + 1; /* The first byte is the empty string used for unknown nodes. */
         for (size_t i = 0; i < n; i++) {
-                copy[i] = held[i];
+                copy[i] = blocked[i];
                 copy[i].node = (const char *)(copy + n);
-                if (!held[i].node)
+                if (!blocked[i].node)
                         continue;
                 copy[i].node = names;
-                memcpy(names, held[i].node, strlen(held[i].node) + 1);
-                names += strlen(held[i].node) + 1;
+                memcpy(names, blocked[i].node, strlen(blocked[i].node) + 1);
+                names += strlen(blocked[i].node) + 1;
         }
-        s->joined = e->told.joined;
+        s->joined = e->reported.joined;
         s->leaving = e->leaving;
-        s->withheld_until_ms = e->told.until_ms;
-        s->held = copy;
-        s->n_held = n;
+        s->failback_until_ms = e->reported.failback_until_ms;
+        s->blocked = copy;
+        s->n_blocked = n;
         return s;
 }

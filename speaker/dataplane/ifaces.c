@@ -13,19 +13,19 @@
 
 /* An interface with a smaller MTU has no IPv6 and no multicast groups (RFC 8200 section 5). */
 #define MTU_MIN 1280
-#define NEWS_MS 1000 /* Netlink is expected to report an interface change within this time. */
-#define FILTERS 8 /* Number of BPF programs attached in one batch. Each takes about 0.2 ms. */
+#define NETLINK_DELAY_MS 1000 /* Netlink is expected to report an interface change within this time. */
+#define FILTERS_PER_BATCH 8 /* Number of BPF programs attached in one batch. Each takes about 0.2 ms. */
 
-struct port *engine_port(const struct engine *e, unsigned index)
+struct engine_iface *engine_find_iface(const struct engine *e, unsigned index)
 {
-        size_t lo = 0, hi = e->n_ports;
+        size_t lo = 0, hi = e->n_ifaces;
 
         while (lo < hi) {
                 size_t mid = lo + (hi - lo) / 2;
 
-                if (e->ports[mid]->index == index)
-                        return e->ports[mid];
-                if (e->ports[mid]->index < index)
+                if (e->ifaces[mid]->index == index)
+                        return e->ifaces[mid];
+                if (e->ifaces[mid]->index < index)
                         lo = mid + 1;
                 else
                         hi = mid;
@@ -33,64 +33,64 @@ struct port *engine_port(const struct engine *e, unsigned index)
         return NULL;
 }
 
-bool ports_are_many(const struct engine *e)
+bool engine_has_many_sockets(const struct engine *e)
 {
         unsigned n = 0;
 
-        for (size_t i = 0; i < e->n_ports; i++)
-                n += e->ports[i]->side[V4].responder || e->ports[i]->side[V6].responder;
-        return n > FILTERS;
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                n += e->ifaces[i]->family[ENGINE_V4].socket || e->ifaces[i]->family[ENGINE_V6].socket;
+        return n > FILTERS_PER_BATCH;
 }
 
 /* Attaches filters in small batches, so that hundreds of sockets do not delay replies. Each batch continues
  * where the previous batch stopped, so that every socket is updated even if the filter changes constantly. */
-void ports_filters(struct engine *e)
+void engine_attach_filters(struct engine *e)
 {
-        size_t begun = e->filter_at, all = e->n_ports * FAMILIES;
+        size_t begun = e->filter_cursor, all = e->n_ifaces * ENGINE_N_FAMILIES;
         unsigned n = 0;
 
         for (size_t i = 0; i < all; i++) {
                 size_t at = (begun + i) % all;
-                unsigned f = at % FAMILIES;
-                struct side *s = &e->ports[at / FAMILIES]->side[f];
+                unsigned f = at % ENGINE_N_FAMILIES;
+                struct engine_iface_family *s = &e->ifaces[at / ENGINE_N_FAMILIES]->family[f];
 
-                if (!s->responder || s->filter_gen == e->filter_gen[f])
+                if (!s->socket || s->filter_gen == e->filter_gen[f])
                         continue;
-                e->filter_at = at;
-                if (n++ == FILTERS) {
-                        engine_soon(e);
+                e->filter_cursor = at;
+                if (n++ == FILTERS_PER_BATCH) {
+                        engine_attach_filters_soon(e);
                         return;
                 }
                 s->filter_gen = e->filter_gen[f];
-                responder_filter(s->responder, &e->filter[f]);
+                responder_filter(s->socket, &e->filter[f]);
         }
 }
 
 /* Adds usable interfaces to the announcement schedule, and removes unusable interfaces. */
-void ports_announce(struct engine *e)
+void engine_sync_schedule(struct engine *e)
 {
-        for (size_t i = 0; i < e->n_ports; i++) {
-                struct port *p = e->ports[i];
+        for (size_t i = 0; i < e->n_ifaces; i++) {
+                struct engine_iface *p = e->ifaces[i];
 
-                for (unsigned f = 0; f < FAMILIES; f++) {
-                        struct side *s = &p->side[f];
-                        bool on = side_speaks(s);
+                for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
+                        struct engine_iface_family *s = &p->family[f];
+                        bool on = engine_can_send(s);
 
-                        if (on && (!s->announced || p->burst)) {
-                                s->announced = announce_port(e->announce, engine_families[f], p->index) == 0;
-                                if (!s->announced)
-                                        engine_again(e);
-                        } else if (!on && s->announced) {
+                        if (on && (!s->scheduled || p->reannounce)) {
+                                s->scheduled = announce_port(e->announce, engine_families[f], p->index) == 0;
+                                if (!s->scheduled)
+                                        engine_retry_later(e);
+                        } else if (!on && s->scheduled) {
                                 announce_port_gone(e->announce, engine_families[f], p->index);
-                                s->announced = false;
+                                s->scheduled = false;
                         }
                 }
-                p->burst = false;
+                p->reannounce = false;
         }
-        duties_ports(e);
+        engine_failover_on_ifaces(e);
 }
 
-static bool has_vip(const struct engine *e, const struct port *p)
+static bool has_vip(const struct engine *e, const struct engine_iface *p)
 {
         for (size_t i = 0; i < p->link->n_addrs; i++)
                 if (desired_find(e->desired, &p->link->addrs[i].ip))
@@ -98,50 +98,50 @@ static bool has_vip(const struct engine *e, const struct port *p)
         return false;
 }
 
-static void note_shared(struct engine *e)
+static void update_shared_flags(struct engine *e)
 {
         unsigned n = 0;
 
-        for (size_t i = 0; i < e->n_ports; i++) {
-                e->ports[i]->shared = segment_is_shared(e->segment, e->ports[i]->index);
-                n += e->ports[i]->shared;
+        for (size_t i = 0; i < e->n_ifaces; i++) {
+                e->ifaces[i]->shared = segment_is_shared(e->segment, e->ifaces[i]->index);
+                n += e->ifaces[i]->shared;
         }
-        series_set(e->stat.shared, n);
+        series_set(e->metrics.shared, n);
 }
 
-static void burst_shared(struct engine *e)
+static void reannounce_on_shared(struct engine *e)
 {
-        for (size_t i = 0; i < e->n_ports; i++)
-                e->ports[i]->burst |= e->ports[i]->shared;
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                e->ifaces[i]->reannounce |= e->ifaces[i]->shared;
 }
 
 void engine_segments_changed(struct engine *e)
 {
         /* Re-announce on interfaces that shared a LAN before, and on interfaces that share a LAN now. */
-        burst_shared(e);
-        note_shared(e);
-        burst_shared(e);
-        ports_announce(e);
+        reannounce_on_shared(e);
+        update_shared_flags(e);
+        reannounce_on_shared(e);
+        engine_sync_schedule(e);
         /* Deferred, because the caller may be in the middle of sending an announcement. */
-        engine_pump_soon(e);
+        engine_send_announcements_soon(e);
 }
 
-static void copy_name(struct wire_link *w, const struct link *l)
+static void copy_identity(struct wire_link *w, const struct link *l)
 {
         memcpy(w->name, l->name, sizeof(w->name));
         memcpy(w->mac, l->mac, sizeof(w->mac));
         w->index = l->index;
 }
 
-static enum voice voice(const struct side *s)
+static enum voice link_state_of(const struct engine_iface_family *s)
 {
-        if (!s->port->running)
+        if (!s->iface->running)
                 return VOICE_NO_CARRIER;
-        return s->failed ? VOICE_NO_SOCKET : side_speaks(s) ? VOICE_HEARD : VOICE_UNKNOWN;
+        return s->failed ? VOICE_NO_SOCKET : engine_can_send(s) ? VOICE_HEARD : VOICE_UNKNOWN;
 }
 
 /* Copies the distinct subnets of the link's addresses to @to, and returns their number. */
-static size_t put_subnets(struct ip_prefix *to, const struct link *l)
+static size_t copy_subnets(struct ip_prefix *to, const struct link *l)
 {
         size_t n = 0;
 
@@ -165,49 +165,49 @@ static bool has_own_subnet(const struct link *l)
         return i < l->n_addrs;
 }
 
-static void put_port(struct wire_link *w, const struct port *p, struct ip_prefix **room)
+static void fill_link_state(struct wire_link *w, const struct engine_iface *p, struct ip_prefix **subnet_buf)
 {
-        copy_name(w, p->link);
-        w->up = p->running && !p->side[V4].failed && !p->side[V6].failed;
+        copy_identity(w, p->link);
+        w->up = p->running && !p->family[ENGINE_V4].failed && !p->family[ENGINE_V6].failed;
         w->in_vrf = p->in_vrf;
-        w->arp = voice(&p->side[V4]);
-        w->ndp = voice(&p->side[V6]);
-        w->subnets = *room;
-        w->n_subnets = put_subnets(*room, p->link);
-        *room += w->n_subnets;
+        w->arp = link_state_of(&p->family[ENGINE_V4]);
+        w->ndp = link_state_of(&p->family[ENGINE_V6]);
+        w->subnets = *subnet_buf;
+        w->n_subnets = copy_subnets(*subnet_buf, p->link);
+        *subnet_buf += w->n_subnets;
 }
 
 /* Interfaces that have only link-local addresses, typically those of containers and virtual machines, are
  * listed last. They are then the first to be omitted when the node metadata cannot hold every link. */
-struct engine_view *engine_links(const struct engine *e)
+struct engine_link_list *engine_get_links(const struct engine *e)
 {
         const struct linktab *tab = links_table(e->links);
-        size_t subnets = 0, n = e->n_ports, size;
-        struct engine_view *view;
+        size_t subnets = 0, n = e->n_ifaces, size;
+        struct engine_link_list *list;
         struct ip_prefix *next;
 
-        for (size_t i = 0; i < e->n_ports; i++)
-                subnets += e->ports[i]->link->n_addrs;
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                subnets += e->ifaces[i]->link->n_addrs;
         for (size_t i = 0; tab && i < linktab_count(tab); i++)
                 n += linktab_lends_mac(tab, linktab_at(tab, i));
-        size = sizeof(*view) + n * sizeof(struct wire_link);
-        view = calloc(1, size + subnets * sizeof(struct ip_prefix));
-        if (!view)
+        size = sizeof(*list) + n * sizeof(struct wire_link);
+        list = calloc(1, size + subnets * sizeof(struct ip_prefix));
+        if (!list)
                 return NULL;
-        view->v = (struct wire_link *)(void *)(view + 1);
-        next = (struct ip_prefix *)(void *)((char *)view + size);
+        list->v = (struct wire_link *)(void *)(list + 1);
+        next = (struct ip_prefix *)(void *)((char *)list + size);
         for (int own = 1; own >= 0; own--)
-                for (size_t i = 0; i < e->n_ports; i++)
-                        if (has_own_subnet(e->ports[i]->link) == own)
-                                put_port(&view->v[view->n++], e->ports[i], &next);
-        view->n_all = view->n;
+                for (size_t i = 0; i < e->n_ifaces; i++)
+                        if (has_own_subnet(e->ifaces[i]->link) == own)
+                                fill_link_state(&list->v[list->n++], e->ifaces[i], &next);
+        list->n_all = list->n;
         for (size_t i = 0; tab && i < linktab_count(tab); i++)
                 if (linktab_lends_mac(tab, linktab_at(tab, i)))
-                        copy_name(&view->v[view->n_all++], linktab_at(tab, i));
-        return view;
+                        copy_identity(&list->v[list->n_all++], linktab_at(tab, i));
+        return list;
 }
 
-static bool view_equal(const struct engine_view *a, const struct engine_view *b)
+static bool link_lists_equal(const struct engine_link_list *a, const struct engine_link_list *b)
 {
         if (a->n != b->n || a->n_all != b->n_all)
                 return false;
@@ -227,161 +227,161 @@ static bool view_equal(const struct engine_view *a, const struct engine_view *b)
 }
 
 /* Notifies memberlist and the on_links callback if the interfaces differ from the last report. */
-static void report(struct engine *e)
+static void report_links_if_changed(struct engine *e)
 {
-        struct engine_view *now = engine_links(e);
+        struct engine_link_list *now = engine_get_links(e);
 
         if (!now) {
-                engine_again(e);
+                engine_retry_later(e);
                 return;
         }
-        if (e->view && view_equal(e->view, now)) {
+        if (e->reported_links && link_lists_equal(e->reported_links, now)) {
                 free(now);
                 return;
         }
-        free(e->view);
-        e->view = now;
-        duties_links(e);
+        free(e->reported_links);
+        e->reported_links = now;
+        engine_advertise_links(e);
         e->conf.on_links(e->conf.ctx);
 }
 
 static void on_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns)
 {
-        struct side *s = ctx;
+        struct engine_iface_family *s = ctx;
 
-        answer_frame(s->port, (unsigned)(s - s->port->side), frame, len, at_ns);
+        engine_handle_frame(s->iface, (unsigned)(s - s->iface->family), frame, len, at_ns);
 }
 
-static void on_state(void *ctx, bool open, const char *words)
+static void on_socket_state(void *ctx, bool open, const char *message)
 {
-        struct side *s = ctx;
-        struct engine *e = s->port->engine;
+        struct engine_iface_family *s = ctx;
+        struct engine *e = s->iface->engine;
 
-        s->failed = words != NULL;
-        if (!open && !words)
-                series_add(e->stat.reopened, 1);
-        if (words)
-                engine_warn(e, words);
-        ports_announce(e);
-        report(e);
-        engine_pump(e);
+        s->failed = message != NULL;
+        if (!open && !message)
+                series_add(e->metrics.reopened, 1);
+        if (message)
+                engine_warn(e, message);
+        engine_sync_schedule(e);
+        report_links_if_changed(e);
+        engine_send_announcements(e);
 }
 
 /* Returns the capture buffer size for a new socket. The total is limited: with few interfaces each socket
  * gets enough room for a flood, and with hundreds each gets little. */
-static uint32_t ring_bytes(const struct engine *e)
+static uint32_t ring_buffer_bytes(const struct engine *e)
 {
-        return e->n_ports <= 8 ? 128 << 10 : e->n_ports <= 32 ? 64 << 10 : 16 << 10;
+        return e->n_ifaces <= 8 ? 128 << 10 : e->n_ifaces <= 32 ? 64 << 10 : 16 << 10;
 }
 
-static void side_want(struct side *s, unsigned f, bool want)
+static void set_socket_wanted(struct engine_iface_family *s, unsigned f, bool want)
 {
-        struct port *p = s->port;
+        struct engine_iface *p = s->iface;
         struct engine *e = p->engine;
         struct responder_conf conf = {
                 .gate = &e->gate,
                 .name = p->name,
                 .ifindex = p->index,
                 .family = engine_families[f],
-                .ring_bytes = ring_bytes(e),
+                .ring_bytes = ring_buffer_bytes(e),
                 .filter = &e->filter[f],
                 .on_frame = on_frame,
-                .on_state = on_state,
+                .on_state = on_socket_state,
                 .ctx = s,
         };
 
-        if (want && !s->responder) {
-                if (responder_new(&s->responder, e->loop, &conf) < 0) {
-                        engine_again(e);
+        if (want && !s->socket) {
+                if (responder_new(&s->socket, e->loop, &conf) < 0) {
+                        engine_retry_later(e);
                         return;
                 }
                 s->filter_gen = e->filter_gen[f];
-                e->groups_dirty |= f == V6;
+                e->groups_dirty |= f == ENGINE_V6;
                 e->n_open++;
-        } else if (!want && s->responder) {
-                responder_close(TAKE(s->responder), engine_part_closed, e);
+        } else if (!want && s->socket) {
+                responder_close(TAKE(s->socket), engine_on_child_closed, e);
                 s->failed = false;
         }
 }
 
-static bool wanted(const struct engine *e, const struct port *p, unsigned f)
+static bool needs_socket(const struct engine *e, const struct engine_iface *p, unsigned f)
 {
         for (size_t i = 0; i < e->desired->n && e->n_vips[f] > 0; i++)
-                if (side_of(&e->desired->vips[i].ip) == f && engine_allows(&e->desired->vips[i], p))
+                if (engine_family_index(&e->desired->vips[i].ip) == f && engine_vip_allows_iface(&e->desired->vips[i], p))
                         return true;
         return false;
 }
 
-static void port_gone(struct engine *e, size_t at)
+static void iface_remove(struct engine *e, size_t at)
 {
-        struct port *p = e->ports[at];
+        struct engine_iface *p = e->ifaces[at];
 
-        for (unsigned f = 0; f < FAMILIES; f++) {
-                if (p->side[f].announced)
+        for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
+                if (p->family[f].scheduled)
                         announce_port_gone(e->announce, engine_families[f], p->index);
-                side_want(&p->side[f], f, false);
+                set_socket_wanted(&p->family[f], f, false);
         }
         if (segment_reset(e->segment, p->index))
-                burst_shared(e);
-        wirestat_link(&e->stat, p->name, false, false);
+                reannounce_on_shared(e);
+        dataplane_metrics_link(&e->metrics, p->name, false, false);
         free(p);
         e->groups_dirty = true;
-        e->n_ports--;
-        memmove(e->ports + at, e->ports + at + 1, (e->n_ports - at) * sizeof(struct port *));
+        e->n_ifaces--;
+        memmove(e->ifaces + at, e->ifaces + at + 1, (e->n_ifaces - at) * sizeof(struct engine_iface *));
 }
 
-static int port_new(struct engine *e, const struct link *l, struct port **ret)
+static int iface_new(struct engine *e, const struct link *l, struct engine_iface **ret)
 {
-        size_t at = e->n_ports;
-        struct port *p;
+        size_t at = e->n_ifaces;
+        struct engine_iface *p;
 
-        if (e->n_ports == e->cap_ports) {
-                size_t cap = e->cap_ports ? e->cap_ports * 2 : 8;
-                struct port **v = realloc(e->ports, cap * sizeof(struct port *));
+        if (e->n_ifaces == e->cap_ifaces) {
+                size_t cap = e->cap_ifaces ? e->cap_ifaces * 2 : 8;
+                struct engine_iface **v = realloc(e->ifaces, cap * sizeof(struct engine_iface *));
 
                 if (!v)
                         return -ENOMEM;
-                e->ports = v;
-                e->cap_ports = cap;
+                e->ifaces = v;
+                e->cap_ifaces = cap;
         }
         p = calloc(1, sizeof(*p));
         if (!p)
                 return -ENOMEM;
         p->engine = e;
         p->index = l->index;
-        for (unsigned f = 0; f < FAMILIES; f++)
-                p->side[f].port = p;
-        while (at > 0 && e->ports[at - 1]->index > l->index)
+        for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
+                p->family[f].iface = p;
+        while (at > 0 && e->ifaces[at - 1]->index > l->index)
                 at--;
-        memmove(e->ports + at + 1, e->ports + at, (e->n_ports - at) * sizeof(struct port *));
-        e->ports[at] = p;
-        e->n_ports++;
+        memmove(e->ifaces + at + 1, e->ifaces + at, (e->n_ifaces - at) * sizeof(struct engine_iface *));
+        e->ifaces[at] = p;
+        e->n_ifaces++;
         *ret = p;
         return 0;
 }
 
-static void port_update(struct engine *e, struct port *p, const struct link *l)
+static void iface_update(struct engine *e, struct engine_iface *p, const struct link *l)
 {
-        bool renamed = strcmp(p->name, l->name) != 0, moved = !mac_equal(p->mac, l->mac);
+        bool renamed = strcmp(p->name, l->name) != 0, mac_changed = !mac_equal(p->mac, l->mac);
         bool running = link_is_running(l);
 
         p->link = l;
         p->in_vrf = l->in_vrf;
         if (renamed) {
                 if (p->name[0] != '\0')
-                        wirestat_link(&e->stat, p->name, false, false);
+                        dataplane_metrics_link(&e->metrics, p->name, false, false);
                 memcpy(p->name, l->name, sizeof(p->name));
-                for (unsigned f = 0; f < FAMILIES; f++)
-                        if (p->side[f].responder)
-                                responder_rename(p->side[f].responder, p->name);
+                for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
+                        if (p->family[f].socket)
+                                responder_rename(p->family[f].socket, p->name);
         }
         memcpy(p->mac, l->mac, sizeof(p->mac));
-        if ((moved || running != p->running) && segment_reset(e->segment, p->index))
-                burst_shared(e);
-        p->burst |= renamed || moved || p->stirred != l->stirred;
-        p->stirred = l->stirred;
+        if ((mac_changed || running != p->running) && segment_reset(e->segment, p->index))
+                reannounce_on_shared(e);
+        p->reannounce |= renamed || mac_changed || p->reannounce_gen != l->stirred;
+        p->reannounce_gen = l->stirred;
         if ((running && !p->running) || (l->mtu >= MTU_MIN && p->mtu < MTU_MIN)) {
-                p->generation++;
+                p->groups_gen++;
                 e->groups_dirty = true;
         }
         e->groups_dirty |= renamed;
@@ -389,52 +389,52 @@ static void port_update(struct engine *e, struct port *p, const struct link *l)
         p->mtu = l->mtu;
         if (l->parent != 0)
                 (void)segment_stacked(e->segment, p->index, l->parent);
-        wirestat_link(&e->stat, p->name, true, running);
+        dataplane_metrics_link(&e->metrics, p->name, true, running);
 }
 
-void ports_on_groups(void *ctx, size_t n_failed, int code)
+void engine_on_groups_result(void *ctx, size_t n_failed, int code)
 {
         struct engine *e = ctx;
         uint64_t now = uv_now(e->loop);
-        char words[160];
+        char message[160];
 
         if (n_failed == 0 || e->groups_failed == 0)
-                e->groups_refused_ms = now;
+                e->groups_failed_ms = now;
         e->groups_failed = n_failed; /* The housekeeping timer retries the failed joins. */
         if (n_failed == 0 || e->closing)
                 return;
         /* Do not warn yet. The interface was probably removed or lost IPv6, and the netlink notification is
          * still on its way. */
-        if ((code == -ENODEV || code == -EINVAL) && now - e->groups_refused_ms < NEWS_MS)
+        if ((code == -ENODEV || code == -EINVAL) && now - e->groups_failed_ms < NETLINK_DELAY_MS)
                 return;
-        (void)snprintf(words, sizeof(words), "IPv6 multicast groups that could not be joined: %zu (%s)",
+        (void)snprintf(message, sizeof(message), "IPv6 multicast groups that could not be joined: %zu (%s)",
                 n_failed, err_name(code));
-        engine_warn(e, words);
+        engine_warn(e, message);
 }
 
-void ports_groups(struct engine *e)
+void engine_sync_groups(struct engine *e)
 {
         struct membership *v;
         size_t room = 0, n = 0;
 
         if (!e->groups_dirty)
                 return;
-        for (size_t i = 0; i < e->n_ports; i++)
-                room += e->ports[i]->side[V6].responder ? e->n_vips[V6] : 0;
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                room += e->ifaces[i]->family[ENGINE_V6].socket ? e->n_vips[ENGINE_V6] : 0;
         v = calloc(room + 1, sizeof(*v));
         if (!v) {
-                engine_again(e);
+                engine_retry_later(e);
                 return;
         }
-        for (size_t i = 0; i < e->n_ports; i++) {
-                const struct port *p = e->ports[i];
+        for (size_t i = 0; i < e->n_ifaces; i++) {
+                const struct engine_iface *p = e->ifaces[i];
 
-                for (size_t k = 0; p->side[V6].responder && k < e->desired->n; k++) {
+                for (size_t k = 0; p->family[ENGINE_V6].socket && k < e->desired->n; k++) {
                         const struct desired_vip *vip = &e->desired->vips[k];
 
-                        if (vip->ip.family == IP_V6 && (e->vips[k].own || e->vips[k].near) &&
-                                engine_allows(vip, p))
-                                v[n++] = (struct membership){ p->index, p->generation, ndp_group(&vip->ip) };
+                        if (vip->ip.family == IP_V6 && (e->vips[k].answering || e->vips[k].in_top_two) &&
+                                engine_vip_allows_iface(vip, p))
+                                v[n++] = (struct membership){ p->index, p->groups_gen, ndp_group(&vip->ip) };
                 }
         }
         e->groups_dirty = false;
@@ -443,9 +443,9 @@ void ports_groups(struct engine *e)
 
 /* True if the interface matches the exclusion list. The result is cached, because pattern matching is slow
  * and a busy node has hundreds of interfaces that come and go. */
-static bool excluded(struct engine *e, const struct link *l)
+static bool is_excluded(struct engine *e, const struct link *l)
 {
-        struct known *k = &e->known[l->index % ARRAY_LEN(e->known)];
+        struct engine_exclude_cache_entry *k = &e->exclude_cache[l->index % ARRAY_LEN(e->exclude_cache)];
 
         if (k->index != l->index || strcmp(k->name, l->name) != 0) {
                 k->index = l->index;
@@ -455,77 +455,77 @@ static bool excluded(struct engine *e, const struct link *l)
         return k->excluded;
 }
 
-static bool usable(struct engine *e, const struct link *l)
+static bool is_usable(struct engine *e, const struct link *l)
 {
-        return link_speaks(l) && link_is_up(l) && (l->master == 0 || l->in_vrf) && !excluded(e, l);
+        return link_speaks(l) && link_is_up(l) && (l->master == 0 || l->in_vrf) && !is_excluded(e, l);
 }
 
 /* Creates an entry for each usable link in @tab, and removes all other entries. */
-static void match_ports(struct engine *e, const struct linktab *tab)
+static void match_ifaces(struct engine *e, const struct linktab *tab)
 {
-        for (size_t i = 0; i < e->n_ports; i++)
-                e->ports[i]->seen = false;
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                e->ifaces[i]->seen = false;
         for (size_t i = 0; i < linktab_count(tab); i++) {
                 const struct link *l = linktab_at(tab, i);
-                struct port *p;
+                struct engine_iface *p;
 
-                if (!usable(e, l))
+                if (!is_usable(e, l))
                         continue;
-                p = engine_port(e, l->index);
-                if (!p && port_new(e, l, &p) < 0)
-                        engine_again(e);
+                p = engine_find_iface(e, l->index);
+                if (!p && iface_new(e, l, &p) < 0)
+                        engine_retry_later(e);
                 else
                         p->seen = true;
         }
-        for (size_t i = e->n_ports; i-- > 0;)
-                if (!e->ports[i]->seen)
-                        port_gone(e, i);
+        for (size_t i = e->n_ifaces; i-- > 0;)
+                if (!e->ifaces[i]->seen)
+                        iface_remove(e, i);
 }
 
 static void warn_if_idle(struct engine *e)
 {
-        bool idle = e->n_ports == 0 && e->desired->n > 0;
+        bool idle = e->n_ifaces == 0 && e->desired->n > 0;
 
         if (idle && !e->warned_idle)
                 e->conf.on_warning(e->conf.ctx, "no usable network interface: nothing can be announced");
         e->warned_idle = idle;
 }
 
-void ports_sync(struct engine *e)
+void engine_sync_ifaces(struct engine *e)
 {
         const struct linktab *tab = links_table(e->links);
 
         if (!tab) /* The first netlink dump is incomplete. Its completion calls this function again. */
                 return;
         e->sync_again = false;
-        match_ports(e, tab);
+        match_ifaces(e, tab);
         segment_unstack(e->segment);
-        for (size_t i = 0; i < e->n_ports; i++)
-                port_update(e, e->ports[i], linktab_find(tab, e->ports[i]->index));
-        note_shared(e);
-        for (size_t i = 0; i < e->n_ports; i++) {
-                e->ports[i]->has_vip = has_vip(e, e->ports[i]);
-                for (unsigned f = 0; f < FAMILIES; f++) {
-                        struct side *s = &e->ports[i]->side[f];
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                iface_update(e, e->ifaces[i], linktab_find(tab, e->ifaces[i]->index));
+        update_shared_flags(e);
+        for (size_t i = 0; i < e->n_ifaces; i++) {
+                e->ifaces[i]->has_vip = has_vip(e, e->ifaces[i]);
+                for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
+                        struct engine_iface_family *s = &e->ifaces[i]->family[f];
 
                         /* No frames arrive without a carrier, so a new socket waits for the carrier. An
                          * existing socket stays open. */
-                        side_want(s, f, (s->responder || s->port->running) && wanted(e, s->port, f));
+                        set_socket_wanted(s, f, (s->socket || s->iface->running) && needs_socket(e, s->iface, f));
                 }
         }
-        if (ports_are_many(e) != e->wide)
-                engine_filters(e);
-        ports_announce(e);
-        ports_filters(e);
-        ports_groups(e);
+        if (engine_has_many_sockets(e) != e->pass_all_requests)
+                engine_rebuild_filters(e);
+        engine_sync_schedule(e);
+        engine_attach_filters(e);
+        engine_sync_groups(e);
         warn_if_idle(e);
-        report(e);
-        engine_pump(e);
+        report_links_if_changed(e);
+        engine_send_announcements(e);
 }
 
-void ports_close(struct engine *e)
+void engine_close_sockets(struct engine *e)
 {
-        for (size_t i = 0; i < e->n_ports; i++)
-                for (unsigned f = 0; f < FAMILIES; f++)
-                        side_want(&e->ports[i]->side[f], f, false);
+        for (size_t i = 0; i < e->n_ifaces; i++)
+                for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
+                        set_socket_wanted(&e->ifaces[i]->family[f], f, false);
 }

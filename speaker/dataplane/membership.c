@@ -10,20 +10,20 @@
 
 #include "speaker/net/neigh.h"
 
-#define WATCH_MS         100
-#define WATCH_TIMEOUT_MS 80
-#define WATCH_PER_S      200
-#define WATCH_MAX        1024 /* Maximum number of owners that are pinged at a high rate. */
+#define FAST_PING_MS         100
+#define FAST_PING_TIMEOUT_MS 80
+#define FAST_PING_PER_S      200
+#define FAST_PING_MAX        1024 /* Maximum number of owners that are pinged at a high rate. */
 /* Maximum number of successors that are told of a change directly. Other members learn of the change through
  * gossip. */
-#define HEIRS_MAX    256
-#define LEAVE_MS     1000
-#define HAND_OVER_MS 150 /* Longest wait for the handover of VIPs before the leave message is sent. */
-#define JOIN_MS      5000 /* Longest time for which decisions wait for peers that do not answer a join. */
+#define SUCCESSORS_MAX    256
+#define LEAVE_TIMEOUT_MS     1000
+#define HANDOVER_MS 150 /* Longest wait for the handover of VIPs before the leave message is sent. */
+#define JOIN_TIMEOUT_MS      5000 /* Longest time for which decisions wait for peers that do not answer a join. */
 #define LINKS_MAX    64
 #define DAMP_MAX_MS  300000
-#define REST_MS      600000
-#define SUSPECTS_MS  500
+#define DAMP_RESET_MS      600000
+#define SUSPECT_POLL_MS  500
 /* Delay between a legacy speaker joining and the first neighbor table lookup. By then this node has sent
  * packets to that speaker. */
 #define NEIGH_FIRST_MS 200
@@ -33,31 +33,31 @@
 
 /* Flap damping state of one local link. A link that is deleted and re-created with the same name keeps its
  * state. */
-struct damp {
+struct link_damping {
         char name[16]; /* Interface name; "" if the entry is free. */
         bool up;
         uint64_t lost_ms; /* Time at which the link last went down; 0 if never. */
-        uint64_t good_ms; /* Time from which the link is advertised as up again. */
+        uint64_t trusted_ms; /* Time from which the link is advertised as up again. */
         uint32_t delay_ms;
 };
 
-struct ring {
+struct membership {
         uv_loop_t *loop;
-        struct ring_conf conf;
+        struct membership_conf conf;
         struct gossip *gossip;
         uv_timer_t timer; /* Drives join completion, the expiry of flap damping, and member notifications. */
-        struct damp damps[LINKS_MAX];
+        struct link_damping damping[LINKS_MAX];
         struct meta_link links[LINKS_MAX];
         struct ip_prefix *subnets; /* Storage for the subnets of `links`. */
         size_t n_links;
         struct duty_flags flags;
         uint64_t leave_ms; /* Deadline for sending the leave message; 0 if no leave is pending. */
-        bool joined, told, members_changed;
+        bool joined, members_reported, members_changed;
         size_t n_suspects; /* Number of suspect members at the last notification. */
         /* Time of the next MAC address lookup for legacy speakers; 0 if there are no legacy speakers. */
         uint64_t neigh_ms;
-        bool begun;
-        uint64_t begun_ms;
+        bool join_started;
+        uint64_t join_started_ms;
         bool closing;
         unsigned n_open;
         void (*closed)(void *ctx);
@@ -68,7 +68,7 @@ struct ring {
 
 static void on_timer(uv_timer_t *t);
 
-static void soon(struct ring *r, uint64_t in_ms)
+static void schedule(struct membership *r, uint64_t in_ms)
 {
         if (r->closing)
                 return;
@@ -90,135 +90,135 @@ static enum duty_status status_of(enum swim_status s)
         return DUTY_UNKNOWN;
 }
 
-static bool is_foreign(const struct swim_member *m)
+static bool is_legacy(const struct swim_member *m)
 {
         return !m->self && status_of(m->status) == DUTY_ALIVE && !meta_is_ours(m->meta, m->n_meta);
 }
 
-static void tell(struct ring *r, const struct swim_member *m)
+static void update_member(struct membership *r, const struct swim_member *m)
 {
         struct meta *meta;
 
         r->members_changed = true;
-        soon(r, 0);
+        schedule(r, 0);
         if (m->self)
                 return;
         meta = status_of(m->status) == DUTY_ALIVE ? meta_get(m->meta, m->n_meta) : NULL;
         if ((!meta && status_of(m->status) == DUTY_ALIVE) ||
-                duty_member(r->conf.duty, m->name, status_of(m->status), meta, uv_now(r->loop)) < 0)
+                duty_member(r->conf.failover, m->name, status_of(m->status), meta, uv_now(r->loop)) < 0)
                 r->conf.on_warning(r->conf.ctx, "no memory for what the ring says of a member");
-        if (is_foreign(m) && r->neigh_ms == 0) {
+        if (is_legacy(m) && r->neigh_ms == 0) {
                 r->neigh_ms = uv_now(r->loop) + NEIGH_FIRST_MS;
-                soon(r, NEIGH_FIRST_MS);
+                schedule(r, NEIGH_FIRST_MS);
         }
 }
 
-static void tell_all(struct ring *r)
+static void update_all_members(struct membership *r)
 {
         const struct swim *s = gossip_swim(r->gossip);
         struct swim_member m;
 
         for (size_t i = 0; i < swim_count(s); i++)
                 if (swim_at(s, i, &m))
-                        tell(r, &m);
+                        update_member(r, &m);
 }
 
 static void on_swim(void *ctx, const struct swim_event *ev)
 {
-        struct ring *r = ctx;
+        struct membership *r = ctx;
         uint64_t now = uv_now(r->loop);
 
         if (r->closing)
                 return;
         if (!ev->member) {
-                tell_all(r);
-                r->conf.on_duty(r->conf.ctx);
+                update_all_members(r);
+                r->conf.on_failover_input(r->conf.ctx);
                 return;
         }
         switch (ev->type) {
         case SWIM_JOIN:
         case SWIM_LEAVE:
-        case SWIM_UPDATE: tell(r, ev->member); break;
-        case SWIM_WATCH_MISS: duty_missed(r->conf.duty, ev->member->name, ev->n_missed, now); break;
-        case SWIM_WATCH_BACK: duty_back(r->conf.duty, ev->member->name, now); break;
+        case SWIM_UPDATE: update_member(r, ev->member); break;
+        case SWIM_WATCH_MISS: duty_missed(r->conf.failover, ev->member->name, ev->n_missed, now); break;
+        case SWIM_WATCH_BACK: duty_back(r->conf.failover, ev->member->name, now); break;
         case SWIM_SUSPECTED:
                 /* Failover relies on pings rather than suspicion, so a suspicion is only reported to the
                  * control loop. */
                 r->members_changed = true;
-                soon(r, 0);
+                schedule(r, 0);
                 return;
         case SWIM_REFUTED:
         case SWIM_CONFLICT: return;
         }
-        r->conf.on_duty(r->conf.ctx);
+        r->conf.on_failover_input(r->conf.ctx);
 }
 
-static void on_gossip_warning(void *ctx, const char *words)
+static void on_gossip_warning(void *ctx, const char *message)
 {
-        struct ring *r = ctx;
+        struct membership *r = ctx;
 
         if (!r->closing)
-                r->conf.on_warning(r->conf.ctx, words);
+                r->conf.on_warning(r->conf.ctx, message);
 }
 
 /* ---- this node's metadata ---- */
 
-static struct damp *damp_of(struct ring *r, const char *name)
+static struct link_damping *damping_of(struct membership *r, const char *name)
 {
-        struct damp *spare = &r->damps[0];
+        struct link_damping *spare = &r->damping[0];
 
         for (size_t i = 0; i < LINKS_MAX; i++) {
-                if (strcmp(r->damps[i].name, name) == 0)
-                        return &r->damps[i];
-                if (r->damps[i].name[0] == '\0')
-                        spare = &r->damps[i];
+                if (strcmp(r->damping[i].name, name) == 0)
+                        return &r->damping[i];
+                if (r->damping[i].name[0] == '\0')
+                        spare = &r->damping[i];
         }
-        *spare = (struct damp){ .up = true };
+        *spare = (struct link_damping){ .up = true };
         (void)snprintf(spare->name, sizeof(spare->name), "%s", name);
         return spare;
 }
 
-static void lost(struct ring *r, struct damp *d)
+static void on_link_lost(struct membership *r, struct link_damping *d)
 {
         uint64_t now = uv_now(r->loop);
-        bool again = d->lost_ms != 0 && now - d->lost_ms < REST_MS;
+        bool again = d->lost_ms != 0 && now - d->lost_ms < DAMP_RESET_MS;
 
         d->delay_ms = again ? MIN(d->delay_ms * 2, (uint32_t)DAMP_MAX_MS) : r->conf.failback_ms;
         d->lost_ms = now;
         d->up = false;
 }
 
-static void look_for_vanished(struct ring *r, const struct wire_link *links, size_t n)
+static void detect_removed_links(struct membership *r, const struct wire_link *links, size_t n)
 {
         for (size_t i = 0; i < LINKS_MAX; i++) {
-                struct damp *d = &r->damps[i];
+                struct link_damping *d = &r->damping[i];
                 size_t k = 0;
 
                 while (k < n && strcmp(links[k].name, d->name) != 0)
                         k++;
                 if (d->name[0] != '\0' && d->up && k == n)
-                        lost(r, d);
+                        on_link_lost(r, d);
         }
 }
 
 /* Updates the link's flap damping state. Returns true if the link is to be advertised as up. */
-static bool is_good(struct ring *r, const struct wire_link *l)
+static bool update_damping(struct membership *r, const struct wire_link *l)
 {
-        struct damp *d = damp_of(r, l->name);
+        struct link_damping *d = damping_of(r, l->name);
         uint64_t now = uv_now(r->loop);
 
         if (d->up && !l->up)
-                lost(r, d);
+                on_link_lost(r, d);
         else if (!d->up && l->up)
-                d->good_ms = now + d->delay_ms;
+                d->trusted_ms = now + d->delay_ms;
         d->up = l->up;
-        if (!l->up || now >= d->good_ms)
+        if (!l->up || now >= d->trusted_ms)
                 return l->up;
-        soon(r, d->good_ms - now);
+        schedule(r, d->trusted_ms - now);
         return false;
 }
 
-static void publish(struct ring *r)
+static void publish_meta(struct membership *r)
 {
         struct meta m = { .ours = true,
                 .withhold = r->flags.withhold,
@@ -229,38 +229,38 @@ static void publish(struct ring *r)
         uint8_t bytes[META_MAX];
         size_t n = meta_put(bytes, &m);
         struct meta *own = meta_get(bytes, n);
-        const char *heirs[HEIRS_MAX];
-        size_t n_heirs = duty_heirs(r->conf.duty, heirs, HEIRS_MAX);
+        const char *successors[SUCCESSORS_MAX];
+        size_t n_successors = duty_heirs(r->conf.failover, successors, SUCCESSORS_MAX);
 
         if (own)
-                duty_self(r->conf.duty, own, uv_now(r->loop));
+                duty_self(r->conf.failover, own, uv_now(r->loop));
         if (!own || gossip_set_meta(r->gossip, bytes, n) < 0)
                 r->conf.on_warning(r->conf.ctx, "no memory to tell the ring about this node");
-        gossip_tell(r->gossip, heirs, n_heirs);
-        r->conf.on_duty(r->conf.ctx);
+        gossip_tell(r->gossip, successors, n_successors);
+        r->conf.on_failover_input(r->conf.ctx);
 }
 
-void ring_links(struct ring *r, const struct wire_link *links, size_t n)
+void membership_set_links(struct membership *r, const struct wire_link *links, size_t n)
 {
-        size_t room = 0, used = 0;
+        size_t n_subnets = 0, used = 0;
         struct ip_prefix *subnets;
 
         n = MIN(n, (size_t)LINKS_MAX);
         for (size_t i = 0; i < n; i++)
-                room += links[i].n_subnets;
-        subnets = calloc(room + 1, sizeof(*subnets));
+                n_subnets += links[i].n_subnets;
+        subnets = calloc(n_subnets + 1, sizeof(*subnets));
         if (!subnets) {
                 r->conf.on_warning(r->conf.ctx, "no memory to tell the ring about this node's links");
                 return;
         }
-        look_for_vanished(r, links, n);
+        detect_removed_links(r, links, n);
         for (size_t i = 0; i < n; i++) {
                 struct meta_link *to = &r->links[i];
 
                 memset(to, 0, sizeof(*to));
                 memcpy(to->name, links[i].name, sizeof(to->name));
                 memcpy(to->mac, links[i].mac, sizeof(to->mac));
-                to->up = is_good(r, &links[i]);
+                to->up = update_damping(r, &links[i]);
                 to->shaky = links[i].up && !to->up;
                 to->subnets = subnets + used;
                 for (size_t k = 0; k < links[i].n_subnets; k++) {
@@ -273,34 +273,34 @@ void ring_links(struct ring *r, const struct wire_link *links, size_t n)
         r->n_links = n;
         free(r->subnets);
         r->subnets = subnets;
-        publish(r);
+        publish_meta(r);
 }
 
 /* Triggers a metadata update for links whose damping delay has expired. */
-static void heal_links(struct ring *r)
+static void expire_damping(struct membership *r)
 {
         bool changed = false;
 
         for (size_t i = 0; i < LINKS_MAX; i++) {
-                struct damp *d = &r->damps[i];
+                struct link_damping *d = &r->damping[i];
                 uint64_t now = uv_now(r->loop);
 
-                if (d->name[0] == '\0' || !d->up || d->good_ms == 0)
+                if (d->name[0] == '\0' || !d->up || d->trusted_ms == 0)
                         continue;
-                if (now < d->good_ms) {
-                        soon(r, d->good_ms - now);
+                if (now < d->trusted_ms) {
+                        schedule(r, d->trusted_ms - now);
                         continue;
                 }
-                d->good_ms = 0;
+                d->trusted_ms = 0;
                 changed = true;
         }
         if (changed)
-                r->conf.on_relink(r->conf.ctx);
+                r->conf.on_damping_expired(r->conf.ctx);
 }
 
 static void on_left(void *ctx)
 {
-        struct ring *r = ctx;
+        struct membership *r = ctx;
 
         if (!r->closing)
                 r->left(r->left_ctx);
@@ -308,58 +308,58 @@ static void on_left(void *ctx)
 
 /* Sends a pending leave message once all VIPs are handed over or the deadline has passed. Legacy speakers
  * take over when they receive the message; metallb-c speakers have taken over before that. */
-static void say_good_bye(struct ring *r)
+static void leave_when_ready(struct membership *r)
 {
         uint64_t now = uv_now(r->loop);
 
         if (r->leave_ms == 0)
                 return;
-        if (!duty_idle(r->conf.duty) && now < r->leave_ms) {
-                soon(r, r->leave_ms - now);
+        if (!duty_idle(r->conf.failover) && now < r->leave_ms) {
+                schedule(r, r->leave_ms - now);
                 return;
         }
         r->leave_ms = 0;
-        gossip_leave(r->gossip, LEAVE_MS, on_left, r);
+        gossip_leave(r->gossip, LEAVE_TIMEOUT_MS, on_left, r);
 }
 
-void ring_after(struct ring *r)
+void membership_after_tick(struct membership *r)
 {
-        const char *names[WATCH_MAX], *disputed;
+        const char *names[FAST_PING_MAX], *disputed;
         size_t n;
 
         if (r->closing)
                 return;
-        if (duty_watch(r->conf.duty, names, WATCH_MAX, &n)) {
-                const struct swim_watch w = { names, n, WATCH_MS, WATCH_TIMEOUT_MS, WATCH_PER_S };
+        if (duty_watch(r->conf.failover, names, FAST_PING_MAX, &n)) {
+                const struct swim_watch w = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS, FAST_PING_PER_S };
 
                 if (gossip_watch(r->gossip, &w) < 0)
                         r->conf.on_warning(r->conf.ctx, "no memory to watch the owners of addresses");
         }
-        disputed = duty_disputed(r->conf.duty);
+        disputed = duty_disputed(r->conf.failover);
         if (disputed)
                 gossip_sync(r->gossip, disputed);
-        if (duty_flags(r->conf.duty, &r->flags))
-                publish(r);
-        say_good_bye(r);
+        if (duty_flags(r->conf.failover, &r->flags))
+                publish_meta(r);
+        leave_when_ready(r);
 }
 
 /* ---- MAC addresses of legacy speakers ---- */
 
-struct foreign {
+struct legacy_peer {
         struct ip ip;
         const char *name;
         uint8_t macs[NEIGH_MACS][6];
         size_t n;
 };
 
-struct foreigners {
-        struct foreign *v;
+struct legacy_peer_list {
+        struct legacy_peer *v;
         size_t n;
 };
 
 static void on_neighbour(void *ctx, const struct ip *ip, const uint8_t mac[static 6])
 {
-        struct foreigners *all = ctx;
+        struct legacy_peer_list *all = ctx;
 
         for (size_t i = 0; i < all->n; i++)
                 if (ip_equal(&all->v[i].ip, ip) && all->v[i].n < NEIGH_MACS)
@@ -368,42 +368,42 @@ static void on_neighbour(void *ctx, const struct ip *ip, const uint8_t mac[stati
 
 /* Looks up the MAC addresses of legacy speakers in the kernel's neighbor table. Failed lookups are retried
  * later. */
-static void look_for_foreigners(struct ring *r)
+static void learn_legacy_macs(struct membership *r)
 {
         const struct swim *s = gossip_swim(r->gossip);
-        CLEANUP(freep) struct foreign *v = NULL;
-        struct foreigners all = { .n = 0 };
+        CLEANUP(freep) struct legacy_peer *v = NULL;
+        struct legacy_peer_list all = { .n = 0 };
         uint64_t now = uv_now(r->loop), again = NEIGH_MS;
         struct swim_member m;
 
         if (r->neigh_ms == 0)
                 return;
         if (now < r->neigh_ms) {
-                soon(r, r->neigh_ms - now);
+                schedule(r, r->neigh_ms - now);
                 return;
         }
         all.v = v = calloc(swim_count(s) + 1, sizeof(*v));
         for (size_t i = 0; v && swim_at(s, i, &m); i++)
-                if (is_foreign(&m))
-                        v[all.n++] = (struct foreign){ .ip = m.at.ip, .name = m.name };
+                if (is_legacy(&m))
+                        v[all.n++] = (struct legacy_peer){ .ip = m.at.ip, .name = m.name };
         if (all.n > 0 && ringneigh_read(on_neighbour, &all) == 0)
                 for (size_t i = 0; i < all.n; i++)
-                        if (duty_macs(r->conf.duty, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
+                        if (duty_macs(r->conf.failover, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
                                 v[i].n == 0)
                                 again = NEIGH_SOON_MS;
         r->neigh_ms = v && all.n == 0 ? 0 : now + again;
         if (r->neigh_ms != 0)
-                soon(r, again);
+                schedule(r, again);
 }
 
 /* ---- member list for the control loop ---- */
 
-bool ring_is_joined(const struct ring *r)
+bool membership_is_joined(const struct membership *r)
 {
         return gossip_joined(r->gossip);
 }
 
-static size_t suspects(const struct ring *r)
+static size_t count_suspects(const struct membership *r)
 {
         const struct swim *s = gossip_swim(r->gossip);
         struct swim_member m;
@@ -415,23 +415,23 @@ static size_t suspects(const struct ring *r)
 }
 
 /* Polls the number of suspect members, because memberlist emits no event when a suspicion ends. */
-static void look_after_suspects(struct ring *r)
+static void poll_suspects(struct membership *r)
 {
         if (r->n_suspects == 0 && !r->members_changed)
                 return;
-        if (suspects(r) != r->n_suspects) {
-                r->n_suspects = suspects(r);
+        if (count_suspects(r) != r->n_suspects) {
+                r->n_suspects = count_suspects(r);
                 r->members_changed = true;
         }
         if (r->n_suspects > 0)
-                soon(r, SUSPECTS_MS);
+                schedule(r, SUSPECT_POLL_MS);
 }
 
-struct wire_member *ring_members(const struct ring *r, size_t *ret_n)
+struct dataplane_member *membership_get_members(const struct membership *r, size_t *ret_n)
 {
         const struct swim *s = gossip_swim(r->gossip);
         size_t n = r->joined ? swim_count(s) : 0, at = 0, text = 0;
-        struct wire_member *all;
+        struct dataplane_member *all;
         struct swim_member m;
         char *names;
 
@@ -448,13 +448,13 @@ struct wire_member *ring_members(const struct ring *r, size_t *ret_n)
                         continue;
                 len = strlen(m.name) + 1;
                 memcpy(names, m.name, len);
-                all[at++] = (struct wire_member){ .name = names,
+                all[at++] = (struct dataplane_member){ .name = names,
                         .ip = m.at.ip,
                         .alive = status_of(m.status) == DUTY_ALIVE,
                         .self = m.self,
                         .suspect = m.status == SWIM_SUSPECT,
                         .left = m.status == SWIM_LEFT,
-                        .ours = meta_is_ours(m.meta, m.n_meta),
+                        .native = meta_is_ours(m.meta, m.n_meta),
                         .meta = (const uint8_t *)names + len,
                         .n_meta = m.n_meta };
                 if (m.n_meta > 0)
@@ -467,21 +467,21 @@ struct wire_member *ring_members(const struct ring *r, size_t *ret_n)
 
 static void on_timer(uv_timer_t *t)
 {
-        struct ring *r = container_of(t, struct ring, timer);
+        struct membership *r = container_of(t, struct membership, timer);
 
         if (r->closing)
                 return;
-        say_good_bye(r);
-        look_for_foreigners(r);
-        heal_links(r);
-        if (r->begun && !r->joined) {
-                r->joined = gossip_joined(r->gossip) || uv_now(r->loop) >= r->begun_ms + JOIN_MS;
+        leave_when_ready(r);
+        learn_legacy_macs(r);
+        expire_damping(r);
+        if (r->join_started && !r->joined) {
+                r->joined = gossip_joined(r->gossip) || uv_now(r->loop) >= r->join_started_ms + JOIN_TIMEOUT_MS;
                 if (!r->joined)
-                        soon(r, 20);
+                        schedule(r, 20);
         }
-        look_after_suspects(r);
-        if (r->joined && (r->members_changed || !r->told)) {
-                r->told = true;
+        poll_suspects(r);
+        if (r->joined && (r->members_changed || !r->members_reported)) {
+                r->members_reported = true;
                 r->members_changed = false;
                 r->conf.on_members(r->conf.ctx);
         }
@@ -489,17 +489,17 @@ static void on_timer(uv_timer_t *t)
 
 /* ---- lifecycle ---- */
 
-void ring_begin(struct ring *r)
+void membership_join(struct membership *r)
 {
-        if (r->begun || r->closing)
+        if (r->join_started || r->closing)
                 return;
-        r->begun = true;
-        r->begun_ms = uv_now(r->loop);
+        r->join_started = true;
+        r->join_started_ms = uv_now(r->loop);
         gossip_begin(r->gossip);
-        soon(r, 0);
+        schedule(r, 0);
 }
 
-void ring_peers(struct ring *r, const struct ip *peers, size_t n)
+void membership_set_peers(struct membership *r, const struct ip *peers, size_t n)
 {
         struct swim_addr *list = calloc(n + 1, sizeof(*list));
 
@@ -508,23 +508,23 @@ void ring_peers(struct ring *r, const struct ip *peers, size_t n)
         if (!list || gossip_peers(r->gossip, list, n) < 0)
                 r->conf.on_warning(r->conf.ctx, "no memory for the addresses of other speakers");
         free(list);
-        soon(r, 0);
+        schedule(r, 0);
 }
 
-void ring_keys(struct ring *r, const struct keyring *keys)
+void membership_set_keys(struct membership *r, const struct keyring *keys)
 {
         gossip_keys(r->gossip, keys);
 }
 
-void ring_leave(struct ring *r, void (*done)(void *ctx), void *ctx)
+void membership_leave(struct membership *r, void (*done)(void *ctx), void *ctx)
 {
         r->left = done;
         r->left_ctx = ctx;
-        r->leave_ms = uv_now(r->loop) + HAND_OVER_MS;
-        ring_after(r);
+        r->leave_ms = uv_now(r->loop) + HANDOVER_MS;
+        membership_after_tick(r);
 }
 
-static void part_closed(struct ring *r)
+static void release_ref(struct membership *r)
 {
         void (*closed)(void *ctx) = r->closed;
         void *ctx = r->closed_ctx;
@@ -539,17 +539,17 @@ static void part_closed(struct ring *r)
 
 static void on_gossip_closed(void *ctx)
 {
-        part_closed(ctx);
+        release_ref(ctx);
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        part_closed(container_of((uv_timer_t *)h, struct ring, timer));
+        release_ref(container_of((uv_timer_t *)h, struct membership, timer));
 }
 
-int ring_new(struct ring **ret, uv_loop_t *loop, const struct ring_conf *conf, struct err *e)
+int membership_new(struct membership **ret, uv_loop_t *loop, const struct membership_conf *conf, struct err *e)
 {
-        struct ring *r = calloc(1, sizeof(*r));
+        struct membership *r = calloc(1, sizeof(*r));
         struct gossip_conf gossip = conf->gossip;
         int code;
 
@@ -570,13 +570,13 @@ int ring_new(struct ring **ret, uv_loop_t *loop, const struct ring_conf *conf, s
         }
         (void)uv_timer_init(loop, &r->timer); /* Never fails. */
         r->n_open = 2;
-        duty_withhold(conf->duty, uv_now(loop));
-        soon(r, 20);
+        duty_withhold(conf->failover, uv_now(loop));
+        schedule(r, 20);
         *ret = r;
         return 0;
 }
 
-void ring_close(struct ring *r, void (*closed)(void *ctx), void *ctx)
+void membership_close(struct membership *r, void (*closed)(void *ctx), void *ctx)
 {
         if (r->closing)
                 return;

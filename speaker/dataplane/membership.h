@@ -16,43 +16,43 @@
 #include "speaker/failover/failover.h"
 #include "speaker/memberlist/transport.h"
 
-struct ring;
+struct membership;
 
-struct ring_conf { /* Copied by membership_new(), which fills in the callbacks of `gossip`. */
+struct membership_conf { /* Copied by membership_new(), which fills in the callbacks of `gossip`. */
         struct gossip_conf gossip;
-        struct duty *duty; /* Borrowed. */
+        struct duty *failover; /* Borrowed. */
         uint32_t failback_ms;
-        void (*on_duty)(void *ctx); /* Called after input was passed to the failover state machine. */
+        void (*on_failover_input)(void *ctx); /* Called after input was passed to the failover state machine. */
         void (*on_members)(void *ctx); /* Called when the result of membership_get_members() has changed. */
         /* Called when a dampened link may be advertised as up. The callback must call membership_set_links()
          * again. */
-        void (*on_relink)(void *ctx);
-        void (*on_warning)(void *ctx, const char *words);
+        void (*on_damping_expired)(void *ctx);
+        void (*on_warning)(void *ctx, const char *message);
         void *ctx;
 };
 
-int ring_new(struct ring **ret, uv_loop_t *loop, const struct ring_conf *conf, struct err *e) MUST_CHECK;
-void ring_close(struct ring *r, void (*closed)(void *ctx), void *ctx);
+int membership_new(struct membership **ret, uv_loop_t *loop, const struct membership_conf *conf, struct err *e) MUST_CHECK;
+void membership_close(struct membership *r, void (*closed)(void *ctx), void *ctx);
 
 /* Starts joining the cluster. Until this call, no member learns of this node. MetalLB's speakers give up this
  * node's VIPs as soon as they see it join, so call this only when the node is about to know its VIPs. Further
  * calls do nothing. */
-void ring_begin(struct ring *r);
+void membership_join(struct membership *r);
 /* Sets the IP addresses of the other speakers' Pods. */
-void ring_peers(struct ring *r, const struct ip *peers, size_t n);
-void ring_keys(struct ring *r, const struct keyring *keys);
+void membership_set_peers(struct membership *r, const struct ip *peers, size_t n);
+void membership_set_keys(struct membership *r, const struct keyring *keys);
 /* Sets this node's links. Call after every change. */
-void ring_links(struct ring *r, const struct wire_link *links, size_t n);
+void membership_set_links(struct membership *r, const struct wire_link *links, size_t n);
 /* Call after failover_tick(). Updates the peers to ping at a high rate, and this node's metadata. */
-void ring_after(struct ring *r);
+void membership_after_tick(struct membership *r);
 /* Leaves the cluster; call after failover_leave(). First tells the successors that they may take over this
  * node's VIPs. Then broadcasts the leave message, once the handover is complete or after a short timeout.
  * Calls @done when the leave message has gone out, or after one second. The failover state machine keeps
  * running until then, and until it hears a successor. */
-void ring_leave(struct ring *r, void (*done)(void *ctx), void *ctx);
+void membership_leave(struct membership *r, void (*done)(void *ctx), void *ctx);
 
 /* True once the cluster's membership is known; see gossip_joined(). */
-bool ring_is_joined(const struct ring *r);
+bool membership_is_joined(const struct membership *r);
 /* Returns the members in a single allocation, which the caller frees with free(), or NULL if allocation
  * fails. *ret_n is 0 until the cluster has been joined. */
-struct wire_member *ring_members(const struct ring *r, size_t *ret_n) MUST_CHECK;
+struct dataplane_member *membership_get_members(const struct membership *r, size_t *ret_n) MUST_CHECK;

@@ -9,33 +9,33 @@ static const char *const by_interface[] = { "interface", NULL };
 static const double latency_bounds[] = { 25e-6, 50e-6, 100e-6, 200e-6, 500e-6, 1e-3, 2e-3, 5e-3, 10e-3, 50e-3,
         100e-3, 1 };
 
-static const char *const reasons[WIRE_DROPS] = {
-        [DROP_MALFORMED] = "malformed",
-        [DROP_BAD_SENDER] = "sender",
-        [DROP_NOT_FOR_US] = "destination",
-        [DROP_NOTHING] = "nothing",
-        [DROP_UNOWNED] = "unowned",
-        [DROP_INTERFACE] = "interface",
-        [DROP_KERNEL] = "kernel",
-        [DROP_SEGMENT] = "segment",
-        [DROP_CONFLICT] = "conflict",
-        [DROP_OWN] = "own",
-        [DROP_ASKING] = "asking",
-        [DROP_OLD] = "old",
-        [DROP_RATE] = "rate",
-        [DROP_SEND] = "send",
+static const char *const reasons[DATAPLANE_N_DROP_REASONS] = {
+        [DATAPLANE_DROP_MALFORMED] = "malformed",
+        [DATAPLANE_DROP_BAD_SENDER] = "sender",
+        [DATAPLANE_DROP_NOT_FOR_US] = "destination",
+        [DATAPLANE_DROP_IRRELEVANT] = "nothing",
+        [DATAPLANE_DROP_UNOWNED] = "unowned",
+        [DATAPLANE_DROP_INTERFACE] = "interface",
+        [DATAPLANE_DROP_KERNEL] = "kernel",
+        [DATAPLANE_DROP_SEGMENT] = "segment",
+        [DATAPLANE_DROP_CONFLICT] = "conflict",
+        [DATAPLANE_DROP_OWN_FRAME] = "own",
+        [DATAPLANE_DROP_PROBING] = "asking",
+        [DATAPLANE_DROP_STALE] = "old",
+        [DATAPLANE_DROP_RATE] = "rate",
+        [DATAPLANE_DROP_SEND] = "send",
 };
 
-static struct series *alone(struct metrics *reg, enum metric_type type, const char *name, const char *help)
+static struct series *unlabeled_series(struct metrics *reg, enum metric_type type, const char *name, const char *help)
 {
         return metrics_series(metrics_family(reg, type, name, help, NULL, NULL, 0), NULL);
 }
 
-void wirestat_init(struct wirestat *s, struct metrics *reg)
+void dataplane_metrics_init(struct dataplane_metrics *s, struct metrics *reg)
 {
         struct metrics_family *drops;
 
-        *s = (struct wirestat){ .requests = NULL };
+        *s = (struct dataplane_metrics){ .requests = NULL };
         if (!reg)
                 return;
         s->requests = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_requests_received",
@@ -55,7 +55,7 @@ void wirestat_init(struct wirestat *s, struct metrics *reg)
                 by_result, NULL, 0);
         drops = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_dropped_total",
                 "Received frames that were not answered, by reason", by_reason, NULL, 0);
-        for (unsigned i = 0; i < WIRE_DROPS; i++) {
+        for (unsigned i = 0; i < DATAPLANE_N_DROP_REASONS; i++) {
                 if (!reasons[i])
                         continue;
                 s->drops[0][i] = metrics_with(drops, "arp", reasons[i]);
@@ -66,24 +66,24 @@ void wirestat_init(struct wirestat *s, struct metrics *reg)
                                        "From the kernel's receive timestamp until the answer is handed to it",
                                        NULL, latency_bounds, ARRAY_LEN(latency_bounds)),
                         NULL);
-        s->stall = alone(reg, METRIC_GAUGE, "metallb_layer2_stall_seconds_max",
+        s->stall = unlabeled_series(reg, METRIC_GAUGE, "metallb_layer2_stall_seconds_max",
                 "Longest time the wire thread was busy before it looked at its sockets again");
-        s->reopened = alone(reg, METRIC_COUNTER, "metallb_layer2_socket_reopened_total",
+        s->reopened = unlabeled_series(reg, METRIC_COUNTER, "metallb_layer2_socket_reopened_total",
                 "Packet sockets that died and were opened again");
-        s->lost = alone(reg, METRIC_COUNTER, "metallb_layer2_capture_lost_total",
+        s->lost = unlabeled_series(reg, METRIC_COUNTER, "metallb_layer2_capture_lost_total",
                 "Frames that found a full capture ring");
         s->owned =
-                alone(reg, METRIC_GAUGE, "metallb_layer2_owned_addresses", "Addresses this node answers for");
-        s->shared = alone(reg, METRIC_GAUGE, "metallb_layer2_shared_interfaces",
+                unlabeled_series(reg, METRIC_GAUGE, "metallb_layer2_owned_addresses", "Addresses this node answers for");
+        s->shared = unlabeled_series(reg, METRIC_GAUGE, "metallb_layer2_shared_interfaces",
                 "Interfaces found to hang on the same LAN as another one of this node");
 }
 
-void wirestat_drop(struct wirestat *s, bool ipv6, enum wire_drop why)
+void dataplane_metrics_drop(struct dataplane_metrics *s, bool ipv6, enum dataplane_drop_reason why)
 {
         series_add(s->drops[ipv6][why], 1);
 }
 
-void wirestat_stall(struct wirestat *s, double seconds)
+void dataplane_metrics_stall(struct dataplane_metrics *s, double seconds)
 {
         if (seconds <= s->stall_max_s)
                 return;
@@ -91,14 +91,14 @@ void wirestat_stall(struct wirestat *s, double seconds)
         series_set(s->stall, seconds);
 }
 
-struct vipstat wirestat_vip(struct wirestat *s, const struct ip *ip)
+struct dataplane_vip_metrics dataplane_metrics_vip(struct dataplane_metrics *s, const struct ip *ip)
 {
         char text[IP_TEXT_MAX];
 
         if (!s->requests)
-                return (struct vipstat){ .requests = NULL };
+                return (struct dataplane_vip_metrics){ .requests = NULL };
         (void)ip_format(ip, text);
-        return (struct vipstat){
+        return (struct dataplane_vip_metrics){
                 metrics_with(s->requests, text),
                 metrics_with(s->responses, text),
                 metrics_with(s->gratuitous, text),
@@ -106,7 +106,7 @@ struct vipstat wirestat_vip(struct wirestat *s, const struct ip *ip)
         };
 }
 
-void wirestat_forget(struct wirestat *s, const struct ip *ip)
+void dataplane_metrics_remove_vip(struct dataplane_metrics *s, const struct ip *ip)
 {
         char text[IP_TEXT_MAX];
 
@@ -119,11 +119,11 @@ void wirestat_forget(struct wirestat *s, const struct ip *ip)
         metrics_drop(s->conflicts, text);
 }
 
-void wirestat_link(struct wirestat *s, const char *name, bool known, bool up)
+void dataplane_metrics_link(struct dataplane_metrics *s, const char *name, bool exists, bool up)
 {
         if (!s->links)
                 return;
-        if (known)
+        if (exists)
                 series_set(metrics_with(s->links, name), up ? 1 : 0);
         else
                 metrics_drop(s->links, name);

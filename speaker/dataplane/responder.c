@@ -12,7 +12,7 @@
 
 #define FRAME_MAX MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)
 
-const struct desired_vip *engine_find(const struct engine *e, const struct ip *ip, struct vip **ret)
+const struct desired_vip *engine_find_vip(const struct engine *e, const struct ip *ip, struct engine_vip **ret)
 {
         const struct desired_vip *v = desired_find(e->desired, ip);
 
@@ -21,7 +21,7 @@ const struct desired_vip *engine_find(const struct engine *e, const struct ip *i
         return v;
 }
 
-bool engine_allows(const struct desired_vip *v, const struct port *p)
+bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_iface *p)
 {
         if (v->n_interfaces == 0)
                 return !p->in_vrf;
@@ -29,22 +29,22 @@ bool engine_allows(const struct desired_vip *v, const struct port *p)
 }
 
 /* Orders interfaces for replying. The interface with the lowest rank replies. */
-static uint64_t rank(const struct port *p, const struct ip *ip)
+static uint64_t iface_rank(const struct engine_iface *p, const struct ip *ip)
 {
         return (link_subnet_has(p->link, ip) ? 0 : (uint64_t)1 << 32) + p->index;
 }
 
-static bool may_speak(const struct desired_vip *v, const struct port *p)
+static bool can_announce_on(const struct desired_vip *v, const struct engine_iface *p)
 {
-        return side_speaks(&p->side[side_of(&v->ip)]) && engine_allows(v, p);
+        return engine_can_send(&p->family[engine_family_index(&v->ip)]) && engine_vip_allows_iface(v, p);
 }
 
-bool engine_leads(const struct engine *e, const struct desired_vip *v, const struct port *p)
+bool engine_is_preferred_iface(const struct engine *e, const struct desired_vip *v, const struct engine_iface *p)
 {
-        for (size_t i = 0; i < e->n_ports && p->shared; i++) {
-                const struct port *q = e->ports[i];
+        for (size_t i = 0; i < e->n_ifaces && p->shared; i++) {
+                const struct engine_iface *q = e->ifaces[i];
 
-                if (q->shared && may_speak(v, q) && rank(q, &v->ip) < rank(p, &v->ip) &&
+                if (q->shared && can_announce_on(v, q) && iface_rank(q, &v->ip) < iface_rank(p, &v->ip) &&
                         segment_same(e->segment, p->index, q->index))
                         return false;
         }
@@ -54,14 +54,14 @@ bool engine_leads(const struct engine *e, const struct desired_vip *v, const str
 /* Returns the local interface that sent a frame which arrived on @p, or NULL if that is ambiguous. VLAN
  * interfaces share their parent's MAC address. Among several interfaces with the same MAC address, the sender
  * is the interface with the same VLAN ID as @p, because a switch preserves VLAN IDs. */
-static const struct port *sender_of(const struct port *p, const uint8_t mac[static 6])
+static const struct engine_iface *sender_of(const struct engine_iface *p, const uint8_t mac[static 6])
 {
         const struct engine *e = p->engine;
-        const struct port *any = NULL, *alike = NULL;
-        unsigned n_any = 0, n_alike = 0;
+        const struct engine_iface *any = NULL, *same_vlan = NULL;
+        unsigned n_any = 0, n_same_vlan = 0;
 
-        for (size_t i = 0; i < e->n_ports; i++) {
-                const struct port *q = e->ports[i];
+        for (size_t i = 0; i < e->n_ifaces; i++) {
+                const struct engine_iface *q = e->ifaces[i];
 
                 if (!mac_equal(q->mac, mac))
                         continue;
@@ -69,18 +69,18 @@ static const struct port *sender_of(const struct port *p, const uint8_t mac[stat
                 n_any++;
                 if (q->link->vlan != p->link->vlan)
                         continue;
-                alike = q;
-                n_alike++;
+                same_vlan = q;
+                n_same_vlan++;
         }
-        return n_any == 1 ? any : n_alike == 1 ? alike : NULL;
+        return n_any == 1 ? any : n_same_vlan == 1 ? same_vlan : NULL;
 }
 
 /* Handles a frame that this node itself sent. If the sending interface can be identified, that interface and
  * @p are on the same LAN. */
-static void learn(struct port *p, const struct heard *h)
+static void learn_shared_lan(struct engine_iface *p, const struct heard *h)
 {
         struct engine *e = p->engine;
-        const struct port *from;
+        const struct engine_iface *from;
 
         if (!mac_equal(h->sender_mac, h->eth_src))
                 return;
@@ -91,69 +91,69 @@ static void learn(struct port *p, const struct heard *h)
 
 /* Handles a frame in which the sender claims an IP address. Returns true if the address is a VIP that
  * concerns this interface; such a frame gets no reply. */
-static bool claimed(struct port *p, unsigned side, const struct heard *h)
+static bool handle_claim(struct engine_iface *p, unsigned family, const struct heard *h)
 {
         struct engine *e = p->engine;
         const struct desired_vip *v;
-        struct vip *own;
+        struct engine_vip *vip;
 
-        v = h->claim.family != IP_NONE ? engine_find(e, &h->claim, &own) : NULL;
+        v = h->claim.family != IP_NONE ? engine_find_vip(e, &h->claim, &vip) : NULL;
         if (!v)
                 return false;
         if (linktab_by_mac(links_table(e->links), h->sender_mac)) {
-                wirestat_drop(&e->stat, side == V6, DROP_OWN);
-                learn(p, h); /* Learn the topology even on interfaces where the VIP is not allowed. */
+                dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_OWN_FRAME);
+                learn_shared_lan(p, h); /* Learn the topology even on interfaces where the VIP is not allowed. */
                 return true;
         }
-        if (!engine_allows(v, p))
+        if (!engine_vip_allows_iface(v, p))
                 return false;
-        duties_claimed(p, (size_t)(v - e->desired->vips), h);
+        engine_failover_on_announcement(p, (size_t)(v - e->desired->vips), h);
         return true;
 }
 
 /* Returns 0 if the request should be answered, otherwise the reason for dropping the request. */
-static unsigned refusal(struct port *p, const struct heard *h, struct vip **ret)
+static unsigned drop_reason(struct engine_iface *p, const struct heard *h, struct engine_vip **ret)
 {
         struct engine *e = p->engine;
-        const struct desired_vip *v = engine_find(e, &h->ask, ret);
+        const struct desired_vip *v = engine_find_vip(e, &h->ask, ret);
 
         if (!v)
-                return DROP_UNOWNED;
-        if (!engine_allows(v, p))
-                return DROP_INTERFACE;
-        if (!duty_replies(e->duty, (size_t)(v - e->desired->vips), h->eth_src)) {
-                duties_asked(p, (size_t)(v - e->desired->vips), h);
-                return DROP_UNOWNED;
+                return DATAPLANE_DROP_UNOWNED;
+        if (!engine_vip_allows_iface(v, p))
+                return DATAPLANE_DROP_INTERFACE;
+        if (!duty_replies(e->failover, (size_t)(v - e->desired->vips), h->eth_src)) {
+                engine_failover_on_request(p, (size_t)(v - e->desired->vips), h);
+                return DATAPLANE_DROP_UNOWNED;
         }
-        if (duty_state(e->duty, (size_t)(v - e->desired->vips)) == DUTY_YIELD)
-                duties_asked(p, (size_t)(v - e->desired->vips), h);
+        if (duty_state(e->failover, (size_t)(v - e->desired->vips)) == DUTY_YIELD)
+                engine_failover_on_request(p, (size_t)(v - e->desired->vips), h);
         if (p->has_vip && link_has_ip(p->link, &h->ask))
-                return DROP_KERNEL;
-        if (!engine_leads(e, v, p))
-                return DROP_SEGMENT;
-        return limit_ok(e->limit, h->eth_src, uv_now(e->loop)) ? 0 : DROP_RATE;
+                return DATAPLANE_DROP_KERNEL;
+        if (!engine_is_preferred_iface(e, v, p))
+                return DATAPLANE_DROP_SEGMENT;
+        return limit_ok(e->limit, h->eth_src, uv_now(e->loop)) ? 0 : DATAPLANE_DROP_RATE;
 }
 
 /* Logs a reply with the same text as MetalLB, because users search for that text. */
-static void say_answered(const struct port *p, unsigned side, const struct heard *h)
+static void log_reply(const struct engine_iface *p, unsigned family, const struct heard *h)
 {
-        char ip[IP_TEXT_MAX], sender[IP_TEXT_MAX] = "", to[MAC_TEXT_MAX], mine[MAC_TEXT_MAX];
+        char ip[IP_TEXT_MAX], sender[IP_TEXT_MAX] = "", to[MAC_TEXT_MAX], local_mac[MAC_TEXT_MAX];
 
         if (!log_enabled(LOG_DEBUG))
                 return;
         if (h->sender.family != IP_NONE)
                 (void)ip_format(&h->sender, sender);
         (void)mac_format(h->sender_mac, to);
-        (void)mac_format(p->mac, mine);
+        (void)mac_format(p->mac, local_mac);
         (void)ip_format(&h->ask, ip);
-        if (side == V4)
+        if (family == ENGINE_V4)
                 log_debug("got ARP request for service IP, sending response", F_STR("interface", p->name),
                         F_STR("ip", ip), F_STR("senderIP", sender), F_STR("senderMAC", to),
-                        F_STR("responseMAC", mine));
+                        F_STR("responseMAC", local_mac));
         else
                 log_debug("got NDP request for service IP, sending response", F_STR("interface", p->name),
                         F_STR("ip", ip), F_STR("senderIP", sender), F_STR("senderLLAddr", to),
-                        F_STR("responseMAC", mine));
+                        F_STR("responseMAC", local_mac));
 }
 
 static uint64_t now_ns(void)
@@ -167,106 +167,106 @@ static uint64_t now_ns(void)
 
 /* True if the frame was queued during a stall. Such a frame is dropped, because a requester will have retried
  * and a claim may be outdated. The check tolerates a wall clock that was set back. */
-static bool is_old(const struct engine *e, uint64_t at_ns)
+static bool is_stale(const struct engine *e, uint64_t at_ns)
 {
         uint64_t now = now_ns();
 
         return now > at_ns && now - at_ns >= e->stall_ms * 1000000;
 }
 
-void answer_frame(struct port *p, unsigned side, const uint8_t *frame, size_t len, uint64_t at_ns)
+void engine_handle_frame(struct engine_iface *p, unsigned family, const uint8_t *frame, size_t len, uint64_t at_ns)
 {
         struct engine *e = p->engine;
         uint8_t out[FRAME_MAX];
-        enum heard_verdict verdict;
-        struct vip *own = NULL;
+        enum heard_verdict result;
+        struct engine_vip *vip = NULL;
         struct heard h;
         uint64_t now;
         unsigned why;
 
-        (void)duties_stood_still(e);
-        if (is_old(e, at_ns)) {
-                wirestat_drop(&e->stat, side == V6, DROP_OLD);
+        (void)engine_check_stall(e);
+        if (is_stale(e, at_ns)) {
+                dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_STALE);
                 return;
         }
-        verdict = side == V4 ? arp_hear(&h, frame, len, p->mac) : ndp_hear(&h, frame, len, p->mac);
-        if (verdict != HEARD_OK) {
-                wirestat_drop(&e->stat, side == V6, (enum wire_drop)verdict);
+        result = family == ENGINE_V4 ? arp_hear(&h, frame, len, p->mac) : ndp_hear(&h, frame, len, p->mac);
+        if (result != HEARD_OK) {
+                dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, (enum dataplane_drop_reason)result);
                 return;
         }
-        if (claimed(p, side, &h) || h.ask.family == IP_NONE)
+        if (handle_claim(p, family, &h) || h.ask.family == IP_NONE)
                 return;
-        why = refusal(p, &h, &own);
+        why = drop_reason(p, &h, &vip);
         if (why == 0) {
-                if (side == V4)
+                if (family == ENGINE_V4)
                         arp_answer(out, &h, p->mac);
                 else
                         ndp_answer(out, &h, p->mac);
-                if (responder_send(p->side[side].responder, out, side == V4 ? ARP_FRAME_LEN : NDP_FRAME_LEN) <
+                if (responder_send(p->family[family].socket, out, family == ENGINE_V4 ? ARP_FRAME_LEN : NDP_FRAME_LEN) <
                         0)
-                        why = DROP_SEND;
+                        why = DATAPLANE_DROP_SEND;
         }
         /* Update the metrics last, so that they do not delay the reply. */
-        if (why == 0 || why >= DROP_RATE)
-                series_add(own->stat.requests, 1);
+        if (why == 0 || why >= DATAPLANE_DROP_RATE)
+                series_add(vip->metrics.requests, 1);
         if (why != 0) {
-                wirestat_drop(&e->stat, side == V6, (enum wire_drop)why);
+                dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, (enum dataplane_drop_reason)why);
                 return;
         }
-        series_add(own->stat.responses, 1);
-        say_answered(p, side, &h);
+        series_add(vip->metrics.responses, 1);
+        log_reply(p, family, &h);
         now = now_ns();
-        series_observe(e->stat.latency, now > at_ns ? (double)(now - at_ns) / 1e9 : 0);
+        series_observe(e->metrics.latency, now > at_ns ? (double)(now - at_ns) / 1e9 : 0);
 }
 
 /* A VIP that is being handed over is still answered for but no longer announced, because an announcement
  * would suggest that this node is keeping the VIP. */
-bool answer_wants(void *engine, const struct ip *ip, unsigned ifindex)
+bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex)
 {
         struct engine *e = engine;
         const struct desired_vip *v = desired_find(e->desired, ip);
-        const struct port *p = engine_port(e, ifindex);
+        const struct engine_iface *p = engine_find_iface(e, ifindex);
 
-        return v && p && duty_state(e->duty, (size_t)(v - e->desired->vips)) == DUTY_OWN && may_speak(v, p) &&
-                engine_leads(e, v, p);
+        return v && p && duty_state(e->failover, (size_t)(v - e->desired->vips)) == DUTY_OWN && can_announce_on(v, p) &&
+                engine_is_preferred_iface(e, v, p);
 }
 
-unsigned answer_home(void *engine, const struct ip *ip)
+unsigned engine_primary_ifindex(void *engine, const struct ip *ip)
 {
         const struct engine *e = engine;
         const struct desired_vip *v = desired_find(e->desired, ip);
-        const struct port *home = NULL;
+        const struct engine_iface *best = NULL;
 
-        for (size_t i = 0; i < e->n_ports && v; i++)
-                if (may_speak(v, e->ports[i]) && (!home || rank(e->ports[i], ip) < rank(home, ip)))
-                        home = e->ports[i];
-        return home ? home->index : 0;
+        for (size_t i = 0; i < e->n_ifaces && v; i++)
+                if (can_announce_on(v, e->ifaces[i]) && (!best || iface_rank(e->ifaces[i], ip) < iface_rank(best, ip)))
+                        best = e->ifaces[i];
+        return best ? best->index : 0;
 }
 
 /* True if interface @index can receive the address family of @sender. An interface has sockets only for the
  * families of the VIPs that it may announce. */
-static bool listens(const void *sender, unsigned index)
+static bool can_receive(const void *sender, unsigned index)
 {
-        const struct side *s = sender;
-        const struct port *p = engine_port(s->port->engine, index);
+        const struct engine_iface_family *s = sender;
+        const struct engine_iface *p = engine_find_iface(s->iface->engine, index);
 
-        return p && side_speaks(&p->side[s - s->port->side]);
+        return p && engine_can_send(&p->family[s - s->iface->family]);
 }
 
-bool answer_announce(struct engine *e, const struct announce_item *item)
+bool engine_send_announcement(struct engine *e, const struct announce_item *item)
 {
-        struct port *p = engine_port(e, item->ifindex);
+        struct engine_iface *p = engine_find_iface(e, item->ifindex);
         bool v6 = item->ip.family == IP_V6;
         uint8_t out[FRAME_MAX];
-        struct vip *own = NULL;
+        struct engine_vip *vip = NULL;
         int r = 0;
 
         /* Wait for the new filter. The old filter would drop the requests that the announcement may
          * trigger. */
-        if (p->side[v6].filter_gen != e->filter_gen[v6])
+        if (p->family[v6].filter_gen != e->filter_gen[v6])
                 return false;
         /* engine_should_announce() has just found both the VIP and the interface. */
-        (void)engine_find(e, &item->ip, &own);
+        (void)engine_find_vip(e, &item->ip, &vip);
         for (unsigned form = ANNOUNCE_ASK; form <= ANNOUNCE_TELL && r != -ENOBUFS && r != -EAGAIN;
                 form <<= 1) {
                 if (!(item->forms & form))
@@ -275,10 +275,10 @@ bool answer_announce(struct engine *e, const struct announce_item *item)
                         ndp_announce(out, &item->ip, p->mac);
                 else
                         arp_announce(out, &item->ip, p->mac, form == ANNOUNCE_ASK ? ARP_REQUEST : ARP_REPLY);
-                r = responder_send(p->side[v6].responder, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
-                series_add(own->stat.gratuitous, r == 0);
+                r = responder_send(p->family[v6].socket, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
+                series_add(vip->metrics.gratuitous, r == 0);
         }
-        if (r == 0 && p->shared && segment_sent(e->segment, p->index, uv_now(e->loop), listens, &p->side[v6]))
+        if (r == 0 && p->shared && segment_sent(e->segment, p->index, uv_now(e->loop), can_receive, &p->family[v6]))
                 engine_segments_changed(e);
         return r != -ENOBUFS && r != -EAGAIN;
 }

@@ -7,78 +7,78 @@
 
 #include "speaker/dataplane/internal.h"
 
-static void on_tests(uv_timer_t *t);
+static void on_selftest_timer(uv_timer_t *t);
 
-static void arm(struct engine *e)
+static void arm_timer(struct engine *e)
 {
         uint64_t due = selftest_deadline(e->selftest);
 
         if (due == UINT64_MAX)
-                (void)uv_timer_stop(&e->tests);
+                (void)uv_timer_stop(&e->selftest_timer);
         else
-                timer_at(&e->tests, on_tests, due);
+                timer_at(&e->selftest_timer, on_selftest_timer, due);
 }
 
-static void on_tests(uv_timer_t *t)
+static void on_selftest_timer(uv_timer_t *t)
 {
-        struct engine *e = container_of(t, struct engine, tests);
+        struct engine *e = container_of(t, struct engine, selftest_timer);
 
         if (e->closing)
                 return;
         selftest_tick(e->selftest, uv_now(e->loop));
         if (selftest_changed(e->selftest)) {
-                e->tests_changed = true;
-                duties_soon(e);
+                e->selftest_changed = true;
+                engine_failover_tick_soon(e);
         }
-        arm(e);
+        arm_timer(e);
 }
 
-static bool on_mine(void *ctx, size_t vip, const char **ret_node)
+static bool should_test(void *ctx, size_t vip, const char **ret_node)
 {
         struct engine *e = ctx;
 
-        return duty_is_witness(e->duty, vip, ret_node);
+        return duty_is_witness(e->failover, vip, ret_node);
 }
 
-static unsigned on_ask(void *ctx, size_t vip)
+static unsigned on_probe(void *ctx, size_t vip)
 {
         struct engine *e = ctx;
 
-        return duties_probe(e, &e->desired->vips[vip], NULL, false);
+        return engine_send_probe(e, &e->desired->vips[vip], NULL, false);
 }
 
 static void on_result(void *ctx, enum selftest_result r)
 {
         struct engine *e = ctx;
 
-        series_add(metrics_with(e->stat.selftests, selftest_result_name(r)), 1);
+        series_add(metrics_with(e->metrics.selftests, selftest_result_name(r)), 1);
 }
 
-int tests_new(struct engine *e)
+int engine_selftest_new(struct engine *e)
 {
         const struct selftest_conf conf = { .every_ms = e->conf.selftest_ms,
                 .rng = &e->rng,
-                .mine = on_mine,
-                .ask = on_ask,
+                .mine = should_test,
+                .ask = on_probe,
                 .result = on_result,
                 .ctx = e };
 
         return e->conf.selftest_ms > 0 && e->conf.gossip ? selftest_new(&e->selftest, &conf) : 0;
 }
 
-void tests_adopted(struct engine *e)
+void engine_selftest_on_applied(struct engine *e)
 {
         if (!e->selftest)
                 return;
         selftest_set(e->selftest, e->desired, uv_now(e->loop));
-        arm(e);
+        arm_timer(e);
 }
 
-void tests_heard(struct port *p, size_t vip, const struct heard *h)
+void engine_selftest_on_reply(struct engine_iface *p, size_t vip, const struct heard *h)
 {
         struct engine *e = p->engine;
 
         if (e->selftest)
                 selftest_heard(e->selftest, &h->claim, h->sender_mac, p->name,
-                        duty_is_owners(e->duty, vip, h->sender_mac));
+                        duty_is_owners(e->failover, vip, h->sender_mac));
 }

@@ -26,62 +26,62 @@
 
 /* Maximum number of warnings that wait for the control loop. Further warnings are dropped, which is
  * acceptable because warnings recur. */
-#define EVENTS_MAX    64
-#define WORDS_MAX     192
-#define EXCLUDE_MS    2000 /* Interval at which the thread pool checks the exclusion file for changes. */
-#define EXCLUDE_BYTES 65536
-#define REFRESH_MS    30000
-#define FRAMES_S      500
-#define SENDER_S      10000
-#define SLICE_NS      100000 /* The shortest time slice that Linux accepts. */
-#define BEAT_MS       5000
+#define WARNINGS_MAX    64
+#define WARNING_LEN_MAX     192
+#define EXCLUDE_POLL_MS    2000 /* Interval at which the thread pool checks the exclusion file for changes. */
+#define EXCLUDE_BYTES_MAX 65536
+#define DEFAULT_REFRESH_MS    30000
+#define DEFAULT_FRAMES_PER_S      500
+#define DEFAULT_SENDER_REPLIES_PER_S      10000
+#define TIMESLICE_NS      100000 /* The shortest time slice that Linux accepts. */
+#define DEFAULT_HEARTBEAT_MS       5000
 /* Number of consecutive missed heartbeats after which the thread counts as hung. While links change on a busy
  * node, the kernel may block the thread for seconds. */
-#define BEATS 6
+#define MISSED_HEARTBEATS_MAX 6
 
 /* The exclusion list that is used if permission to read the file is denied. MetalLB's manifests up to 0.16.1
  * mount the file readable by root only, and this is the file's default content. */
-#define EXCLUDE_USUAL \
+#define DEFAULT_EXCLUDE_YAML \
         "announcedInterfacesToExclude: ['^docker.*', '^cbr.*', '^dummy.*', '^virbr.*', '^lxcbr.*', '^veth.*', '^lo$'," \
         " '^cali.*', '^tunl.*', '^flannel.*', '^kube-ipvs.*', '^cni.*', '^nodelocaldns.*', '^lxc.*']"
 
-struct queued { /* A warning on its way to the control loop. */
-        char words[WORDS_MAX];
+struct queued_warning { /* A warning on its way to the control loop. */
+        char message[WARNING_LEN_MAX];
 };
 
-struct peers {
+struct dataplane_peer_list {
         size_t n;
         struct ip ips[];
 };
 
-struct outbox { /* A growable array of items on their way to the control loop. */
+struct dataplane_outbox { /* A growable array of items on their way to the control loop. */
         void *v;
         size_t n, cap;
 };
 
-struct bulk { /* The events that the control loop takes from the dataplane thread under one lock. */
-        struct engine_view *view;
-        struct outbox asked, duty;
-        struct wire_member *members;
+struct dataplane_event_batch { /* The events that the control loop takes from the dataplane thread under one lock. */
+        struct engine_link_list *links;
+        struct dataplane_outbox probe_results, failover_events;
+        struct dataplane_member *members;
         size_t n_members;
-        struct wire_self *self;
+        struct dataplane_node_status *node_status;
         bool has_members, has_left;
 };
 
-struct told { /* A failover event, with a copy of the node name that the event points to. */
+struct queued_failover_event { /* A failover event, with a copy of the node name that the event points to. */
         struct duty_event ev;
         char node[254];
 };
 
-struct wire {
+struct dataplane {
         /* Fields used only by the control loop. */
-        struct wire_conf conf;
+        struct dataplane_conf conf;
         char *exclude_file; /* A copy of the path, or NULL. */
         uv_async_t events;
-        uv_fs_poll_t file;
-        uv_timer_t beat;
+        uv_fs_poll_t exclude_poll;
+        uv_timer_t heartbeat;
         unsigned missed; /* Number of consecutive missed heartbeats. */
-        bool has_file, closing;
+        bool has_exclude_poll, closing;
         unsigned n_open;
         void (*closed)(void *ctx);
         void *closed_ctx;
@@ -95,37 +95,37 @@ struct wire {
         /* Fields shared by both threads. */
         _Atomic(struct desired *) next_desired;
         _Atomic(struct exclude *) next_exclude;
-        _Atomic(struct peers *) next_peers;
+        _Atomic(struct dataplane_peer_list *) next_peers;
         _Atomic(struct keyring *) next_keys;
-        atomic_bool stop, leave, begin;
-        atomic_bool lives; /* The thread has woken up since the last heartbeat. */
+        atomic_bool stop, leave, join;
+        atomic_bool alive; /* The thread has woken up since the last heartbeat. */
         uv_mutex_t lock; /* Protects all fields below. */
-        struct queued queue[EVENTS_MAX];
+        struct queued_warning warnings[WARNINGS_MAX];
         unsigned head, n;
-        struct engine_view *view;
+        struct engine_link_list *links;
         /* Arrays of struct dataplane_probe_result and of struct queued_failover_event. */
-        struct outbox asked, duty;
-        struct wire_member *members;
+        struct dataplane_outbox probe_results, failover_events;
+        struct dataplane_member *members;
         size_t n_members;
-        struct wire_self *self;
+        struct dataplane_node_status *node_status;
         bool has_members, has_left;
         bool done;
 };
 
 /* ---- functions that run on the dataplane thread ---- */
 
-static struct queued *queue_slot(struct wire *w)
+static struct queued_warning *queue_slot(struct dataplane *w)
 {
-        struct queued *q;
+        struct queued_warning *q;
 
-        if (w->n == EVENTS_MAX)
+        if (w->n == WARNINGS_MAX)
                 return NULL;
-        q = &w->queue[(w->head + w->n++) % EVENTS_MAX];
+        q = &w->warnings[(w->head + w->n++) % WARNINGS_MAX];
         memset(q, 0, sizeof(*q));
         return q;
 }
 
-static void notify(struct wire *w)
+static void notify(struct dataplane *w)
 {
         if (w->has_events)
                 (void)uv_async_send(&w->events); /* Fails only if the handle is not an async handle. */
@@ -133,21 +133,21 @@ static void notify(struct wire *w)
 
 static void on_links(void *ctx)
 {
-        struct wire *w = ctx;
-        struct engine_view *view = engine_links(w->engine), *old;
+        struct dataplane *w = ctx;
+        struct engine_link_list *links = engine_get_links(w->engine), *old;
 
-        if (!view) /* Out of memory. The next change sends a new snapshot. */
+        if (!links) /* Out of memory. The next change sends a new snapshot. */
                 return;
         uv_mutex_lock(&w->lock);
-        old = w->view;
-        w->view = view;
+        old = w->links;
+        w->links = links;
         uv_mutex_unlock(&w->lock);
         free(old);
         notify(w);
 }
 
 /* Appends an item to an outbox. Every item matters, so only the number of VIPs limits the size. */
-static void outbox_add(struct wire *w, struct outbox *o, const void *item, size_t size)
+static void outbox_add(struct dataplane *w, struct dataplane_outbox *o, const void *item, size_t size)
 {
         size_t cap;
         void *grown;
@@ -171,31 +171,31 @@ static void outbox_add(struct wire *w, struct outbox *o, const void *item, size_
         notify(w);
 }
 
-static void on_asked(void *ctx, const struct wire_asked *v, size_t n)
+static void on_probe_results(void *ctx, const struct dataplane_probe_result *v, size_t n)
 {
-        struct wire *w = ctx;
+        struct dataplane *w = ctx;
 
         for (size_t i = 0; i < n; i++)
-                outbox_add(w, &w->asked, &v[i], sizeof(v[i]));
+                outbox_add(w, &w->probe_results, &v[i], sizeof(v[i]));
 }
 
-static void on_duty(void *ctx, const struct duty_event *ev)
+static void on_failover(void *ctx, const struct duty_event *ev)
 {
-        struct told t = { .ev = *ev };
-        struct wire *w = ctx;
+        struct queued_failover_event t = { .ev = *ev };
+        struct dataplane *w = ctx;
 
         if (ev->node)
                 (void)snprintf(t.node, sizeof(t.node), "%s", ev->node); /* Any valid Node name fits. */
-        outbox_add(w, &w->duty, &t, sizeof(t));
+        outbox_add(w, &w->failover_events, &t, sizeof(t));
 }
 
 static void on_members(void *ctx)
 {
-        struct wire *w = ctx;
-        struct wire_member *now, *old;
+        struct dataplane *w = ctx;
+        struct dataplane_member *now, *old;
         size_t n;
 
-        now = engine_members(w->engine, &n);
+        now = engine_get_members(w->engine, &n);
         if (!now) /* Out of memory. The next change sends a new snapshot. */
                 return;
         uv_mutex_lock(&w->lock);
@@ -208,16 +208,16 @@ static void on_members(void *ctx)
         notify(w);
 }
 
-static void on_self(void *ctx)
+static void on_node_status(void *ctx)
 {
-        struct wire *w = ctx;
-        struct wire_self *now = engine_self(w->engine), *old;
+        struct dataplane *w = ctx;
+        struct dataplane_node_status *now = engine_get_node_status(w->engine), *old;
 
         if (!now) /* Out of memory. The next change sends a new snapshot. */
                 return;
         uv_mutex_lock(&w->lock);
-        old = w->self;
-        w->self = now;
+        old = w->node_status;
+        w->node_status = now;
         uv_mutex_unlock(&w->lock);
         free(old);
         notify(w);
@@ -225,7 +225,7 @@ static void on_self(void *ctx)
 
 static void on_left(void *ctx)
 {
-        struct wire *w = ctx;
+        struct dataplane *w = ctx;
 
         uv_mutex_lock(&w->lock);
         w->has_left = true;
@@ -233,23 +233,23 @@ static void on_left(void *ctx)
         notify(w);
 }
 
-static void on_warning(void *ctx, const char *words)
+static void on_warning(void *ctx, const char *message)
 {
-        struct wire *w = ctx;
-        struct queued *q;
+        struct dataplane *w = ctx;
+        struct queued_warning *q;
 
         uv_mutex_lock(&w->lock);
         q = queue_slot(w);
         if (q)
                 /* Truncation is acceptable, because the text is only logged. */
-                (void)snprintf(q->words, sizeof(q->words), "%s", words);
+                (void)snprintf(q->message, sizeof(q->message), "%s", message);
         uv_mutex_unlock(&w->lock);
         notify(w);
 }
 
 static void on_engine_closed(void *ctx)
 {
-        struct wire *w = ctx;
+        struct dataplane *w = ctx;
 
         w->engine = NULL;
         uv_close((uv_handle_t *)&w->wake, NULL);
@@ -257,13 +257,13 @@ static void on_engine_closed(void *ctx)
 
 static void on_wake(uv_async_t *a)
 {
-        struct wire *w = container_of(a, struct wire, wake);
+        struct dataplane *w = container_of(a, struct dataplane, wake);
         struct exclude *x;
         struct desired *d;
         struct keyring *keys;
-        struct peers *peers;
+        struct dataplane_peer_list *peers;
 
-        atomic_store(&w->lives, true);
+        atomic_store(&w->alive, true);
         if (w->stopping)
                 return;
         if (atomic_load(&w->stop)) {
@@ -273,28 +273,28 @@ static void on_wake(uv_async_t *a)
         }
         x = atomic_exchange(&w->next_exclude, NULL);
         if (x)
-                engine_exclude(w->engine, x);
+                engine_set_exclude(w->engine, x);
         keys = atomic_exchange(&w->next_keys, NULL);
         if (keys) {
-                engine_keys(w->engine, keys);
+                engine_set_keys(w->engine, keys);
                 keyring_wipe(keys);
                 free(keys);
         }
-        if (atomic_load(&w->begin))
-                engine_begin(w->engine);
+        if (atomic_load(&w->join))
+                engine_join(w->engine);
         peers = atomic_exchange(&w->next_peers, NULL);
         if (peers)
-                engine_peers(w->engine, peers->ips, peers->n);
+                engine_set_peers(w->engine, peers->ips, peers->n);
         free(peers);
         d = atomic_exchange(&w->next_desired, NULL);
         if (d)
-                engine_desired(w->engine, d);
+                engine_set_desired(w->engine, d);
         if (atomic_load(&w->leave))
                 engine_leave(w->engine);
 }
 
 /* The first version of struct sched_attr from sched_setattr(2), which glibc does not declare. */
-struct sched_wish {
+struct sched_attr_v0 {
         uint32_t size, policy;
         uint64_t flags;
         int32_t nice;
@@ -305,26 +305,26 @@ struct sched_wish {
 /* Reduces reply latency on a busy node, where the thread must wait for a CPU. Since Linux 6.12, a thread that
  * requests short time slices is scheduled sooner (sched(7)); older kernels ignore the request. The thread's
  * CPU share stays the same, and no capability is needed. */
-static void want_short_turns(void)
+static void request_short_timeslice(void)
 {
-        struct sched_wish wish = { .size = sizeof(wish) };
+        struct sched_attr_v0 attr = { .size = sizeof(attr) };
 
-        if (syscall(SYS_sched_getattr, 0, &wish, sizeof(wish), 0) != 0)
+        if (syscall(SYS_sched_getattr, 0, &attr, sizeof(attr), 0) != 0)
                 return;
-        wish.runtime = SLICE_NS;
+        attr.runtime = TIMESLICE_NS;
         /* A seccomp profile may deny the call, which leaves the default time slice. */
-        (void)syscall(SYS_sched_setattr, 0, &wish, 0);
+        (void)syscall(SYS_sched_setattr, 0, &attr, 0);
 }
 
 static void thread_main(void *arg)
 {
-        struct wire *w = arg;
+        struct dataplane *w = arg;
         int r;
 
         uv_mutex_lock(&w->lock); /* Wait until start() has finished the setup. */
         uv_mutex_unlock(&w->lock);
         (void)pthread_setname_np(pthread_self(), "wire"); /* The name is only for display to operators. */
-        want_short_turns();
+        request_short_timeslice();
         (void)uv_run(&w->loop, UV_RUN_DEFAULT); /* Returns when the engine and the wake handle are closed. */
         r = uv_loop_close(&w->loop);
         assert(r == 0);
@@ -337,7 +337,7 @@ static void thread_main(void *arg)
 
 /* ---- functions that run on the control loop ---- */
 
-static void wire_free(struct wire *w)
+static void dataplane_free(struct dataplane *w)
 {
         struct keyring *keys;
 
@@ -349,49 +349,49 @@ static void wire_free(struct wire *w)
         if (keys)
                 keyring_wipe(keys);
         free(keys);
-        free(w->view);
-        free(w->asked.v);
-        free(w->duty.v);
+        free(w->links);
+        free(w->probe_results.v);
+        free(w->failover_events.v);
         free(w->members);
-        free(w->self);
+        free(w->node_status);
         free(w->exclude_file);
         free(w);
 }
 
 static void on_handle_closed(uv_handle_t *h)
 {
-        struct wire *w = h->data;
+        struct dataplane *w = h->data;
         void (*closed)(void *ctx) = w->closed;
         void *ctx = w->closed_ctx;
 
         if (--w->n_open > 0)
                 return;
-        wire_free(w);
+        dataplane_free(w);
         closed(ctx);
 }
 
-static void finish(struct wire *w)
+static void finish(struct dataplane *w)
 {
         /* Returns at once, because notifying this loop was the thread's last action. */
         (void)uv_thread_join(&w->thread);
-        w->events.data = w->file.data = w->beat.data = w;
+        w->events.data = w->exclude_poll.data = w->heartbeat.data = w;
         uv_close((uv_handle_t *)&w->events, on_handle_closed);
-        uv_close((uv_handle_t *)&w->beat, on_handle_closed);
-        if (w->has_file)
-                uv_close((uv_handle_t *)&w->file, on_handle_closed);
+        uv_close((uv_handle_t *)&w->heartbeat, on_handle_closed);
+        if (w->has_exclude_poll)
+                uv_close((uv_handle_t *)&w->exclude_poll, on_handle_closed);
 }
 
-static void deliver_links(struct wire *w, struct engine_view *view)
+static void deliver_links(struct dataplane *w, struct engine_link_list *links)
 {
-        struct wire_event ev = { .type = WIRE_LINKS, .links = view->v, .n_links = view->n };
+        struct dataplane_event ev = { .type = DATAPLANE_LINKS, .links = links->v, .n_links = links->n };
 
         w->conf.on_event(w->conf.ctx, &ev);
 }
 
-static void deliver_duty(struct wire *w, struct told *v, size_t n)
+static void deliver_failover_events(struct dataplane *w, struct queued_failover_event *v, size_t n)
 {
         for (size_t i = 0; i < n && !w->closing; i++) {
-                struct wire_event ev = { .type = WIRE_DUTY, .duty = &v[i].ev };
+                struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &v[i].ev };
 
                 v[i].ev.node = v[i].node[0] != '\0' ? v[i].node : NULL;
                 w->conf.on_event(w->conf.ctx, &ev);
@@ -399,72 +399,72 @@ static void deliver_duty(struct wire *w, struct told *v, size_t n)
 }
 
 /* Delivers all pending events except warnings. */
-static void deliver_bulk(struct wire *w, const struct bulk *b)
+static void deliver_batch(struct dataplane *w, const struct dataplane_event_batch *b)
 {
-        struct wire_event ev = { .type = WIRE_MEMBERS, .members = b->members, .n_members = b->n_members };
+        struct dataplane_event ev = { .type = DATAPLANE_MEMBERS, .members = b->members, .n_members = b->n_members };
 
-        if (b->view && !w->closing)
-                deliver_links(w, b->view);
+        if (b->links && !w->closing)
+                deliver_links(w, b->links);
         if (b->has_members && !w->closing)
                 w->conf.on_event(w->conf.ctx, &ev);
-        deliver_duty(w, b->duty.v, b->duty.n);
-        ev = (struct wire_event){ .type = WIRE_SELF, .self = b->self };
-        if (b->self && !w->closing)
+        deliver_failover_events(w, b->failover_events.v, b->failover_events.n);
+        ev = (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = b->node_status };
+        if (b->node_status && !w->closing)
                 w->conf.on_event(w->conf.ctx, &ev);
-        ev = (struct wire_event){ .type = WIRE_ASKED, .asked = b->asked.v, .n_asked = b->asked.n };
-        if (b->asked.n > 0 && !w->closing)
+        ev = (struct dataplane_event){ .type = DATAPLANE_PROBE_RESULTS, .probe_results = b->probe_results.v, .n_probe_results = b->probe_results.n };
+        if (b->probe_results.n > 0 && !w->closing)
                 w->conf.on_event(w->conf.ctx, &ev);
-        ev = (struct wire_event){ .type = WIRE_LEFT };
+        ev = (struct dataplane_event){ .type = DATAPLANE_LEFT };
         if (b->has_left && !w->closing)
                 w->conf.on_event(w->conf.ctx, &ev);
 }
 
-static void take_bulk(struct wire *w, struct bulk *b)
+static void take_batch(struct dataplane *w, struct dataplane_event_batch *b)
 {
-        *b = (struct bulk){ .view = TAKE(w->view),
-                .asked = w->asked,
-                .duty = w->duty,
+        *b = (struct dataplane_event_batch){ .links = TAKE(w->links),
+                .probe_results = w->probe_results,
+                .failover_events = w->failover_events,
                 .members = TAKE(w->members),
                 .n_members = w->n_members,
-                .self = TAKE(w->self),
+                .node_status = TAKE(w->node_status),
                 .has_members = w->has_members,
                 .has_left = w->has_left };
-        w->asked = w->duty = (struct outbox){ .n = 0 };
+        w->probe_results = w->failover_events = (struct dataplane_outbox){ .n = 0 };
         w->has_members = w->has_left = false;
 }
 
-static void bulk_fini(struct bulk *b)
+static void batch_fini(struct dataplane_event_batch *b)
 {
-        free(b->view);
-        free(b->asked.v);
-        free(b->duty.v);
+        free(b->links);
+        free(b->probe_results.v);
+        free(b->failover_events.v);
         free(b->members);
-        free(b->self);
+        free(b->node_status);
 }
 
-static void deliver(struct wire *w, const struct queued *q)
+static void deliver_warning(struct dataplane *w, const struct queued_warning *q)
 {
-        struct wire_event ev = { .type = WIRE_WARNING, .words = q->words };
+        struct dataplane_event ev = { .type = DATAPLANE_WARNING, .message = q->message };
 
         w->conf.on_event(w->conf.ctx, &ev);
 }
 
 static void on_events(uv_async_t *a)
 {
-        struct wire *w = container_of(a, struct wire, events);
+        struct dataplane *w = container_of(a, struct dataplane, events);
         bool more = true, done;
-        struct queued q;
+        struct queued_warning q;
 
         while (more) {
-                CLEANUP(bulk_fini) struct bulk b;
+                CLEANUP(batch_fini) struct dataplane_event_batch b;
 
                 uv_mutex_lock(&w->lock);
                 done = w->done;
-                take_bulk(w, &b);
+                take_batch(w, &b);
                 more = w->n > 0;
                 if (more) {
-                        q = w->queue[w->head];
-                        w->head = (w->head + 1) % EVENTS_MAX;
+                        q = w->warnings[w->head];
+                        w->head = (w->head + 1) % WARNINGS_MAX;
                         w->n--;
                 }
                 uv_mutex_unlock(&w->lock);
@@ -473,9 +473,9 @@ static void on_events(uv_async_t *a)
                                 finish(w);
                         return;
                 }
-                deliver_bulk(w, &b);
+                deliver_batch(w, &b);
                 if (more && !w->closing)
-                        deliver(w, &q);
+                        deliver_warning(w, &q);
                 if (w->closing)
                         return; /* The thread sends one more notification when it exits. */
         }
@@ -484,7 +484,7 @@ static void on_events(uv_async_t *a)
 /* Reads the whole file. A missing file is treated as empty. */
 static int read_file(char **ret, size_t *ret_len, const char *path, struct err *e)
 {
-        CLEANUP(freep) char *text = malloc(EXCLUDE_BYTES + 1);
+        CLEANUP(freep) char *text = malloc(EXCLUDE_BYTES_MAX + 1);
         int fd = open(path, O_RDONLY | O_CLOEXEC), r = 0;
         size_t len = 0;
         ssize_t n = 1;
@@ -493,8 +493,8 @@ static int read_file(char **ret, size_t *ret_len, const char *path, struct err *
                 r = -errno;
                 return err_set(e, r, "%s: %s", path, err_name(r));
         }
-        while (text && fd >= 0 && n > 0 && len <= EXCLUDE_BYTES) {
-                n = read(fd, text + len, EXCLUDE_BYTES + 1 - len);
+        while (text && fd >= 0 && n > 0 && len <= EXCLUDE_BYTES_MAX) {
+                n = read(fd, text + len, EXCLUDE_BYTES_MAX + 1 - len);
                 len += n > 0 ? (size_t)n : 0;
         }
         if (n < 0)
@@ -505,8 +505,8 @@ static int read_file(char **ret, size_t *ret_len, const char *path, struct err *
                 return err_set(e, -ENOMEM, "%s: no memory", path);
         if (r < 0)
                 return err_set(e, r, "%s: %s", path, err_name(r));
-        if (len > EXCLUDE_BYTES)
-                return err_set(e, ERR_TOO_BIG, "%s: larger than %d bytes", path, EXCLUDE_BYTES);
+        if (len > EXCLUDE_BYTES_MAX)
+                return err_set(e, ERR_TOO_BIG, "%s: larger than %d bytes", path, EXCLUDE_BYTES_MAX);
         *ret = TAKE(text);
         *ret_len = len;
         return 0;
@@ -524,11 +524,11 @@ static int exclude_load(struct exclude **ret, const char *path, struct err *e)
         return r < 0 ? err_wrap(e, r, "%s", path) : 0;
 }
 
-static void on_file(uv_fs_poll_t *h, int status, const uv_stat_t *was, const uv_stat_t *is)
+static void on_exclude_file_changed(uv_fs_poll_t *h, int status, const uv_stat_t *was, const uv_stat_t *is)
 {
-        struct wire *w = container_of(h, struct wire, file);
+        struct dataplane *w = container_of(h, struct dataplane, exclude_poll);
         struct exclude *x = NULL;
-        struct wire_event ev = { .type = WIRE_WARNING };
+        struct dataplane_event ev = { .type = DATAPLANE_WARNING };
         struct err e = { "" };
 
         (void)status;
@@ -538,7 +538,7 @@ static void on_file(uv_fs_poll_t *h, int status, const uv_stat_t *was, const uv_
                 return;
         if (exclude_load(&x, w->exclude_file, &e) < 0) {
                 (void)err_wrap(&e, 0, "excluded interfaces stay as they were");
-                ev.words = e.text;
+                ev.message = e.text;
                 w->conf.on_event(w->conf.ctx, &ev);
                 return;
         }
@@ -546,33 +546,33 @@ static void on_file(uv_fs_poll_t *h, int status, const uv_stat_t *was, const uv_
         (void)uv_async_send(&w->wake);
 }
 
-static void on_beat(uv_timer_t *t)
+static void on_heartbeat(uv_timer_t *t)
 {
-        struct wire *w = container_of(t, struct wire, beat);
+        struct dataplane *w = container_of(t, struct dataplane, heartbeat);
 
-        w->missed = atomic_exchange(&w->lives, false) ? 0 : w->missed + 1;
+        w->missed = atomic_exchange(&w->alive, false) ? 0 : w->missed + 1;
         (void)uv_async_send(&w->wake);
 }
 
-bool wire_is_alive(const struct wire *w)
+bool dataplane_is_alive(const struct dataplane *w)
 {
-        return w->missed < BEATS;
+        return w->missed < MISSED_HEARTBEATS_MAX;
 }
 
 /* Creates the dataplane loop and its engine, before the thread exists. Takes ownership of *@x on success. */
-static int loop_new(struct wire *w, struct exclude **x, struct err *e)
+static int loop_new(struct dataplane *w, struct exclude **x, struct err *e)
 {
         struct engine_conf conf = {
-                .refresh_ms = w->conf.refresh_ms ? w->conf.refresh_ms : REFRESH_MS,
-                .max_frames_s = w->conf.max_frames_s ? w->conf.max_frames_s : FRAMES_S,
-                .max_sender_s = w->conf.max_sender_s ? w->conf.max_sender_s : SENDER_S,
+                .refresh_ms = w->conf.refresh_ms ? w->conf.refresh_ms : DEFAULT_REFRESH_MS,
+                .max_frames_s = w->conf.max_frames_s ? w->conf.max_frames_s : DEFAULT_FRAMES_PER_S,
+                .max_sender_s = w->conf.max_sender_s ? w->conf.max_sender_s : DEFAULT_SENDER_REPLIES_PER_S,
                 .reg = w->conf.reg,
                 .exclude = *x,
                 .on_links = on_links,
-                .on_asked = on_asked,
-                .on_duty = on_duty,
+                .on_probe_results = on_probe_results,
+                .on_failover = on_failover,
                 .on_members = on_members,
-                .on_self = on_self,
+                .on_node_status = on_node_status,
                 .on_left = on_left,
                 .node = w->conf.node,
                 .gossip = w->conf.gossip,
@@ -581,7 +581,7 @@ static int loop_new(struct wire *w, struct exclude **x, struct err *e)
                 .probes = w->conf.probes,
                 .probe_gap_ms = w->conf.probe_gap_ms,
                 .failback_ms = w->conf.failback_ms,
-                .return_ms = w->conf.return_ms,
+                .initial_failback_ms = w->conf.initial_failback_ms,
                 .selftest_ms = w->conf.selftest_ms,
                 .on_warning = on_warning,
                 .ctx = w,
@@ -607,7 +607,7 @@ static int loop_new(struct wire *w, struct exclude **x, struct err *e)
 }
 
 /* Creates the thread with all signals blocked, because the control loop handles signals. */
-static int thread_new(struct wire *w)
+static int thread_new(struct dataplane *w)
 {
         sigset_t all, before;
         int r;
@@ -621,7 +621,7 @@ static int thread_new(struct wire *w)
 
 /* Creates the thread and the control loop's async handle. The thread waits for the lock until the handle has
  * been set up. If that setup fails, the thread is stopped again. */
-static int start(struct wire *w, uv_loop_t *control, struct err *e)
+static int start(struct dataplane *w, uv_loop_t *control, struct err *e)
 {
         int r;
 
@@ -645,11 +645,11 @@ static int start(struct wire *w, uv_loop_t *control, struct err *e)
         return err_set(e, r, "layer 2 cannot start: %s", err_name(r));
 }
 
-int wire_new(struct wire **ret, uv_loop_t *control, const struct wire_conf *conf, struct err *e)
+int dataplane_new(struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf, struct err *e)
 {
         CLEANUP(exclude_freep) struct exclude *x = NULL;
-        struct wire *w = calloc(1, sizeof(*w));
-        struct err closed = { "" }; /* The reason why the exclusion file could not be read. */
+        struct dataplane *w = calloc(1, sizeof(*w));
+        struct err read_error = { "" }; /* The reason why the exclusion file could not be read. */
         int r = 0;
 
         if (!w || uv_mutex_init(&w->lock) < 0) {
@@ -659,40 +659,40 @@ int wire_new(struct wire **ret, uv_loop_t *control, const struct wire_conf *conf
         w->conf = *conf;
         if (conf->exclude_file) {
                 w->exclude_file = strdup(conf->exclude_file);
-                r = w->exclude_file ? exclude_load(&x, w->exclude_file, &closed) : -ENOMEM;
+                r = w->exclude_file ? exclude_load(&x, w->exclude_file, &read_error) : -ENOMEM;
                 if (r == -EACCES)
-                        r = exclude_parse(&x, EXCLUDE_USUAL, strlen(EXCLUDE_USUAL), e);
+                        r = exclude_parse(&x, DEFAULT_EXCLUDE_YAML, strlen(DEFAULT_EXCLUDE_YAML), e);
                 else if (r < 0)
-                        r = err_set(e, r, "%s", r == -ENOMEM ? "no memory" : closed.text);
+                        r = err_set(e, r, "%s", r == -ENOMEM ? "no memory" : read_error.text);
         }
         if (r == 0)
                 r = loop_new(w, &x, e);
         if (r == 0)
                 r = start(w, control, e);
         if (r < 0) {
-                wire_free(w);
+                dataplane_free(w);
                 return r;
         }
-        (void)uv_timer_init(control, &w->beat); /* Neither initializing nor starting the timer can fail. */
-        (void)uv_timer_start(&w->beat, on_beat, 0, conf->beat_ms ? conf->beat_ms : BEAT_MS);
+        (void)uv_timer_init(control, &w->heartbeat); /* Neither initializing nor starting the timer can fail. */
+        (void)uv_timer_start(&w->heartbeat, on_heartbeat, 0, conf->heartbeat_ms ? conf->heartbeat_ms : DEFAULT_HEARTBEAT_MS);
         w->n_open = 2;
-        if (w->exclude_file && uv_fs_poll_init(control, &w->file) >= 0) {
-                w->has_file = true;
+        if (w->exclude_file && uv_fs_poll_init(control, &w->exclude_poll) >= 0) {
+                w->has_exclude_poll = true;
                 w->n_open = 3;
-                if (uv_fs_poll_start(&w->file, on_file, w->exclude_file, EXCLUDE_MS) < 0)
+                if (uv_fs_poll_start(&w->exclude_poll, on_exclude_file_changed, w->exclude_file, EXCLUDE_POLL_MS) < 0)
                         on_warning(w,
                                 "no memory to watch the list of excluded interfaces: later changes are not seen");
         }
-        if (closed.text[0] != '\0') {
-                (void)err_wrap(&closed, 0,
+        if (read_error.text[0] != '\0') {
+                (void)err_wrap(&read_error, 0,
                         "the usual interfaces are excluded (give the volume a defaultMode of 0444)");
-                on_warning(w, closed.text);
+                on_warning(w, read_error.text);
         }
         *ret = w;
         return 0;
 }
 
-void wire_post(struct wire *w, struct desired *d)
+void dataplane_publish(struct dataplane *w, struct desired *d)
 {
         if (w->closing) {
                 (void)desired_free(d);
@@ -702,15 +702,15 @@ void wire_post(struct wire *w, struct desired *d)
         (void)uv_async_send(&w->wake);
 }
 
-void wire_begin(struct wire *w)
+void dataplane_join(struct dataplane *w)
 {
-        atomic_store(&w->begin, true);
+        atomic_store(&w->join, true);
         (void)uv_async_send(&w->wake);
 }
 
-int wire_peers(struct wire *w, const struct ip *ips, size_t n)
+int dataplane_set_peers(struct dataplane *w, const struct ip *ips, size_t n)
 {
-        struct peers *p = malloc(sizeof(*p) + n * sizeof(*ips));
+        struct dataplane_peer_list *p = malloc(sizeof(*p) + n * sizeof(*ips));
 
         if (!p)
                 return -ENOMEM;
@@ -722,7 +722,7 @@ int wire_peers(struct wire *w, const struct ip *ips, size_t n)
         return 0;
 }
 
-int wire_keys(struct wire *w, const struct keyring *keys)
+int dataplane_set_keys(struct dataplane *w, const struct keyring *keys)
 {
         struct keyring *copy = malloc(sizeof(*copy)), *old;
 
@@ -737,7 +737,7 @@ int wire_keys(struct wire *w, const struct keyring *keys)
         return 0;
 }
 
-void wire_leave(struct wire *w)
+void dataplane_leave(struct dataplane *w)
 {
         if (w->closing)
                 return;
@@ -745,7 +745,7 @@ void wire_leave(struct wire *w)
         (void)uv_async_send(&w->wake);
 }
 
-void wire_close(struct wire *w, void (*closed)(void *ctx), void *ctx)
+void dataplane_close(struct dataplane *w, void (*closed)(void *ctx), void *ctx)
 {
         if (w->closing)
                 return;
@@ -753,7 +753,7 @@ void wire_close(struct wire *w, void (*closed)(void *ctx), void *ctx)
         w->closed = closed;
         w->closed_ctx = ctx;
         /* The heartbeat uses the thread's wake handle, which is about to be closed. */
-        (void)uv_timer_stop(&w->beat);
+        (void)uv_timer_stop(&w->heartbeat);
         atomic_store(&w->stop, true);
         (void)uv_async_send(&w->wake);
 }

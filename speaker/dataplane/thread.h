@@ -16,22 +16,22 @@
 #include "speaker/failover/selftest.h"
 #include "speaker/memberlist/transport.h"
 
-struct wire;
+struct dataplane;
 
-enum wire_event_type {
-        WIRE_LINKS, /* The interfaces changed. Sets links and n_links. */
-        WIRE_ASKED, /* Probes for VIPs with probe_first finished. Sets probe_results and n_probe_results. */
+enum dataplane_event_type {
+        DATAPLANE_LINKS, /* The interfaces changed. Sets links and n_links. */
+        DATAPLANE_PROBE_RESULTS, /* Probes for VIPs with probe_first finished. Sets probe_results and n_probe_results. */
         /* The failover state machine emitted an event. Sets failover. All such events are delivered, in
          * order. */
-        WIRE_DUTY,
-        WIRE_MEMBERS, /* The cluster was joined, or its members changed. Sets members and n_members. */
-        WIRE_SELF, /* This node's status changed. Sets node_status. */
-        WIRE_LEFT, /* The handover started by dataplane_leave() has finished. */
+        DATAPLANE_FAILOVER,
+        DATAPLANE_MEMBERS, /* The cluster was joined, or its members changed. Sets members and n_members. */
+        DATAPLANE_NODE_STATUS, /* This node's status changed. Sets node_status. */
+        DATAPLANE_LEFT, /* The handover started by dataplane_leave() has finished. */
         /* A problem that the operator should see, such as a socket that cannot be opened. Sets message. */
-        WIRE_WARNING,
+        DATAPLANE_WARNING,
 };
 
-struct wire_asked { /* The probe result for a VIP that was published with desired_vip.probe_first. */
+struct dataplane_probe_result { /* The probe result for a VIP that was published with desired_vip.probe_first. */
         struct ip ip;
         /* If true, another host has the address and this node does not answer. If false, this node now
          * announces the VIP. */
@@ -39,43 +39,43 @@ struct wire_asked { /* The probe result for a VIP that was published with desire
         uint8_t mac[6]; /* MAC address of the other host. */
 };
 
-struct wire_member { /* One member of the memberlist cluster. */
+struct dataplane_member { /* One member of the memberlist cluster. */
         const char *name; /* The Node's name. */
         struct ip ip;
         bool alive; /* Also true for a suspect member. */
         bool self;
         bool suspect, left; /* A member that is neither alive nor has left is dead. */
-        bool ours; /* The member runs metallb-c rather than MetalLB's Go speaker. */
+        bool native; /* The member runs metallb-c rather than MetalLB's Go speaker. */
         const uint8_t *meta; /* Encoded metadata; see node_meta_decode(). */
         size_t n_meta;
 };
 
-struct wire_self {
+struct dataplane_node_status {
         bool joined; /* The membership is known: another speaker was reached, or every speaker was tried. */
         bool leaving;
         /* End of the failback delay, during which this node takes no VIP from other nodes. In milliseconds of
          * uv_hrtime(); 0 if no delay is running. */
-        uint64_t withheld_until_ms;
-        const struct duty_held *held; /* At most 256 blocked VIPs. Unknown node names are "". */
-        size_t n_held;
-        struct selftest_wrong wrong[SELFTEST_WRONG]; /* Self-test failures for VIPs of other nodes. */
-        size_t n_wrong;
+        uint64_t failback_until_ms;
+        const struct duty_held *blocked; /* At most 256 blocked VIPs. Unknown node names are "". */
+        size_t n_blocked;
+        struct selftest_wrong failures[SELFTEST_WRONG]; /* Self-test failures for VIPs of other nodes. */
+        size_t n_failures;
 };
 
-struct wire_event {
-        enum wire_event_type type;
-        const struct duty_event *duty;
-        const struct wire_member *members;
+struct dataplane_event {
+        enum dataplane_event_type type;
+        const struct duty_event *failover;
+        const struct dataplane_member *members;
         size_t n_members;
-        const struct wire_self *self;
+        const struct dataplane_node_status *node_status;
         const struct wire_link *links;
         size_t n_links;
-        const struct wire_asked *asked;
-        size_t n_asked;
-        const char *words;
+        const struct dataplane_probe_result *probe_results;
+        size_t n_probe_results;
+        const char *message;
 };
 
-struct wire_conf { /* Copied by dataplane_new(). A field that is zero gets the default shown in brackets. */
+struct dataplane_conf { /* Copied by dataplane_new(). A field that is zero gets the default shown in brackets. */
         /* Path of a YAML file with the key announcedInterfacesToExclude, which is re-read when it changes. If
          * the file is missing, no interface is excluded. If permission to read the file is denied, a default
          * list is used and a warning is issued. */
@@ -92,35 +92,35 @@ struct wire_conf { /* Copied by dataplane_new(). A field that is zero gets the d
         bool require_subnet;
         enum duty_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
-        uint32_t probe_gap_ms, failback_ms, return_ms; /* See failover_conf. */
+        uint32_t probe_gap_ms, failback_ms, initial_failback_ms; /* See failover_conf. */
         /* Interval at which each VIP of another node is tested; 0 disables the self-test. */
         uint32_t selftest_ms;
-        uint32_t beat_ms; /* Interval between checks that the thread is responsive [5000]. */
+        uint32_t heartbeat_ms; /* Interval between checks that the thread is responsive [5000]. */
         /* Called on the control loop's thread. The pointers in @ev are valid only during the call. */
-        void (*on_event)(void *ctx, const struct wire_event *ev);
+        void (*on_event)(void *ctx, const struct dataplane_event *ev);
         void *ctx;
 };
 
 /* Reads the exclusion file and starts the thread. If the file exists but is invalid, fails with a message in
  * @e. */
-int wire_new(struct wire **ret, uv_loop_t *control, const struct wire_conf *conf, struct err *e) MUST_CHECK;
+int dataplane_new(struct dataplane **ret, uv_loop_t *control, const struct dataplane_conf *conf, struct err *e) MUST_CHECK;
 /* Publishes the next desired set, and takes ownership of @d. Never blocks. A full set may replace earlier
  * sets before the thread has applied them. */
-void wire_post(struct wire *w, struct desired *d);
+void dataplane_publish(struct dataplane *w, struct desired *d);
 /* Allows the thread to join the memberlist cluster. Call when all objects that determine this node's VIPs are
  * known. The thread joins at the latest when it gets the first desired set. See membership_join(). */
-void wire_begin(struct wire *w);
+void dataplane_join(struct dataplane *w);
 /* Sets the IP addresses of the other speakers' Pods; @peers is copied. Has no effect if memberlist is
  * disabled. Returns 0 or -ENOMEM. */
-int wire_peers(struct wire *w, const struct ip *peers, size_t n) MUST_CHECK;
+int dataplane_set_peers(struct dataplane *w, const struct ip *peers, size_t n) MUST_CHECK;
 /* Replaces the memberlist encryption keys. Returns 0 or -ENOMEM. */
-int wire_keys(struct wire *w, const struct keyring *keys) MUST_CHECK;
+int dataplane_set_keys(struct dataplane *w, const struct keyring *keys) MUST_CHECK;
 /* Hands all VIPs over to other nodes. DATAPLANE_LEFT is delivered when the other nodes have taken over, or
  * after about one second. */
-void wire_leave(struct wire *w);
+void dataplane_leave(struct dataplane *w);
 /* False if the thread has missed six heartbeats in a row. The control loop counts the heartbeats, so time in
  * which both threads were stalled does not count, as when the process was stopped or the machine was
  * suspended or overloaded. */
-bool wire_is_alive(const struct wire *w);
+bool dataplane_is_alive(const struct dataplane *w);
 /* Withdraws all VIPs and stops the thread. Asynchronous: calls @closed on the control loop when done. */
-void wire_close(struct wire *w, void (*closed)(void *ctx), void *ctx);
+void dataplane_close(struct dataplane *w, void (*closed)(void *ctx), void *ctx);

@@ -9,74 +9,74 @@
 
 /* ---- packet filters ---- */
 
-void engine_let_through(struct engine *e, size_t vip)
+void engine_add_to_ranges(struct engine *e, size_t vip)
 {
         const struct ip *ip = &e->desired->vips[vip].ip;
-        struct vip *v = &e->vips[vip];
+        struct engine_vip *v = &e->vips[vip];
 
         e->ranges_changed = true;
-        filter_add(&e->ours[side_of(ip)], ip);
-        if (v->asked || !(v->own || v->first || e->wide))
+        filter_add(&e->vip_ranges[engine_family_index(ip)], ip);
+        if (v->requests_pass || !(v->answering || v->is_top_candidate || e->pass_all_requests))
                 return;
-        v->asked = true;
-        e->n_asked++;
-        filter_add(&e->asked[side_of(ip)], ip);
+        v->requests_pass = true;
+        e->n_requests_pass++;
+        filter_add(&e->request_ranges[engine_family_index(ip)], ip);
 }
 
-void engine_programs(struct engine *e)
+void engine_compile_filters(struct engine *e)
 {
         struct filter f;
 
         e->ranges_changed = false;
-        for (unsigned side = 0; side < FAMILIES; side++) {
+        for (unsigned family = 0; family < ENGINE_N_FAMILIES; family++) {
                 memset(&f, 0, sizeof(f));
-                filter_build(&f, engine_families[side], &e->ours[side], &e->asked[side]);
-                if (memcmp(&f, &e->filter[side], sizeof(f)) == 0)
+                filter_build(&f, engine_families[family], &e->vip_ranges[family], &e->request_ranges[family]);
+                if (memcmp(&f, &e->filter[family], sizeof(f)) == 0)
                         continue;
-                e->filter[side] = f;
-                e->filter_gen[side]++;
+                e->filter[family] = f;
+                e->filter_gen[family]++;
         }
 }
 
-void engine_filters(struct engine *e)
+void engine_rebuild_filters(struct engine *e)
 {
-        e->wide = ports_are_many(e);
-        e->dropped = false;
-        e->n_asked = 0;
-        for (unsigned side = 0; side < FAMILIES; side++)
-                e->ours[side].n = e->asked[side].n = 0;
+        e->pass_all_requests = engine_has_many_sockets(e);
+        e->ranges_stale = false;
+        e->n_requests_pass = 0;
+        for (unsigned family = 0; family < ENGINE_N_FAMILIES; family++)
+                e->vip_ranges[family].n = e->request_ranges[family].n = 0;
         for (size_t i = 0; i < e->desired->n; i++) {
-                e->vips[i].asked = false;
-                engine_let_through(e, i);
+                e->vips[i].requests_pass = false;
+                engine_add_to_ranges(e, i);
         }
-        engine_programs(e);
+        engine_compile_filters(e);
 }
 
 /* ---- updating one VIP ---- */
 
 /* True if the VIP is now allowed on an interface on which it was not allowed before. */
-static bool widened(const struct desired_vip *was, const struct desired_vip *is)
+static bool gained_interface(const struct desired_vip *old, const struct desired_vip *now)
 {
-        if (was->n_interfaces == 0 || is->n_interfaces == 0)
-                return was->n_interfaces != 0;
-        for (size_t i = 0; i < is->n_interfaces; i++)
-                if (!desired_vip_allows(was, is->interfaces[i]))
+        if (old->n_interfaces == 0 || now->n_interfaces == 0)
+                return old->n_interfaces != 0;
+        for (size_t i = 0; i < now->n_interfaces; i++)
+                if (!desired_vip_allows(old, now->interfaces[i]))
                         return true;
         return false;
 }
 
 /* True if the VIP is no longer allowed on an interface that shares its LAN. Another interface, with a
  * different MAC address, may then reply for the VIP. */
-static bool lost_shared(const struct engine *e, const struct desired_vip *was, const struct desired_vip *is)
+static bool lost_shared_interface(const struct engine *e, const struct desired_vip *old, const struct desired_vip *now)
 {
-        for (size_t i = 0; i < e->n_ports && was->n_interfaces != is->n_interfaces; i++)
-                if (e->ports[i]->shared && engine_allows(was, e->ports[i]) && !engine_allows(is, e->ports[i]))
+        for (size_t i = 0; i < e->n_ifaces && old->n_interfaces != now->n_interfaces; i++)
+                if (e->ifaces[i]->shared && engine_vip_allows_iface(old, e->ifaces[i]) && !engine_vip_allows_iface(now, e->ifaces[i]))
                         return true;
         return false;
 }
 
 /* True if this node is among the first @n candidates, and so may have to answer at any moment. */
-static bool is_near(const struct engine *e, const struct desired_vip *v, size_t n)
+static bool is_in_top(const struct engine *e, const struct desired_vip *v, size_t n)
 {
         for (size_t i = 0; i < line_count(v->line) && i < n; i++)
                 if (strcmp(v->line->places[i].node, e->conf.node) == 0)
@@ -86,42 +86,42 @@ static bool is_near(const struct engine *e, const struct desired_vip *v, size_t 
 
 /* Updates the engine's state @v for the VIP's new entry @now. @old is the previous entry, or NULL for a new
  * VIP. */
-static void renew(
-        struct engine *e, struct vip *v, const struct desired_vip *was, const struct desired_vip *is)
+static void update_vip_state(
+        struct engine *e, struct engine_vip *v, const struct desired_vip *old, const struct desired_vip *now)
 {
-        if (!was) {
-                *v = (struct vip){ .own = false };
-                e->n_vips[side_of(&is->ip)]++;
-        } else if (v->own && (widened(was, is) || lost_shared(e, was, is))) {
-                announce_restart(e->announce, &is->ip);
+        if (!old) {
+                *v = (struct engine_vip){ .answering = false };
+                e->n_vips[engine_family_index(&now->ip)]++;
+        } else if (v->answering && (gained_interface(old, now) || lost_shared_interface(e, old, now))) {
+                announce_restart(e->announce, &now->ip);
         }
-        v->near = is_near(e, is, 2);
-        v->first = is_near(e, is, 1);
+        v->in_top_two = is_in_top(e, now, 2);
+        v->is_top_candidate = is_in_top(e, now, 1);
 }
 
-static void forget(struct engine *e, size_t vip)
+static void forget_vip(struct engine *e, size_t vip)
 {
         const struct ip *ip = &e->desired->vips[vip].ip;
 
-        e->n_vips[side_of(ip)]--;
-        if (e->vips[vip].stat.requests)
-                wirestat_forget(&e->stat, ip);
+        e->n_vips[engine_family_index(ip)]--;
+        if (e->vips[vip].metrics.requests)
+                dataplane_metrics_remove_vip(&e->metrics, ip);
 }
 
-static int put(struct engine *e, const struct desired_vip *is)
+static int put_vip(struct engine *e, const struct desired_vip *now)
 {
-        const struct desired_vip *found = desired_find(e->desired, &is->ip), was = found ? *found : *is;
-        int at = desired_put(e->desired, is);
+        const struct desired_vip *found = desired_find(e->desired, &now->ip), old = found ? *found : *now;
+        int at = desired_put(e->desired, now);
 
         if (at < 0)
                 return at;
-        renew(e, &e->vips[at], found ? &was : NULL, is);
-        duty_put(e->duty, (size_t)at, !found, uv_now(e->loop));
-        engine_let_through(e, (size_t)at);
+        update_vip_state(e, &e->vips[at], found ? &old : NULL, now);
+        duty_put(e->failover, (size_t)at, !found, uv_now(e->loop));
+        engine_add_to_ranges(e, (size_t)at);
         return 0;
 }
 
-static void drop(struct engine *e, const struct ip *ip)
+static void drop_vip(struct engine *e, const struct ip *ip)
 {
         const struct desired_vip *found = desired_find(e->desired, ip);
         size_t at;
@@ -129,87 +129,87 @@ static void drop(struct engine *e, const struct ip *ip)
         if (!found)
                 return;
         at = (size_t)(found - e->desired->vips);
-        duty_drop(e->duty, at, uv_now(e->loop));
-        forget(e, at);
+        duty_drop(e->failover, at, uv_now(e->loop));
+        forget_vip(e, at);
         desired_drop(e->desired, at);
         e->vips[at] = e->vips[e->desired->n];
-        e->dropped = true;
+        e->ranges_stale = true;
 }
 
 /* ---- applying sets ---- */
 
 /* Merges a partial set into the current set. After a failure some changes may already be applied, which is
  * harmless because the whole partial set is retried. */
-static int adopt_partial(struct engine *e, struct desired *d)
+static int apply_partial_set(struct engine *e, struct desired *d)
 {
-        struct vip *vips = realloc(e->vips, (e->desired->n + d->n + 1) * sizeof(*vips));
+        struct engine_vip *vips = realloc(e->vips, (e->desired->n + d->n + 1) * sizeof(*vips));
         int r;
 
         if (!vips)
                 return -ENOMEM;
         e->vips = vips;
         e->desired->is_out = d->is_out;
-        r = duty_reserve(e->duty, d);
+        r = duty_reserve(e->failover, d);
         for (size_t i = 0; i < d->n && r == 0; i++) {
                 e->groups_dirty |= d->vips[i].ip.family == IP_V6;
                 if (d->vips[i].gone)
-                        drop(e, &d->vips[i].ip);
+                        drop_vip(e, &d->vips[i].ip);
                 else
-                        r = put(e, &d->vips[i]);
+                        r = put_vip(e, &d->vips[i]);
         }
-        duty_changed(e->duty);
-        engine_programs(e);
+        duty_changed(e->failover);
+        engine_compile_filters(e);
         if (r < 0)
                 return r;
-        e->next = TAKE(d->next);
+        e->pending = TAKE(d->next);
         (void)desired_free(d);
         return 0;
 }
 
 /* Replaces the current set. All steps that can fail come first, so a failure changes nothing. */
-static int adopt_whole(struct engine *e, struct desired *d)
+static int apply_full_set(struct engine *e, struct desired *d)
 {
-        CLEANUP(freep) struct vip *vips = calloc(d->n + 1, sizeof(*vips));
+        CLEANUP(freep) struct engine_vip *vips = calloc(d->n + 1, sizeof(*vips));
 
-        if (!vips || duties_desired(e, d) < 0)
+        if (!vips || engine_failover_set_desired(e, d) < 0)
                 return -ENOMEM;
         for (size_t i = 0; i < e->desired->n; i++)
                 if (!desired_find(d, &e->desired->vips[i].ip))
-                        forget(e, i);
+                        forget_vip(e, i);
         for (size_t i = 0; i < d->n; i++) {
-                const struct desired_vip *was = desired_find(e->desired, &d->vips[i].ip);
+                const struct desired_vip *old = desired_find(e->desired, &d->vips[i].ip);
 
-                if (was)
-                        vips[i] = e->vips[was - e->desired->vips];
-                renew(e, &vips[i], was, &d->vips[i]);
+                if (old)
+                        vips[i] = e->vips[old - e->desired->vips];
+                update_vip_state(e, &vips[i], old, &d->vips[i]);
         }
         (void)desired_free(e->desired);
         e->desired = d;
-        e->next = TAKE(d->next);
+        e->pending = TAKE(d->next);
         free(e->vips);
         e->vips = TAKE(vips);
-        engine_filters(e);
+        engine_rebuild_filters(e);
         e->groups_dirty = true;
         return 0;
 }
 
-void engine_adopt(struct engine *e)
+void engine_apply_pending(struct engine *e)
 {
         int r = 0;
 
-        while (e->next && r == 0)
-                r = e->next->is_partial ? adopt_partial(e, e->next) : adopt_whole(e, e->next);
-        duties_adopted(e);
-        ports_sync(e);
+        while (e->pending && r == 0)
+                r = e->pending->is_partial ? apply_partial_set(e, e->pending) : apply_full_set(e, e->pending);
+        engine_failover_on_applied(e);
+        engine_sync_ifaces(e);
         if (r < 0) {
                 engine_warn(e, "no memory for the announced set: the one before stays for now");
-                engine_again(e);
+                engine_retry_later(e);
         }
 }
 
-void engine_desired(struct engine *e, struct desired *d)
+void engine_set_desired(struct engine *e, struct desired *d)
 {
-        e->next = desired_queue(e->next, d);
+        e->pending = desired_queue(e->pending, d);
         if (!e->closing)
-                engine_adopt(e);
+                engine_apply_pending(e);
 }

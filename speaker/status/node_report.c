@@ -141,14 +141,14 @@ static void take_links(struct selfreport *s, const struct wire_link *links, size
         changed(s, LINKS, TAKE(a));
 }
 
-static enum nodereport_member_state life_of(const struct wire_member *m)
+static enum nodereport_member_state life_of(const struct dataplane_member *m)
 {
         if (m->alive)
                 return m->suspect ? NODEREPORT_SUSPECT : NODEREPORT_ALIVE;
         return m->left ? NODEREPORT_LEFT : NODEREPORT_DEAD;
 }
 
-static void take_members(struct selfreport *s, const struct wire_member *members, size_t n)
+static void take_members(struct selfreport *s, const struct dataplane_member *members, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct nodereport_member *v = a ? arena_calloc(a, n + 1, sizeof(*v)) : NULL;
@@ -157,7 +157,7 @@ static void take_members(struct selfreport *s, const struct wire_member *members
                 v[i].name = arena_dup(a, members[i].name);
                 v[i].state = life_of(&members[i]);
                 v[i].ip = members[i].ip;
-                v[i].is_native = members[i].ours;
+                v[i].is_native = members[i].native;
         }
         if (!a || !arena_ok(a))
                 return;
@@ -181,13 +181,13 @@ static struct nodereport_address wrong_of(
         return to;
 }
 
-static void take_self(struct selfreport *s, const struct wire_self *self)
+static void take_self(struct selfreport *s, const struct dataplane_node_status *self)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
-        struct nodereport_address *v = a ? arena_calloc(a, self->n_held + 1, sizeof(*v)) : NULL, *wrong;
+        struct nodereport_address *v = a ? arena_calloc(a, self->n_blocked + 1, sizeof(*v)) : NULL, *wrong;
 
-        for (size_t i = 0; v && i < self->n_held; i++) {
-                const struct duty_held *h = &self->held[i];
+        for (size_t i = 0; v && i < self->n_blocked; i++) {
+                const struct duty_held *h = &self->blocked[i];
 
                 v[i] = (struct nodereport_address){ .ip = h->ip,
                         .reason = h->stranger ? NODEREPORT_CONFLICT : NODEREPORT_BLOCKED_BY_PEER,
@@ -196,33 +196,33 @@ static void take_self(struct selfreport *s, const struct wire_self *self)
                         .since_s = wall(s, h->since_ms) };
                 memcpy(v[i].mac, h->mac, sizeof(v[i].mac));
         }
-        wrong = a ? arena_calloc(a, self->n_wrong + 1, sizeof(*wrong)) : NULL;
-        for (size_t i = 0; wrong && i < self->n_wrong; i++)
-                wrong[i] = wrong_of(s, a, &self->wrong[i]);
+        wrong = a ? arena_calloc(a, self->n_failures + 1, sizeof(*wrong)) : NULL;
+        for (size_t i = 0; wrong && i < self->n_failures; i++)
+                wrong[i] = wrong_of(s, a, &self->failures[i]);
         if (!a || !arena_ok(a))
                 return;
         s->report.blocked = v;
-        s->report.n_blocked = self->n_held;
+        s->report.n_blocked = self->n_blocked;
         s->tested = wrong;
-        s->n_tested = self->n_wrong;
+        s->n_tested = self->n_failures;
         s->report.joined = s->conf.ring && self->joined;
         s->report.leaving = self->leaving;
-        s->report.failback_until_s = wall(s, self->withheld_until_ms);
+        s->report.failback_until_s = wall(s, self->failback_until_ms);
         changed(s, SELF, TAKE(a));
 }
 
-void selfreport_on_wire(struct selfreport *s, const struct wire_event *ev)
+void selfreport_on_wire(struct selfreport *s, const struct dataplane_event *ev)
 {
         if (s->closing)
                 return;
         switch (ev->type) {
-        case WIRE_LINKS: take_links(s, ev->links, ev->n_links); break;
-        case WIRE_MEMBERS: take_members(s, ev->members, ev->n_members); break;
-        case WIRE_SELF: take_self(s, ev->self); break;
-        case WIRE_ASKED:
-        case WIRE_DUTY:
-        case WIRE_LEFT:
-        case WIRE_WARNING: break;
+        case DATAPLANE_LINKS: take_links(s, ev->links, ev->n_links); break;
+        case DATAPLANE_MEMBERS: take_members(s, ev->members, ev->n_members); break;
+        case DATAPLANE_NODE_STATUS: take_self(s, ev->node_status); break;
+        case DATAPLANE_PROBE_RESULTS:
+        case DATAPLANE_FAILOVER:
+        case DATAPLANE_LEFT:
+        case DATAPLANE_WARNING: break;
         }
 }
 

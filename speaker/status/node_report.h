@@ -35,4 +35,4 @@ void selfreport_close(struct selfreport *s, void (*closed)(void *ctx), void *ctx
 
 /* Updates the report from a dataplane event about interfaces, members or this node's own state. Other events
  * are ignored. If out of memory, the previous data is kept. */
-void selfreport_on_wire(struct selfreport *s, const struct wire_event *ev);
+void selfreport_on_wire(struct selfreport *s, const struct dataplane_event *ev);

@@ -304,7 +304,7 @@ static void on_tick(void *layer, uint64_t now_ms)
         for (size_t v = 0; m->set && v < m->all->n_vips; v++) {
                 if (now_ms < m->again_ms[v])
                         continue;
-                if (duty_state(m->duty, v) == DUTY_OWN) /* the same condition as answer_wants() */
+                if (duty_state(m->duty, v) == DUTY_OWN) /* the same condition as engine_should_announce() */
                         tell_lan(m, -1, CLAIM, v);
                 m->again_ms[v] = now_ms +
                         (++m->announced[v] < ANNOUNCE_ROUNDS ? ANNOUNCE_GAP_MS

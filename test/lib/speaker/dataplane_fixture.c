@@ -13,45 +13,45 @@
 
 const uint8_t bench_prober[6] = { 2, 0xff, 0, 0, 0, 1 };
 
-static void on_event(void *ctx, const struct wire_event *ev)
+static void on_event(void *ctx, const struct dataplane_event *ev)
 {
         struct bench *b = ctx;
 
         switch (ev->type) {
-        case WIRE_DUTY:
-                b->n_taken += ev->duty->type == DUTY_TAKEN;
-                b->n_resumed += ev->duty->cause == DUTY_RESUMED;
-                if (ev->duty->type != DUTY_CONFLICT || !duty_answers(ev->duty->state))
+        case DATAPLANE_FAILOVER:
+                b->n_taken += ev->failover->type == DUTY_TAKEN;
+                b->n_resumed += ev->failover->cause == DUTY_RESUMED;
+                if (ev->failover->type != DUTY_CONFLICT || !duty_answers(ev->failover->state))
                         break;
                 b->n_conflicts++;
-                b->conflict = *ev->duty;
+                b->conflict = *ev->failover;
                 break;
-        case WIRE_MEMBERS: b->n_members = ev->n_members; break;
-        case WIRE_SELF:
-        case WIRE_LEFT: break;
-        case WIRE_LINKS:
+        case DATAPLANE_MEMBERS: b->n_members = ev->n_members; break;
+        case DATAPLANE_NODE_STATUS:
+        case DATAPLANE_LEFT: break;
+        case DATAPLANE_LINKS:
                 b->n_links = MIN(ev->n_links, ARRAY_LEN(b->links));
                 if (b->n_links > 0)
                         memcpy(b->links, ev->links, b->n_links * sizeof(*ev->links));
                 b->n_link_events++;
                 break;
-        case WIRE_ASKED:
-                for (size_t i = 0; i < ev->n_asked; i++) {
-                        b->n_answered += ev->asked[i].answered;
-                        b->n_silent += !ev->asked[i].answered;
-                        memcpy(b->asked_mac, ev->asked[i].mac, sizeof(b->asked_mac));
+        case DATAPLANE_PROBE_RESULTS:
+                for (size_t i = 0; i < ev->n_probe_results; i++) {
+                        b->n_answered += ev->probe_results[i].answered;
+                        b->n_silent += !ev->probe_results[i].answered;
+                        memcpy(b->asked_mac, ev->probe_results[i].mac, sizeof(b->asked_mac));
                 }
                 break;
-        case WIRE_WARNING:
+        case DATAPLANE_WARNING:
                 b->n_warnings++;
-                (void)snprintf(b->words, sizeof(b->words), "%s", ev->words);
+                (void)snprintf(b->words, sizeof(b->words), "%s", ev->message);
                 break;
         }
 }
 
-void bench_start(struct bench *b, const struct wire_conf *conf)
+void bench_start(struct bench *b, const struct dataplane_conf *conf)
 {
-        struct wire_conf c = { .node = "n1" };
+        struct dataplane_conf c = { .node = "n1" };
         struct err e = { "" };
 
         memset(b, 0, sizeof(*b));
@@ -62,7 +62,7 @@ void bench_start(struct bench *b, const struct wire_conf *conf)
         c.reg = b->reg;
         c.on_event = on_event;
         c.ctx = b;
-        ck_assert_msg(wire_new(&b->wire, &b->loop, &c, &e) == 0, "%s", e.text);
+        ck_assert_msg(dataplane_new(&b->wire, &b->loop, &c, &e) == 0, "%s", e.text);
 }
 
 void bench_start_in_ring(struct bench *b)
@@ -70,7 +70,7 @@ void bench_start_in_ring(struct bench *b)
         const struct gossip_conf ring = {
                 .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan
         };
-        const struct wire_conf conf = { .node = "n1", .gossip = &ring };
+        const struct dataplane_conf conf = { .node = "n1", .gossip = &ring };
 
         lan_ip("link set lo up");
         bench_start(b, &conf);
@@ -85,12 +85,12 @@ static void on_links(void *ctx)
 
 static void on_duty(void *ctx, const struct duty_event *ev)
 {
-        on_event(ctx, &(struct wire_event){ .type = WIRE_DUTY, .duty = ev });
+        on_event(ctx, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = ev });
 }
 
 static void on_warning(void *ctx, const char *words)
 {
-        on_event(ctx, &(struct wire_event){ .type = WIRE_WARNING, .words = words });
+        on_event(ctx, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = words });
 }
 
 void bench_start_here(struct bench *b)
@@ -101,7 +101,7 @@ void bench_start_here(struct bench *b)
                 .max_sender_s = 100,
                 .on_links = on_links,
                 .on_warning = on_warning,
-                .on_duty = on_duty,
+                .on_failover = on_duty,
                 .ctx = b };
 
         memset(b, 0, sizeof(*b));
@@ -123,7 +123,7 @@ void bench_stop(struct bench *b)
         if (b->engine)
                 engine_close(b->engine, on_closed, b);
         else
-                wire_close(b->wire, on_closed, b);
+                dataplane_close(b->wire, on_closed, b);
         ck_assert_uint_eq(b->n_closed, 0); /* The close callback must not run synchronously. */
         ck_assert_int_eq(uv_run(&b->loop, UV_RUN_DEFAULT), 0);
         ck_assert_uint_eq(b->n_closed, 1);
@@ -165,9 +165,9 @@ static void own(struct bench *b, bool ask, const char *interface, const char *co
         for (size_t i = 0; i < d->n; i++)
                 d->vips[i].ask = ask;
         if (b->engine)
-                engine_desired(b->engine, d);
+                engine_set_desired(b->engine, d);
         else
-                wire_post(b->wire, d);
+                dataplane_publish(b->wire, d);
 }
 
 void bench_own(struct bench *b, const char *interface, const char *const *texts)

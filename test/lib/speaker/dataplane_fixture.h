@@ -10,7 +10,7 @@
 
 struct bench {
         uv_loop_t loop;
-        struct wire *wire;
+        struct dataplane *wire;
         struct engine *engine; /* Set by dataplane_fixture_start_inline(). */
         struct metrics *reg;
         unsigned n_closed, n_conflicts, n_warnings, n_link_events;
@@ -29,7 +29,7 @@ extern const uint8_t bench_prober[6]; /* The source MAC address of the simulated
 
 /* Starts the dataplane thread. @conf may be NULL. The fixture fills in the callback and the metrics
  * registry. */
-void bench_start(struct bench *b, const struct wire_conf *conf);
+void bench_start(struct bench *b, const struct dataplane_conf *conf);
 /* Starts the dataplane as the only member of a memberlist cluster, so that any host that claims a VIP is
  * immediately classified as foreign. */
 void bench_start_in_ring(struct bench *b);

@@ -26,7 +26,7 @@ struct world {
         struct fake *api;
         struct kube *kube;
         struct metrics *reg;
-        struct wire *wire;
+        struct dataplane *wire;
         struct control *control;
         struct members members;
         struct fake_conn *watches[8];
@@ -126,7 +126,7 @@ static void make_it_list_again(void)
 
 /* ---- speaker ---- */
 
-static void on_wire(void *ctx, const struct wire_event *ev)
+static void on_wire(void *ctx, const struct dataplane_event *ev)
 {
         (void)ctx;
         if (w.control)
@@ -138,7 +138,7 @@ static void post(void *ctx, struct desired *d)
         (void)ctx;
         /* In this test, partial sets only add VIPs. */
         w.n_desired = d->n + (d->is_partial ? w.n_desired : 0);
-        wire_post(w.wire, d);
+        dataplane_publish(w.wire, d);
 }
 
 static void on_closed(void *ctx)
@@ -149,7 +149,7 @@ static void on_closed(void *ctx)
 
 static void open_world(void)
 {
-        const struct wire_conf wire = { .reg = NULL, .node = "n1", .on_event = on_wire };
+        const struct dataplane_conf wire = { .reg = NULL, .node = "n1", .on_event = on_wire };
         struct kube_conf kube = { 0 };
         struct err e = { "" };
 
@@ -161,7 +161,7 @@ static void open_world(void)
         kube.server = strdup(fake_url(w.api));
         ck_assert_int_eq(kube_new(&w.kube, &w.loop, &kube, NULL, w.reg, NULL), 0);
         kube_conf_fini(&kube);
-        ck_assert_msg(wire_new(&w.wire, &w.loop, &wire, &e) == 0, "%s", e.text);
+        ck_assert_msg(dataplane_new(&w.wire, &w.loop, &wire, &e) == 0, "%s", e.text);
         ck_assert_int_eq(control_new(&w.control,
                                  &(struct control_conf){ .kube = w.kube,
                                          .reg = w.reg,
@@ -184,7 +184,7 @@ static bool two_closed(void *ctx)
 static void close_world(void)
 {
         control_close(TAKE(w.control), on_closed, NULL);
-        wire_close(w.wire, on_closed, NULL);
+        dataplane_close(w.wire, on_closed, NULL);
         ck_assert(fake_run_until(&w.loop, two_closed, NULL));
         kube_close(w.kube, on_closed, NULL);
         fake_close(w.api);

@@ -56,7 +56,7 @@ static void tell_duty(struct rig *r, const struct ip *ip, enum duty_event_type t
         const enum duty_state state = type == DUTY_CONFLICT ? DUTY_HOLD : DUTY_SILENT;
         const struct duty_event duty = { .type = type, .ip = *ip, .cause = cause, .state = state };
 
-        control_on_dataplane_event(r->control, &(struct wire_event){ .type = WIRE_DUTY, .duty = &duty });
+        control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &duty });
 }
 
 static void on_post(void *ctx, struct desired *d)
@@ -508,7 +508,7 @@ START_TEST(an_interface_that_is_not_there)
         put_ad(&r, "a", "{\"interfaces\":[\"eth8\",\"eth7\"]}");
         put_service(&r, "web", "192.168.1.200");
         rig_start(&r);
-        control_on_dataplane_event(r.control, &(struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = 1 });
+        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
         /* The VIP is published anyway, so that it is answered as soon as an interface appears. */
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 300);
@@ -520,11 +520,11 @@ START_TEST(an_interface_that_is_not_there)
         ck_assert_uint_eq(events(&r, "nodeAssigned"), 0);
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(fakekube_count(r.api, STATE_C), 0);
-        control_on_dataplane_event(r.control, &(struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = 2 });
+        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 2 });
         ck_assert(fake_run_until(&r.loop, has_state, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(logged(&r, "announcing", "\"interfaces\":[\"eth7\",\"eth8\"]"), 1);
-        control_on_dataplane_event(r.control, &(struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = 1 });
+        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = 1 });
         ck_assert(fake_run_until(&r.loop, has_no_state, &r));
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         rig_fini(&r);
@@ -540,7 +540,7 @@ static void tell_link(struct rig *r, enum voice arp)
 {
         const struct wire_link eth0 = { .name = "eth0", .arp = arp, .ndp = arp };
 
-        control_on_dataplane_event(r->control, &(struct wire_event){ .type = WIRE_LINKS, .links = &eth0, .n_links = 1 });
+        control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
 }
 
 /* Logs, events and status follow the link state that the dataplane reports. A brief flap is not reported. */
@@ -599,10 +599,10 @@ START_TEST(the_wire_reports)
 
         rig_init(&r);
         rig_start(&r);
-        control_on_dataplane_event(r.control, &(struct wire_event){ .type = WIRE_DUTY, .duty = &duty });
+        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &duty });
         ck_assert_uint_eq(
                 logged(&r, "\"event\":\"addressConflict\",\"interface\":\"eth0\"", "02:00:00:00:00:09"), 1);
-        control_on_dataplane_event(r.control, &(struct wire_event){ .type = WIRE_WARNING, .words = "no socket" });
+        control_on_dataplane_event(r.control, &(struct dataplane_event){ .type = DATAPLANE_WARNING, .message = "no socket" });
         ck_assert_uint_eq(logged(&r, "\"level\":\"warn\"", "no socket"), 1);
         rig_fini(&r);
 }
@@ -617,7 +617,7 @@ static bool has_said(void *ctx)
 START_TEST(what_waits_is_said_before_the_end)
 {
         const struct duty_event duty = { DUTY_CONFLICT, DUTY_STRANGER, .ip = WEB, .state = DUTY_OWN };
-        const struct wire_event ev = { .type = WIRE_DUTY, .duty = &duty };
+        const struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &duty };
         struct rig r;
 
         rig_init(&r);
@@ -732,9 +732,9 @@ END_TEST
 /* Reports a joined memberlist cluster with three alive members. */
 static void tell_members(struct rig *r)
 {
-        static const struct wire_member members[] = { { .name = "n1", .alive = true, .self = true },
+        static const struct dataplane_member members[] = { { .name = "n1", .alive = true, .self = true },
                 { .name = "n2", .alive = true }, { .name = "n3", .alive = true } };
-        const struct wire_event ev = { .type = WIRE_MEMBERS, .members = members, .n_members = 3 };
+        const struct dataplane_event ev = { .type = DATAPLANE_MEMBERS, .members = members, .n_members = 3 };
 
         control_on_dataplane_event(r->control, &ev);
 }
@@ -758,8 +758,8 @@ START_TEST(a_start_without_the_api)
         static const char file[] = "metallb-speaker-announces 1\nnode n1\n192.168.1.200 default/web\n"
                                    "192.168.1.201 default/old\nend 2 8de8642b\n";
         char path[] = "/tmp/check_control_saved.XXXXXX";
-        struct wire_asked asked[2] = { { .ip = WEB }, { .ip = WEB } };
-        const struct wire_event ev = { .type = WIRE_ASKED, .asked = asked, .n_asked = 2 };
+        struct dataplane_probe_result asked[2] = { { .ip = WEB }, { .ip = WEB } };
+        const struct dataplane_event ev = { .type = DATAPLANE_PROBE_RESULTS, .probe_results = asked, .n_probe_results = 2 };
         int fd = mkstemp(path);
         struct rig r;
 

@@ -204,7 +204,7 @@ static unsigned logged(struct rig *r, const char *words)
 
 static void asked(struct rig *r, const char *ip, bool answered)
 {
-        struct wire_asked v = { .answered = answered, .mac = { 2, 0, 0, 0, 0, 9 } };
+        struct dataplane_probe_result v = { .answered = answered, .mac = { 2, 0, 0, 0, 0, 9 } };
 
         ck_assert_int_eq(ip_parse(&v.ip, ip), 0);
         warm_start_on_probe_results(r->boot, &v, 1);

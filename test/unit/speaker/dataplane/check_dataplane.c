@@ -355,7 +355,7 @@ static bool limited(struct bench *b, const void *arg)
 
 START_TEST(one_sender_cannot_have_it_all)
 {
-        struct wire_conf conf = { .max_sender_s = 20 };
+        struct dataplane_conf conf = { .max_sender_s = 20 };
         uint8_t frame[128], got[2048];
         struct bench b;
         bool other = false;
@@ -419,7 +419,7 @@ END_TEST
 
 static bool is_alive(struct bench *b, const void *want)
 {
-        return wire_is_alive(b->wire) == *(const bool *)want;
+        return dataplane_is_alive(b->wire) == *(const bool *)want;
 }
 
 /* The thread hangs while writing a log line to a full pipe. */
@@ -433,7 +433,7 @@ START_TEST(a_thread_that_stands_still)
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, &(struct wire_conf){ .node = "n1", .beat_ms = 20 });
+        bench_start(&b, &(struct dataplane_conf){ .node = "n1", .heartbeat_ms = 20 });
         BENCH_OWN(&b, NULL, "192.0.2.10");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         ck_assert_int_eq(pipe2(log, O_NONBLOCK), 0);
@@ -446,7 +446,7 @@ START_TEST(a_thread_that_stands_still)
         /* Both threads are stalled, as after SIGSTOP, so no heartbeat counts as missed. */
         (void)usleep(500000);
         bench_turn(&b);
-        ck_assert(wire_is_alive(b.wire));
+        ck_assert(dataplane_is_alive(b.wire));
         bench_until(&b, is_alive, &no, "it is missed");
         ck_assert_int_eq(log_set_level("info"), 0);
         log_set_fd(1);
@@ -540,8 +540,8 @@ START_TEST(close_at_every_step)
                 }
                 if (step % 3 == 0)
                         BENCH_OWN(&b, NULL, NULL);
-                wire_close(b.wire, noted, &n);
-                wire_close(b.wire, noted, &n); /* A second close has no effect. */
+                dataplane_close(b.wire, noted, &n);
+                dataplane_close(b.wire, noted, &n); /* A second close has no effect. */
                 BENCH_OWN(&b, NULL, "192.0.2.11"); /* A set published after closing must still be freed. */
                 ck_assert_uint_eq(n, 0);
                 ck_assert_int_eq(uv_run(&b.loop, UV_RUN_DEFAULT), 0);
@@ -561,19 +561,19 @@ START_TEST(no_memory)
                 return;
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         for (unsigned n = 0;; n++) {
-                struct wire_conf conf = { .exclude_file = "/nowhere/at/all" };
-                struct wire *w = NULL;
+                struct dataplane_conf conf = { .exclude_file = "/nowhere/at/all" };
+                struct dataplane *w = NULL;
                 struct err e = { "" };
                 unsigned closed = 0;
                 bool hit;
                 int r;
 
                 fault_arm(n);
-                r = wire_new(&w, &loop, &conf, &e);
+                r = dataplane_new(&w, &loop, &conf, &e);
                 hit = fault_disarm();
                 ck_assert_msg(r == (hit ? -ENOMEM : 0), "allocation %u: %s", n, e.text);
                 if (w)
-                        wire_close(w, noted, &closed);
+                        dataplane_close(w, noted, &closed);
                 ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
                 ck_assert_uint_eq(closed, hit ? 0 : 1);
                 if (!hit)
@@ -603,7 +603,7 @@ START_TEST(no_memory_for_a_set)
 
                 bench_start_here(&b);
                 fault_arm(n);
-                engine_desired(b.engine, d);
+                engine_set_desired(b.engine, d);
                 hit = fault_disarm();
                 bench_until(&b, taken, NULL, "the set is in force");
                 bench_stop(&b);
@@ -628,7 +628,7 @@ static bool one_link(struct bench *b, const void *arg)
 START_TEST(exclusion_file)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
-        struct wire_conf conf = { .exclude_file = path };
+        struct dataplane_conf conf = { .exclude_file = path };
         size_t one = 1, two = 2;
         struct bench b;
         int b0;
@@ -661,7 +661,7 @@ END_TEST
 START_TEST(exclusion_file_for_root_alone)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
-        struct wire_conf conf = { .exclude_file = path };
+        struct dataplane_conf conf = { .exclude_file = path };
         size_t one = 1, two = 2;
         struct bench b;
         int b0;
@@ -695,8 +695,8 @@ END_TEST
 START_TEST(broken_exclusion_file_at_start)
 {
         char dir[] = "/tmp/check_wire.XXXXXX", path[64];
-        struct wire_conf conf = { .exclude_file = path };
-        struct wire *w = NULL;
+        struct dataplane_conf conf = { .exclude_file = path };
+        struct dataplane *w = NULL;
         struct err e = { "" };
         uv_loop_t loop;
 
@@ -704,7 +704,7 @@ START_TEST(broken_exclusion_file_at_start)
         (void)snprintf(path, sizeof(path), "%s/excludel2.yaml", dir);
         write_file(path, "announcedInterfacesToExclude: yes please\n");
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(wire_new(&w, &loop, &conf, &e), ERR_MALFORMED);
+        ck_assert_int_eq(dataplane_new(&w, &loop, &conf, &e), ERR_MALFORMED);
         ck_assert_msg(strncmp(e.text, path, strlen(path)) == 0, "%s", e.text);
         ck_assert_ptr_null(w);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);

@@ -506,7 +506,7 @@ END_TEST
  * longer receive each other's announcements. */
 START_TEST(a_card_is_moved_to_another_lan)
 {
-        const struct wire_conf often = { .refresh_ms = 1000 };
+        const struct dataplane_conf often = { .refresh_ms = 1000 };
         unsigned two = 2, none = 0;
         struct bench b;
         int br0, br1;
@@ -533,7 +533,7 @@ END_TEST
  * frames as proof of a shared LAN. */
 START_TEST(addresses_of_one_card_only)
 {
-        const struct wire_conf often = { .refresh_ms = 1000 };
+        const struct dataplane_conf often = { .refresh_ms = 1000 };
         unsigned two = 2, n = 0;
         uint8_t frame[2048];
         struct arp_msg m;
@@ -567,7 +567,7 @@ END_TEST
  * as a split LAN. Afterwards, the IPv4 VIP is restricted to the non-replying NIC. */
 START_TEST(a_family_of_one_card_only)
 {
-        const struct wire_conf once = { .refresh_ms = UINT32_MAX };
+        const struct dataplane_conf once = { .refresh_ms = UINT32_MAX };
         unsigned two = 2;
         uint8_t frame[2048];
         struct arp_msg m;

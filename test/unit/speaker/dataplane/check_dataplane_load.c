@@ -85,14 +85,14 @@ START_TEST(a_thousand_at_once)
         }
         lan_ip("addr add 10.9.100.1/16 dev %s", here);
         bench_start_here(&b);
-        engine_desired(b.engine, addresses(0));
+        engine_set_desired(b.engine, addresses(0));
         for (unsigned i = 0; i < cards; i++) {
                 there[1] = (char)('0' + i);
                 fd[i] = lan_socket(there, true);
                 bench_until_announced(&b, fd[i], "10.9.200.1", i << 8 | 0x0a);
         }
         begun = uv_hrtime();
-        engine_desired(b.engine, addresses(MANY));
+        engine_set_desired(b.engine, addresses(MANY));
         while (heard < MANY) {
                 unsigned long before = sent();
 
@@ -137,13 +137,13 @@ START_TEST(who_hears_it_may_ask)
         }
         fd = lan_socket(there, true);
         bench_start_here(&b);
-        engine_desired(b.engine, addresses(0));
+        engine_set_desired(b.engine, addresses(0));
         (void)bench_until_answered(&b, fd, "10.9.200.1");
         for (uint64_t end = uv_hrtime() + 200000000; uv_hrtime() < end;)
                 bench_turn(&b);
         while (announced(fd, &ip) != 0)
                 continue;
-        engine_desired(b.engine, addresses(1));
+        engine_set_desired(b.engine, addresses(1));
         while (announced(fd, &ip) == 0 || ip != 0)
                 (void)uv_run(&b.loop, UV_RUN_NOWAIT);
         bench_ask(fd, "10.9.0.0", "10.9.100.77");
@@ -168,7 +168,7 @@ START_TEST(a_full_queue)
         b0 = lan_socket("b0", true);
         lan_tc("qdisc replace dev a0 root pfifo limit 0");
         bench_start_here(&b);
-        engine_desired(b.engine, addresses(9));
+        engine_set_desired(b.engine, addresses(9));
         for (uint64_t end = uv_hrtime() + 1500000000;
                 uv_hrtime() < end;) /* Longer than the interval between rounds. */
                 bench_turn(&b);
@@ -220,9 +220,9 @@ START_TEST(single_changes)
                 if (_i > 0 && i == 0)
                         fault_arm((unsigned)_i - 1);
                 if (_i == 0)
-                        wire_post(b.wire, d);
+                        dataplane_publish(b.wire, d);
                 else
-                        engine_desired(b.engine, d);
+                        engine_set_desired(b.engine, d);
                 (void)fault_disarm();
         }
         (void)bench_until_answered(&b, b0, "10.9.7.7");
@@ -248,8 +248,8 @@ START_TEST(a_single_change_says_whether_the_node_is_out)
                 struct duty_flags flags;
 
                 d->is_out = out;
-                engine_desired(b.engine, d);
-                (void)duty_flags(b.engine->duty, &flags);
+                engine_set_desired(b.engine, d);
+                (void)duty_flags(b.engine->failover, &flags);
                 ck_assert_int_eq(flags.out, out);
         }
         bench_stop(&b);

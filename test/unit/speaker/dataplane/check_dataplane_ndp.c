@@ -114,7 +114,7 @@ START_TEST(duplicate_address_probe)
 
         if (!plug(&b0))
                 return;
-        bench_start(&b, &(struct wire_conf){ .refresh_ms = UINT32_MAX });
+        bench_start(&b, &(struct dataplane_conf){ .refresh_ms = UINT32_MAX });
         BENCH_OWN(&b, NULL, "fd00::10");
         for (unsigned i = 0; i < 5; i++)
                 (void)next_advert(&b, b0, "fd00::10"); /* Consume the initial announcement burst. */
@@ -291,7 +291,7 @@ START_TEST(groups_of_a_late_socket)
 
                 bench_start_here(&b);
                 fault_arm(n);
-                engine_desired(b.engine, d);
+                engine_set_desired(b.engine, d);
                 hit = fault_disarm();
                 until_group(&b, "a0", G10, true);
                 bench_stop(&b);

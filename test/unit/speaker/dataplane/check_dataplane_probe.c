@@ -296,7 +296,7 @@ START_TEST(the_machine_has_slept)
 {
         const struct ip peer = { IP_V4, { 127, 0, 0, 2 } };
         struct gossip_conf ring = { .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan };
-        const struct wire_conf conf = { .node = "n1", .gossip = &ring };
+        const struct dataplane_conf conf = { .node = "n1", .gossip = &ring };
         struct gossip *other;
         struct bench b;
         int b0;
@@ -309,8 +309,8 @@ START_TEST(the_machine_has_slept)
         ring.name = "n2";
         ring.bind = peer;
         ck_assert_int_eq(gossip_new(&other, &b.loop, &ring, NULL), 0);
-        ck_assert_int_eq(wire_peers(b.wire, &peer, 1), 0);
-        wire_post(b.wire, in_line());
+        ck_assert_int_eq(dataplane_set_peers(b.wire, &peer, 1), 0);
+        dataplane_publish(b.wire, in_line());
         bench_until(&b, two_members, NULL, "the other member is known");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         ck_assert_uint_eq(b.n_resumed, 0);
@@ -361,7 +361,7 @@ START_TEST(stood_still)
         lan_veth("a1", "b1", 1);
         fd1 = lan_socket("b1", true);
         bench_start_here(&b);
-        engine_desired(b.engine, bench_desired(NULL, alone));
+        engine_set_desired(b.engine, bench_desired(NULL, alone));
         (void)bench_until_answered(&b, fd0, "192.0.2.10");
         (void)bench_until_answered(&b, fd1, "192.0.2.10");
         for (unsigned i = 0; i < 32; i++)

@@ -204,7 +204,7 @@ START_TEST(roster_tells_who_came_and_went)
         const struct ip ip = { .family = IP_V4 };
         uint8_t meta[META_MAX];
         uint64_t was;
-        struct wire_member m[] = { { .name = "b", .alive = true },
+        struct dataplane_member m[] = { { .name = "b", .alive = true },
                 { .name = "a", .alive = true, .self = true }, { .name = "c", .alive = false } };
         struct control_members r = { .known = false };
         struct heard h = { "" };
@@ -259,7 +259,7 @@ START_TEST(roster_counts_a_link_that_has_just_come_back)
         uint8_t meta[META_MAX];
         struct control_members r = { 0 };
         struct heard h = { "" };
-        struct wire_member m = { .name = "a", .alive = true, .meta = meta };
+        struct dataplane_member m = { .name = "a", .alive = true, .meta = meta };
 
         m.n_meta = meta_put(meta, &(struct meta){ .links = &eth0, .n_links = 1 });
         ck_assert_int_eq(control_members_set(&r, &m, 1, on_change, &h), 0);

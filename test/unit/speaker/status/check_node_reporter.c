@@ -58,7 +58,7 @@ static void rig_fini(struct rig *r)
         ck_assert_int_eq(uv_loop_close(&r->loop), 0);
 }
 
-static void give(struct rig *r, struct wire_event ev)
+static void give(struct rig *r, struct dataplane_event ev)
 {
         selfreport_on_wire(r->self, &ev);
 }
@@ -73,8 +73,8 @@ static const struct ip_prefix net = { { IP_V4, { 192, 0, 2 } }, 24 };
 static const struct wire_link eth0 = {
         .name = "eth0", .mac = { 2, 0, 0, 0, 0, 1 }, .index = 7, .up = true, .subnets = &net, .n_subnets = 1
 };
-static const struct wire_member members[] = {
-        { .name = "n1", .ip = { IP_V4, { 10, 0, 0, 1 } }, .alive = true, .self = true, .ours = true },
+static const struct dataplane_member members[] = {
+        { .name = "n1", .ip = { IP_V4, { 10, 0, 0, 1 } }, .alive = true, .self = true, .native = true },
         { .name = "n2", .ip = { IP_V4, { 10, 0, 0, 2 } }, .alive = true, .suspect = true },
         { .name = "n3", .ip = { IP_V4, { 10, 0, 0, 3 } }, .left = true },
         { .name = "n4", .ip = { IP_V4, { 10, 0, 0, 4 } } },
@@ -84,16 +84,16 @@ START_TEST(one_text_a_change)
 {
         const struct duty_held held = { { IP_V4, { 192, 0, 2, 9 } }, "", { 2, 0, 0, 0, 0, 9 }, true,
                 uv_hrtime() / 1000000 };
-        struct wire_self self = { .joined = true, .held = &held, .n_held = 1 };
-        const struct wire_event links = { .type = WIRE_LINKS, .links = &eth0, .n_links = 1 };
+        struct dataplane_node_status self = { .joined = true, .blocked = &held, .n_blocked = 1 };
+        const struct dataplane_event links = { .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 };
         struct rig r;
 
         rig_init(&r, true);
         settle(&r);
         ck_assert_uint_eq(r.n_texts, 0);
         give(&r, links);
-        give(&r, (struct wire_event){ .type = WIRE_MEMBERS, .members = members, .n_members = 4 });
-        give(&r, (struct wire_event){ .type = WIRE_SELF, .self = &self });
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
         settle(&r);
         ck_assert_uint_eq(r.n_texts, 1);
         ck_assert_ptr_nonnull(strstr(r.text,
@@ -106,11 +106,11 @@ START_TEST(one_text_a_change)
                 "\"links\":[{\"n\":\"eth0\",\"mac\":\"02:00:00:00:00:01\",\"up\":true,"
                 "\"nets\":[\"192.0.2.0/24\"]}]}"));
         give(&r, links); /* The same data again must not cause a new report. */
-        give(&r, (struct wire_event){ .type = WIRE_SELF, .self = &self });
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
         settle(&r);
         ck_assert_uint_eq(r.n_texts, 1);
-        self.n_held = 0;
-        give(&r, (struct wire_event){ .type = WIRE_SELF, .self = &self });
+        self.n_blocked = 0;
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
         settle(&r);
         ck_assert_uint_eq(r.n_texts, 2);
         ck_assert_ptr_null(strstr(r.text, "held"));
@@ -130,9 +130,9 @@ static uint64_t ms_until_text(struct rig *r)
  * must be spread out. */
 START_TEST(a_large_ring_takes_turns)
 {
-        static struct wire_member many[200];
-        const struct wire_event news = {
-                .type = WIRE_MEMBERS, .members = many, .n_members = ARRAY_LEN(many)
+        static struct dataplane_member many[200];
+        const struct dataplane_event news = {
+                .type = DATAPLANE_MEMBERS, .members = many, .n_members = ARRAY_LEN(many)
         };
         uint64_t first = UINT64_MAX, last = 0;
         struct rig r;
@@ -156,7 +156,7 @@ START_TEST(a_large_ring_takes_turns)
                 /* A change that is local to this node is reported without the random delay. */
                 rig_init(&r, true);
                 give(&r, news);
-                give(&r, (struct wire_event){ .type = WIRE_LINKS, .links = &eth0, .n_links = 1 });
+                give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
                 give(&r, news);
                 ck_assert_uint_lt(ms_until_text(&r), 100);
                 ck_assert_uint_eq(r.n_texts, 1);
@@ -181,7 +181,7 @@ START_TEST(more_links_than_fit)
         (void)snprintf(links[160].name, sizeof(links[160].name), "bond1");
         links[160].ndp = VOICE_NO_CARRIER;
         rig_init(&r, true);
-        give(&r, (struct wire_event){ .type = WIRE_LINKS, .links = links, .n_links = ARRAY_LEN(links) });
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = ARRAY_LEN(links) });
         settle(&r);
         ck_assert_ptr_nonnull(strstr(r.text, "bond0"));
         ck_assert_ptr_nonnull(strstr(r.text, "bond1"));
@@ -253,7 +253,7 @@ START_TEST(the_kernel_answers_too)
         answers = metrics_series(
                 metrics_family(conf.reg, METRIC_GAUGE, "metallb_layer2_kernel_answers", "", NULL, NULL, 0),
                 NULL);
-        give(&r, (struct wire_event){ .type = WIRE_LINKS, .links = &a0, .n_links = 1 });
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &a0, .n_links = 1 });
         until_text(&r, "\"wrong\":[{\"ip\":\"192.0.2.101\",\"s\":\"kernel\",\"if\":\"kube-ipvs0\"}]");
         ck_assert_double_eq(series_value(answers), 1);
         lan_ip("addr add 192.0.2.102/32 dev kube-ipvs0");
@@ -269,7 +269,7 @@ START_TEST(the_kernel_answers_too)
         lan_sysctl(false, "net/ipv4/conf/all/arp_ignore", "0");
         lan_sysctl(false, "net/ipv4/conf/a0/arp_ignore", "1");
         lan_sysctl(false, "net/ipv4/conf/br0/arp_ignore", "0");
-        give(&r, (struct wire_event){ .type = WIRE_LINKS, .links = both, .n_links = 2 });
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = both, .n_links = 2 });
         for (uint64_t end = uv_now(&r.loop) + 70000; uv_now(&r.loop) < end;)
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
         ck_assert_double_eq(series_value(answers), 0);
@@ -282,12 +282,12 @@ END_TEST
 
 START_TEST(without_a_ring)
 {
-        struct wire_self self = { .joined = false };
+        struct dataplane_node_status self = { .joined = false };
         struct rig r;
 
         rig_init(&r, false);
-        give(&r, (struct wire_event){ .type = WIRE_SELF, .self = &self });
-        give(&r, (struct wire_event){ .type = WIRE_LEFT });
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_LEFT });
         settle(&r);
         ck_assert_uint_eq(r.n_texts, 1);
         ck_assert_str_eq(r.text, "{\"v\":1,\"ver\":\"" VERSION "\",\"allnodes\":true}");
@@ -300,9 +300,9 @@ START_TEST(closed_before_the_text)
         struct rig r;
 
         rig_init(&r, true);
-        give(&r, (struct wire_event){ .type = WIRE_LINKS, .links = &eth0, .n_links = 1 });
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
         selfreport_close(r.self, on_closed, &r);
-        give(&r, (struct wire_event){ .type = WIRE_LINKS, .links = &eth0, .n_links = 1 });
+        give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
         rig_fini(&r);
         ck_assert_uint_eq(r.n_texts, 0);
 }
@@ -310,15 +310,15 @@ END_TEST
 
 START_TEST(no_memory)
 {
-        struct wire_self self = { .joined = true };
+        struct dataplane_node_status self = { .joined = true };
         struct rig r;
 
         rig_init(&r, true);
         for (unsigned n = 0;; n++) {
                 fault_arm(n);
-                give(&r, (struct wire_event){ .type = WIRE_LINKS, .links = &eth0, .n_links = 1 });
-                give(&r, (struct wire_event){ .type = WIRE_MEMBERS, .members = members, .n_members = 4 });
-                give(&r, (struct wire_event){ .type = WIRE_SELF, .self = &self });
+                give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
+                give(&r, (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
+                give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
                 settle(&r);
                 if (!fault_disarm())
                         break;
