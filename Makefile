@@ -69,7 +69,7 @@ FUZZERS := $(patsubst test/fuzz/%.c,$(BIN)/fuzz/%,$(sort $(wildcard test/fuzz/fu
 SIM     := $(BIN)/sim
 SIMOBJ  := $(patsubst %.c,$(O)/%.o,$(wildcard test/sim/*.c))
 SIMWRAP := swim_self_msg swim_ack swim_queue_limit swim_watch_missed swim_watch_due swim_alive swim_dead swim_suspect \
-	   inquest post_lose post_tick duty_claimed duty_missed meta_meets
+	   failover_liveness_tick failover_vip_lose failover_vip_tick failover_on_announcement failover_on_ping_missed node_meta_shares_subnet
 LABTOOLS := $(patsubst test/lab/%.c,$(BIN)/lab/%,$(wildcard test/lab/*.c))
 CLUSTER := $(patsubst test/cluster/%.c,$(BIN)/cluster/%,$(wildcard test/cluster/*.c))
 INTEROP := $(patsubst test/interop/%.c,$(BIN)/interop/%,$(wildcard test/interop/*.c))

@@ -304,11 +304,11 @@ static int open_dataplane(struct speaker *s, struct err *e)
                 .node = s->opt.node_name,
                 .gossip = s->use_memberlist ? &s->gossip : NULL,
                 .require_subnet = strcmp(s->opt.require_subnet, "off") != 0,
-                .policy = strcmp(s->opt.conflict_policy, "yield") == 0 ? DUTY_GIVE_IN
-                        : strcmp(s->opt.conflict_policy, "warn") == 0  ? DUTY_WARN
-                                                                       : DUTY_DEFEND,
-                .probes = strcmp(s->opt.conflict_probe, "off") == 0 ? 0 : DUTY_PROBES,
-                .probe_gap_ms = full ? DUTY_FULL_GAP_MS : DUTY_PROBE_GAP_MS,
+                .policy = strcmp(s->opt.conflict_policy, "yield") == 0 ? FAILOVER_POLICY_YIELD
+                        : strcmp(s->opt.conflict_policy, "warn") == 0  ? FAILOVER_POLICY_WARN
+                                                                       : FAILOVER_POLICY_DEFEND,
+                .probes = strcmp(s->opt.conflict_probe, "off") == 0 ? 0 : FAILOVER_CONFLICT_PROBES,
+                .probe_gap_ms = full ? FAILOVER_RFC5227_GAP_MS : FAILOVER_PROBE_GAP_MS,
                 .failback_ms = (uint32_t)s->opt.failback_s * 1000,
                 .initial_failback_ms = initial_failback_ms(s),
                 .selftest_ms = (uint32_t)s->opt.selftest_s * 1000,

@@ -499,14 +499,14 @@ static void on_uid(void *ctx, const char *uid)
 
 /* ---- events from the dataplane thread ---- */
 
-static void on_failover_event(struct control *c, const struct duty_event *ev)
+static void on_failover_event(struct control *c, const struct failover_event *ev)
 {
         dutyreport_say(&c->failover_events, c->view, ev);
-        if (ev->type == DUTY_TAKEN && view_taken(c->view, &ev->ip) < 0)
+        if (ev->type == FAILOVER_EVENT_ACQUIRED && view_taken(c->view, &ev->ip) < 0)
                 retry_after_oom(c);
         /* For a Service, a blocked VIP is the same as a lost VIP. */
-        if (ev->type == DUTY_LOST || ev->type == DUTY_PASSED || ev->state == DUTY_HOLD)
-                view_lost(c->view, &ev->ip, ev->node, ev->cause == DUTY_STRANGER);
+        if (ev->type == FAILOVER_EVENT_LOST || ev->type == FAILOVER_EVENT_REASSIGNED || ev->state == FAILOVER_BLOCKED)
+                view_lost(c->view, &ev->ip, ev->node, ev->cause == FAILOVER_CAUSE_FOREIGN_HOST);
         arm_timer(c);
 }
 
@@ -531,7 +531,7 @@ static void on_members(struct control *c, const struct dataplane_member *members
         }
         /* In a small cluster every eligible node fits in the candidate list, so a link change concerns only
          * the dataplane thread and needs no new election. */
-        changed |= c->alive.links_hash != links && c->alive.n > LINE_PLACES;
+        changed |= c->alive.links_hash != links && c->alive.n > CANDIDATE_LIST_MAX;
         if (!changed)
                 return;
         view_members_changed(c->view);

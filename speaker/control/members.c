@@ -36,11 +36,11 @@ static int copy_members(struct control_members *r, const struct dataplane_member
         for (size_t i = 0; i < n; i++) {
                 r->n++;
                 r->names[i] = strdup(sorted[i]->name);
-                r->metas[i] = meta_get(sorted[i]->meta, sorted[i]->n_meta);
+                r->metas[i] = node_meta_decode(sorted[i]->meta, sorted[i]->n_meta);
                 if (!r->names[i] || !r->metas[i])
                         return -ENOMEM;
                 r->ips[i] = sorted[i]->ip;
-                r->links_hash = r->links_hash * 31 + meta_links_hash(sorted[i]->meta, sorted[i]->n_meta);
+                r->links_hash = r->links_hash * 31 + node_meta_links_hash(sorted[i]->meta, sorted[i]->n_meta);
         }
         return 0;
 }
@@ -100,11 +100,11 @@ bool control_members_has(void *members, const char *node)
         return find(members, node) != NULL;
 }
 
-enum meta_able control_members_reachability(
+enum node_meta_reach control_members_reachability(
         void *members, const char *node, const struct ip *ip, const char *const *interfaces, size_t n)
 {
         const struct control_members *r = members;
         char **at = find(r, node);
 
-        return at ? meta_heard(r->metas[at - r->names], ip, interfaces, n) : META_ABLE;
+        return at ? node_meta_reachability_with_dampened(r->metas[at - r->names], ip, interfaces, n) : NODE_META_REACHABLE;
 }

@@ -9,7 +9,7 @@
 struct control_members {
         char **names; /* Node names of the alive members, sorted; owned. */
         struct ip *ips; /* IP address of each member, parallel to names. */
-        struct meta **metas; /* Node metadata of each member, parallel to names; owned. */
+        struct node_meta **metas; /* Node metadata of each member, parallel to names; owned. */
         /* Hash of the links of all members; changes when any member advertises different links. */
         uint64_t links_hash;
         size_t n;
@@ -27,5 +27,5 @@ bool control_members_has(void *members, const char *node);
 /* Returns how well @node can announce @ip. Has the signature of view_conf.reachability. A node that is
  * unknown or advertises no links counts as reachable. A dampened link (a link that has just recovered) counts
  * as up. */
-enum meta_able control_members_reachability(
+enum node_meta_reach control_members_reachability(
         void *members, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);

@@ -76,7 +76,7 @@ static int build_desired(const struct state_file *s, struct desired **ret)
         if (r < 0)
                 return r;
         for (size_t i = 0; i < d->n; i++)
-                d->vips[i].ask = true;
+                d->vips[i].probe_first = true;
         desired_seal(d);
         *ret = TAKE(d);
         return 0;
@@ -136,13 +136,13 @@ static void log_probe_result(const struct warm_start *b, const struct state_file
 static void update_announced_gauges(const struct warm_start *b, const struct state_file_vip *v)
 {
         bool on = b->outcome[v - b->saved->vips] == ANNOUNCED &&
-                voices_of(&b->link_health, &v->ip, v->interfaces, v->n_interfaces) >= VOICE_UNKNOWN;
+                voices_of(&b->link_health, &v->ip, v->interfaces, v->n_interfaces) >= LINK_STATE_UNKNOWN;
 
         for (size_t k = 0; k < v->n_services; k++)
                 set_announced_gauge(b, v, v->services[k], on);
 }
 
-void warm_start_on_links(struct warm_start *b, const struct wire_link *links, size_t n)
+void warm_start_on_links(struct warm_start *b, const struct link_state_iface *links, size_t n)
 {
         uint64_t now = uv_now(b->conf.loop);
 

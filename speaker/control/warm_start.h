@@ -45,7 +45,7 @@ bool warm_start_is_active(const struct warm_start *b);
 /* Handles a DATAPLANE_PROBE_RESULTS event. */
 void warm_start_on_probe_results(struct warm_start *b, const struct dataplane_probe_result *v, size_t n);
 /* Handles a DATAPLANE_LINKS event. */
-void warm_start_on_links(struct warm_start *b, const struct wire_link *links, size_t n);
+void warm_start_on_links(struct warm_start *b, const struct link_state_iface *links, size_t n);
 /* Called when the view of the cluster is complete and elections are about to run. If the saved VIPs are not
  * in effect yet, they will never be used. */
 void warm_start_on_synced(struct warm_start *b);

@@ -172,7 +172,7 @@ static struct engine *engine_free(struct engine *e)
         (void)desired_free(e->desired);
         (void)desired_free(e->pending);
         (void)announce_free(e->announce);
-        (void)duty_free(e->failover);
+        (void)failover_free(e->failover);
         (void)selftest_free(e->selftest);
         (void)segment_free(e->segment);
         (void)limit_free(e->limit);

@@ -30,10 +30,10 @@ struct engine_conf { /* Copied by engine_new(). */
         struct exclude *exclude;
         void (*on_links)(void *ctx); /* Called when the result of engine_get_links() has changed. */
         void (*on_probe_results)(void *ctx, const struct dataplane_probe_result *v, size_t n);
-        void (*on_failover)(void *ctx, const struct duty_event *ev);
+        void (*on_failover)(void *ctx, const struct failover_event *ev);
         /* This node's name in candidate lists; borrowed. May be NULL if no candidate lists are used. */
         const char *node;
-        enum duty_policy policy;
+        enum failover_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
         uint32_t probe_gap_ms, failback_ms, initial_failback_ms; /* See failover_conf. */
         uint32_t selftest_ms; /* Self-test interval; 0 disables the self-test. */
@@ -53,7 +53,7 @@ struct engine_link_list {
         /* n plus the number of bond members appended to v, which are listed only for their MAC addresses; see
          * linktab_lends_mac(). */
         size_t n_all;
-        struct wire_link *v;
+        struct link_state_iface *v;
 };
 
 /* Never invokes a callback synchronously. Returns 0, or a negative error code with a message in @e. After a

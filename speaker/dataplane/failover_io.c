@@ -177,23 +177,23 @@ static unsigned on_probe(void *ctx, size_t vip, const uint8_t *mac)
 }
 
 /* Reports the probe result for a VIP that was published with probe_first. */
-static void notify_probe_result(struct engine *e, const struct duty_event *ev)
+static void notify_probe_result(struct engine *e, const struct failover_event *ev)
 {
         const struct desired_vip *v = desired_find(e->desired, &ev->ip);
-        struct dataplane_probe_result result = { .ip = ev->ip, .answered = ev->type != DUTY_TAKEN };
+        struct dataplane_probe_result result = { .ip = ev->ip, .answered = ev->type != FAILOVER_EVENT_ACQUIRED };
 
-        if (!v || !v->ask || !e->conf.on_probe_results || ev->type == DUTY_LOST || ev->type == DUTY_PASSED)
+        if (!v || !v->probe_first || !e->conf.on_probe_results || ev->type == FAILOVER_EVENT_LOST || ev->type == FAILOVER_EVENT_REASSIGNED)
                 return;
         /* This node keeps answering, so the result has not changed. */
-        if (ev->type != DUTY_TAKEN && duty_answers(ev->state))
+        if (ev->type != FAILOVER_EVENT_ACQUIRED && failover_state_answers(ev->state))
                 return;
         memcpy(result.mac, ev->mac, sizeof(result.mac));
         e->conf.on_probe_results(e->conf.ctx, &result, 1);
 }
 
-static void on_event(void *ctx, const struct duty_event *ev)
+static void on_event(void *ctx, const struct failover_event *ev)
 {
-        struct duty_event copy = *ev;
+        struct failover_event copy = *ev;
         struct engine *e = ctx;
 
         notify_probe_result(e, ev);
@@ -229,7 +229,7 @@ static void on_failover_timer(uv_timer_t *t);
 
 static void arm_timer(struct engine *e)
 {
-        timer_at(&e->failover_timer, on_failover_timer, MIN(duty_deadline(e->failover), uv_now(e->loop) + e->stall_ms * 2 / 5));
+        timer_at(&e->failover_timer, on_failover_timer, MIN(failover_deadline(e->failover), uv_now(e->loop) + e->stall_ms * 2 / 5));
 }
 
 /* Calls on_left once this node has left the cluster and handed over all VIPs. If no node takes some VIP,
@@ -238,7 +238,7 @@ static void check_left(struct engine *e)
 {
         if (!e->leaving || !e->cluster_left)
                 return;
-        if (!duty_idle(e->failover) && uv_now(e->loop) - e->leaving_ms < LEAVE_TIMEOUT_MS)
+        if (!failover_is_idle(e->failover) && uv_now(e->loop) - e->leaving_ms < LEAVE_TIMEOUT_MS)
                 return;
         e->cluster_left = false;
         e->conf.on_left(e->conf.ctx);
@@ -246,8 +246,8 @@ static void check_left(struct engine *e)
 
 static void notify_node_status(struct engine *e)
 {
-        uint64_t until_ms = duty_withheld_until(e->failover);
-        bool joined = e->membership && membership_is_joined(e->membership), changed = duty_held_changed(e->failover);
+        uint64_t until_ms = failover_failback_deadline(e->failover);
+        bool joined = e->membership && membership_is_joined(e->membership), changed = failover_blocked_changed(e->failover);
 
         changed |= e->selftest_changed;
         e->selftest_changed = false;
@@ -271,7 +271,7 @@ static void on_failover_timer(uv_timer_t *t)
                 engine_failover_tick_soon(e);
                 return;
         }
-        duty_tick(e->failover, uv_now(e->loop));
+        failover_tick(e->failover, uv_now(e->loop));
         if (e->owned_changed)
                 apply_ownership_changes(e);
         if (e->membership)
@@ -290,29 +290,29 @@ void engine_failover_tick_soon(struct engine *e)
 
 int engine_failover_new(struct engine *e)
 {
-        struct duty_conf conf = {
+        struct failover_conf conf = {
                 .node = e->conf.node ? e->conf.node : "",
-                .gossip = e->conf.gossip != NULL,
+                .use_memberlist = e->conf.gossip != NULL,
                 .require_subnet = e->conf.require_subnet,
                 .policy = e->conf.policy,
                 .probes = e->conf.probes,
-                .probe_gap_ms = e->conf.probe_gap_ms ? e->conf.probe_gap_ms : DUTY_PROBE_GAP_MS,
-                .hand_over_ms = 1000,
+                .probe_gap_ms = e->conf.probe_gap_ms ? e->conf.probe_gap_ms : FAILOVER_PROBE_GAP_MS,
+                .handover_ms = 1000,
                 .failback_ms = e->conf.failback_ms,
-                .return_ms = e->conf.initial_failback_ms,
-                .own = on_set_answering,
+                .initial_failback_ms = e->conf.initial_failback_ms,
+                .set_answering = on_set_answering,
                 .announce = on_announce,
-                .ask = on_probe,
+                .probe = on_probe,
                 .event = on_event,
                 .ctx = e,
         };
 
-        return duty_new(&e->failover, &conf, uv_now(e->loop));
+        return failover_new(&e->failover, &conf, uv_now(e->loop));
 }
 
 int engine_failover_set_desired(struct engine *e, const struct desired *d)
 {
-        int r = duty_desired(e->failover, d, uv_now(e->loop));
+        int r = failover_set_desired(e->failover, d, uv_now(e->loop));
 
         if (r == 0)
                 /* Join with any first set, including a warm start set from the state file. */
@@ -345,12 +345,12 @@ void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const s
                 return;
         }
         engine_selftest_on_reply(p, vip, h);
-        if (duty_is_strangers(e->failover, vip, h->sender_mac, uv_now(e->loop))) {
+        if (failover_is_foreign_host(e->failover, vip, h->sender_mac, uv_now(e->loop))) {
                 dataplane_metrics_drop(&e->metrics, h->claim.family == IP_V6, DATAPLANE_DROP_CONFLICT);
                 series_add(e->vips[vip].metrics.conflicts, 1);
         }
         e->rx_iface = p;
-        duty_claimed(e->failover, vip, h->sender_mac, uv_now(e->loop));
+        failover_on_announcement(e->failover, vip, h->sender_mac, uv_now(e->loop));
         e->rx_iface = NULL;
         engine_failover_tick_soon(e);
 }
@@ -362,7 +362,7 @@ void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct
         if (linktab_by_mac(links_table(e->links), h->sender_mac) || !is_client_facing(e, &e->desired->vips[vip], p))
                 return;
         e->rx_iface = p;
-        duty_asked(e->failover, vip, h->sender_mac, h->sender.family == IP_NONE, p->mac, uv_now(e->loop));
+        failover_on_request(e->failover, vip, h->sender_mac, h->sender.family == IP_NONE, p->mac, uv_now(e->loop));
         e->rx_iface = NULL;
         engine_failover_tick_soon(e);
 }
@@ -383,7 +383,7 @@ bool engine_check_stall(struct engine *e)
                 return e->last_stall_ms == uv_now(e->loop);
         e->alive_ms = now;
         e->last_stall_ms = uv_now(e->loop);
-        duty_stalled(e->failover, e->last_stall_ms);
+        failover_on_stall(e->failover, e->last_stall_ms);
         for (size_t i = 0; i < e->desired->n; i++)
                 /* No other node can own this VIP, but a resumed machine may be attached elsewhere in the
                  * network. */
@@ -494,7 +494,7 @@ void engine_leave(struct engine *e)
                 return;
         e->leaving = true;
         e->leaving_ms = uv_now(e->loop);
-        duty_leave(e->failover, e->leaving_ms);
+        failover_leave(e->failover, e->leaving_ms);
         if (e->membership)
                 membership_leave(e->membership, on_membership_left, e);
         else
@@ -510,9 +510,9 @@ struct dataplane_member *engine_get_members(const struct engine *e, size_t *ret_
 
 struct dataplane_node_status *engine_get_node_status(const struct engine *e)
 {
-        CLEANUP(freep) struct duty_held *blocked = calloc(BLOCKED_MAX, sizeof(*blocked));
-        size_t n = blocked ? duty_held(e->failover, blocked, BLOCKED_MAX) : 0, names_size = 1;
-        struct duty_held *copy;
+        CLEANUP(freep) struct failover_blocked_vip *blocked = calloc(BLOCKED_MAX, sizeof(*blocked));
+        size_t n = blocked ? failover_get_blocked(e->failover, blocked, BLOCKED_MAX) : 0, names_size = 1;
+        struct failover_blocked_vip *copy;
         struct dataplane_node_status *s;
         char *names;
 
@@ -523,8 +523,8 @@ struct dataplane_node_status *engine_get_node_status(const struct engine *e)
         if (!s)
                 return NULL;
         if (e->selftest)
-                s->n_failures = selftest_wrong(e->selftest, s->failures);
-        copy = (struct duty_held *)(s + 1);
+                s->n_failures = selftest_get_failures(e->selftest, s->failures);
+        copy = (struct failover_blocked_vip *)(s + 1);
         names = (char *)(copy + n) + 1; /* The first byte is the empty string used for unknown nodes. */
         for (size_t i = 0; i < n; i++) {
                 copy[i] = blocked[i];

@@ -126,18 +126,18 @@ void engine_segments_changed(struct engine *e)
         engine_send_announcements_soon(e);
 }
 
-static void copy_identity(struct wire_link *w, const struct link *l)
+static void copy_identity(struct link_state_iface *w, const struct link *l)
 {
         memcpy(w->name, l->name, sizeof(w->name));
         memcpy(w->mac, l->mac, sizeof(w->mac));
         w->index = l->index;
 }
 
-static enum voice link_state_of(const struct engine_iface_family *s)
+static enum link_state link_state_of(const struct engine_iface_family *s)
 {
         if (!s->iface->running)
-                return VOICE_NO_CARRIER;
-        return s->failed ? VOICE_NO_SOCKET : engine_can_send(s) ? VOICE_HEARD : VOICE_UNKNOWN;
+                return LINK_STATE_NO_CARRIER;
+        return s->failed ? LINK_STATE_NO_SOCKET : engine_can_send(s) ? LINK_STATE_USABLE : LINK_STATE_UNKNOWN;
 }
 
 /* Copies the distinct subnets of the link's addresses to @to, and returns their number. */
@@ -165,7 +165,7 @@ static bool has_own_subnet(const struct link *l)
         return i < l->n_addrs;
 }
 
-static void fill_link_state(struct wire_link *w, const struct engine_iface *p, struct ip_prefix **subnet_buf)
+static void fill_link_state(struct link_state_iface *w, const struct engine_iface *p, struct ip_prefix **subnet_buf)
 {
         copy_identity(w, p->link);
         w->up = p->running && !p->family[ENGINE_V4].failed && !p->family[ENGINE_V6].failed;
@@ -190,11 +190,11 @@ struct engine_link_list *engine_get_links(const struct engine *e)
                 subnets += e->ifaces[i]->link->n_addrs;
         for (size_t i = 0; tab && i < linktab_count(tab); i++)
                 n += linktab_lends_mac(tab, linktab_at(tab, i));
-        size = sizeof(*list) + n * sizeof(struct wire_link);
+        size = sizeof(*list) + n * sizeof(struct link_state_iface);
         list = calloc(1, size + subnets * sizeof(struct ip_prefix));
         if (!list)
                 return NULL;
-        list->v = (struct wire_link *)(void *)(list + 1);
+        list->v = (struct link_state_iface *)(void *)(list + 1);
         next = (struct ip_prefix *)(void *)((char *)list + size);
         for (int own = 1; own >= 0; own--)
                 for (size_t i = 0; i < e->n_ifaces; i++)
@@ -212,7 +212,7 @@ static bool link_lists_equal(const struct engine_link_list *a, const struct engi
         if (a->n != b->n || a->n_all != b->n_all)
                 return false;
         for (size_t i = 0; i < a->n_all; i++) {
-                const struct wire_link *x = &a->v[i], *y = &b->v[i];
+                const struct link_state_iface *x = &a->v[i], *y = &b->v[i];
 
                 if (strcmp(x->name, y->name) != 0 || !mac_equal(x->mac, y->mac) || x->index != y->index ||
                         x->up != y->up || x->in_vrf != y->in_vrf || x->arp != y->arp || x->ndp != y->ndp ||

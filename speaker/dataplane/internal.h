@@ -81,7 +81,7 @@ struct engine {
         size_t n_ifaces, cap_ifaces;
         struct segment *segment;
         struct announce *announce;
-        struct duty *failover;
+        struct failover *failover;
         struct selftest *selftest; /* NULL if the self-test is disabled. */
         struct membership *membership; /* NULL if memberlist is disabled. */
         bool leaving, cluster_left;

@@ -47,10 +47,10 @@ struct membership {
         struct gossip *gossip;
         uv_timer_t timer; /* Drives join completion, the expiry of flap damping, and member notifications. */
         struct link_damping damping[LINKS_MAX];
-        struct meta_link links[LINKS_MAX];
+        struct node_meta_link links[LINKS_MAX];
         struct ip_prefix *subnets; /* Storage for the subnets of `links`. */
         size_t n_links;
-        struct duty_flags flags;
+        struct failover_flags flags;
         uint64_t leave_ms; /* Deadline for sending the leave message; 0 if no leave is pending. */
         bool joined, members_reported, members_changed;
         size_t n_suspects; /* Number of suspect members at the last notification. */
@@ -79,33 +79,33 @@ static void schedule(struct membership *r, uint64_t in_ms)
 
 /* ---- events from memberlist ---- */
 
-static enum duty_status status_of(enum swim_status s)
+static enum failover_peer_status status_of(enum swim_status s)
 {
         switch (s) {
         case SWIM_ALIVE:
-        case SWIM_SUSPECT: return DUTY_ALIVE;
-        case SWIM_DEAD: return DUTY_DEAD;
-        case SWIM_LEFT: return DUTY_LEFT;
+        case SWIM_SUSPECT: return FAILOVER_PEER_ALIVE;
+        case SWIM_DEAD: return FAILOVER_PEER_DEAD;
+        case SWIM_LEFT: return FAILOVER_PEER_LEFT;
         }
-        return DUTY_UNKNOWN;
+        return FAILOVER_PEER_UNKNOWN;
 }
 
 static bool is_legacy(const struct swim_member *m)
 {
-        return !m->self && status_of(m->status) == DUTY_ALIVE && !meta_is_ours(m->meta, m->n_meta);
+        return !m->self && status_of(m->status) == FAILOVER_PEER_ALIVE && !node_meta_is_native(m->meta, m->n_meta);
 }
 
 static void update_member(struct membership *r, const struct swim_member *m)
 {
-        struct meta *meta;
+        struct node_meta *meta;
 
         r->members_changed = true;
         schedule(r, 0);
         if (m->self)
                 return;
-        meta = status_of(m->status) == DUTY_ALIVE ? meta_get(m->meta, m->n_meta) : NULL;
-        if ((!meta && status_of(m->status) == DUTY_ALIVE) ||
-                duty_member(r->conf.failover, m->name, status_of(m->status), meta, uv_now(r->loop)) < 0)
+        meta = status_of(m->status) == FAILOVER_PEER_ALIVE ? node_meta_decode(m->meta, m->n_meta) : NULL;
+        if ((!meta && status_of(m->status) == FAILOVER_PEER_ALIVE) ||
+                failover_update_peer(r->conf.failover, m->name, status_of(m->status), meta, uv_now(r->loop)) < 0)
                 r->conf.on_warning(r->conf.ctx, "no memory for what the ring says of a member");
         if (is_legacy(m) && r->neigh_ms == 0) {
                 r->neigh_ms = uv_now(r->loop) + NEIGH_FIRST_MS;
@@ -139,8 +139,8 @@ static void on_swim(void *ctx, const struct swim_event *ev)
         case SWIM_JOIN:
         case SWIM_LEAVE:
         case SWIM_UPDATE: update_member(r, ev->member); break;
-        case SWIM_WATCH_MISS: duty_missed(r->conf.failover, ev->member->name, ev->n_missed, now); break;
-        case SWIM_WATCH_BACK: duty_back(r->conf.failover, ev->member->name, now); break;
+        case SWIM_WATCH_MISS: failover_on_ping_missed(r->conf.failover, ev->member->name, ev->n_missed, now); break;
+        case SWIM_WATCH_BACK: failover_on_ping_answered(r->conf.failover, ev->member->name, now); break;
         case SWIM_SUSPECTED:
                 /* Failover relies on pings rather than suspicion, so a suspicion is only reported to the
                  * control loop. */
@@ -188,7 +188,7 @@ static void on_link_lost(struct membership *r, struct link_damping *d)
         d->up = false;
 }
 
-static void detect_removed_links(struct membership *r, const struct wire_link *links, size_t n)
+static void detect_removed_links(struct membership *r, const struct link_state_iface *links, size_t n)
 {
         for (size_t i = 0; i < LINKS_MAX; i++) {
                 struct link_damping *d = &r->damping[i];
@@ -202,7 +202,7 @@ static void detect_removed_links(struct membership *r, const struct wire_link *l
 }
 
 /* Updates the link's flap damping state. Returns true if the link is to be advertised as up. */
-static bool update_damping(struct membership *r, const struct wire_link *l)
+static bool update_damping(struct membership *r, const struct link_state_iface *l)
 {
         struct link_damping *d = damping_of(r, l->name);
         uint64_t now = uv_now(r->loop);
@@ -220,27 +220,27 @@ static bool update_damping(struct membership *r, const struct wire_link *l)
 
 static void publish_meta(struct membership *r)
 {
-        struct meta m = { .ours = true,
-                .withhold = r->flags.withhold,
+        struct node_meta m = { .native = true,
+                .in_failback_delay = r->flags.in_failback_delay,
                 .leaving = r->flags.leaving,
-                .out = r->flags.out,
+                .ineligible = r->flags.ineligible,
                 .links = r->links,
                 .n_links = r->n_links };
-        uint8_t bytes[META_MAX];
-        size_t n = meta_put(bytes, &m);
-        struct meta *own = meta_get(bytes, n);
+        uint8_t bytes[NODE_META_MAX];
+        size_t n = node_meta_encode(bytes, &m);
+        struct node_meta *own = node_meta_decode(bytes, n);
         const char *successors[SUCCESSORS_MAX];
-        size_t n_successors = duty_heirs(r->conf.failover, successors, SUCCESSORS_MAX);
+        size_t n_successors = failover_get_successors(r->conf.failover, successors, SUCCESSORS_MAX);
 
         if (own)
-                duty_self(r->conf.failover, own, uv_now(r->loop));
+                failover_set_local_meta(r->conf.failover, own, uv_now(r->loop));
         if (!own || gossip_set_meta(r->gossip, bytes, n) < 0)
                 r->conf.on_warning(r->conf.ctx, "no memory to tell the ring about this node");
         gossip_tell(r->gossip, successors, n_successors);
         r->conf.on_failover_input(r->conf.ctx);
 }
 
-void membership_set_links(struct membership *r, const struct wire_link *links, size_t n)
+void membership_set_links(struct membership *r, const struct link_state_iface *links, size_t n)
 {
         size_t n_subnets = 0, used = 0;
         struct ip_prefix *subnets;
@@ -255,13 +255,13 @@ void membership_set_links(struct membership *r, const struct wire_link *links, s
         }
         detect_removed_links(r, links, n);
         for (size_t i = 0; i < n; i++) {
-                struct meta_link *to = &r->links[i];
+                struct node_meta_link *to = &r->links[i];
 
                 memset(to, 0, sizeof(*to));
                 memcpy(to->name, links[i].name, sizeof(to->name));
                 memcpy(to->mac, links[i].mac, sizeof(to->mac));
                 to->up = update_damping(r, &links[i]);
-                to->shaky = links[i].up && !to->up;
+                to->dampened = links[i].up && !to->up;
                 to->subnets = subnets + used;
                 for (size_t k = 0; k < links[i].n_subnets; k++) {
                         if (ip_is_link_local(&links[i].subnets[k].ip))
@@ -314,7 +314,7 @@ static void leave_when_ready(struct membership *r)
 
         if (r->leave_ms == 0)
                 return;
-        if (!duty_idle(r->conf.failover) && now < r->leave_ms) {
+        if (!failover_is_idle(r->conf.failover) && now < r->leave_ms) {
                 schedule(r, r->leave_ms - now);
                 return;
         }
@@ -329,16 +329,16 @@ void membership_after_tick(struct membership *r)
 
         if (r->closing)
                 return;
-        if (duty_watch(r->conf.failover, names, FAST_PING_MAX, &n)) {
+        if (failover_get_fast_ping_peers(r->conf.failover, names, FAST_PING_MAX, &n)) {
                 const struct swim_watch w = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS, FAST_PING_PER_S };
 
                 if (gossip_watch(r->gossip, &w) < 0)
                         r->conf.on_warning(r->conf.ctx, "no memory to watch the owners of addresses");
         }
-        disputed = duty_disputed(r->conf.failover);
+        disputed = failover_take_conflicting_peer(r->conf.failover);
         if (disputed)
                 gossip_sync(r->gossip, disputed);
-        if (duty_flags(r->conf.failover, &r->flags))
+        if (failover_get_flags(r->conf.failover, &r->flags))
                 publish_meta(r);
         leave_when_ready(r);
 }
@@ -388,7 +388,7 @@ static void learn_legacy_macs(struct membership *r)
                         v[all.n++] = (struct legacy_peer){ .ip = m.at.ip, .name = m.name };
         if (all.n > 0 && ringneigh_read(on_neighbour, &all) == 0)
                 for (size_t i = 0; i < all.n; i++)
-                        if (duty_macs(r->conf.failover, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
+                        if (failover_set_peer_macs(r->conf.failover, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
                                 v[i].n == 0)
                                 again = NEIGH_SOON_MS;
         r->neigh_ms = v && all.n == 0 ? 0 : now + again;
@@ -450,11 +450,11 @@ struct dataplane_member *membership_get_members(const struct membership *r, size
                 memcpy(names, m.name, len);
                 all[at++] = (struct dataplane_member){ .name = names,
                         .ip = m.at.ip,
-                        .alive = status_of(m.status) == DUTY_ALIVE,
+                        .alive = status_of(m.status) == FAILOVER_PEER_ALIVE,
                         .self = m.self,
                         .suspect = m.status == SWIM_SUSPECT,
                         .left = m.status == SWIM_LEFT,
-                        .native = meta_is_ours(m.meta, m.n_meta),
+                        .native = node_meta_is_native(m.meta, m.n_meta),
                         .meta = (const uint8_t *)names + len,
                         .n_meta = m.n_meta };
                 if (m.n_meta > 0)
@@ -570,7 +570,7 @@ int membership_new(struct membership **ret, uv_loop_t *loop, const struct member
         }
         (void)uv_timer_init(loop, &r->timer); /* Never fails. */
         r->n_open = 2;
-        duty_withhold(conf->failover, uv_now(loop));
+        failover_start_failback_delay(conf->failover, uv_now(loop));
         schedule(r, 20);
         *ret = r;
         return 0;

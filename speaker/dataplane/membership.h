@@ -20,7 +20,7 @@ struct membership;
 
 struct membership_conf { /* Copied by membership_new(), which fills in the callbacks of `gossip`. */
         struct gossip_conf gossip;
-        struct duty *failover; /* Borrowed. */
+        struct failover *failover; /* Borrowed. */
         uint32_t failback_ms;
         void (*on_failover_input)(void *ctx); /* Called after input was passed to the failover state machine. */
         void (*on_members)(void *ctx); /* Called when the result of membership_get_members() has changed. */
@@ -42,7 +42,7 @@ void membership_join(struct membership *r);
 void membership_set_peers(struct membership *r, const struct ip *peers, size_t n);
 void membership_set_keys(struct membership *r, const struct keyring *keys);
 /* Sets this node's links. Call after every change. */
-void membership_set_links(struct membership *r, const struct wire_link *links, size_t n);
+void membership_set_links(struct membership *r, const struct link_state_iface *links, size_t n);
 /* Call after failover_tick(). Updates the peers to ping at a high rate, and this node's metadata. */
 void membership_after_tick(struct membership *r);
 /* Leaves the cluster; call after failover_leave(). First tells the successors that they may take over this

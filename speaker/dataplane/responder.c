@@ -121,11 +121,11 @@ static unsigned drop_reason(struct engine_iface *p, const struct heard *h, struc
                 return DATAPLANE_DROP_UNOWNED;
         if (!engine_vip_allows_iface(v, p))
                 return DATAPLANE_DROP_INTERFACE;
-        if (!duty_replies(e->failover, (size_t)(v - e->desired->vips), h->eth_src)) {
+        if (!failover_should_reply(e->failover, (size_t)(v - e->desired->vips), h->eth_src)) {
                 engine_failover_on_request(p, (size_t)(v - e->desired->vips), h);
                 return DATAPLANE_DROP_UNOWNED;
         }
-        if (duty_state(e->failover, (size_t)(v - e->desired->vips)) == DUTY_YIELD)
+        if (failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_YIELDING)
                 engine_failover_on_request(p, (size_t)(v - e->desired->vips), h);
         if (p->has_vip && link_has_ip(p->link, &h->ask))
                 return DATAPLANE_DROP_KERNEL;
@@ -227,7 +227,7 @@ bool engine_should_announce(void *engine, const struct ip *ip, unsigned ifindex)
         const struct desired_vip *v = desired_find(e->desired, ip);
         const struct engine_iface *p = engine_find_iface(e, ifindex);
 
-        return v && p && duty_state(e->failover, (size_t)(v - e->desired->vips)) == DUTY_OWN && can_announce_on(v, p) &&
+        return v && p && failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_ACTIVE && can_announce_on(v, p) &&
                 engine_is_preferred_iface(e, v, p);
 }
 

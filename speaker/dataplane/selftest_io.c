@@ -37,7 +37,7 @@ static bool should_test(void *ctx, size_t vip, const char **ret_node)
 {
         struct engine *e = ctx;
 
-        return duty_is_witness(e->failover, vip, ret_node);
+        return failover_should_selftest(e->failover, vip, ret_node);
 }
 
 static unsigned on_probe(void *ctx, size_t vip)
@@ -56,10 +56,10 @@ static void on_result(void *ctx, enum selftest_result r)
 
 int engine_selftest_new(struct engine *e)
 {
-        const struct selftest_conf conf = { .every_ms = e->conf.selftest_ms,
+        const struct selftest_conf conf = { .interval_ms = e->conf.selftest_ms,
                 .rng = &e->rng,
-                .mine = should_test,
-                .ask = on_probe,
+                .should_test = should_test,
+                .probe = on_probe,
                 .result = on_result,
                 .ctx = e };
 
@@ -70,7 +70,7 @@ void engine_selftest_on_applied(struct engine *e)
 {
         if (!e->selftest)
                 return;
-        selftest_set(e->selftest, e->desired, uv_now(e->loop));
+        selftest_set_desired(e->selftest, e->desired, uv_now(e->loop));
         arm_timer(e);
 }
 
@@ -79,6 +79,6 @@ void engine_selftest_on_reply(struct engine_iface *p, size_t vip, const struct h
         struct engine *e = p->engine;
 
         if (e->selftest)
-                selftest_heard(e->selftest, &h->claim, h->sender_mac, p->name,
-                        duty_is_owners(e->failover, vip, h->sender_mac));
+                selftest_on_reply(e->selftest, &h->claim, h->sender_mac, p->name,
+                        failover_is_owner_mac(e->failover, vip, h->sender_mac));
 }

@@ -69,7 +69,7 @@ struct dataplane_event_batch { /* The events that the control loop takes from th
 };
 
 struct queued_failover_event { /* A failover event, with a copy of the node name that the event points to. */
-        struct duty_event ev;
+        struct failover_event ev;
         char node[254];
 };
 
@@ -179,7 +179,7 @@ static void on_probe_results(void *ctx, const struct dataplane_probe_result *v, 
                 outbox_add(w, &w->probe_results, &v[i], sizeof(v[i]));
 }
 
-static void on_failover(void *ctx, const struct duty_event *ev)
+static void on_failover(void *ctx, const struct failover_event *ev)
 {
         struct queued_failover_event t = { .ev = *ev };
         struct dataplane *w = ctx;

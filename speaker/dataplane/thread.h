@@ -56,19 +56,19 @@ struct dataplane_node_status {
         /* End of the failback delay, during which this node takes no VIP from other nodes. In milliseconds of
          * uv_hrtime(); 0 if no delay is running. */
         uint64_t failback_until_ms;
-        const struct duty_held *blocked; /* At most 256 blocked VIPs. Unknown node names are "". */
+        const struct failover_blocked_vip *blocked; /* At most 256 blocked VIPs. Unknown node names are "". */
         size_t n_blocked;
-        struct selftest_wrong failures[SELFTEST_WRONG]; /* Self-test failures for VIPs of other nodes. */
+        struct selftest_failure failures[SELFTEST_FAILURES_MAX]; /* Self-test failures for VIPs of other nodes. */
         size_t n_failures;
 };
 
 struct dataplane_event {
         enum dataplane_event_type type;
-        const struct duty_event *failover;
+        const struct failover_event *failover;
         const struct dataplane_member *members;
         size_t n_members;
         const struct dataplane_node_status *node_status;
-        const struct wire_link *links;
+        const struct link_state_iface *links;
         size_t n_links;
         const struct dataplane_probe_result *probe_results;
         size_t n_probe_results;
@@ -90,7 +90,7 @@ struct dataplane_conf { /* Copied by dataplane_new(). A field that is zero gets 
          * alive. */
         const struct gossip_conf *gossip;
         bool require_subnet;
-        enum duty_policy policy;
+        enum failover_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
         uint32_t probe_gap_ms, failback_ms, initial_failback_ms; /* See failover_conf. */
         /* Interval at which each VIP of another node is tested; 0 disables the self-test. */

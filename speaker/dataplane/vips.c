@@ -78,10 +78,10 @@ static bool lost_shared_interface(const struct engine *e, const struct desired_v
 /* True if this node is among the first @n candidates, and so may have to answer at any moment. */
 static bool is_in_top(const struct engine *e, const struct desired_vip *v, size_t n)
 {
-        for (size_t i = 0; i < line_count(v->line) && i < n; i++)
-                if (strcmp(v->line->places[i].node, e->conf.node) == 0)
+        for (size_t i = 0; i < candidate_list_count(v->candidates) && i < n; i++)
+                if (strcmp(v->candidates->entries[i].node, e->conf.node) == 0)
                         return true;
-        return !v->line;
+        return !v->candidates;
 }
 
 /* Updates the engine's state @v for the VIP's new entry @now. @old is the previous entry, or NULL for a new
@@ -116,7 +116,7 @@ static int put_vip(struct engine *e, const struct desired_vip *now)
         if (at < 0)
                 return at;
         update_vip_state(e, &e->vips[at], found ? &old : NULL, now);
-        duty_put(e->failover, (size_t)at, !found, uv_now(e->loop));
+        failover_put_vip(e->failover, (size_t)at, !found, uv_now(e->loop));
         engine_add_to_ranges(e, (size_t)at);
         return 0;
 }
@@ -129,7 +129,7 @@ static void drop_vip(struct engine *e, const struct ip *ip)
         if (!found)
                 return;
         at = (size_t)(found - e->desired->vips);
-        duty_drop(e->failover, at, uv_now(e->loop));
+        failover_drop_vip(e->failover, at, uv_now(e->loop));
         forget_vip(e, at);
         desired_drop(e->desired, at);
         e->vips[at] = e->vips[e->desired->n];
@@ -148,16 +148,16 @@ static int apply_partial_set(struct engine *e, struct desired *d)
         if (!vips)
                 return -ENOMEM;
         e->vips = vips;
-        e->desired->is_out = d->is_out;
-        r = duty_reserve(e->failover, d);
+        e->desired->node_ineligible = d->node_ineligible;
+        r = failover_begin_partial(e->failover, d);
         for (size_t i = 0; i < d->n && r == 0; i++) {
                 e->groups_dirty |= d->vips[i].ip.family == IP_V6;
-                if (d->vips[i].gone)
+                if (d->vips[i].removed)
                         drop_vip(e, &d->vips[i].ip);
                 else
                         r = put_vip(e, &d->vips[i]);
         }
-        duty_changed(e->failover);
+        failover_finish_partial(e->failover);
         engine_compile_filters(e);
         if (r < 0)
                 return r;

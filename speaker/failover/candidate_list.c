@@ -12,18 +12,18 @@
 #include "common/base/fnv.h"
 #include "common/base/table.h"
 
-struct kept_line {
+struct interned_list {
         UT_hash_handle hh; /* Accessed only by the thread that owns the table. */
         atomic_uint refs;
         /* Length of the hash key, which is stored after the entries. The key consists of all names with their
          * terminators, plus an empty string after each entry. */
         size_t key_len;
-        struct line pub; /* Must be last, because it ends in a flexible array. */
+        struct candidate_list pub; /* Must be last, because it ends in a flexible array. */
 };
 
-static struct kept_line *kept(struct line *l)
+static struct interned_list *interned(struct candidate_list *l)
 {
-        return container_of(l, struct kept_line, pub);
+        return container_of(l, struct interned_list, pub);
 }
 
 static size_t text_len(const char *text)
@@ -31,7 +31,7 @@ static size_t text_len(const char *text)
         return strlen(text) + 1;
 }
 
-static const char *put(char **at, const char *text)
+static const char *append_string(char **at, const char *text)
 {
         size_t len = text_len(text);
         char *copy = memcpy(*at, text, len);
@@ -41,106 +41,106 @@ static const char *put(char **at, const char *text)
 }
 
 /* Allocates a list that has one reference and is not in any table. */
-static struct kept_line *line_new(const struct line_place *places, size_t n)
+static struct interned_list *list_new(const struct candidate_list_entry *entries, size_t n)
 {
         size_t key_len = 0, n_names = 0;
-        struct kept_line *l;
+        struct interned_list *l;
         const char **names;
         char *at;
 
         for (size_t i = 0; i < n; i++) {
-                key_len += text_len(places[i].node) + 1;
-                n_names += places[i].n_interfaces;
-                for (size_t k = 0; k < places[i].n_interfaces; k++)
-                        key_len += text_len(places[i].interfaces[k]);
+                key_len += text_len(entries[i].node) + 1;
+                n_names += entries[i].n_interfaces;
+                for (size_t k = 0; k < entries[i].n_interfaces; k++)
+                        key_len += text_len(entries[i].interfaces[k]);
         }
-        l = calloc(1, sizeof(*l) + n * sizeof(*places) + n_names * sizeof(*names) + key_len);
+        l = calloc(1, sizeof(*l) + n * sizeof(*entries) + n_names * sizeof(*names) + key_len);
         if (!l)
                 return NULL;
-        names = (const char **)(void *)(l->pub.places + n);
+        names = (const char **)(void *)(l->pub.entries + n);
         at = (char *)(names + n_names);
         atomic_init(&l->refs, 1);
         l->pub.n = n;
         l->key_len = key_len;
         for (size_t i = 0; i < n; i++) {
-                l->pub.places[i] =
-                        (struct line_place){ put(&at, places[i].node), names, places[i].n_interfaces };
-                for (size_t k = 0; k < places[i].n_interfaces; k++)
-                        *names++ = put(&at, places[i].interfaces[k]);
-                (void)put(&at, "");
+                l->pub.entries[i] =
+                        (struct candidate_list_entry){ append_string(&at, entries[i].node), names, entries[i].n_interfaces };
+                for (size_t k = 0; k < entries[i].n_interfaces; k++)
+                        *names++ = append_string(&at, entries[i].interfaces[k]);
+                (void)append_string(&at, "");
         }
         l->pub.digest = fnv_bytes(FNV_BASIS, at - key_len, key_len);
         return l;
 }
 
-static const char *key_of(const struct kept_line *l)
+static const char *key_of(const struct interned_list *l)
 {
-        return l->pub.places[0].node;
+        return l->pub.entries[0].node;
 }
 
-static void let_go(struct lines *known)
+static void sweep_unreferenced(struct candidate_list_table *table)
 {
-        struct kept_line *l, *next;
+        struct interned_list *l, *next;
 
-        HASH_ITER (hh, known->table, l, next) {
+        HASH_ITER (hh, table->lists, l, next) {
                 if (atomic_load_explicit(&l->refs, memory_order_acquire) > 1)
                         continue;
-                HASH_DEL(known->table, l);
+                HASH_DEL(table->lists, l);
                 free(l);
         }
-        known->kept = HASH_COUNT(known->table);
+        table->n_after_sweep = HASH_COUNT(table->lists);
 }
 
-int line_get(struct line **ret, struct lines *known, const struct line_place *places, size_t n)
+int candidate_list_get(struct candidate_list **ret, struct candidate_list_table *table, const struct candidate_list_entry *entries, size_t n)
 {
-        struct kept_line *fresh, *have = NULL;
+        struct interned_list *fresh, *existing = NULL;
 
         *ret = NULL;
-        n = MIN(n, (size_t)LINE_PLACES);
+        n = MIN(n, (size_t)CANDIDATE_LIST_MAX);
         if (n == 0)
                 return 0;
-        fresh = line_new(places, n);
+        fresh = list_new(entries, n);
         if (!fresh)
                 return -ENOMEM;
-        if (known)
-                HASH_FIND(hh, known->table, key_of(fresh), fresh->key_len, have);
-        if (have) {
+        if (table)
+                HASH_FIND(hh, table->lists, key_of(fresh), fresh->key_len, existing);
+        if (existing) {
                 free(fresh);
-                *ret = line_ref(&have->pub);
+                *ret = candidate_list_ref(&existing->pub);
                 return 0;
         }
         *ret = &fresh->pub;
-        if (!known)
+        if (!table)
                 return 0;
-        if (HASH_COUNT(known->table) > known->kept + known->kept / 4 + 16)
-                let_go(known);
-        HASH_ADD_KEYPTR(hh, known->table, key_of(fresh), fresh->key_len, fresh);
+        if (HASH_COUNT(table->lists) > table->n_after_sweep + table->n_after_sweep / 4 + 16)
+                sweep_unreferenced(table);
+        HASH_ADD_KEYPTR(hh, table->lists, key_of(fresh), fresh->key_len, fresh);
         if (fresh->hh.tbl)
                 /* Take the table's reference. If the insertion failed, the list is still usable. */
-                (void)line_ref(&fresh->pub);
+                (void)candidate_list_ref(&fresh->pub);
         return 0;
 }
 
-struct line *line_ref(struct line *l)
+struct candidate_list *candidate_list_ref(struct candidate_list *l)
 {
         if (l)
-                atomic_fetch_add_explicit(&kept(l)->refs, 1, memory_order_relaxed);
+                atomic_fetch_add_explicit(&interned(l)->refs, 1, memory_order_relaxed);
         return l;
 }
 
-void line_unref(struct line *l)
+void candidate_list_unref(struct candidate_list *l)
 {
-        if (l && atomic_fetch_sub_explicit(&kept(l)->refs, 1, memory_order_acq_rel) == 1)
-                free(kept(l));
+        if (l && atomic_fetch_sub_explicit(&interned(l)->refs, 1, memory_order_acq_rel) == 1)
+                free(interned(l));
 }
 
-void lines_fini(struct lines *known)
+void candidate_list_table_fini(struct candidate_list_table *table)
 {
-        struct kept_line *l, *next;
+        struct interned_list *l, *next;
 
-        HASH_ITER (hh, known->table, l, next) {
-                HASH_DEL(known->table, l);
-                line_unref(&l->pub);
+        HASH_ITER (hh, table->lists, l, next) {
+                HASH_DEL(table->lists, l);
+                candidate_list_unref(&l->pub);
         }
-        known->kept = 0;
+        table->n_after_sweep = 0;
 }

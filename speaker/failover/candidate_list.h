@@ -9,35 +9,35 @@
 #include "common/base/base.h"
 
 /* Maximum number of nodes in a list. More nodes are not expected to fail before the next election. */
-#define LINE_PLACES 6
+#define CANDIDATE_LIST_MAX 6
 
-struct line_place { /* One node that may announce the VIP. */
+struct candidate_list_entry { /* One node that may announce the VIP. */
         const char *node;
         /* Sorted interface names without duplicates; n_interfaces == 0 means all interfaces. */
         const char *const *interfaces;
         size_t n_interfaces;
 };
 
-struct line { /* An empty list is represented by a NULL pointer. */
+struct candidate_list { /* An empty list is represented by a NULL pointer. */
         uint64_t digest; /* Hash of the entries. Equal lists have equal digests, even in different tables. */
         size_t n;
-        struct line_place places[];
+        struct candidate_list_entry entries[];
 };
 
-static inline size_t line_count(const struct line *l)
+static inline size_t candidate_list_count(const struct candidate_list *l)
 {
         return l ? l->n : 0;
 }
 
-struct lines { /* The interned lists of one thread. A zero-initialized table is empty. */
-        struct kept_line *table;
-        size_t kept; /* Number of lists that remained after unreferenced lists were last freed. */
+struct candidate_list_table { /* The interned lists of one thread. A zero-initialized table is empty. */
+        struct interned_list *lists;
+        size_t n_after_sweep; /* Number of lists that remained after unreferenced lists were last freed. */
 };
 
 /* Returns in *ret a list with a copy of @entries, truncated to CANDIDATE_LIST_MAX. Reuses an equal list from
  * @table if there is one; if @table is NULL, always creates a list. The caller owns one reference. Returns 0
  * or -ENOMEM. */
-int line_get(struct line **ret, struct lines *known, const struct line_place *places, size_t n) MUST_CHECK;
-struct line *line_ref(struct line *l);
-void line_unref(struct line *l); /* May be called from any thread. */
-void lines_fini(struct lines *known);
+int candidate_list_get(struct candidate_list **ret, struct candidate_list_table *table, const struct candidate_list_entry *entries, size_t n) MUST_CHECK;
+struct candidate_list *candidate_list_ref(struct candidate_list *l);
+void candidate_list_unref(struct candidate_list *l); /* May be called from any thread. */
+void candidate_list_table_fini(struct candidate_list_table *table);

@@ -7,168 +7,168 @@
 
 #include "speaker/failover/internal.h"
 
-#define MEMO 64 /* lines whose nodes were looked up, remembered */
+#define LIST_CACHE_SIZE 64 /* lines whose nodes were looked up, remembered */
 
 /* Nodes that no line names and the ring does not have are gone from the cluster. The control loop takes the dead out of the
  * lines; where only gossip is cut, or who left has come again with another key, they are on the LAN all the same, and must
  * not be taken for strangers there. */
-static void forget_nodes(struct duty *d, uint64_t now_ms)
+static void forget_unused_peers(struct failover *d, uint64_t now_ms)
 {
-        struct node *n, *next;
+        struct failover_peer *n, *next;
 
-        for (n = d->nodes; n; n = n->hh.next)
-                n->holds = false;
+        for (n = d->peers; n; n = n->hh.next)
+                n->owns_vips = false;
         for (size_t i = 0; i < d->set->n; i++)
-                if (d->posts[i].holder)
-                        d->posts[i].holder->holds = true;
-        HASH_ITER (hh, d->nodes, n, next)
-                if (n != d->me && !n->in_line && !n->holds && n->status != DUTY_ALIVE &&
-                        !node_is_known(n, now_ms))
-                        node_free(d, n);
+                if (d->vips[i].owner)
+                        d->vips[i].owner->owns_vips = true;
+        HASH_ITER (hh, d->peers, n, next)
+                if (n != d->self && !n->n_candidacies && !n->owns_vips && n->status != FAILOVER_PEER_ALIVE &&
+                        !failover_peer_has_macs(n, now_ms))
+                        failover_peer_free(d, n);
 }
 
-struct looked_up {
-        const struct line *line;
-        struct node *nodes[LINE_PLACES];
+struct failover_list_cache {
+        const struct candidate_list *list;
+        struct failover_peer *nodes[CANDIDATE_LIST_MAX];
 };
 
 /* The nodes of a line; addresses share lines. 0 or -ENOMEM. */
-static int look_up(
-        struct duty *d, struct looked_up memo[static MEMO], const struct line *line, struct post *p)
+static int resolve_candidates(
+        struct failover *d, struct failover_list_cache cache[static LIST_CACHE_SIZE], const struct candidate_list *list, struct failover_vip *p)
 {
-        struct looked_up *m = &memo[((uintptr_t)line >> 4) % MEMO];
+        struct failover_list_cache *m = &cache[((uintptr_t)list >> 4) % LIST_CACHE_SIZE];
 
-        if (m->line != line) {
-                m->line = NULL;
-                for (size_t i = 0; i < line->n; i++) {
-                        m->nodes[i] = node_get(d, line->places[i].node);
+        if (m->list != list) {
+                m->list = NULL;
+                for (size_t i = 0; i < list->n; i++) {
+                        m->nodes[i] = failover_peer_get(d, list->entries[i].node);
                         if (!m->nodes[i])
                                 return -ENOMEM;
                 }
-                m->line = line;
+                m->list = list;
         }
-        memcpy(p->line, m->nodes, line->n * sizeof(*p->line));
+        memcpy(p->candidates, m->nodes, list->n * sizeof(*p->candidates));
         return 0;
 }
 
-static int fill_lines(struct duty *d, const struct desired *set, struct post *posts)
+static int resolve_all_candidates(struct failover *d, const struct desired *set, struct failover_vip *vips)
 {
-        struct looked_up memo[MEMO] = { { .line = NULL } };
+        struct failover_list_cache cache[LIST_CACHE_SIZE] = { { .list = NULL } };
 
         for (size_t i = 0; i < set->n; i++) {
-                posts[i].next_ms = NEVER;
-                if (set->vips[i].line && look_up(d, memo, set->vips[i].line, &posts[i]) < 0)
+                vips[i].next_ms = NEVER;
+                if (set->vips[i].candidates && resolve_candidates(d, cache, set->vips[i].candidates, &vips[i]) < 0)
                         return -ENOMEM;
         }
         return 0;
 }
 
 /* Of @n in the line of @p; where it is not in it, the length of that. */
-static size_t place_in(const struct post *p, const struct node *n)
+static size_t rank_in(const struct failover_vip *p, const struct failover_peer *n)
 {
         size_t at = 0;
 
-        while (at < LINE_PLACES && p->line[at] && p->line[at] != n)
+        while (at < CANDIDATE_LIST_MAX && p->candidates[at] && p->candidates[at] != n)
                 at++;
         return at;
 }
 
-static void count_line(const struct post *p, int by)
+static void count_candidates(const struct failover_vip *p, int by)
 {
-        for (size_t i = 0; i < LINE_PLACES && p->line[i]; i++)
-                p->line[i]->in_line += (unsigned)by;
+        for (size_t i = 0; i < CANDIDATE_LIST_MAX && p->candidates[i]; i++)
+                p->candidates[i]->n_candidacies += (unsigned)by;
 }
 
 /* @h may come back, and is not named by the new line. */
-static bool is_lost(const struct duty *d, const struct node *h, const struct post *now, uint64_t now_ms)
+static bool is_lost(const struct failover *d, const struct failover_peer *h, const struct failover_vip *now, uint64_t now_ms)
 {
-        return h && h != d->me && node_may_live(h, now_ms) && place_in(now, h) == place_in(now, NULL);
+        return h && h != d->self && failover_peer_may_be_alive(h, now_ms) && rank_in(now, h) == rank_in(now, NULL);
 }
 
 /* What is remembered of the line before, and that line itself. Where gossip alone is cut, who died as the first in line goes
  * on announcing, and of several who did the one who died first: those are forgotten last. */
-static void keep_ahead(const struct duty *d, const struct post *old, struct post *p, uint64_t now_ms)
+static void keep_ahead(const struct failover *d, const struct failover_vip *old, struct failover_vip *p, uint64_t now_ms)
 {
-        size_t n = 0, ours = place_in(old, d->me);
-        struct node *found[AHEAD_MAX] = { NULL };
+        size_t n = 0, own_rank = rank_in(old, d->self);
+        struct failover_peer *found[AHEAD_MAX] = { NULL };
 
         for (size_t i = 0; i < old->n_firsts; i++)
                 if (is_lost(d, old->ahead[i], p, now_ms))
                         found[n++] = old->ahead[i];
-        if (n < AHEAD_MAX && ours > 0 && is_lost(d, old->line[0], p, now_ms))
-                found[n++] = old->line[0];
+        if (n < AHEAD_MAX && own_rank > 0 && is_lost(d, old->candidates[0], p, now_ms))
+                found[n++] = old->candidates[0];
         p->n_firsts = (uint8_t)n;
         for (size_t i = old->n_firsts; i < AHEAD_MAX && n < AHEAD_MAX; i++)
                 if (is_lost(d, old->ahead[i], p, now_ms))
                         found[n++] = old->ahead[i];
-        for (size_t i = 1; i < ours && n < AHEAD_MAX; i++)
-                if (is_lost(d, old->line[i], p, now_ms))
-                        found[n++] = old->line[i];
+        for (size_t i = 1; i < own_rank && n < AHEAD_MAX; i++)
+                if (is_lost(d, old->candidates[i], p, now_ms))
+                        found[n++] = old->candidates[i];
         memcpy(p->ahead, found, sizeof(found));
 }
 
 /* @p has nothing but its line; all else comes from @old. */
-static void inherit(const struct duty *d, const struct post *old, struct post *p, uint64_t now_ms)
+static void inherit(const struct failover *d, const struct failover_vip *old, struct failover_vip *p, uint64_t now_ms)
 {
-        struct node *line[LINE_PLACES];
+        struct failover_peer *candidates[CANDIDATE_LIST_MAX];
 
-        memcpy(line, p->line, sizeof(line));
+        memcpy(candidates, p->candidates, sizeof(candidates));
         *p = *old;
-        memcpy(p->line, line, sizeof(line));
-        if (old->ahead[0] || memcmp(old->line, line, sizeof(line)) != 0)
+        memcpy(p->candidates, candidates, sizeof(candidates));
+        if (old->ahead[0] || memcmp(old->candidates, candidates, sizeof(candidates)) != 0)
                 keep_ahead(d, old, p, now_ms);
 }
 
-static void withdraw(struct duty *d, size_t vip, uint64_t now_ms)
+static void withdraw(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        if (d->posts[vip].state != DUTY_SILENT)
-                post_lose(d, vip, DUTY_WITHDRAWN, NULL, now_ms);
+        if (d->vips[vip].state != FAILOVER_BACKUP)
+                failover_vip_lose(d, vip, FAILOVER_CAUSE_WITHDRAWN, NULL, now_ms);
 }
 
-static void carry_over(struct duty *d, const struct desired *set, struct post *posts, uint64_t now_ms)
+static void carry_over(struct failover *d, const struct desired *set, struct failover_vip *vips, uint64_t now_ms)
 {
         for (size_t i = 0; i < d->set->n; i++) {
                 const struct desired_vip *v = desired_find(set, &d->set->vips[i].ip);
 
                 if (v)
-                        inherit(d, &d->posts[i], &posts[v - set->vips], now_ms);
+                        inherit(d, &d->vips[i], &vips[v - set->vips], now_ms);
                 else
                         withdraw(d, i, now_ms);
         }
 }
 
 /* Positions are other than before. */
-static void wait_again(struct duty *d)
+static void rebuild_waiting_list(struct failover *d)
 {
         d->n_waiting = 0;
         for (size_t i = 0; i < d->set->n; i++) {
-                d->posts[i].waits = d->posts[i].next_ms != NEVER;
-                if (d->posts[i].waits)
+                d->vips[i].waits = d->vips[i].next_ms != NEVER;
+                if (d->vips[i].waits)
                         d->waiting[d->n_waiting++] = i;
         }
 }
 
-int duty_desired(struct duty *d, const struct desired *set, uint64_t now_ms)
+int failover_set_desired(struct failover *d, const struct desired *set, uint64_t now_ms)
 {
-        CLEANUP(freep) struct post *posts = calloc(set->n + 1, sizeof(*posts));
+        CLEANUP(freep) struct failover_vip *vips = calloc(set->n + 1, sizeof(*vips));
         CLEANUP(freep) size_t *waiting = calloc(2 * set->n + 1, sizeof(*waiting));
 
-        if (!posts || !waiting || fill_lines(d, set, posts) < 0)
+        if (!vips || !waiting || resolve_all_candidates(d, set, vips) < 0)
                 return -ENOMEM;
-        carry_over(d, set, posts, now_ms);
-        free(d->posts);
-        d->posts = TAKE(posts);
+        carry_over(d, set, vips, now_ms);
+        free(d->vips);
+        d->vips = TAKE(vips);
         d->set = set;
         free(d->waiting);
         d->waiting = TAKE(waiting);
-        wait_again(d);
-        for (struct node *n = d->nodes; n; n = n->hh.next)
-                n->in_line = 0;
+        rebuild_waiting_list(d);
+        for (struct failover_peer *n = d->peers; n; n = n->hh.next)
+                n->n_candidacies = 0;
         for (size_t i = 0; i < set->n; i++)
-                count_line(&d->posts[i], 1);
-        d->held_changed = true;
-        forget_nodes(d, now_ms);
-        duty_changed(d);
+                count_candidates(&d->vips[i], 1);
+        d->blocked_changed = true;
+        forget_unused_peers(d, now_ms);
+        failover_finish_partial(d);
         d->dirty = true;
         d->due_ms = now_ms;
         return 0;
@@ -176,61 +176,61 @@ int duty_desired(struct duty *d, const struct desired *set, uint64_t now_ms)
 
 /* ---- single addresses. Nodes are forgotten, and cease to be watched, with the next whole set at the latest ---- */
 
-int duty_reserve(struct duty *d, const struct desired *partial)
+int failover_begin_partial(struct failover *d, const struct desired *partial)
 {
         size_t n = d->set->n + partial->n + 1, *waiting;
-        struct post *posts = realloc(d->posts, n * sizeof(*posts));
+        struct failover_vip *vips = realloc(d->vips, n * sizeof(*vips));
 
-        if (!posts)
+        if (!vips)
                 return -ENOMEM;
-        d->posts = posts;
+        d->vips = vips;
         waiting = realloc(d->waiting, 2 * n * sizeof(*waiting));
         if (!waiting)
                 return -ENOMEM;
         d->waiting = waiting;
         for (size_t i = 0; i < partial->n; i++)
-                for (size_t k = 0; k < line_count(partial->vips[i].line); k++)
-                        if (!node_get(d, partial->vips[i].line->places[k].node))
+                for (size_t k = 0; k < candidate_list_count(partial->vips[i].candidates); k++)
+                        if (!failover_peer_get(d, partial->vips[i].candidates->entries[k].node))
                                 return -ENOMEM;
         return 0;
 }
 
-void duty_put(struct duty *d, size_t vip, bool is_new, uint64_t now_ms)
+void failover_put_vip(struct failover *d, size_t vip, bool is_new, uint64_t now_ms)
 {
-        const struct line *line = d->set->vips[vip].line;
-        struct post p = { .next_ms = NEVER };
+        const struct candidate_list *list = d->set->vips[vip].candidates;
+        struct failover_vip p = { .next_ms = NEVER };
 
-        for (size_t i = 0; i < line_count(line); i++)
-                p.line[i] = node_find(d, line->places[i].node);
-        count_line(&p, 1);
+        for (size_t i = 0; i < candidate_list_count(list); i++)
+                p.candidates[i] = failover_peer_find(d, list->entries[i].node);
+        count_candidates(&p, 1);
         if (!is_new) {
-                count_line(&d->posts[vip], -1);
-                inherit(d, &d->posts[vip], &p, now_ms);
+                count_candidates(&d->vips[vip], -1);
+                inherit(d, &d->vips[vip], &p, now_ms);
         }
-        if (p.holder)
-                p.holder->holds = true;
-        d->posts[vip] = p;
-        post_mark(d, vip, now_ms);
+        if (p.owner)
+                p.owner->owns_vips = true;
+        d->vips[vip] = p;
+        failover_vip_mark(d, vip, now_ms);
 }
 
-void duty_drop(struct duty *d, size_t vip, uint64_t now_ms)
+void failover_drop_vip(struct failover *d, size_t vip, uint64_t now_ms)
 {
         size_t last = d->set->n - 1, kept = 0;
 
         withdraw(d, vip, now_ms);
-        count_line(&d->posts[vip], -1);
-        d->posts[vip] = d->posts[last];
+        count_candidates(&d->vips[vip], -1);
+        d->vips[vip] = d->vips[last];
         for (size_t i = 0; i < d->n_waiting; i++)
                 if (d->waiting[i] != vip)
                         d->waiting[kept++] = d->waiting[i] == last ? vip : d->waiting[i];
         d->n_waiting = kept;
 }
 
-void duty_changed(struct duty *d)
+void failover_finish_partial(struct failover *d)
 {
-        for (struct node *n = d->nodes; n; n = n->hh.next) {
-                d->held_changed |= n->held_said;
-                if (n->phase != NO_INQUEST) /* it goes on, however often sets come */
-                        inquest_rebase(d, n);
+        for (struct failover_peer *n = d->peers; n; n = n->hh.next) {
+                d->blocked_changed |= n->block_reported;
+                if (n->phase != FAILOVER_LIVENESS_IDLE) /* it goes on, however often sets come */
+                        failover_liveness_rebase(d, n);
         }
 }

@@ -11,22 +11,22 @@
 #include "common/base/fnv.h"
 #include "speaker/failover/ifset.h"
 
-struct set {
+struct desired_impl {
         struct desired pub; /* The public part. Must be first, so that both structs have the same address. */
         size_t cap; /* Capacity of pub.vips. */
-        bool mixed; /* The VIPs were not added in sorted order. */
+        bool unsorted; /* The VIPs were not added in sorted order. */
         /* Hash table with open addressing. Each slot holds an index into pub.vips plus 1, or 0 if free. */
         uint32_t *slots;
         size_t n_slots; /* A power of two, at least twice cap. */
         struct ifset_table names; /* The interned lists of interface names. */
 };
 
-static struct set *set_of(struct desired *d)
+static struct desired_impl *impl_of(struct desired *d)
 {
-        return container_of(d, struct set, pub);
+        return container_of(d, struct desired_impl, pub);
 }
 
-static uint32_t *slot_of(const struct set *s, const struct ip *ip)
+static uint32_t *slot_of(const struct desired_impl *s, const struct ip *ip)
 {
         size_t at = ip_hash(ip) & (s->n_slots - 1);
 
@@ -35,7 +35,7 @@ static uint32_t *slot_of(const struct set *s, const struct ip *ip)
         return &s->slots[at];
 }
 
-static void index_all(struct set *s)
+static void index_all(struct desired_impl *s)
 {
         memset(s->slots, 0, s->n_slots * sizeof(*s->slots));
         for (size_t i = 0; i < s->pub.n; i++)
@@ -44,7 +44,7 @@ static void index_all(struct set *s)
 
 /* Grows the set to hold @cap VIPs, which may move the existing entries. On failure the content of the set is
  * unchanged. */
-static int set_grow(struct set *s, size_t cap)
+static int set_grow(struct desired_impl *s, size_t cap)
 {
         size_t n_slots = 8;
         struct desired_vip *vips;
@@ -70,7 +70,7 @@ static int set_grow(struct set *s, size_t cap)
 
 int desired_new(struct desired **ret, size_t max_vips)
 {
-        struct set *s = calloc(1, sizeof(*s));
+        struct desired_impl *s = calloc(1, sizeof(*s));
         struct desired *d;
 
         if (!s)
@@ -89,11 +89,11 @@ struct desired *desired_free(struct desired *d)
         for (struct desired *next; d; d = next) {
                 next = d->next;
                 for (size_t i = 0; i < d->n; i++)
-                        line_unref(d->vips[i].line);
-                ifset_table_fini(&set_of(d)->names);
-                free(set_of(d)->slots);
+                        candidate_list_unref(d->vips[i].candidates);
+                ifset_table_fini(&impl_of(d)->names);
+                free(impl_of(d)->slots);
                 free(d->vips);
-                free(set_of(d));
+                free(impl_of(d));
         }
         return NULL;
 }
@@ -112,7 +112,7 @@ struct desired *desired_queue(struct desired *waiting, struct desired *d)
 
 /* Adds the names in @more to the interfaces of @v. The resulting list is sorted, has no duplicates, and lives
  * as long as the set. */
-static int unite(struct set *s, struct desired_vip *v, const char *const *more, size_t n)
+static int merge_interfaces(struct desired_impl *s, struct desired_vip *v, const char *const *more, size_t n)
 {
         size_t total = v->n_interfaces + n;
         CLEANUP(freep) const char **all = calloc(total, sizeof(*all));
@@ -129,7 +129,7 @@ static int unite(struct set *s, struct desired_vip *v, const char *const *more, 
         return 0;
 }
 
-static bool names_same(const struct desired_vip *v, const char *const *names, size_t n)
+static bool same_interfaces(const struct desired_vip *v, const char *const *names, size_t n)
 {
         if (v->n_interfaces != n)
                 return false;
@@ -142,7 +142,7 @@ static bool names_same(const struct desired_vip *v, const char *const *names, si
 int desired_add(struct desired *d, const struct ip *ip, const char *const *interfaces, size_t n)
 {
         struct desired_vip fresh = { .ip = *ip };
-        struct set *s = set_of(d);
+        struct desired_impl *s = impl_of(d);
         uint32_t *slot = slot_of(s, ip);
         struct desired_vip *v;
 
@@ -151,16 +151,16 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
                 if (v->n_interfaces == 0)
                         return 0;
                 if (n > 0)
-                        return unite(s, v, interfaces, n);
+                        return merge_interfaces(s, v, interfaces, n);
                 v->interfaces = NULL;
                 v->n_interfaces = 0;
                 return 0;
         }
-        if (d->n > 0 && names_same(&d->vips[d->n - 1], interfaces, n)) {
+        if (d->n > 0 && same_interfaces(&d->vips[d->n - 1], interfaces, n)) {
                 /* Fast path: most VIPs have the same interfaces as the previous VIP. */
                 fresh.interfaces = d->vips[d->n - 1].interfaces;
                 fresh.n_interfaces = d->vips[d->n - 1].n_interfaces;
-        } else if (n > 0 && unite(s, &fresh, interfaces, n) < 0) {
+        } else if (n > 0 && merge_interfaces(s, &fresh, interfaces, n) < 0) {
                 return -ENOMEM;
         }
         if (d->n == s->cap) {
@@ -168,46 +168,46 @@ int desired_add(struct desired *d, const struct ip *ip, const char *const *inter
                         return -ENOMEM;
                 slot = slot_of(s, ip);
         }
-        s->mixed |= d->n > 0 && ip_cmp(&d->vips[d->n - 1].ip, ip) > 0;
+        s->unsorted |= d->n > 0 && ip_cmp(&d->vips[d->n - 1].ip, ip) > 0;
         d->vips[d->n++] = fresh;
         *slot = (uint32_t)d->n;
         return 0;
 }
 
-void desired_line(struct desired *d, const struct ip *ip, struct line *l)
+void desired_set_candidates(struct desired *d, const struct ip *ip, struct candidate_list *l)
 {
-        uint32_t at = *slot_of(set_of(d), ip);
+        uint32_t at = *slot_of(impl_of(d), ip);
 
         if (at == 0) {
-                line_unref(l);
+                candidate_list_unref(l);
                 return;
         }
-        line_unref(d->vips[at - 1].line);
-        d->vips[at - 1].line = l;
+        candidate_list_unref(d->vips[at - 1].candidates);
+        d->vips[at - 1].candidates = l;
 }
 
 int desired_put(struct desired *d, const struct desired_vip *v)
 {
-        uint32_t slot = *slot_of(set_of(d), &v->ip);
+        uint32_t slot = *slot_of(impl_of(d), &v->ip);
         size_t at = slot ? slot - 1 : d->n;
 
         if (slot == 0 && desired_add(d, &v->ip, v->interfaces, v->n_interfaces) < 0)
                 return -ENOMEM;
-        if (!names_same(&d->vips[at], v->interfaces, v->n_interfaces)) {
-                struct desired_vip fresh = { .ip = v->ip, .line = d->vips[at].line };
+        if (!same_interfaces(&d->vips[at], v->interfaces, v->n_interfaces)) {
+                struct desired_vip fresh = { .ip = v->ip, .candidates = d->vips[at].candidates };
 
-                if (v->n_interfaces > 0 && unite(set_of(d), &fresh, v->interfaces, v->n_interfaces) < 0)
+                if (v->n_interfaces > 0 && merge_interfaces(impl_of(d), &fresh, v->interfaces, v->n_interfaces) < 0)
                         return -ENOMEM;
                 d->vips[at] = fresh;
         }
-        d->vips[at].ask = v->ask;
-        desired_line(d, &v->ip, line_ref(v->line));
+        d->vips[at].probe_first = v->probe_first;
+        desired_set_candidates(d, &v->ip, candidate_list_ref(v->candidates));
         return (int)at;
 }
 
 void desired_drop(struct desired *d, size_t at)
 {
-        struct set *s = set_of(d);
+        struct desired_impl *s = impl_of(d);
         size_t i = (size_t)(slot_of(s, &d->vips[at].ip) - s->slots);
 
         s->slots[i] = 0;
@@ -216,7 +216,7 @@ void desired_drop(struct desired *d, size_t at)
                 s->slots[i] = 0;
                 *slot_of(s, &d->vips[moved - 1].ip) = moved;
         }
-        line_unref(d->vips[at].line);
+        candidate_list_unref(d->vips[at].candidates);
         if (at == --d->n)
                 return;
         *slot_of(s, &d->vips[d->n].ip) = (uint32_t)at + 1;
@@ -232,10 +232,10 @@ static int by_ip(const void *a, const void *b)
 
 void desired_seal(struct desired *d)
 {
-        if (!set_of(d)->mixed)
+        if (!impl_of(d)->unsorted)
                 return;
         qsort(d->vips, d->n, sizeof(*d->vips), by_ip);
-        index_all(set_of(d));
+        index_all(impl_of(d));
 }
 
 const struct desired_vip *desired_find(const struct desired *d, const struct ip *ip)
@@ -264,16 +264,16 @@ static uint64_t digest_names(uint64_t h, const char *const *names, size_t n)
 
 uint64_t desired_digest(const struct desired *d)
 {
-        uint64_t h = fnv_byte(FNV_BASIS, d->is_out);
+        uint64_t h = fnv_byte(FNV_BASIS, d->node_ineligible);
 
         for (size_t i = 0; i < d->n; i++) {
                 const struct desired_vip *v = &d->vips[i];
-                uint64_t line = v->line ? v->line->digest : 0;
+                uint64_t list_digest = v->candidates ? v->candidates->digest : 0;
 
                 h = fnv_bytes(h, v->ip.b, sizeof(v->ip.b));
-                h = fnv_byte(fnv_byte(h, (uint8_t)v->ip.family), v->ask);
+                h = fnv_byte(fnv_byte(h, (uint8_t)v->ip.family), v->probe_first);
                 h = digest_names(h, v->interfaces, v->n_interfaces);
-                h = fnv_bytes(h, &line, sizeof(line));
+                h = fnv_bytes(h, &list_digest, sizeof(list_digest));
         }
         return h;
 }

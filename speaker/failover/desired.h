@@ -13,14 +13,14 @@ struct desired_vip {
         struct ip ip;
         /* If false, the VIP is announced at once. If true, a VIP that is not announced yet is announced only
          * if no other host on the LAN answers a probe for it. May be changed until the set is sealed. */
-        bool ask;
-        bool gone; /* In a partial set: remove this VIP. */
+        bool probe_first;
+        bool removed; /* In a partial set: remove this VIP. */
         uint32_t n_interfaces; /* 0 means all interfaces. */
         /* Names of the interfaces that this node may use, sorted and without duplicates. */
         const char *const *interfaces;
         /* The nodes in election order. The first node that is able to announce the VIP does so. NULL means
          * that this node always announces the VIP. */
-        struct line *line;
+        struct candidate_list *candidates;
 };
 
 struct desired {
@@ -28,7 +28,7 @@ struct desired {
         struct desired_vip *vips;
         size_t n;
         bool is_partial;
-        bool is_out; /* This node may not announce any VIP. Also valid in a partial set. */
+        bool node_ineligible; /* This node may not announce any VIP. Also valid in a partial set. */
         struct desired *next; /* The next set in a queue; owned. See desired_queue(). */
 };
 
@@ -41,7 +41,7 @@ DEFINE_CLEANUP(struct desired, desired_free);
  * Returns 0 or -ENOMEM. */
 int desired_add(struct desired *d, const struct ip *ip, const char *const *interfaces, size_t n) MUST_CHECK;
 /* Sets the candidate list of a VIP that was already added. Takes over the reference to @l. */
-void desired_line(struct desired *d, const struct ip *ip, struct line *l);
+void desired_set_candidates(struct desired *d, const struct ip *ip, struct candidate_list *l);
 void desired_seal(struct desired *d); /* Sorts the set. Call once, after the last VIP has been added. */
 /* Looks up @ip in a sealed set. Returns NULL if the set does not contain @ip. */
 const struct desired_vip *desired_find(const struct desired *d, const struct ip *ip);

@@ -9,17 +9,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const states[DUTY_N_STATES] = { "silent", "probing", "asking", "holding", "owning",
+static const char *const states[FAILOVER_N_STATES] = { "silent", "probing", "asking", "holding", "owning",
         "yielding", "rechecking" };
-static const char *const causes[DUTY_N_CAUSES] = { "first", "handed", "left", "died", "freed", "resumed",
+static const char *const causes[FAILOVER_N_CAUSES] = { "first", "handed", "left", "died", "freed", "resumed",
         "elected", "withdrawn", "rival", "stranger" };
 
-const char *duty_state_name(enum duty_state s)
+const char *failover_state_name(enum failover_state s)
 {
         return states[s];
 }
 
-const char *duty_cause_name(enum duty_cause c)
+const char *failover_cause_name(enum failover_cause c)
 {
         return causes[c];
 }
@@ -28,78 +28,78 @@ const char *duty_cause_name(enum duty_cause c)
 
 /* What a node has it may keep, and what nobody has goes to whom it belongs: it withholds itself from what others have. One of
  * MetalLB's has ceased to answer by then. */
-static bool withholds(const struct duty *d, const struct post *p, const struct node *n)
+static bool is_in_failback_delay(const struct failover *d, const struct failover_vip *p, const struct failover_peer *n)
 {
-        if (!p->holder || node_is_theirs(d, p->holder) || (p->holder == n && !p->voided))
+        if (!p->owner || failover_peer_is_legacy(d, p->owner) || (p->owner == n && !p->owner_reset))
                 return false;
-        return n == d->me ? d->withhold : n->meta && n->meta->withhold;
+        return n == d->self ? d->in_failback_delay : n->meta && n->meta->in_failback_delay;
 }
 
-static bool leaves(const struct duty *d, const struct node *n)
+static bool is_leaving(const struct failover *d, const struct failover_peer *n)
 {
-        return n == d->me ? d->leaving : n->meta && n->meta->leaving;
+        return n == d->self ? d->leaving : n->meta && n->meta->leaving;
 }
 
 /* It will not begin to answer for anything. */
-static bool stands_back(const struct duty *d, const struct node *n)
+static bool declines_new_vips(const struct failover *d, const struct failover_peer *n)
 {
-        return leaves(d, n) || (n != d->me && n->meta && n->meta->out);
+        return is_leaving(d, n) || (n != d->self && n->meta && n->meta->ineligible);
 }
 
-enum links { TRUSTED, SHAKY, OFF_SUBNET, SHAKY_OFF_SUBNET, DOWN, N_LINKS }; /* the best first */
+enum failover_link_rank { RANK_TRUSTED, RANK_DAMPENED, RANK_OFF_SUBNET, RANK_DAMPENED_OFF_SUBNET, RANK_DOWN, N_LINK_RANKS }; /* the best first */
 
 /* After a switch has restarted, the links of all nodes are shaky. They still go before one that has not come back. */
-static enum links links_of(const struct duty *d, size_t vip, size_t place)
+static enum failover_link_rank link_rank_of(const struct failover *d, size_t vip, size_t rank)
 {
         const struct desired_vip *v = &d->set->vips[vip];
-        const struct line_place *at = &v->line->places[place];
-        const struct meta *m = d->posts[vip].line[place]->meta;
-        enum meta_able able = m ? meta_able(m, &v->ip, at->interfaces, at->n_interfaces) : META_ABLE, heard;
+        const struct candidate_list_entry *at = &v->candidates->entries[rank];
+        const struct node_meta *m = d->vips[vip].candidates[rank]->meta;
+        enum node_meta_reach reach = m ? node_meta_reachability(m, &v->ip, at->interfaces, at->n_interfaces) : NODE_META_REACHABLE, reach_with_dampened;
 
-        if (able == META_ABLE || (able == META_OFF_SUBNET && !d->conf.require_subnet))
-                return TRUSTED;
-        heard = meta_heard(m, &v->ip, at->interfaces, at->n_interfaces);
-        if (heard == META_UNABLE)
-                return DOWN;
-        if (heard == META_ABLE || !d->conf.require_subnet)
-                return SHAKY;
-        return able == META_OFF_SUBNET ? OFF_SUBNET : SHAKY_OFF_SUBNET;
+        if (reach == NODE_META_REACHABLE || (reach == NODE_META_OFF_SUBNET && !d->conf.require_subnet))
+                return RANK_TRUSTED;
+        reach_with_dampened = node_meta_reachability_with_dampened(m, &v->ip, at->interfaces, at->n_interfaces);
+        if (reach_with_dampened == NODE_META_UNREACHABLE)
+                return RANK_DOWN;
+        if (reach_with_dampened == NODE_META_REACHABLE || !d->conf.require_subnet)
+                return RANK_DAMPENED;
+        return reach == NODE_META_OFF_SUBNET ? RANK_OFF_SUBNET : RANK_DAMPENED_OFF_SUBNET;
 }
 
 /* What speaks against this node of ours; the line's order decides among equals. */
-static unsigned penalty(const struct duty *d, size_t vip, size_t place)
+static unsigned penalty(const struct failover *d, size_t vip, size_t rank)
 {
-        const struct node *n = d->posts[vip].line[place];
+        const struct failover_peer *n = d->vips[vip].candidates[rank];
 
-        return 2 * (links_of(d, vip, place) + (stands_back(d, n) ? N_LINKS : 0)) +
-                withholds(d, &d->posts[vip], n);
+        return 2 * (link_rank_of(d, vip, rank) + (declines_new_vips(d, n) ? N_LINK_RANKS : 0)) +
+                is_in_failback_delay(d, &d->vips[vip], n);
 }
 
 /* Between two of MetalLB's, and between one of theirs and one of ours, the order alone decides, since theirs know of nothing
  * else. So one of theirs has an address as soon as none of ours is before it, however good its link is, and never where one is:
  * then it is silent, and ours settle it among themselves. */
-struct node *duty_first(const struct duty *d, size_t vip, const struct node *without)
+struct failover_peer *failover_best_candidate(const struct failover *d, size_t vip, const struct failover_peer *without)
 {
         const struct desired_vip *v = &d->set->vips[vip];
-        const struct post *p = &d->posts[vip];
-        struct node *best = NULL;
+        const struct failover_vip *p = &d->vips[vip];
+        struct failover_peer *best = NULL;
         unsigned least = UINT32_MAX;
-        bool ours = false; /* one was there that stays */
+        bool saw_native = false; /* one was there that stays */
 
-        if (!v->line)
-                return without == d->me ? NULL : d->me;
-        for (size_t i = 0; i < v->line->n; i++) {
-                struct node *n = p->line[i];
+        if (!v->candidates)
+                return without == d->self ? NULL : d->self;
+        for (size_t i = 0; i < v->candidates->n; i++) {
+                struct failover_peer *n = p->candidates[i];
                 unsigned against;
 
-                if (n == without || !node_present(d, n))
+                if (n == without || !failover_peer_is_up(d, n))
                         continue;
-                if (node_is_theirs(d, n)) {
-                        if (!ours)
+                if (failover_peer_is_legacy(d, n)) {
+                        if (!saw_native)
                                 return n;
                         continue;
                 }
-                ours |= !stands_back(d, n);
+                saw_native |= !declines_new_vips(d, n);
                 against = penalty(d, vip, i);
                 if (against < least) {
                         least = against;
@@ -109,462 +109,462 @@ struct node *duty_first(const struct duty *d, size_t vip, const struct node *wit
         return best;
 }
 
-struct node *duty_followed(const struct duty *d, size_t vip)
+struct failover_peer *failover_legacy_owner(const struct failover *d, size_t vip)
 {
-        struct node *h = d->posts[vip].holder, *n = h && h != d->me ? h : duty_first(d, vip, d->me);
+        struct failover_peer *h = d->vips[vip].owner, *n = h && h != d->self ? h : failover_best_candidate(d, vip, d->self);
 
-        return n && node_is_theirs(d, n) && node_present(d, n) ? n : NULL;
+        return n && failover_peer_is_legacy(d, n) && failover_peer_is_up(d, n) ? n : NULL;
 }
 
-size_t duty_place(const struct duty *d, size_t vip, const struct node *n)
+size_t failover_rank(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
-        for (size_t i = 0; i < line_count(d->set->vips[vip].line); i++)
-                if (d->posts[vip].line[i] == n)
+        for (size_t i = 0; i < candidate_list_count(d->set->vips[vip].candidates); i++)
+                if (d->vips[vip].candidates[i] == n)
                         return i;
         return SIZE_MAX;
 }
 
-bool duty_before_us(const struct duty *d, size_t vip, const struct node *n)
+bool failover_outranks_self(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
         for (size_t i = 0; i < AHEAD_MAX; i++)
-                if (d->posts[vip].ahead[i] == n)
+                if (d->vips[vip].ahead[i] == n)
                         return true;
-        return duty_place(d, vip, n) < duty_place(d, vip, d->me);
+        return failover_rank(d, vip, n) < failover_rank(d, vip, d->self);
 }
 
 /* ---- one address ---- */
 
-void duty_say(struct duty *d, size_t vip, enum duty_event_type type, enum duty_cause why,
-        const struct node *n, const uint8_t *mac)
+void failover_emit_event(struct failover *d, size_t vip, enum failover_event_type type, enum failover_cause why,
+        const struct failover_peer *n, const uint8_t *mac)
 {
-        struct duty_event ev = {
+        struct failover_event ev = {
                 .type = type,
                 .cause = why,
                 .ip = d->set->vips[vip].ip,
                 .node = n ? n->name : NULL,
-                .state = d->posts[vip].state,
-                .handed_ms = d->handed_ms,
+                .state = d->vips[vip].state,
+                .handover_ms = d->handover_ms,
         };
 
         if (mac)
                 memcpy(ev.mac, mac, sizeof(ev.mac));
-        if (type == DUTY_TAKEN && why == DUTY_DIED && n) {
-                ev.asked_ms = (uint32_t)(d->posts[vip].since_ms - n->started_ms);
+        if (type == FAILOVER_EVENT_ACQUIRED && why == FAILOVER_CAUSE_OWNER_DIED && n) {
+                ev.probed_ms = (uint32_t)(d->vips[vip].since_ms - n->started_ms);
                 ev.detected_ms =
-                        n->missing_ms ? (uint32_t)(d->posts[vip].since_ms - n->missing_ms) : ev.asked_ms;
+                        n->missing_ms ? (uint32_t)(d->vips[vip].since_ms - n->missing_ms) : ev.probed_ms;
         }
         d->conf.event(d->conf.ctx, &ev);
 }
 
-static void enlist(struct duty *d, size_t vip, uint64_t due_ms)
+static void enlist(struct failover *d, size_t vip, uint64_t due_ms)
 {
         d->due_ms = MIN(d->due_ms, due_ms);
-        if (d->posts[vip].waits)
+        if (d->vips[vip].waits)
                 return;
-        d->posts[vip].waits = true;
+        d->vips[vip].waits = true;
         d->waiting[d->n_waiting++] = vip;
 }
 
-void post_wait(struct duty *d, size_t vip, uint64_t until_ms)
+void failover_vip_wait(struct failover *d, size_t vip, uint64_t until_ms)
 {
-        d->posts[vip].next_ms = until_ms;
+        d->vips[vip].next_ms = until_ms;
         if (until_ms != NEVER) /* else tick_all() drops it */
                 enlist(d, vip, until_ms);
 }
 
-void post_mark(struct duty *d, size_t vip, uint64_t now_ms)
+void failover_vip_mark(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        d->posts[vip].changed = true;
+        d->vips[vip].changed = true;
         enlist(d, vip, now_ms);
 }
 
-void post_set(struct duty *d, size_t vip, enum duty_state s, uint64_t now_ms)
+void failover_vip_set_state(struct failover *d, size_t vip, enum failover_state s, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
-        bool was = duty_answers(p->state);
+        struct failover_vip *p = &d->vips[vip];
+        bool was = failover_state_answers(p->state);
 
-        d->held_changed |= (p->state == DUTY_HOLD) != (s == DUTY_HOLD);
+        d->blocked_changed |= (p->state == FAILOVER_BLOCKED) != (s == FAILOVER_BLOCKED);
         p->state = s;
         p->since_ms = now_ms;
-        post_wait(d, vip, s == DUTY_SILENT || s == DUTY_OWN || s == DUTY_ASK ? NEVER : now_ms);
-        p->asked = 0;
-        if (was != duty_answers(s))
-                d->conf.own(d->conf.ctx, vip, !was);
+        failover_vip_wait(d, vip, s == FAILOVER_BACKUP || s == FAILOVER_ACTIVE || s == FAILOVER_CHECKING_OWNER ? NEVER : now_ms);
+        p->probes_sent = 0;
+        if (was != failover_state_answers(s))
+                d->conf.set_answering(d->conf.ctx, vip, !was);
 }
 
-void post_holder(struct post *p, struct node *n)
+void failover_vip_set_owner(struct failover_vip *p, struct failover_peer *n)
 {
-        if (p->holder != n)
-                p->voided = p->heard = false;
-        p->holder = n;
+        if (p->owner != n)
+                p->owner_reset = p->owner_answers = false;
+        p->owner = n;
 }
 
-void post_own(struct duty *d, size_t vip, enum duty_cause why, uint64_t now_ms)
+void failover_vip_acquire(struct failover *d, size_t vip, enum failover_cause why, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
-        struct node *from = p->holder == d->me ? NULL : p->holder;
+        struct failover_vip *p = &d->vips[vip];
+        struct failover_peer *from = p->owner == d->self ? NULL : p->owner;
 
-        post_set(d, vip, DUTY_OWN, now_ms);
-        p->fought_ms = 0;
-        duty_say(d, vip, DUTY_TAKEN, why, from, NULL);
-        post_holder(p, d->me);
+        failover_vip_set_state(d, vip, FAILOVER_ACTIVE, now_ms);
+        p->peer_defended_ms = 0;
+        failover_emit_event(d, vip, FAILOVER_EVENT_ACQUIRED, why, from, NULL);
+        failover_vip_set_owner(p, d->self);
 }
 
-void post_lose(struct duty *d, size_t vip, enum duty_cause why, struct node *to, uint64_t now_ms)
+void failover_vip_lose(struct failover *d, size_t vip, enum failover_cause why, struct failover_peer *to, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
-        bool answered = duty_answers(p->state) || p->state == DUTY_RECHECK;
-        bool held = p->state == DUTY_HOLD && p->told;
-        struct node *first;
+        struct failover_vip *p = &d->vips[vip];
+        bool answered = failover_state_answers(p->state) || p->state == FAILOVER_RECHECKING;
+        bool was_blocked = p->state == FAILOVER_BLOCKED && p->reported;
+        struct failover_peer *first;
 
-        post_set(d, vip, DUTY_SILENT, now_ms);
-        post_holder(p, to);
-        first = duty_first(d, vip, NULL);
-        d->dirty |= to && to != first && first != d->me; /* a third node takes it from that one */
-        if (answered || held)
-                duty_say(d, vip, answered ? DUTY_LOST : DUTY_PASSED, why, to, NULL);
+        failover_vip_set_state(d, vip, FAILOVER_BACKUP, now_ms);
+        failover_vip_set_owner(p, to);
+        first = failover_best_candidate(d, vip, NULL);
+        d->dirty |= to && to != first && first != d->self; /* a third node takes it from that one */
+        if (answered || was_blocked)
+                failover_emit_event(d, vip, answered ? FAILOVER_EVENT_LOST : FAILOVER_EVENT_REASSIGNED, why, to, NULL);
 }
 
 /* None of its links that may carry the address has a carrier: whatever it says, nobody hears it. */
-static bool cut_off(const struct duty *d, size_t vip, const struct node *n)
+static bool has_no_usable_link(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
-        size_t place = duty_place(d, vip, n);
+        size_t rank = failover_rank(d, vip, n);
 
-        return place != SIZE_MAX && links_of(d, vip, place) == DOWN;
+        return rank != SIZE_MAX && link_rank_of(d, vip, rank) == RANK_DOWN;
 }
 
 /* First in line is somebody else, or nobody. */
-static void give_up(struct duty *d, size_t vip, struct node *to, uint64_t now_ms)
+static void give_up(struct failover *d, size_t vip, struct failover_peer *to, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
+        struct failover_vip *p = &d->vips[vip];
         /* It may have taken it before we knew that it was to: then nothing but an answer will be heard of it. */
-        bool heard = p->fought_ms != 0 && now_ms - p->fought_ms < d->conf.hand_over_ms;
+        bool recently_defended = p->peer_defended_ms != 0 && now_ms - p->peer_defended_ms < d->conf.handover_ms;
 
-        if (p->state == DUTY_YIELD)
+        if (p->state == FAILOVER_YIELDING)
                 return;
-        if (p->state == DUTY_OWN && to && !cut_off(d, vip, d->me)) {
-                post_set(d, vip, DUTY_YIELD, now_ms);
-                p->told = p->speaks = false;
-                post_wait(d, vip, now_ms + (heard ? 0 : YIELD_FIRST_MS));
-        } else if (p->state != DUTY_SILENT) {
-                post_lose(d, vip, to ? DUTY_ELECTED : DUTY_WITHDRAWN, to, now_ms);
-        } else if (to && !(p->heard && !p->holder->gone && !node_present(d, p->holder))) {
-                post_holder(p, to);
+        if (p->state == FAILOVER_ACTIVE && to && !has_no_usable_link(d, vip, d->self)) {
+                failover_vip_set_state(d, vip, FAILOVER_YIELDING, now_ms);
+                p->reported = p->may_reply_to_successor = false;
+                failover_vip_wait(d, vip, now_ms + (recently_defended ? 0 : YIELD_FIRST_MS));
+        } else if (p->state != FAILOVER_BACKUP) {
+                failover_vip_lose(d, vip, to ? FAILOVER_CAUSE_PEER_ELECTED : FAILOVER_CAUSE_WITHDRAWN, to, now_ms);
+        } else if (to && !(p->owner_answers && !p->owner->down && !failover_peer_is_up(d, p->owner))) {
+                failover_vip_set_owner(p, to);
         }
 }
 
 /* It is ours by the line, and we are silent. A good-bye alone is not enough: it may have been recorded and sent again. One of ours
- * goes on answering after it, but not to its successor (duty_replies()), so that the question costs nothing; one of MetalLB's
+ * goes on answering after it, but not to its successor (failover_should_reply()), so that the question costs nothing; one of MetalLB's
  * answers to everybody until its process has ended. */
-static void begin(struct duty *d, size_t vip, uint64_t now_ms)
+static void begin_takeover(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
-        struct node *h = p->holder;
+        struct failover_vip *p = &d->vips[vip];
+        struct failover_peer *h = p->owner;
 
-        if (!h || h == d->me) {
-                if (d->conf.probes > 0 || d->set->vips[vip].ask || duty_followed(d, vip))
-                        post_set(d, vip, DUTY_PROBE, now_ms);
+        if (!h || h == d->self) {
+                if (d->conf.probes > 0 || d->set->vips[vip].probe_first || failover_legacy_owner(d, vip))
+                        failover_vip_set_state(d, vip, FAILOVER_PROBING, now_ms);
                 else
-                        post_own(d, vip, DUTY_FIRST, now_ms);
-        } else if (h->gone) {
-                post_own(d, vip, h->status == DUTY_LEFT ? DUTY_LEFT_RING : DUTY_DIED, now_ms);
-        } else if (node_present(d, h)) {
-                if (node_is_theirs(d, h))
-                        post_set(d, vip, DUTY_PROBE, now_ms);
+                        failover_vip_acquire(d, vip, FAILOVER_CAUSE_FIRST_USE, now_ms);
+        } else if (h->down) {
+                failover_vip_acquire(d, vip, h->status == FAILOVER_PEER_LEFT ? FAILOVER_CAUSE_OWNER_LEFT : FAILOVER_CAUSE_OWNER_DIED, now_ms);
+        } else if (failover_peer_is_up(d, h)) {
+                if (failover_peer_is_legacy(d, h))
+                        failover_vip_set_state(d, vip, FAILOVER_PROBING, now_ms);
                 else
-                        post_own(d, vip, DUTY_HANDED, now_ms);
+                        failover_vip_acquire(d, vip, FAILOVER_CAUSE_HANDOVER, now_ms);
         } else {
-                post_set(d, vip, DUTY_ASK, now_ms);
+                failover_vip_set_state(d, vip, FAILOVER_CHECKING_OWNER, now_ms);
         }
 }
 
 /* It lives, and has said that it cannot go on with what it answers for: it waits for us, or is silent already. */
-static bool gives_away(const struct duty *d, size_t vip, const struct node *n)
+static bool gives_away(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
-        if (d->set->vips[vip].ask) /* an old set: who comes next is not known */
+        if (d->set->vips[vip].probe_first) /* an old set: who comes next is not known */
                 return false;
-        return d->posts[vip].voided || leaves(d, n) || cut_off(d, vip, n);
+        return d->vips[vip].owner_reset || is_leaving(d, n) || has_no_usable_link(d, vip, n);
 }
 
-static void take(struct duty *d, size_t vip, uint64_t now_ms)
+static void take(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
+        struct failover_vip *p = &d->vips[vip];
 
-        if ((p->state == DUTY_PROBE || p->state == DUTY_HOLD) && d->conf.probes == 0 &&
-                !d->set->vips[vip].ask && !duty_followed(d, vip))
-                post_own(d, vip, DUTY_FIRST, now_ms); /* whoever decides has decided */
+        if ((p->state == FAILOVER_PROBING || p->state == FAILOVER_BLOCKED) && d->conf.probes == 0 &&
+                !d->set->vips[vip].probe_first && !failover_legacy_owner(d, vip))
+                failover_vip_acquire(d, vip, FAILOVER_CAUSE_FIRST_USE, now_ms); /* whoever decides has decided */
         switch (p->state) {
-        case DUTY_SILENT: begin(d, vip, now_ms); break;
-        case DUTY_YIELD: /* it never stopped */
-                post_set(d, vip, DUTY_OWN, now_ms);
+        case FAILOVER_BACKUP: begin_takeover(d, vip, now_ms); break;
+        case FAILOVER_YIELDING: /* it never stopped */
+                failover_vip_set_state(d, vip, FAILOVER_ACTIVE, now_ms);
                 d->conf.announce(d->conf.ctx, vip);
                 break;
-        case DUTY_ASK: /* unless its owner is back or was given up since */
-                if (p->holder->gone || node_present(d, p->holder))
-                        begin(d, vip, now_ms);
+        case FAILOVER_CHECKING_OWNER: /* unless its owner is back or was given up since */
+                if (p->owner->down || failover_peer_is_up(d, p->owner))
+                        begin_takeover(d, vip, now_ms);
                 break;
-        case DUTY_HOLD:
-                if (!p->stranger && p->holder && p->holder != d->me &&
-                        (!node_present(d, p->holder) || gives_away(d, vip, p->holder))) {
-                        post_set(d, vip, DUTY_SILENT, now_ms);
-                        begin(d, vip, now_ms);
+        case FAILOVER_BLOCKED:
+                if (!p->foreign && p->owner && p->owner != d->self &&
+                        (!failover_peer_is_up(d, p->owner) || gives_away(d, vip, p->owner))) {
+                        failover_vip_set_state(d, vip, FAILOVER_BACKUP, now_ms);
+                        begin_takeover(d, vip, now_ms);
                 }
                 break;
-        case DUTY_PROBE:
-        case DUTY_OWN:
-        case DUTY_RECHECK:
-        case DUTY_N_STATES: break;
+        case FAILOVER_PROBING:
+        case FAILOVER_ACTIVE:
+        case FAILOVER_RECHECKING:
+        case FAILOVER_N_STATES: break;
         }
 }
 
-void post_consider(struct duty *d, size_t vip, uint64_t now_ms)
+void failover_vip_evaluate(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        struct node *first = duty_first(d, vip, NULL);
+        struct failover_peer *first = failover_best_candidate(d, vip, NULL);
 
-        d->posts[vip].changed = false;
-        d->watch_changed = true;
-        if (first != d->me) {
+        d->vips[vip].changed = false;
+        d->fast_ping_changed = true;
+        if (first != d->self) {
                 give_up(d, vip, first, now_ms);
-                if (first && !first->watched)
-                        first->watched = d->conf.gossip && duty_first(d, vip, first) == d->me;
+                if (first && !first->fast_pinged)
+                        first->fast_pinged = d->conf.use_memberlist && failover_best_candidate(d, vip, first) == d->self;
                 return;
         }
         take(d, vip, now_ms);
-        post_watch_rival(d, vip);
+        failover_vip_fast_ping_blocker(d, vip);
         /* Whom we took it from is pinged on, so that its return is noticed at once. */
-        for (size_t i = 0; i < line_count(d->set->vips[vip].line) && d->conf.gossip; i++) {
-                struct node *n = d->posts[vip].line[i];
+        for (size_t i = 0; i < candidate_list_count(d->set->vips[vip].candidates) && d->conf.use_memberlist; i++) {
+                struct failover_peer *n = d->vips[vip].candidates[i];
 
-                if (n == d->me)
+                if (n == d->self)
                         break;
-                n->watched |= n->gone || n->status == DUTY_DEAD;
+                n->fast_pinged |= n->down || n->status == FAILOVER_PEER_DEAD;
         }
-        for (size_t i = 0; i < AHEAD_MAX && d->conf.gossip; i++)
-                if (d->posts[vip].ahead[i])
-                        d->posts[vip].ahead[i]->watched |= d->posts[vip].ahead[i]->status == DUTY_DEAD;
+        for (size_t i = 0; i < AHEAD_MAX && d->conf.use_memberlist; i++)
+                if (d->vips[vip].ahead[i])
+                        d->vips[vip].ahead[i]->fast_pinged |= d->vips[vip].ahead[i]->status == FAILOVER_PEER_DEAD;
 }
 
-static void consider_all(struct duty *d, uint64_t now_ms)
+static void consider_all(struct failover *d, uint64_t now_ms)
 {
         d->dirty = false;
-        d->watch_changed = true;
-        for (struct node *n = d->nodes; n; n = n->hh.next)
-                n->watched = n->gone && n->status == DUTY_ALIVE; /* only its answer tells that it is there */
+        d->fast_ping_changed = true;
+        for (struct failover_peer *n = d->peers; n; n = n->hh.next)
+                n->fast_pinged = n->down && n->status == FAILOVER_PEER_ALIVE; /* only its answer tells that it is there */
         for (size_t i = 0; i < d->set->n; i++)
-                post_consider(d, i, now_ms);
+                failover_vip_evaluate(d, i, now_ms);
 }
 
 /* ---- input ---- */
 
 static const struct desired empty_set;
 
-int duty_new(struct duty **ret, const struct duty_conf *conf, uint64_t now_ms)
+int failover_new(struct failover **ret, const struct failover_conf *conf, uint64_t now_ms)
 {
-        CLEANUP(duty_freep) struct duty *d = calloc(1, sizeof(*d));
+        CLEANUP(failover_freep) struct failover *d = calloc(1, sizeof(*d));
 
         if (!d)
                 return -ENOMEM;
         d->conf = *conf;
         d->set = &empty_set;
         d->due_ms = NEVER;
-        d->handed_ms = UINT32_MAX;
+        d->handover_ms = UINT32_MAX;
         d->tokens_ms = now_ms;
-        d->tokens = DUTY_ASKS_AT_ONCE;
-        d->me = node_get(d, conf->node);
-        if (!d->me)
+        d->tokens = FAILOVER_PROBE_BURST;
+        d->self = failover_peer_get(d, conf->node);
+        if (!d->self)
                 return -ENOMEM;
-        d->conf.node = d->me->name;
+        d->conf.node = d->self->name;
         *ret = TAKE(d);
         return 0;
 }
 
-struct duty *duty_free(struct duty *d)
+struct failover *failover_free(struct failover *d)
 {
-        struct node *n, *next;
+        struct failover_peer *n, *next;
 
         if (!d)
                 return NULL;
-        HASH_ITER (hh, d->nodes, n, next)
-                node_free(d, n);
-        free(d->posts);
+        HASH_ITER (hh, d->peers, n, next)
+                failover_peer_free(d, n);
+        free(d->vips);
         free(d->waiting);
         free(d);
         return NULL;
 }
 
 /* It begins to withhold itself: it has restarted, or stood still, and knows nothing of what it had. */
-static void void_holder(struct duty *d, const struct node *n)
+static void mark_owner_reset(struct failover *d, const struct failover_peer *n)
 {
         for (size_t i = 0; i < d->set->n; i++)
-                d->posts[i].voided |= d->posts[i].holder == n;
+                d->vips[i].owner_reset |= d->vips[i].owner == n;
 }
 
-int duty_member(struct duty *d, const char *name, enum duty_status status, struct meta *meta, uint64_t now_ms)
+int failover_update_peer(struct failover *d, const char *name, enum failover_peer_status status, struct node_meta *meta, uint64_t now_ms)
 {
-        struct node *n = node_get(d, name);
+        struct failover_peer *n = failover_peer_get(d, name);
 
         if (!n) {
                 free(meta);
                 return -ENOMEM;
         }
         if (meta) {
-                bool was = n->meta && n->meta->withhold;
+                bool was = n->meta && n->meta->in_failback_delay;
 
-                node_set_meta(d, n, meta);
-                if (meta->withhold && !was)
-                        void_holder(d, n);
+                failover_peer_set_meta(d, n, meta);
+                if (meta->in_failback_delay && !was)
+                        mark_owner_reset(d, n);
         }
-        if (n == d->me)
+        if (n == d->self)
                 return 0;
-        if (status == DUTY_ALIVE && n->status != DUTY_ALIVE) {
-                n->gone = false;
+        if (status == FAILOVER_PEER_ALIVE && n->status != FAILOVER_PEER_ALIVE) {
+                n->down = false;
                 n->missed = 0;
                 n->missing_ms = 0;
-                inquest_end(d, n);
-                n->came_ms = now_ms;
-                if (n->status != DUTY_UNKNOWN)
-                        announce_to(d, n);
+                failover_liveness_end(d, n);
+                n->joined_ms = now_ms;
+                if (n->status != FAILOVER_PEER_UNKNOWN)
+                        failover_announce_to(d, n);
         }
         if (n->status != status)
                 n->died_ms = now_ms; /* if it did */
         n->status = status;
-        node_count_bare(d, n);
+        failover_peer_update_macs_unknown(d, n);
         d->dirty = true;
         d->due_ms = now_ms;
         return 0;
 }
 
-void duty_missed(struct duty *d, const char *name, unsigned in_a_row, uint64_t now_ms)
+void failover_on_ping_missed(struct failover *d, const char *name, unsigned in_a_row, uint64_t now_ms)
 {
-        struct node *n = node_find(d, name);
+        struct failover_peer *n = failover_peer_find(d, name);
 
-        if (!n || n == d->me)
+        if (!n || n == d->self)
                 return;
         if (n->missed == 0) {
                 n->missing_ms = now_ms;
-                post_rival_missed(d, n, now_ms);
+                failover_on_blocker_ping_missed(d, n, now_ms);
         }
         n->missed = MAX(in_a_row, 1u);
         n->missed_ms = now_ms;
         d->due_ms = now_ms;
 }
 
-void duty_back(struct duty *d, const char *name, uint64_t now_ms)
+void failover_on_ping_answered(struct failover *d, const char *name, uint64_t now_ms)
 {
-        struct node *n = node_find(d, name);
+        struct failover_peer *n = failover_peer_find(d, name);
 
         if (!n)
                 return;
         n->missed = 0;
         n->missing_ms = 0;
-        if (n->status == DUTY_ALIVE)
-                inquest_end(d, n);
-        if (n->gone) {
-                n->gone = false;
+        if (n->status == FAILOVER_PEER_ALIVE)
+                failover_liveness_end(d, n);
+        if (n->down) {
+                n->down = false;
                 d->dirty = true;
-                announce_to(d, n);
+                failover_announce_to(d, n);
         }
         d->due_ms = now_ms;
 }
 
-void duty_self(struct duty *d, struct meta *meta, uint64_t now_ms)
+void failover_set_local_meta(struct failover *d, struct node_meta *meta, uint64_t now_ms)
 {
-        node_set_meta(d, d->me, meta);
+        failover_peer_set_meta(d, d->self, meta);
         d->dirty = true;
         d->due_ms = now_ms;
 }
 
-void duty_withhold(struct duty *d, uint64_t now_ms)
+void failover_start_failback_delay(struct failover *d, uint64_t now_ms)
 {
-        if (d->conf.failback_ms == 0 || !d->conf.gossip)
+        if (d->conf.failback_ms == 0 || !d->conf.use_memberlist)
                 return;
-        if (!d->withhold) {
-                bool starts = d->set == &empty_set, again = d->back_ms != 0 && now_ms - d->back_ms < REST_MS;
+        if (!d->in_failback_delay) {
+                bool starts = d->set == &empty_set, again = d->last_flap_ms != 0 && now_ms - d->last_flap_ms < FAILBACK_RESET_MS;
 
-                d->withhold_ms = again ? MIN(d->withhold_ms * 2, MAX(d->conf.failback_ms, WITHHOLD_MAX_MS))
-                        : starts       ? MAX(d->conf.return_ms, d->conf.failback_ms)
+                d->failback_delay_ms = again ? MIN(d->failback_delay_ms * 2, MAX(d->conf.failback_ms, FAILBACK_MAX_MS))
+                        : starts       ? MAX(d->conf.initial_failback_ms, d->conf.failback_ms)
                                        : d->conf.failback_ms;
-                if (!starts || d->conf.return_ms > d->conf.failback_ms) /* a start alone is no relapse */
-                        d->back_ms = now_ms;
-                void_holder(d, d->me);
+                if (!starts || d->conf.initial_failback_ms > d->conf.failback_ms) /* a start alone is no relapse */
+                        d->last_flap_ms = now_ms;
+                mark_owner_reset(d, d->self);
         }
-        d->withhold = true;
-        d->withhold_until_ms = now_ms + d->withhold_ms;
+        d->in_failback_delay = true;
+        d->failback_until_ms = now_ms + d->failback_delay_ms;
         d->dirty = true;
         d->due_ms = now_ms;
 }
 
-void duty_leave(struct duty *d, uint64_t now_ms)
+void failover_leave(struct failover *d, uint64_t now_ms)
 {
         d->leaving = true;
         d->dirty = true;
         d->due_ms = now_ms;
 }
 
-void duty_stalled(struct duty *d, uint64_t now_ms)
+void failover_on_stall(struct failover *d, uint64_t now_ms)
 {
-        bool others = !d->conf.gossip; /* nobody tells who else may have been given what is ours */
+        bool others = !d->conf.use_memberlist; /* nobody tells who else may have been given what is ours */
 
-        for (struct node *n = d->nodes; n; n = n->hh.next) {
-                others |= n != d->me &&
-                        (((n->in_line || n->holds) && node_present(d, n)) || node_may_live(n, now_ms));
+        for (struct failover_peer *n = d->peers; n; n = n->hh.next) {
+                others |= n != d->self &&
+                        (((n->n_candidacies || n->owns_vips) && failover_peer_is_up(d, n)) || failover_peer_may_be_alive(n, now_ms));
                 n->missed = 0; /* who did not answer was we */
                 n->missing_ms = 0;
-                inquest_end(d, n); /* answers were not waited for: from the beginning */
+                failover_liveness_end(d, n); /* answers were not waited for: from the beginning */
         }
         for (size_t i = 0; i < d->set->n && others; i++)
-                if (duty_answers(d->posts[i].state))
-                        post_set(d, i, DUTY_RECHECK, now_ms);
+                if (failover_state_answers(d->vips[i].state))
+                        failover_vip_set_state(d, i, FAILOVER_RECHECKING, now_ms);
         d->due_ms = now_ms;
 }
 
 /* ---- time ---- */
 
 /* That a ping was answered may not be told, when whom to ping has changed meanwhile; that one was missed is told each time. */
-static void look_for_return(struct duty *d, struct node *n, uint64_t now_ms)
+static void check_peer_recovered(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
-        if ((!n->gone && n->missed == 0) || n->status != DUTY_ALIVE)
+        if ((!n->down && n->missed == 0) || n->status != FAILOVER_PEER_ALIVE)
                 return;
         if (now_ms - n->missed_ms < NO_MISS_MS)
                 d->due_ms = MIN(d->due_ms, n->missed_ms + NO_MISS_MS);
         else
-                duty_back(d, n->name, now_ms);
+                failover_on_ping_answered(d, n->name, now_ms);
 }
 
 /* A LAN that was in two may heal while gossip does not, and then neither owner announces anything. Only the node itself is
  * asked, as in a hold, wherever it stands: it may not know of us. */
-static void look_on_lan(struct duty *d, struct node *n, uint64_t now_ms)
+static void probe_dead_peer(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
-        uint64_t dead_ms = n->status == DUTY_DEAD ? now_ms - n->died_ms : 0;
+        uint64_t dead_ms = n->status == FAILOVER_PEER_DEAD ? now_ms - n->died_ms : 0;
 
-        if ((!n->in_line && !n->holds && !node_may_live(n, now_ms)) || n->n_macs == 0 ||
-                n->phase != NO_INQUEST || n->status == DUTY_LEFT || node_present(d, n))
+        if ((!n->n_candidacies && !n->owns_vips && !failover_peer_may_be_alive(n, now_ms)) || n->n_macs == 0 ||
+                n->phase != FAILOVER_LIVENESS_IDLE || n->status == FAILOVER_PEER_LEFT || failover_peer_is_up(d, n))
                 return;
-        for (size_t i = 0; now_ms >= n->look_ms && i < d->set->n; i++) {
-                size_t vip = n->looked++ % d->set->n;
+        for (size_t i = 0; now_ms >= n->next_dead_probe_ms && i < d->set->n; i++) {
+                size_t vip = n->dead_probe_cursor++ % d->set->n;
 
-                if (d->posts[vip].state == DUTY_OWN) {
-                        for (size_t m = 0; m < MIN(n->n_macs, (size_t)REPS); m++)
-                                (void)ask(d, vip, n->macs[m].mac, now_ms);
+                if (d->vips[vip].state == FAILOVER_ACTIVE) {
+                        for (size_t m = 0; m < MIN(n->n_macs, (size_t)SAMPLE_VIPS); m++)
+                                (void)failover_send_probe(d, vip, n->macs[m].mac, now_ms);
                         break;
                 }
         }
-        if (now_ms >= n->look_ms)
-                n->look_ms = now_ms + MIN(MAX(dead_ms / 16, (uint64_t)LOOK_MS), (uint64_t)LOOK_MAX_MS);
-        d->due_ms = MIN(d->due_ms, n->look_ms);
+        if (now_ms >= n->next_dead_probe_ms)
+                n->next_dead_probe_ms = now_ms + MIN(MAX(dead_ms / 16, (uint64_t)DEAD_PEER_PROBE_MS), (uint64_t)DEAD_PEER_PROBE_MAX_MS);
+        d->due_ms = MIN(d->due_ms, n->next_dead_probe_ms);
 }
 
 /* In the order in which they came; those that begin to wait meanwhile come next time. */
-static void tick_waiting(struct duty *d, uint64_t now_ms)
+static void tick_waiting(struct failover *d, uint64_t now_ms)
 {
         size_t kept = 0, end = d->n_waiting;
 
         for (size_t i = 0; i < end; i++) {
                 size_t vip = d->waiting[i];
-                struct post *p = &d->posts[vip];
+                struct failover_vip *p = &d->vips[vip];
 
                 if (p->next_ms <= now_ms)
-                        post_tick(d, vip, now_ms);
+                        failover_vip_tick(d, vip, now_ms);
                 p->waits = p->next_ms != NEVER;
                 if (!p->waits)
                         continue;
@@ -576,27 +576,27 @@ static void tick_waiting(struct duty *d, uint64_t now_ms)
         d->n_waiting = kept;
 }
 
-static void tick_all(struct duty *d, uint64_t now_ms)
+static void tick_all(struct failover *d, uint64_t now_ms)
 {
-        d->due_ms = d->withhold ? d->withhold_until_ms : NEVER;
-        for (struct node *n = d->nodes; n; n = n->hh.next)
-                look_for_return(d, n, now_ms);
-        for (struct node *n = d->nodes; n; n = n->hh.next)
-                inquest(d, n, now_ms);
+        d->due_ms = d->in_failback_delay ? d->failback_until_ms : NEVER;
+        for (struct failover_peer *n = d->peers; n; n = n->hh.next)
+                check_peer_recovered(d, n, now_ms);
+        for (struct failover_peer *n = d->peers; n; n = n->hh.next)
+                failover_liveness_tick(d, n, now_ms);
         if (d->dirty) /* somebody was given up: its addresses are free now */
                 consider_all(d, now_ms);
-        for (struct node *n = d->nodes; n && d->conf.gossip; n = n->hh.next)
-                look_on_lan(d, n, now_ms); /* at those from whom something was just taken, too */
+        for (struct failover_peer *n = d->peers; n && d->conf.use_memberlist; n = n->hh.next)
+                probe_dead_peer(d, n, now_ms); /* at those from whom something was just taken, too */
         tick_waiting(d, now_ms);
-        for (const struct node *n = d->nodes; n; n = n->hh.next)
-                if (n->phase != NO_INQUEST)
+        for (const struct failover_peer *n = d->peers; n; n = n->hh.next)
+                if (n->phase != FAILOVER_LIVENESS_IDLE)
                         d->due_ms = MIN(d->due_ms, n->next_ms);
 }
 
-void duty_tick(struct duty *d, uint64_t now_ms)
+void failover_tick(struct failover *d, uint64_t now_ms)
 {
-        if (d->withhold && now_ms >= d->withhold_until_ms) {
-                d->withhold = false;
+        if (d->in_failback_delay && now_ms >= d->failback_until_ms) {
+                d->in_failback_delay = false;
                 d->dirty = true;
         }
         if (now_ms < d->due_ms && !d->dirty)
@@ -604,8 +604,8 @@ void duty_tick(struct duty *d, uint64_t now_ms)
         if (d->dirty)
                 consider_all(d, now_ms);
         for (size_t i = 0; i < d->n_waiting; i++)
-                if (d->posts[d->waiting[i]].changed)
-                        post_consider(d, d->waiting[i], now_ms);
+                if (d->vips[d->waiting[i]].changed)
+                        failover_vip_evaluate(d, d->waiting[i], now_ms);
         tick_all(d, now_ms);
         if (d->dirty)
                 d->due_ms = now_ms;
@@ -613,19 +613,19 @@ void duty_tick(struct duty *d, uint64_t now_ms)
                 d->due_ms = MAX(d->due_ms, now_ms + 1);
 }
 
-uint64_t duty_deadline(const struct duty *d)
+uint64_t failover_deadline(const struct failover *d)
 {
         return d->due_ms;
 }
 
 /* ---- questions ---- */
 
-bool duty_flags(struct duty *d, struct duty_flags *ret)
+bool failover_get_flags(struct failover *d, struct failover_flags *ret)
 {
-        const struct duty_flags was = d->told;
+        const struct failover_flags was = d->reported_flags;
 
-        *ret = d->told = (struct duty_flags){ .withhold = d->withhold,
+        *ret = d->reported_flags = (struct failover_flags){ .in_failback_delay = d->in_failback_delay,
                 .leaving = d->leaving || d->set == &empty_set, /* for the others it is the same */
-                .out = d->set->is_out };
-        return ret->withhold != was.withhold || ret->leaving != was.leaving || ret->out != was.out;
+                .ineligible = d->set->node_ineligible };
+        return ret->in_failback_delay != was.in_failback_delay || ret->leaving != was.leaving || ret->ineligible != was.ineligible;
 }

@@ -42,220 +42,220 @@
 #include "speaker/failover/node_meta.h"
 
 /* Number of unanswered probes after which an owner counts as absent from the LAN. */
-#define DUTY_ASKS 5
+#define FAILOVER_LIVENESS_PROBES 5
 /* Interval between the probes that check whether an owner is still on the LAN. */
-#define DUTY_ASK_GAP_MS 25
-#define DUTY_WAIT_MS    40 /* Time to wait for a reply after the last probe. */
+#define FAILOVER_LIVENESS_GAP_MS 25
+#define FAILOVER_REPLY_WAIT_MS    40 /* Time to wait for a reply after the last probe. */
 /* Number of missed pings that a takeover requires in addition to unanswered probes. */
-#define DUTY_MISSES 3
+#define FAILOVER_MISSED_PINGS 3
 /* A blocked takeover proceeds if the owner has not answered probes for this long. */
-#define DUTY_HOLD_MS 1000
-#define DUTY_PROBES  3 /* Number of conflict probes before the first use of a VIP. */
+#define FAILOVER_BLOCK_TIMEOUT_MS 1000
+#define FAILOVER_CONFLICT_PROBES  3 /* Number of conflict probes before the first use of a VIP. */
 /* Interval between conflict probes for --conflict-probe=quick. */
-#define DUTY_PROBE_GAP_MS 80
+#define FAILOVER_PROBE_GAP_MS 80
 /* Probe interval for --conflict-probe=full. RFC 5227 section 1.1 specifies 1 to 2 s between probes, then a
  * wait of 2 s. */
-#define DUTY_FULL_GAP_MS 1700
+#define FAILOVER_RFC5227_GAP_MS 1700
 
-struct duty;
+struct failover;
 
-enum duty_state {
-        DUTY_SILENT, /* Another node is elected. This node does not answer. */
+enum failover_state {
+        FAILOVER_BACKUP, /* Another node is elected. This node does not answer. */
         /* This node is elected, and probes before first use in case another host has the address. */
-        DUTY_PROBE,
-        DUTY_ASK, /* This node is elected, and takes over once the previous owner is confirmed to be down. */
-        DUTY_HOLD, /* This node is elected, but another host answers for the VIP. */
-        DUTY_OWN, /* This node owns the VIP: it answers requests and sends announcements. */
-        DUTY_YIELD, /* Another node is elected. This node keeps answering until it hears the new owner. */
-        DUTY_RECHECK, /* This node owned the VIP before a stall, and probes before it resumes. */
-        DUTY_N_STATES
+        FAILOVER_PROBING,
+        FAILOVER_CHECKING_OWNER, /* This node is elected, and takes over once the previous owner is confirmed to be down. */
+        FAILOVER_BLOCKED, /* This node is elected, but another host answers for the VIP. */
+        FAILOVER_ACTIVE, /* This node owns the VIP: it answers requests and sends announcements. */
+        FAILOVER_YIELDING, /* Another node is elected. This node keeps answering until it hears the new owner. */
+        FAILOVER_RECHECKING, /* This node owned the VIP before a stall, and probes before it resumes. */
+        FAILOVER_N_STATES
 };
-const char *duty_state_name(enum duty_state s); /* Returns a static one-word name. */
-static inline bool duty_answers(enum duty_state s)
+const char *failover_state_name(enum failover_state s); /* Returns a static one-word name. */
+static inline bool failover_state_answers(enum failover_state s)
 {
-        return s == DUTY_OWN || s == DUTY_YIELD;
+        return s == FAILOVER_ACTIVE || s == FAILOVER_YIELDING;
 }
 
 /* A peer's status in memberlist. A suspect member counts as alive. */
-enum duty_status { DUTY_UNKNOWN, DUTY_ALIVE, DUTY_DEAD, DUTY_LEFT };
+enum failover_peer_status { FAILOVER_PEER_UNKNOWN, FAILOVER_PEER_ALIVE, FAILOVER_PEER_DEAD, FAILOVER_PEER_LEFT };
 
-enum duty_cause {
-        DUTY_FIRST, /* Acquired: the VIP had no owner. */
-        DUTY_HANDED, /* Acquired: the owner is alive and handed the VIP over. */
-        DUTY_LEFT_RING, /* Acquired: the owner left the cluster gracefully. */
-        DUTY_DIED, /* Acquired: the owner is down and probes went unanswered. */
-        DUTY_FREED, /* Acquired: the host that blocked the VIP stopped answering. */
-        DUTY_RESUMED, /* Acquired: no other host took the VIP while this node was stalled. */
-        DUTY_ELECTED, /* Lost: another node is now elected. */
-        DUTY_WITHDRAWN, /* Lost: the VIP is no longer to be announced, either at all or from this node. */
-        DUTY_RIVAL, /* Lost or not acquired: a peer with a different view of the cluster announces the VIP. */
-        DUTY_STRANGER, /* Lost or not acquired: a MAC address that belongs to no peer answers for the VIP. */
-        DUTY_N_CAUSES
+enum failover_cause {
+        FAILOVER_CAUSE_FIRST_USE, /* Acquired: the VIP had no owner. */
+        FAILOVER_CAUSE_HANDOVER, /* Acquired: the owner is alive and handed the VIP over. */
+        FAILOVER_CAUSE_OWNER_LEFT, /* Acquired: the owner left the cluster gracefully. */
+        FAILOVER_CAUSE_OWNER_DIED, /* Acquired: the owner is down and probes went unanswered. */
+        FAILOVER_CAUSE_UNBLOCKED, /* Acquired: the host that blocked the VIP stopped answering. */
+        FAILOVER_CAUSE_RESUMED, /* Acquired: no other host took the VIP while this node was stalled. */
+        FAILOVER_CAUSE_PEER_ELECTED, /* Lost: another node is now elected. */
+        FAILOVER_CAUSE_WITHDRAWN, /* Lost: the VIP is no longer to be announced, either at all or from this node. */
+        FAILOVER_CAUSE_PEER_CONFLICT, /* Lost or not acquired: a peer with a different view of the cluster announces the VIP. */
+        FAILOVER_CAUSE_FOREIGN_HOST, /* Lost or not acquired: a MAC address that belongs to no peer answers for the VIP. */
+        FAILOVER_N_CAUSES
 };
-const char *duty_cause_name(enum duty_cause c);
+const char *failover_cause_name(enum failover_cause c);
 
-enum duty_event_type {
+enum failover_event_type {
         /* This node now answers for the VIP. Sets `cause`, and `node` to the previous owner (NULL if
          * none). */
-        DUTY_TAKEN,
+        FAILOVER_EVENT_ACQUIRED,
         /* This node no longer answers for the VIP. Sets `cause`, and `node` to the new owner (NULL if
          * unknown). */
-        DUTY_LOST,
+        FAILOVER_EVENT_LOST,
         /* This node would take the VIP over from `node`, but `mac` still answers. The cause is PEER_CONFLICT,
          * or OWNER_DIED if an owner that seems dead still answers on the LAN. */
-        DUTY_HELD,
+        FAILOVER_EVENT_BLOCKED,
         /* This node still answers, because the new owner `node` has not been heard on the LAN yet. The cause
          * is PEER_ELECTED. */
-        DUTY_KEPT,
+        FAILOVER_EVENT_HANDOVER_DELAYED,
         /* The foreign host `mac` uses the VIP. The cause is FOREIGN_HOST, and `state` shows the outcome. */
-        DUTY_CONFLICT,
+        FAILOVER_EVENT_CONFLICT,
         /* The VIP is no longer blocked, because it now belongs to `node` (NULL if to no node). */
-        DUTY_PASSED,
+        FAILOVER_EVENT_REASSIGNED,
 };
 
-struct duty_event {
-        enum duty_event_type type;
-        enum duty_cause cause;
+struct failover_event {
+        enum failover_event_type type;
+        enum failover_cause cause;
         struct ip ip;
         const char *node;
         uint8_t mac[6];
         /* The interface on which `mac` was heard; "" if unknown. Filled in by this module's caller. */
         char link[16];
-        enum duty_state state;
+        enum failover_state state;
         /* For an acquisition with cause OWNER_DIED: the time since the first missed ping (detected_ms) and
          * since the first probe (probed_ms). */
-        uint32_t detected_ms, asked_ms;
+        uint32_t detected_ms, probed_ms;
         /* For FAILOVER_EVENT_LOST: the time from starting the handover to hearing the new owner; UINT32_MAX
          * if the new owner was not heard. */
-        uint32_t handed_ms;
+        uint32_t handover_ms;
 };
 
-enum duty_policy { DUTY_DEFEND, DUTY_GIVE_IN, DUTY_WARN }; /* The values of --conflict-policy. */
+enum failover_policy { FAILOVER_POLICY_DEFEND, FAILOVER_POLICY_YIELD, FAILOVER_POLICY_WARN }; /* The values of --conflict-policy. */
 
-struct duty_conf { /* Copied by failover_new(). */
+struct failover_conf { /* Copied by failover_new(). */
         const char *node;
-        bool gossip; /* If false, there is no liveness information and every node counts as alive. */
+        bool use_memberlist; /* If false, there is no liveness information and every node counts as alive. */
         bool require_subnet; /* Prefer nodes that have an interface on the VIP's subnet. */
-        enum duty_policy policy;
+        enum failover_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */
         /* With failback_ms == 0, a recovered node takes its VIPs back at once. */
-        uint32_t probe_gap_ms, hand_over_ms, failback_ms;
+        uint32_t probe_gap_ms, handover_ms, failback_ms;
         /* The first failback delay, which is longer after repeated restarts; 0 means failback_ms. */
-        uint32_t return_ms;
+        uint32_t initial_failback_ms;
         /* Starts or stops answering for a VIP. In all callbacks, @vip is an index into the current desired
          * set. */
-        void (*own)(void *ctx, size_t vip, bool answers);
+        void (*set_answering)(void *ctx, size_t vip, bool answers);
         void (*announce)(void *ctx, size_t vip); /* Announces a VIP that this node owns again, immediately. */
         /* Sends a probe to @mac, or to all hosts on the VIP's LANs if @mac is NULL. Returns the number of
          * frames sent; 0 means that probing is not possible right now. */
-        unsigned (*ask)(void *ctx, size_t vip, const uint8_t *mac);
-        void (*event)(void *ctx, const struct duty_event *ev);
+        unsigned (*probe)(void *ctx, size_t vip, const uint8_t *mac);
+        void (*event)(void *ctx, const struct failover_event *ev);
         void *ctx;
 };
 
 /* Returns 0 or -ENOMEM. */
-int duty_new(struct duty **ret, const struct duty_conf *conf, uint64_t now_ms) MUST_CHECK;
-struct duty *duty_free(struct duty *d);
-DEFINE_CLEANUP(struct duty, duty_free);
+int failover_new(struct failover **ret, const struct failover_conf *conf, uint64_t now_ms) MUST_CHECK;
+struct failover *failover_free(struct failover *d);
+DEFINE_CLEANUP(struct failover, failover_free);
 
 /* ---- inputs ---- */
 
 /* Replaces the desired set. @set is borrowed until the next set is passed. VIPs that are in both sets keep
  * their state. VIPs that are missing from @set are lost immediately, and the callbacks receive their old
  * indexes. All other decisions wait for failover_tick(). Returns 0, or -ENOMEM with nothing changed. */
-int duty_desired(struct duty *d, const struct desired *set, uint64_t now_ms) MUST_CHECK;
+int failover_set_desired(struct failover *d, const struct desired *set, uint64_t now_ms) MUST_CHECK;
 /* These four functions keep this module in step while the caller merges a partial set into the current set.
  * First call failover_begin_partial(), which returns 0 or -ENOMEM. Then, for each VIP of the partial set,
  * call failover_put_vip() after desired_put(), or failover_drop_vip() before desired_drop(). Finally call
  * failover_finish_partial(). */
-int duty_reserve(struct duty *d, const struct desired *partial) MUST_CHECK;
-void duty_put(struct duty *d, size_t vip, bool is_new, uint64_t now_ms);
-void duty_drop(struct duty *d, size_t vip, uint64_t now_ms);
-void duty_changed(struct duty *d);
+int failover_begin_partial(struct failover *d, const struct desired *partial) MUST_CHECK;
+void failover_put_vip(struct failover *d, size_t vip, bool is_new, uint64_t now_ms);
+void failover_drop_vip(struct failover *d, size_t vip, uint64_t now_ms);
+void failover_finish_partial(struct failover *d);
 /* Records a node's memberlist status. Takes ownership of @meta, which must be releasable with free(); NULL
  * keeps the previous metadata. Returns 0 or -ENOMEM. */
-int duty_member(struct duty *d, const char *node, enum duty_status status, struct meta *meta,
+int failover_update_peer(struct failover *d, const char *node, enum failover_peer_status status, struct node_meta *meta,
         uint64_t now_ms) MUST_CHECK;
 /* Records the MAC addresses of a peer that does not advertise its own links; does nothing for other peers.
  * The addresses are remembered after the peer dies. Returns 0, or -ENOMEM with nothing changed. */
-int duty_macs(struct duty *d, const char *node, const uint8_t (*macs)[6], size_t n) MUST_CHECK;
+int failover_set_peer_macs(struct failover *d, const char *node, const uint8_t (*macs)[6], size_t n) MUST_CHECK;
 /* Reports that @node did not answer a ping. */
-void duty_missed(struct duty *d, const char *node, unsigned in_a_row, uint64_t now_ms);
+void failover_on_ping_missed(struct failover *d, const char *node, unsigned in_a_row, uint64_t now_ms);
 /* Reports that @node answered a ping after missing at least one. */
-void duty_back(struct duty *d, const char *node, uint64_t now_ms);
+void failover_on_ping_answered(struct failover *d, const char *node, uint64_t now_ms);
 /* Sets this node's own metadata, which lists its links. Takes ownership of @meta. */
-void duty_self(struct duty *d, struct meta *meta, uint64_t now_ms);
+void failover_set_local_meta(struct failover *d, struct node_meta *meta, uint64_t now_ms);
 /* Starts the failback delay, because this node has just started or recovered. Other nodes keep their VIPs for
  * failback_ms. The delay doubles, up to five minutes, each time this node stalls and loses its VIPs again
  * within ten minutes. The caller accounts for restarts (control/restart_count.h). */
-void duty_withhold(struct duty *d, uint64_t now_ms);
+void failover_start_failback_delay(struct failover *d, uint64_t now_ms);
 /* Starts handing over all VIPs, because the speaker is shutting down. */
-void duty_leave(struct duty *d, uint64_t now_ms);
+void failover_leave(struct failover *d, uint64_t now_ms);
 /* Reports that this thread was stalled for so long that other nodes may have taken over. */
-void duty_stalled(struct duty *d, uint64_t now_ms);
+void failover_on_stall(struct failover *d, uint64_t now_ms);
 
 /* Reports that @mac claims the VIP, in a reply or in an unsolicited announcement. @mac must not belong to a
  * local interface. */
-void duty_claimed(struct duty *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
+void failover_on_announcement(struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
 /* Reports that @mac sent a request for the VIP, which may be a peer's probe. @is_probe is true if the request
  * has no sender IP address. @local_mac is the MAC address of the receiving interface: if this node and an
  * unknown host probe at the same time before first use, the lower MAC address wins. */
-void duty_asked(struct duty *d, size_t vip, const uint8_t mac[static 6], bool probe,
-        const uint8_t own[static 6], uint64_t now_ms);
+void failover_on_request(struct failover *d, size_t vip, const uint8_t mac[static 6], bool is_probe,
+        const uint8_t local_mac[static 6], uint64_t now_ms);
 
 /* Does all work that is due. All decisions are made in this function. */
-void duty_tick(struct duty *d, uint64_t now_ms);
+void failover_tick(struct failover *d, uint64_t now_ms);
 /* Returns when failover_tick() must be called next, or UINT64_MAX. */
-uint64_t duty_deadline(const struct duty *d);
+uint64_t failover_deadline(const struct failover *d);
 
 /* ---- queries ---- */
 
 /* True if this node should reply to a request for the VIP from @mac. During a handover the successor gets no
  * reply, because the successor waits for this node to stop replying. */
-bool duty_replies(const struct duty *d, size_t vip, const uint8_t mac[static 6]);
-enum duty_state duty_state(const struct duty *d, size_t vip);
+bool failover_should_reply(const struct failover *d, size_t vip, const uint8_t mac[static 6]);
+enum failover_state failover_get_state(const struct failover *d, size_t vip);
 /* True if this node is active for the VIP and @mac, which claims the VIP, belongs to a foreign host. Not all
  * MAC addresses of legacy speakers are known. While a legacy speaker is alive, or if memberlist is disabled,
  * @mac therefore counts as foreign only if it still claims the VIP after all speakers have had time to learn
  * the new owner. */
-bool duty_is_strangers(const struct duty *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
+bool failover_is_foreign_host(const struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
 /* Stores in @names up to @max peers to ping at a high rate: owners that this node would succeed, and peers
  * that are considered dead. Returns true if the list has changed since the last call. */
-bool duty_watch(struct duty *d, const char **names, size_t max, size_t *ret_n);
+bool failover_get_fast_ping_peers(struct failover *d, const char **names, size_t max, size_t *ret_n);
 /* Stores in @names up to @max nodes that would take over the VIPs this node answers for, and returns their
  * number. These nodes should be informed first when this node gives up a VIP. */
-size_t duty_heirs(struct duty *d, const char **names, size_t max);
+size_t failover_get_successors(struct failover *d, const char **names, size_t max);
 /* Returns an alive peer that keeps answering for a VIP which this node should own. The two nodes disagree
  * about the membership and should exchange their memberlist state. Returns NULL if there is no such peer, or
  * if the peer was returned recently. The name is valid until the next input call. */
-const char *duty_disputed(struct duty *d);
-struct duty_flags {
-        bool withhold, leaving, out;
+const char *failover_take_conflicting_peer(struct failover *d);
+struct failover_flags {
+        bool in_failback_delay, leaving, ineligible;
 };
 /* Returns in @ret the flags to advertise in this node's metadata. Returns true if the flags have changed
  * since the last call. `leaving` is also set before the first desired set arrives, because the node cannot
  * announce VIPs that it does not know. */
-bool duty_flags(struct duty *d, struct duty_flags *ret);
-bool duty_idle(const struct duty *d); /* True if this node answers for no VIP. */
+bool failover_get_flags(struct failover *d, struct failover_flags *ret);
+bool failover_is_idle(const struct failover *d); /* True if this node answers for no VIP. */
 /* True if this node should run the self-test for the VIP: a healthy peer announces the VIP and this node is
  * the next candidate. Sets *ret_owner to the owner's name, which is valid until the next input call. */
-bool duty_is_witness(const struct duty *d, size_t vip, const char **ret_owner);
+bool failover_should_selftest(const struct failover *d, size_t vip, const char **ret_owner);
 /* True if @mac belongs to the VIP's owner, or may belong to the owner. The MAC addresses of legacy speakers
  * are not reliably known. */
-bool duty_is_owners(const struct duty *d, size_t vip, const uint8_t mac[static 6]);
+bool failover_is_owner_mac(const struct failover *d, size_t vip, const uint8_t mac[static 6]);
 /* Returns the monotonic time at which the failback delay ends, or 0 if no delay is running. */
-uint64_t duty_withheld_until(const struct duty *d);
+uint64_t failover_failback_deadline(const struct failover *d);
 
-struct duty_held { /* A VIP that this node would own, but for which another host answers. */
+struct failover_blocked_vip { /* A VIP that this node would own, but for which another host answers. */
         struct ip ip;
         /* The owner; NULL for a foreign host or an unknown owner. Valid until the next input call. */
         const char *node;
         uint8_t mac[6];
-        bool stranger;
+        bool foreign;
         uint64_t since_ms;
 };
 /* Stores up to @max blocked VIPs in @v, and returns the total number of blocked VIPs. Takes time proportional
  * to the size of the desired set. */
-size_t duty_held(const struct duty *d, struct duty_held *v, size_t max);
+size_t failover_get_blocked(const struct failover *d, struct failover_blocked_vip *v, size_t max);
 /* True if the result of failover_get_blocked() may have changed since the last call to this function. */
-bool duty_held_changed(struct duty *d);
+bool failover_blocked_changed(struct failover *d);

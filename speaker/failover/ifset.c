@@ -48,7 +48,7 @@ static struct ifset *ifset_make(const char *const *names, size_t n, size_t *ret_
 
 int ifset_get(struct ifset **ret, struct ifset_table *t, const char **names, size_t n)
 {
-        struct ifset *fresh, *have;
+        struct ifset *fresh, *existing;
         size_t unique = 0, key_len;
 
         if (n == 0) {
@@ -62,11 +62,11 @@ int ifset_get(struct ifset **ret, struct ifset_table *t, const char **names, siz
         fresh = ifset_make(names, unique, &key_len);
         if (!fresh)
                 return -ENOMEM;
-        HASH_FIND(hh, t->sets, fresh->names[0], key_len, have);
-        if (have) {
+        HASH_FIND(hh, t->sets, fresh->names[0], key_len, existing);
+        if (existing) {
                 free(fresh);
-                have->refs++;
-                *ret = have;
+                existing->refs++;
+                *ret = existing;
                 return 0;
         }
         HASH_ADD_KEYPTR(hh, t->sets, fresh->names[0], key_len, fresh);

@@ -7,169 +7,169 @@
 
 #define NEVER UINT64_MAX
 
-enum phase { NO_INQUEST, ASKING, HELD };
+enum failover_liveness_phase { FAILOVER_LIVENESS_IDLE, FAILOVER_LIVENESS_PROBING, FAILOVER_LIVENESS_ANSWERED };
 
-#define DUTY_ASKS_PER_S   1000 /* over all addresses */
-#define DUTY_ASKS_AT_ONCE 300
+#define FAILOVER_PROBES_PER_S   1000 /* over all addresses */
+#define FAILOVER_PROBE_BURST 300
 #define YIELD_FIRST_MS    50 /* an announcement comes sooner; after it, it is asked for */
-#define LOOK_MS           1000 /* an address of whom was given up may be answered for again ... */
-#define LOOK_MAX_MS       30000 /* ... and less and less often is it asked whether it is */
+#define DEAD_PEER_PROBE_MS           1000 /* an address of whom was given up may be answered for again ... */
+#define DEAD_PEER_PROBE_MAX_MS       30000 /* ... and less and less often is it asked whether it is */
 #define NO_MISS_MS        2000 /* who misses no ping for so long is there */
-#define NEW_MS            3000 /* who has come has told its MACs by then, if it has any */
-#define WITHHOLD_MAX_MS   300000u
-#define REST_MS           600000 /* after so long without another one, that a node flapped is forgotten */
-#define KEEP_MS           3600000 /* the MACs of a dead node */
+#define NEW_PEER_MS            3000 /* who has come has told its MACs by then, if it has any */
+#define FAILBACK_MAX_MS   300000u
+#define FAILBACK_RESET_MS           600000 /* after so long without another one, that a node flapped is forgotten */
+#define KEEP_MACS_MS           3600000 /* the MACs of a dead node */
 #define AHEAD_MAX         6
-#define REPS              4 /* addresses that stand for all of an owner's */
+#define SAMPLE_VIPS              4 /* addresses that stand for all of an owner's */
 #define MOVE_MS           2000 /* in which others have heard, too, that an address has moved */
 #define DOUBT_MS          10000 /* then it is another story */
 
-struct mac_of { /* which node an interface belongs to */
+struct failover_peer_mac { /* which node an interface belongs to */
         UT_hash_handle hh;
-        struct node *node;
+        struct failover_peer *node;
         uint8_t mac[6];
 };
 
-struct node {
+struct failover_peer {
         UT_hash_handle hh;
-        struct mac_of *macs; /* of its meta */
+        struct failover_peer_mac *macs; /* of its meta */
         size_t n_macs;
-        enum duty_status status;
-        struct meta *meta; /* NULL: not told */
-        bool gone; /* we took over from it; until it answers again */
-        bool watched; /* some address is its, and ours after it */
-        bool holds; /* the holder of some address, when the set came */
-        bool heir; /* within duty_heirs() */
-        bool bare; /* lives, and where it is on the LAN is not known */
-        unsigned in_line; /* for so many addresses */
+        enum failover_peer_status status;
+        struct node_meta *meta; /* NULL: not told */
+        bool down; /* we took over from it; until it answers again */
+        bool fast_pinged; /* some address is its, and ours after it */
+        bool owns_vips; /* the holder of some address, when the set came */
+        bool is_successor; /* within failover_get_successors() */
+        bool macs_unknown; /* lives, and where it is on the LAN is not known */
+        unsigned n_candidacies; /* for so many addresses */
         unsigned missed;
-        uint64_t came_ms, died_ms; /* when the ring said so last */
+        uint64_t joined_ms, died_ms; /* when the ring said so last */
         uint64_t missing_ms; /* since when it misses pings */
         uint64_t missed_ms; /* when it last missed one */
-        uint64_t look_ms; /* when to ask next whether it is on the LAN all the same */
-        size_t looked;
-        uint64_t met_ms; /* when it, dead for the ring, was last told all that is ours */
-        uint64_t disputed_ms; /* when it was last given by duty_disputed() */
+        uint64_t next_dead_probe_ms; /* when to ask next whether it is on the LAN all the same */
+        size_t dead_probe_cursor;
+        uint64_t announced_to_ms; /* when it, dead for the ring, was last told all that is ours */
+        uint64_t disputed_ms; /* when it was last given by failover_take_conflicting_peer() */
         /* The inquest: is it really gone? */
-        enum phase phase;
+        enum failover_liveness_phase phase;
         uint64_t started_ms, next_ms, answered_ms;
-        unsigned asked;
-        bool held_said;
+        unsigned probes_sent;
+        bool block_reported;
         uint8_t mac[6]; /* that answered */
-        size_t reps[REPS];
-        size_t n_reps;
+        size_t sample_vips[SAMPLE_VIPS];
+        size_t n_sample_vips;
         char name[];
 };
 
-struct post { /* one address, at the same position as in the set */
-        enum duty_state state;
-        struct node *line[LINE_PLACES]; /* NULL behind its end */
+struct failover_vip { /* one address, at the same position as in the set */
+        enum failover_state state;
+        struct failover_peer *candidates[CANDIDATE_LIST_MAX]; /* NULL behind its end */
         /* Were before us in line until the control loop heard that they are dead: if they live, it is theirs. */
-        struct node *ahead[AHEAD_MAX];
+        struct failover_peer *ahead[AHEAD_MAX];
         uint8_t n_firsts; /* of ahead: they died as the first in line */
-        struct node *holder; /* who answers for it as far as we know; NULL: nobody so far */
-        uint64_t next_ms; /* NEVER: nothing is due; set by post_wait() */
+        struct failover_peer *owner; /* who answers for it as far as we know; NULL: nobody so far */
+        uint64_t next_ms; /* NEVER: nothing is due; set by failover_vip_wait() */
         uint64_t since_ms; /* of the state */
-        uint64_t fought_ms; /* when a rival's claim was last met with an announcement */
-        uint64_t defended_ms; /* ... and a stranger's */
+        uint64_t peer_defended_ms; /* when a rival's claim was last met with an announcement */
+        uint64_t foreign_defended_ms; /* ... and a stranger's */
         uint64_t warned_ms; /* when a stranger's was last reported */
         uint64_t
                 doubted_ms; /* since when somebody claims it who may be one of MetalLB's; before since_ms: not now */
-        unsigned asked;
-        uint64_t held_ms; /* HOLD: since when */
+        unsigned probes_sent;
+        uint64_t blocked_since_ms; /* HOLD: since when */
         uint8_t mac[6]; /* HOLD: who answers */
-        uint8_t foe[6]; /* the stranger against whom it was announced last */
-        bool heard; /* its holder answers on the LAN, though the ring takes it for dead */
-        bool voided; /* its holder has said that it wants nothing since it became the holder */
-        bool stranger; /* HOLD: it is one */
-        bool told; /* HOLD, YIELD: the event was given */
-        bool speaks; /* YIELD: one question of its successor may be answered: that may be yielding to us */
+        uint8_t foreign_mac[6]; /* the stranger against whom it was announced last */
+        bool owner_answers; /* its holder answers on the LAN, though the ring takes it for dead */
+        bool owner_reset; /* its holder has said that it wants nothing since it became the holder */
+        bool foreign; /* HOLD: it is one */
+        bool reported; /* HOLD, YIELD: the event was given */
+        bool may_reply_to_successor; /* YIELD: one question of its successor may be answered: that may be yielding to us */
         bool waits; /* stands in duty.waiting */
-        bool changed; /* by duty_put(), and not considered since; it waits */
+        bool changed; /* by failover_put_vip(), and not considered since; it waits */
 };
 
-static inline bool post_is_doubted(const struct post *p, uint64_t now_ms)
+static inline bool failover_vip_is_doubted(const struct failover_vip *p, uint64_t now_ms)
 {
         return p->doubted_ms >= p->since_ms && now_ms - p->doubted_ms < DOUBT_MS;
 }
 
-struct duty {
-        struct duty_conf conf;
-        struct node *nodes; /* by name */
-        struct mac_of *macs; /* of all other nodes; of two that claim the same and live, the first */
-        struct node *me;
+struct failover {
+        struct failover_conf conf;
+        struct failover_peer *peers; /* by name */
+        struct failover_peer_mac *macs; /* of all other nodes; of two that claim the same and live, the first */
+        struct failover_peer *self;
         const struct desired *set;
-        struct post *posts;
+        struct failover_vip *vips;
         size_t *waiting; /* positions of those for which something is, or was, due; room for each twice: see tick_waiting() */
         size_t n_waiting;
         bool dirty; /* lines or nodes changed: look at every address */
-        bool withhold, leaving;
-        struct duty_flags told;
-        uint64_t withhold_until_ms;
-        uint64_t back_ms; /* when it last had to withhold itself though it had not just started; 0: never */
-        uint32_t withhold_ms; /* how long, this time */
+        bool in_failback_delay, leaving;
+        struct failover_flags reported_flags;
+        uint64_t failback_until_ms;
+        uint64_t last_flap_ms; /* when it last had to withhold itself though it had not just started; 0: never */
+        uint32_t failback_delay_ms; /* how long, this time */
         uint64_t due_ms;
         unsigned tokens; /* questions that may be sent now */
         uint64_t tokens_ms;
-        bool watch_changed; /* perhaps, since the names were given last */
-        uint64_t watch_sum; /* of those */
-        size_t n_bare;
-        bool held_changed;
-        uint32_t handed_ms; /* of the event that comes next */
-        struct node *disputed; /* see duty_disputed() */
+        bool fast_ping_changed; /* perhaps, since the names were given last */
+        uint64_t fast_ping_hash; /* of those */
+        size_t n_macs_unknown;
+        bool blocked_changed;
+        uint32_t handover_ms; /* of the event that comes next */
+        struct failover_peer *disputed; /* see failover_take_conflicting_peer() */
 };
 
 /* duty_node.c */
-struct node *node_find(const struct duty *d, const char *name); /* NULL: never heard of */
-struct node *node_get(struct duty *d, const char *name); /* made if need be; NULL: no memory */
-void node_free(struct duty *d, struct node *n);
-void node_set_meta(struct duty *d, struct node *n, struct meta *meta); /* taken */
-void node_count_bare(struct duty *d, struct node *n); /* after every change of its status or its MACs */
-bool node_present(const struct duty *d, const struct node *n);
+struct failover_peer *failover_peer_find(const struct failover *d, const char *name); /* NULL: never heard of */
+struct failover_peer *failover_peer_get(struct failover *d, const char *name); /* made if need be; NULL: no memory */
+void failover_peer_free(struct failover *d, struct failover_peer *n);
+void failover_peer_set_meta(struct failover *d, struct failover_peer *n, struct node_meta *meta); /* taken */
+void failover_peer_update_macs_unknown(struct failover *d, struct failover_peer *n); /* after every change of its status or its MACs */
+bool failover_peer_is_up(const struct failover *d, const struct failover_peer *n);
 /* A speaker of MetalLB's. It answers for what it is the first living one in line for, whatever anybody's links and wishes are:
  * from when it hears of that until some time after it has ended, or until its process has. It asks nobody, and nothing is heard
  * of it when it ceases. */
-bool node_is_theirs(const struct duty *d, const struct node *n);
-bool node_is_known(const struct node *n, uint64_t now_ms); /* its MACs are, though it may be dead */
+bool failover_peer_is_legacy(const struct failover *d, const struct failover_peer *n);
+bool failover_peer_has_macs(const struct failover_peer *n, uint64_t now_ms); /* its MACs are, though it may be dead */
 /* The ring takes it for dead, and it may answer on the LAN. */
-bool node_may_live(const struct node *n, uint64_t now_ms);
-struct node *duty_by_mac(const struct duty *d, const uint8_t mac[static 6]);
+bool failover_peer_may_be_alive(const struct failover_peer *n, uint64_t now_ms);
+struct failover_peer *failover_peer_by_mac(const struct failover *d, const uint8_t mac[static 6]);
 /* A MAC that nobody has told: one that has just come may have it. */
-bool duty_may_be_members(const struct duty *d, uint64_t now_ms);
+bool failover_has_new_peer_without_macs(const struct failover *d, uint64_t now_ms);
 
 /* duty.c */
 /* The speaker of MetalLB's that has the address until it hears that it is ours, as far as is known. NULL: none has. */
-struct node *duty_followed(const struct duty *d, size_t vip);
-struct node *duty_first(
-        const struct duty *d, size_t vip, const struct node *without); /* in line; NULL: nobody */
-size_t duty_place(const struct duty *d, size_t vip, const struct node *n); /* SIZE_MAX: not in line */
-bool duty_before_us(const struct duty *d, size_t vip, const struct node *n); /* in line, or before it died */
-void post_wait(struct duty *d, size_t vip, uint64_t until_ms); /* for post_tick(); NEVER: no more */
-void post_mark(struct duty *d, size_t vip, uint64_t now_ms); /* for post_consider() */
-void post_set(struct duty *d, size_t vip, enum duty_state s, uint64_t now_ms);
-void post_own(struct duty *d, size_t vip, enum duty_cause why, uint64_t now_ms);
-void post_lose(struct duty *d, size_t vip, enum duty_cause why, struct node *to, uint64_t now_ms);
-void post_holder(struct post *p, struct node *n);
-void post_consider(struct duty *d, size_t vip, uint64_t now_ms);
-void duty_say(struct duty *d, size_t vip, enum duty_event_type type, enum duty_cause why,
-        const struct node *n, const uint8_t *mac);
+struct failover_peer *failover_legacy_owner(const struct failover *d, size_t vip);
+struct failover_peer *failover_best_candidate(
+        const struct failover *d, size_t vip, const struct failover_peer *without); /* in line; NULL: nobody */
+size_t failover_rank(const struct failover *d, size_t vip, const struct failover_peer *n); /* SIZE_MAX: not in line */
+bool failover_outranks_self(const struct failover *d, size_t vip, const struct failover_peer *n); /* in line, or before it died */
+void failover_vip_wait(struct failover *d, size_t vip, uint64_t until_ms); /* for failover_vip_tick(); NEVER: no more */
+void failover_vip_mark(struct failover *d, size_t vip, uint64_t now_ms); /* for failover_vip_evaluate() */
+void failover_vip_set_state(struct failover *d, size_t vip, enum failover_state s, uint64_t now_ms);
+void failover_vip_acquire(struct failover *d, size_t vip, enum failover_cause why, uint64_t now_ms);
+void failover_vip_lose(struct failover *d, size_t vip, enum failover_cause why, struct failover_peer *to, uint64_t now_ms);
+void failover_vip_set_owner(struct failover_vip *p, struct failover_peer *n);
+void failover_vip_evaluate(struct failover *d, size_t vip, uint64_t now_ms);
+void failover_emit_event(struct failover *d, size_t vip, enum failover_event_type type, enum failover_cause why,
+        const struct failover_peer *n, const uint8_t *mac);
 
 /* duty_ask.c */
-void announce_to(struct duty *d, const struct node *n);
-bool ask(struct duty *d, size_t vip, const uint8_t *mac, uint64_t now_ms); /* false: not now */
-void inquest(struct duty *d, struct node *n, uint64_t now_ms); /* begins, goes on or ends it */
-void inquest_rebase(struct duty *d, struct node *n); /* addresses have other positions now */
-void inquest_answered(
-        struct duty *d, struct node *n, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
-void inquest_end(struct duty *d, struct node *n);
-bool inquest_holds(const struct duty *d, size_t vip); /* its owner seems gone, but answers on the LAN */
-void post_tick(struct duty *d, size_t vip, uint64_t now_ms);
+void failover_announce_to(struct failover *d, const struct failover_peer *n);
+bool failover_send_probe(struct failover *d, size_t vip, const uint8_t *mac, uint64_t now_ms); /* false: not now */
+void failover_liveness_tick(struct failover *d, struct failover_peer *n, uint64_t now_ms); /* begins, goes on or ends it */
+void failover_liveness_rebase(struct failover *d, struct failover_peer *n); /* addresses have other positions now */
+void failover_liveness_answered(
+        struct failover *d, struct failover_peer *n, size_t vip, const uint8_t mac[static 6], uint64_t now_ms);
+void failover_liveness_end(struct failover *d, struct failover_peer *n);
+bool failover_liveness_blocks(const struct failover *d, size_t vip); /* its owner seems gone, but answers on the LAN */
+void failover_vip_tick(struct failover *d, size_t vip, uint64_t now_ms);
 /* @by NULL: a stranger, or one of MetalLB's members, which are not known by their MACs. */
-void post_hold(
-        struct duty *d, size_t vip, struct node *by, const uint8_t mac[static 6], bool say, uint64_t now_ms);
+void failover_vip_block(
+        struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6], bool report, uint64_t now_ms);
 /* A hold is checked once a second. So that it ends sooner when the member dies that has the address, that one is pinged; and
  * when it begins to miss pings, the LAN is asked at once. */
-void post_watch_rival(struct duty *d, size_t vip);
-void post_rival_missed(struct duty *d, const struct node *n, uint64_t now_ms);
-void post_is_members(
-        struct duty *d, struct node *n); /* its MACs are known now: none of them is a stranger's */
+void failover_vip_fast_ping_blocker(struct failover *d, size_t vip);
+void failover_on_blocker_ping_missed(struct failover *d, const struct failover_peer *n, uint64_t now_ms);
+void failover_on_peer_macs_learned(
+        struct failover *d, struct failover_peer *n); /* its MACs are known now: none of them is a stranger's */

@@ -4,24 +4,24 @@
  * Pure: no I/O, clock or logging. */
 #include "common/base/ip.h"
 
-enum voice { /* Whether an interface can send announcements. Ordered from worst to best. */
-        VOICE_NO_LINK, /* The interface does not exist or is down. */
-        VOICE_NO_CARRIER,
-        VOICE_NO_SOCKET, /* A required packet socket cannot be opened. */
+enum link_state { /* Whether an interface can send announcements. Ordered from worst to best. */
+        LINK_STATE_DOWN, /* The interface does not exist or is down. */
+        LINK_STATE_NO_CARRIER,
+        LINK_STATE_NO_SOCKET, /* A required packet socket cannot be opened. */
         /* The socket is not open yet, or a failure is too recent to count. The last reported state stays
          * valid. */
-        VOICE_UNKNOWN,
-        VOICE_HEARD,
+        LINK_STATE_UNKNOWN,
+        LINK_STATE_USABLE,
 };
 
-struct wire_link { /* One interface as seen by the dataplane thread. Excluded interfaces are not reported. */
+struct link_state_iface { /* One interface as seen by the dataplane thread. Excluded interfaces are not reported. */
         char name[16];
         uint8_t mac[6];
         unsigned index;
         bool up; /* The interface has a carrier, and none of its required packet sockets has failed. */
         /* The interface is in a VRF, and is used only for VIPs whose L2Advertisement names it. */
         bool in_vrf;
-        enum voice arp, ndp;
+        enum link_state arp, ndp;
         const struct ip_prefix *subnets; /* The subnets of the interface's own IP addresses. */
         size_t n_subnets;
 };

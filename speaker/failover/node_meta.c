@@ -8,8 +8,8 @@
 
 #include "common/base/fnv.h"
 
-enum { FLAG_WITHHOLD = 1, FLAG_LEAVING = 2, FLAG_TRUNCATED = 4, FLAG_OUT = 8 };
-enum { LINK_UP = 1, LINK_SHAKY = 2 };
+enum { FLAG_FAILBACK_DELAY = 1, FLAG_LEAVING = 2, FLAG_TRUNCATED = 4, FLAG_INELIGIBLE = 8 };
+enum { LINK_UP = 1, LINK_DAMPENED = 2 };
 
 static const uint8_t magic[] = { 'm', 'l', 'b', 'C', 1 };
 #define FLAGS_AT  sizeof(magic)
@@ -23,7 +23,7 @@ static size_t prefix_bytes(const struct ip_prefix *p)
 }
 
 /* Encodes one link. Returns the number of bytes written, or 0 if the link does not fit in @room bytes. */
-static size_t put_link(uint8_t *out, size_t room, const struct meta_link *l)
+static size_t encode_link(uint8_t *out, size_t room, const struct node_meta_link *l)
 {
         size_t name = strlen(l->name), n = 0, need = 1 + 6 + 1 + name + 1, count_at;
 
@@ -31,7 +31,7 @@ static size_t put_link(uint8_t *out, size_t room, const struct meta_link *l)
                 need += 2 + prefix_bytes(&l->subnets[i]);
         if (need > room || l->n_subnets > 255)
                 return 0;
-        out[n++] = l->up ? LINK_UP : l->shaky ? LINK_SHAKY : 0;
+        out[n++] = l->up ? LINK_UP : l->dampened ? LINK_DAMPENED : 0;
         memcpy(out + n, l->mac, 6);
         n += 6;
         out[n++] = (uint8_t)name;
@@ -50,37 +50,37 @@ static size_t put_link(uint8_t *out, size_t room, const struct meta_link *l)
         return n;
 }
 
-static bool has_carrier(const struct meta_link *l)
+static bool has_carrier(const struct node_meta_link *l)
 {
-        return l->up || l->shaky;
+        return l->up || l->dampened;
 }
 
-size_t meta_put(uint8_t out[static META_MAX], const struct meta *m)
+size_t node_meta_encode(uint8_t out[static NODE_META_MAX], const struct node_meta *m)
 {
         size_t n = LINKS_AT, count = 0;
         bool truncated = false;
 
         memcpy(out, magic, sizeof(magic));
         for (size_t i = 0; i < m->n_links; i++) {
-                size_t len = count < LINKS_MAX ? put_link(out + n, META_MAX - n, &m->links[i]) : 0;
+                size_t len = count < LINKS_MAX ? encode_link(out + n, NODE_META_MAX - n, &m->links[i]) : 0;
 
                 n += len;
                 count += len > 0;
                 truncated |= len == 0 && has_carrier(&m->links[i]);
         }
-        out[FLAGS_AT] = (uint8_t)((m->withhold ? FLAG_WITHHOLD : 0) | (m->leaving ? FLAG_LEAVING : 0) |
-                (truncated || m->truncated ? FLAG_TRUNCATED : 0) | (m->out ? FLAG_OUT : 0));
+        out[FLAGS_AT] = (uint8_t)((m->in_failback_delay ? FLAG_FAILBACK_DELAY : 0) | (m->leaving ? FLAG_LEAVING : 0) |
+                (truncated || m->truncated ? FLAG_TRUNCATED : 0) | (m->ineligible ? FLAG_INELIGIBLE : 0));
         out[COUNT_AT] = (uint8_t)count;
         return n;
 }
 
-struct reader {
+struct node_meta_reader {
         const uint8_t *p;
         size_t left;
         bool bad;
 };
 
-static const uint8_t *take(struct reader *r, size_t n)
+static const uint8_t *take(struct node_meta_reader *r, size_t n)
 {
         const uint8_t *p = r->p;
 
@@ -93,14 +93,14 @@ static const uint8_t *take(struct reader *r, size_t n)
         return p;
 }
 
-static uint8_t take_byte(struct reader *r)
+static uint8_t take_byte(struct node_meta_reader *r)
 {
         const uint8_t *p = take(r, 1);
 
         return p ? *p : 0;
 }
 
-static struct ip_prefix take_prefix(struct reader *r)
+static struct ip_prefix decode_prefix(struct node_meta_reader *r)
 {
         struct ip_prefix p = { .ip.family = take_byte(r), .len = take_byte(r) };
         const uint8_t *bytes;
@@ -119,10 +119,10 @@ static struct ip_prefix take_prefix(struct reader *r)
 }
 
 /* Decodes one link. The subnets are always counted, and are also stored in @subnets unless that is NULL. */
-static struct meta_link take_link(struct reader *r, struct ip_prefix *subnets)
+static struct node_meta_link decode_link(struct node_meta_reader *r, struct ip_prefix *subnets)
 {
         uint8_t flags = take_byte(r);
-        struct meta_link l = { .up = flags & LINK_UP, .shaky = flags & LINK_SHAKY, .subnets = subnets };
+        struct node_meta_link l = { .up = flags & LINK_UP, .dampened = flags & LINK_DAMPENED, .subnets = subnets };
         const uint8_t *mac = take(r, 6), *name;
         uint8_t len = take_byte(r);
 
@@ -135,7 +135,7 @@ static struct meta_link take_link(struct reader *r, struct ip_prefix *subnets)
         memcpy(l.name, name, len);
         l.n_subnets = take_byte(r);
         for (size_t i = 0; i < l.n_subnets && !r->bad; i++) {
-                struct ip_prefix p = take_prefix(r);
+                struct ip_prefix p = decode_prefix(r);
 
                 if (subnets)
                         subnets[i] = p;
@@ -143,56 +143,56 @@ static struct meta_link take_link(struct reader *r, struct ip_prefix *subnets)
         return l;
 }
 
-static bool is_whole(const uint8_t *bytes, size_t n, size_t *ret_subnets)
+static bool is_well_formed(const uint8_t *bytes, size_t n, size_t *ret_subnets)
 {
-        struct reader r = { bytes + LINKS_AT, n - LINKS_AT, false };
+        struct node_meta_reader r = { bytes + LINKS_AT, n - LINKS_AT, false };
 
         *ret_subnets = 0;
         for (size_t i = 0; i < bytes[COUNT_AT] && !r.bad; i++)
-                *ret_subnets += take_link(&r, NULL).n_subnets;
+                *ret_subnets += decode_link(&r, NULL).n_subnets;
         return !r.bad;
 }
 
-struct meta *meta_get(const uint8_t *bytes, size_t n)
+struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n)
 {
         size_t n_links = 0, n_subnets = 0;
         struct ip_prefix *subnets;
-        struct meta_link *links;
-        struct reader r;
-        struct meta *m;
-        bool ours;
+        struct node_meta_link *links;
+        struct node_meta_reader r;
+        struct node_meta *m;
+        bool native;
 
-        ours = meta_is_ours(bytes, n) && is_whole(bytes, n, &n_subnets);
-        if (ours)
+        native = node_meta_is_native(bytes, n) && is_well_formed(bytes, n, &n_subnets);
+        if (native)
                 n_links = bytes[COUNT_AT];
         else
                 n_subnets = 0;
         m = calloc(1, sizeof(*m) + n_links * sizeof(*links) + n_subnets * sizeof(*subnets));
-        if (!m || !ours)
+        if (!m || !native)
                 return m;
         links = (void *)(m + 1);
         subnets = (void *)(links + n_links);
-        r = (struct reader){ bytes + LINKS_AT, n - LINKS_AT, false };
+        r = (struct node_meta_reader){ bytes + LINKS_AT, n - LINKS_AT, false };
         for (size_t i = 0; i < n_links; i++) {
-                links[i] = take_link(&r, subnets);
+                links[i] = decode_link(&r, subnets);
                 subnets += links[i].n_subnets;
         }
-        m->ours = true;
-        m->withhold = bytes[FLAGS_AT] & FLAG_WITHHOLD;
+        m->native = true;
+        m->in_failback_delay = bytes[FLAGS_AT] & FLAG_FAILBACK_DELAY;
         m->leaving = bytes[FLAGS_AT] & FLAG_LEAVING;
-        m->out = bytes[FLAGS_AT] & FLAG_OUT;
+        m->ineligible = bytes[FLAGS_AT] & FLAG_INELIGIBLE;
         m->truncated = bytes[FLAGS_AT] & FLAG_TRUNCATED;
         m->links = links;
         m->n_links = n_links;
         return m;
 }
 
-bool meta_is_ours(const uint8_t *bytes, size_t n)
+bool node_meta_is_native(const uint8_t *bytes, size_t n)
 {
         return n >= LINKS_AT && memcmp(bytes, magic, sizeof(magic)) == 0;
 }
 
-uint64_t meta_links_hash(const uint8_t *bytes, size_t n)
+uint64_t node_meta_links_hash(const uint8_t *bytes, size_t n)
 {
         return n > COUNT_AT ? fnv_bytes(FNV_BASIS, bytes + COUNT_AT, n - COUNT_AT) : FNV_BASIS;
 }
@@ -205,37 +205,37 @@ static bool is_named(const char *name, const char *const *names, size_t n)
         return n == 0;
 }
 
-static enum meta_able best_link(
-        const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n, bool with_shaky)
+static enum node_meta_reach best_link(
+        const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n, bool with_dampened)
 {
-        enum meta_able best = META_UNABLE;
+        enum node_meta_reach best = NODE_META_UNREACHABLE;
 
-        if (!m->ours || m->truncated)
-                return META_ABLE;
+        if (!m->native || m->truncated)
+                return NODE_META_REACHABLE;
         for (size_t i = 0; i < m->n_links; i++) {
-                const struct meta_link *l = &m->links[i];
+                const struct node_meta_link *l = &m->links[i];
 
-                if (!(with_shaky ? has_carrier(l) : l->up) || !is_named(l->name, interfaces, n))
+                if (!(with_dampened ? has_carrier(l) : l->up) || !is_named(l->name, interfaces, n))
                         continue;
-                best = MAX(best, META_OFF_SUBNET);
+                best = MAX(best, NODE_META_OFF_SUBNET);
                 for (size_t k = 0; k < l->n_subnets; k++)
                         if (ip_prefix_has(&l->subnets[k], ip))
-                                return META_ABLE;
+                                return NODE_META_REACHABLE;
         }
         return best;
 }
 
-enum meta_able meta_able(const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
+enum node_meta_reach node_meta_reachability(const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
 {
         return best_link(m, ip, interfaces, n, false);
 }
 
-enum meta_able meta_heard(const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
+enum node_meta_reach node_meta_reachability_with_dampened(const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n)
 {
         return best_link(m, ip, interfaces, n, true);
 }
 
-static bool link_meets(const struct meta_link *l, const struct meta_link *other)
+static bool links_share_subnet(const struct node_meta_link *l, const struct node_meta_link *other)
 {
         for (size_t i = 0; i < l->n_subnets; i++)
                 for (size_t k = 0; k < other->n_subnets; k++)
@@ -246,13 +246,13 @@ static bool link_meets(const struct meta_link *l, const struct meta_link *other)
         return false;
 }
 
-bool meta_meets(const struct meta *m, const char *const *interfaces, size_t n, const struct meta *other)
+bool node_meta_shares_subnet(const struct node_meta *m, const char *const *interfaces, size_t n, const struct node_meta *other)
 {
         for (size_t i = 0; i < m->n_links; i++)
                 for (size_t k = 0; k < other->n_links; k++)
                         if (has_carrier(&m->links[i]) && has_carrier(&other->links[k]) &&
                                 is_named(m->links[i].name, interfaces, n) &&
-                                link_meets(&m->links[i], &other->links[k]))
+                                links_share_subnet(&m->links[i], &other->links[k]))
                                 return true;
         return false;
 }

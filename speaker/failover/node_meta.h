@@ -14,52 +14,52 @@
  *   subnet   family (4 or 6), prefix length, prefix bytes */
 #include "common/base/ip.h"
 
-#define META_MAX 512
+#define NODE_META_MAX 512
 
-struct meta_link {
+struct node_meta_link {
         char name[16];
         uint8_t mac[6];
         bool up; /* The link has a carrier, and its packet sockets can be opened. */
-        bool shaky; /* The link works again but failed recently, so `up` is still false (flap damping). */
+        bool dampened; /* The link works again but failed recently, so `up` is still false (flap damping). */
         const struct ip_prefix *subnets;
         size_t n_subnets;
 };
 
-struct meta {
-        bool ours;
-        bool withhold; /* The node has just started or recovered, so other nodes keep their VIPs for now. */
+struct node_meta {
+        bool native;
+        bool in_failback_delay; /* The node has just started or recovered, so other nodes keep their VIPs for now. */
         bool leaving; /* The speaker is shutting down, or does not know yet which VIPs to announce. */
         /* According to the API server, the node may not announce any VIP, so it will not take one over. */
-        bool out;
+        bool ineligible;
         /* Not all links with a carrier fit in the metadata, so the absence of a link proves nothing. */
         bool truncated;
-        const struct meta_link *links;
+        const struct node_meta_link *links;
         size_t n_links;
 };
 
 /* Encodes @m into at most NODE_META_MAX bytes and returns the length. Links that do not fit are omitted; if
  * such a link has a carrier, the truncated flag is set. */
-size_t meta_put(uint8_t out[static META_MAX], const struct meta *m);
+size_t node_meta_encode(uint8_t out[static NODE_META_MAX], const struct node_meta *m);
 /* Decodes metadata into a single allocation, which the caller frees with free(). Returns NULL only if
  * allocation fails. */
-struct meta *meta_get(const uint8_t *bytes, size_t n) MUST_CHECK;
+struct node_meta *node_meta_decode(const uint8_t *bytes, size_t n) MUST_CHECK;
 
-bool meta_is_ours(const uint8_t *bytes, size_t n); /* True if the bytes start with metallb-c's header. */
+bool node_meta_is_native(const uint8_t *bytes, size_t n); /* True if the bytes start with metallb-c's header. */
 /* Returns a hash that changes when the encoded links change. */
-uint64_t meta_links_hash(const uint8_t *bytes, size_t n);
+uint64_t node_meta_links_hash(const uint8_t *bytes, size_t n);
 
 /* True if frames that node @m sends on @interfaces (all interfaces if @n is 0) reach node @other. That
  * requires an up or dampened link in the same subnet on both nodes. Link-local subnets do not count, because
  * every link has fe80:: (RFC 4291 section 2.5.6). False if either node advertises no links. */
-bool meta_meets(const struct meta *m, const char *const *interfaces, size_t n, const struct meta *other);
+bool node_meta_shares_subnet(const struct node_meta *m, const char *const *interfaces, size_t n, const struct node_meta *other);
 
 /* How well a node can announce an IP address on a given list of interfaces, where an empty list means all
  * interfaces. Ordered from worst to best. */
-enum meta_able {
-        META_UNABLE, /* None of the interfaces exists and is up. */
-        META_OFF_SUBNET, /* An interface is up, but none that is up has a subnet containing the address. */
-        META_ABLE,
+enum node_meta_reach {
+        NODE_META_UNREACHABLE, /* None of the interfaces exists and is up. */
+        NODE_META_OFF_SUBNET, /* An interface is up, but none that is up has a subnet containing the address. */
+        NODE_META_REACHABLE,
 };
-enum meta_able meta_able(const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n);
+enum node_meta_reach node_meta_reachability(const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n);
 /* Like node_meta_reachability(), but counts dampened links as up. */
-enum meta_able meta_heard(const struct meta *m, const struct ip *ip, const char *const *interfaces, size_t n);
+enum node_meta_reach node_meta_reachability_with_dampened(const struct node_meta *m, const struct ip *ip, const char *const *interfaces, size_t n);

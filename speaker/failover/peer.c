@@ -7,18 +7,18 @@
 
 #include "speaker/failover/internal.h"
 
-struct node *node_find(const struct duty *d, const char *name)
+struct failover_peer *failover_peer_find(const struct failover *d, const char *name)
 {
-        struct node *n;
+        struct failover_peer *n;
 
-        HASH_FIND_STR(d->nodes, name, n);
+        HASH_FIND_STR(d->peers, name, n);
         return n;
 }
 
-struct node *node_get(struct duty *d, const char *name)
+struct failover_peer *failover_peer_get(struct failover *d, const char *name)
 {
         size_t len = strlen(name);
-        struct node *n = node_find(d, name);
+        struct failover_peer *n = failover_peer_find(d, name);
 
         if (n)
                 return n;
@@ -26,7 +26,7 @@ struct node *node_get(struct duty *d, const char *name)
         if (!n)
                 return NULL;
         memcpy(n->name, name, len + 1);
-        HASH_ADD_STR(d->nodes, name, n);
+        HASH_ADD_STR(d->peers, name, n);
         if (!n->hh.tbl) {
                 free(n);
                 return NULL;
@@ -34,7 +34,7 @@ struct node *node_get(struct duty *d, const char *name)
         return n;
 }
 
-static void forget_macs(struct duty *d, struct node *n)
+static void forget_macs(struct failover *d, struct failover_peer *n)
 {
         for (size_t i = 0; i < n->n_macs; i++)
                 if (n->macs[i].hh.tbl)
@@ -44,22 +44,22 @@ static void forget_macs(struct duty *d, struct node *n)
         n->n_macs = 0;
 }
 
-void node_count_bare(struct duty *d, struct node *n)
+void failover_peer_update_macs_unknown(struct failover *d, struct failover_peer *n)
 {
-        bool was = n->bare;
+        bool was = n->macs_unknown;
 
-        n->bare = n != d->me && n->status == DUTY_ALIVE && n->n_macs == 0;
-        d->n_bare = d->n_bare - was + n->bare;
+        n->macs_unknown = n != d->self && n->status == FAILOVER_PEER_ALIVE && n->n_macs == 0;
+        d->n_macs_unknown = d->n_macs_unknown - was + n->macs_unknown;
 }
 
-static void add_mac(struct duty *d, struct node *n, struct mac_of *at, const uint8_t mac[static 6])
+static void add_mac(struct failover *d, struct failover_peer *n, struct failover_peer_mac *at, const uint8_t mac[static 6])
 {
-        struct mac_of *known;
+        struct failover_peer_mac *known;
 
         memcpy(at->mac, mac, 6);
         at->node = n;
         HASH_FIND(hh, d->macs, at->mac, 6, known);
-        if (known && known->node->status != DUTY_ALIVE) { /* the machine has another name now */
+        if (known && known->node->status != FAILOVER_PEER_ALIVE) { /* the machine has another name now */
                 HASH_DEL(d->macs, known);
                 known->hh.tbl = NULL;
                 known = NULL;
@@ -70,75 +70,75 @@ static void add_mac(struct duty *d, struct node *n, struct mac_of *at, const uin
 
 /* A node that has just started, or runs MetalLB now, tells no links: it has those it had before. Without memory
  * for the index the node's MACs are nobody's until its next meta. */
-void node_set_meta(struct duty *d, struct node *n, struct meta *meta)
+void failover_peer_set_meta(struct failover *d, struct failover_peer *n, struct node_meta *meta)
 {
         free(n->meta);
         n->meta = meta;
-        if (n == d->me || meta->n_links == 0)
+        if (n == d->self || meta->n_links == 0)
                 return;
         forget_macs(d, n);
         n->macs = calloc(meta->n_links, sizeof(*n->macs));
         n->n_macs = n->macs ? meta->n_links : 0;
         for (size_t i = 0; i < n->n_macs; i++)
                 add_mac(d, n, &n->macs[i], meta->links[i].mac);
-        post_is_members(d, n);
+        failover_on_peer_macs_learned(d, n);
 }
 
-void node_free(struct duty *d, struct node *n)
+void failover_peer_free(struct failover *d, struct failover_peer *n)
 {
-        d->n_bare -= n->bare;
+        d->n_macs_unknown -= n->macs_unknown;
         forget_macs(d, n);
         if (d->disputed == n)
                 d->disputed = NULL;
-        HASH_DEL(d->nodes, n);
+        HASH_DEL(d->peers, n);
         free(n->meta);
         free(n);
 }
 
-bool node_present(const struct duty *d, const struct node *n)
+bool failover_peer_is_up(const struct failover *d, const struct failover_peer *n)
 {
-        if (n == d->me || !d->conf.gossip)
+        if (n == d->self || !d->conf.use_memberlist)
                 return true;
-        return n->status == DUTY_ALIVE && !n->gone;
+        return n->status == FAILOVER_PEER_ALIVE && !n->down;
 }
 
-bool node_is_theirs(const struct duty *d, const struct node *n)
+bool failover_peer_is_legacy(const struct failover *d, const struct failover_peer *n)
 {
-        return n != d->me && d->conf.gossip && n->meta && !n->meta->ours;
+        return n != d->self && d->conf.use_memberlist && n->meta && !n->meta->native;
 }
 
-bool node_is_known(const struct node *n, uint64_t now_ms)
+bool failover_peer_has_macs(const struct failover_peer *n, uint64_t now_ms)
 {
-        return n->n_macs > 0 && now_ms - n->died_ms < KEEP_MS;
+        return n->n_macs > 0 && now_ms - n->died_ms < KEEP_MACS_MS;
 }
 
-bool node_may_live(const struct node *n, uint64_t now_ms)
+bool failover_peer_may_be_alive(const struct failover_peer *n, uint64_t now_ms)
 {
-        return n->status == DUTY_DEAD && node_is_known(n, now_ms);
+        return n->status == FAILOVER_PEER_DEAD && failover_peer_has_macs(n, now_ms);
 }
 
-struct node *duty_by_mac(const struct duty *d, const uint8_t mac[static 6])
+struct failover_peer *failover_peer_by_mac(const struct failover *d, const uint8_t mac[static 6])
 {
-        struct mac_of *m;
+        struct failover_peer_mac *m;
 
         HASH_FIND(hh, d->macs, mac, 6, m);
         return m ? m->node : NULL;
 }
 
-bool duty_may_be_members(const struct duty *d, uint64_t now_ms)
+bool failover_has_new_peer_without_macs(const struct failover *d, uint64_t now_ms)
 {
-        for (const struct node *n = d->nodes; n && d->n_bare > 0; n = n->hh.next)
-                if (n->bare && now_ms - n->came_ms < NEW_MS)
+        for (const struct failover_peer *n = d->peers; n && d->n_macs_unknown > 0; n = n->hh.next)
+                if (n->macs_unknown && now_ms - n->joined_ms < NEW_PEER_MS)
                         return true;
         return false;
 }
 
-int duty_macs(struct duty *d, const char *name, const uint8_t (*macs)[6], size_t count)
+int failover_set_peer_macs(struct failover *d, const char *name, const uint8_t (*macs)[6], size_t count)
 {
-        struct node *n = node_find(d, name);
-        struct mac_of *fresh;
+        struct failover_peer *n = failover_peer_find(d, name);
+        struct failover_peer_mac *fresh;
 
-        if (!n || n == d->me || count == 0 || (n->meta && n->meta->n_links > 0))
+        if (!n || n == d->self || count == 0 || (n->meta && n->meta->n_links > 0))
                 return 0;
         fresh = calloc(count, sizeof(*fresh));
         if (!fresh)
@@ -148,7 +148,7 @@ int duty_macs(struct duty *d, const char *name, const uint8_t (*macs)[6], size_t
         n->n_macs = count;
         for (size_t i = 0; i < count; i++)
                 add_mac(d, n, &fresh[i], macs[i]);
-        post_is_members(d, n);
-        node_count_bare(d, n);
+        failover_on_peer_macs_learned(d, n);
+        failover_peer_update_macs_unknown(d, n);
         return 0;
 }

@@ -8,420 +8,420 @@
 
 #include "speaker/failover/internal.h"
 
-#define AGAIN_MS       UINT64_C(5)
-#define AGAIN_MAX_MS   UINT64_C(250)
+#define RETRY_MS       UINT64_C(5)
+#define RETRY_MAX_MS   UINT64_C(250)
 #define PAUSE_MS       300 /* for a better placed rival who asks for the same */
-#define HELD_GAP_MS    200
-#define SETTLE_MS      60 /* answers to the last broadcast question still come in */
-#define HOLD_CHECK_MS  1000 /* a member answers for it, ... */
-#define HOLD_FIRST_MS  250 /* ... and holds that began a moment ago often end as soon */
-#define HOLD_APART_MS  300 /* two who hold the same for each other */
-#define HOLD_SOON_MS   100 /* it may have been old news */
-#define STRANGER_MS    5000
-#define FOLLOW_ASKS    2 /* one of MetalLB's is silent after so many questions ... */
-#define FOLLOW_GAP_MS  8 /* ... of which each has so long */
+#define UNICAST_PROBE_GAP_MS    200
+#define LATE_REPLY_MS      60 /* answers to the last broadcast question still come in */
+#define BLOCKED_CHECK_MS  1000 /* a member answers for it, ... */
+#define BLOCKED_FIRST_MS  250 /* ... and holds that began a moment ago often end as soon */
+#define BLOCKED_APART_MS  300 /* two who hold the same for each other */
+#define BLOCKED_SOON_MS   100 /* it may have been old news */
+#define FOREIGN_CHECK_MS    5000
+#define LEGACY_PROBES    2 /* one of MetalLB's is silent after so many questions ... */
+#define LEGACY_GAP_MS  8 /* ... of which each has so long */
 #define DISPUTE_MS     5000
 #define YIELD_SOON_MS  100 /* between questions, for a moment ... */
-#define YIELD_ASK_MS   400 /* ... and of many less often: */
+#define YIELD_PROBE_MS   400 /* ... and of many less often: */
 #define YIELD_EACH_MS  5
-#define YIELD_SPEAKS   8 /* questions of ours for one answer to it, that its hold can end */
+#define YIELD_PROBES_PER_REPLY   8 /* questions of ours for one answer to it, that its hold can end */
 #define YIELD_MAX_MS   5000 /* for a successor that could not be heard */
-#define FIGHT_MS       10000
-#define FIGHT_AGAIN_MS 300
-#define INSIST_MS      2000
+#define DEFEND_MS       10000
+#define DEFEND_AGAIN_MS 300
+#define TIE_BREAK_MS      2000
 #define FRESH_MS       850 /* after taking, others' announcements are old news: three FIGHT_AGAIN_MS */
 
-bool ask(struct duty *d, size_t vip, const uint8_t *mac, uint64_t now_ms)
+bool failover_send_probe(struct failover *d, size_t vip, const uint8_t *mac, uint64_t now_ms)
 {
-        uint64_t more = (now_ms - d->tokens_ms) * DUTY_ASKS_PER_S / 1000;
+        uint64_t more = (now_ms - d->tokens_ms) * FAILOVER_PROBES_PER_S / 1000;
 
         if (more > 0) {
-                d->tokens = (unsigned)MIN(d->tokens + more, (uint64_t)DUTY_ASKS_AT_ONCE);
+                d->tokens = (unsigned)MIN(d->tokens + more, (uint64_t)FAILOVER_PROBE_BURST);
                 d->tokens_ms = now_ms;
         }
-        if (d->tokens == 0 || d->conf.ask(d->conf.ctx, vip, mac) == 0)
+        if (d->tokens == 0 || d->conf.probe(d->conf.ctx, vip, mac) == 0)
                 return false;
         d->tokens--;
         return true;
 }
 
 /* When to try again what ask() did not do. The budget is full soon, and so are packet sockets open; a cable may be missing for days. */
-static uint64_t again_ms(const struct duty *d, uint64_t since_ms, uint64_t now_ms)
+static uint64_t retry_time(const struct failover *d, uint64_t since_ms, uint64_t now_ms)
 {
         return now_ms +
-                (d->tokens == 0 ? AGAIN_MS : MIN(MAX((now_ms - since_ms) / 8, AGAIN_MS), AGAIN_MAX_MS));
+                (d->tokens == 0 ? RETRY_MS : MIN(MAX((now_ms - since_ms) / 8, RETRY_MS), RETRY_MAX_MS));
 }
 
 /* ---- is an owner gone? ---- */
 
-void inquest_end(struct duty *d, struct node *n)
+void failover_liveness_end(struct failover *d, struct failover_peer *n)
 {
-        d->held_changed |= n->held_said;
-        n->phase = NO_INQUEST;
-        n->held_said = false;
+        d->blocked_changed |= n->block_reported;
+        n->phase = FAILOVER_LIVENESS_IDLE;
+        n->block_reported = false;
 }
 
 /* It would be heard if it announced the address. */
-static bool in_earshot(const struct duty *d, size_t vip, const struct node *n)
+static bool shares_subnet(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
-        size_t place = n ? duty_place(d, vip, n) : SIZE_MAX;
-        const struct line_place *at;
+        size_t rank = n ? failover_rank(d, vip, n) : SIZE_MAX;
+        const struct candidate_list_entry *at;
 
-        if (place == SIZE_MAX || !n->meta || !d->me->meta)
+        if (rank == SIZE_MAX || !n->meta || !d->self->meta)
                 return false;
-        at = &d->set->vips[vip].line->places[place];
-        return meta_meets(n->meta, at->interfaces, at->n_interfaces, d->me->meta);
+        at = &d->set->vips[vip].candidates->entries[rank];
+        return node_meta_shares_subnet(n->meta, at->interfaces, at->n_interfaces, d->self->meta);
 }
 
-/* How well it can announce the address. META_UNABLE: not at all, or it does not tell. */
-static enum meta_able able(const struct duty *d, size_t vip, const struct node *n)
+/* How well it can announce the address. NODE_META_UNREACHABLE: not at all, or it does not tell. */
+static enum node_meta_reach peer_reachability(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
         const struct desired_vip *v = &d->set->vips[vip];
-        size_t place = duty_place(d, vip, n);
+        size_t rank = failover_rank(d, vip, n);
 
-        if (place == SIZE_MAX || !n->meta || !n->meta->ours || n->meta->truncated)
-                return META_UNABLE;
-        return meta_able(
-                n->meta, &v->ip, v->line->places[place].interfaces, v->line->places[place].n_interfaces);
+        if (rank == SIZE_MAX || !n->meta || !n->meta->native || n->meta->truncated)
+                return NODE_META_UNREACHABLE;
+        return node_meta_reachability(
+                n->meta, &v->ip, v->candidates->entries[rank].interfaces, v->candidates->entries[rank].n_interfaces);
 }
 
 /* It is on the address's LAN and we are not: from silence where we ask follows nothing. */
-static bool is_far(const struct duty *d, size_t vip, const struct node *n)
+static bool is_far(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
-        return able(d, vip, n) == META_ABLE && able(d, vip, d->me) == META_OFF_SUBNET &&
-                !in_earshot(d, vip, n);
+        return peer_reachability(d, vip, n) == NODE_META_REACHABLE && peer_reachability(d, vip, d->self) == NODE_META_OFF_SUBNET &&
+                !shares_subnet(d, vip, n);
 }
 
 /* The address would be ours if @n were gone. */
-static bool concerns(const struct duty *d, size_t vip, const struct node *n)
+static bool concerns(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
-        const struct post *p = &d->posts[vip];
+        const struct failover_vip *p = &d->vips[vip];
 
-        if (p->holder != n)
+        if (p->owner != n)
                 return false;
-        if (p->state == DUTY_ASK)
+        if (p->state == FAILOVER_CHECKING_OWNER)
                 return true;
-        return p->state == DUTY_SILENT && n->missed > 0 && duty_first(d, vip, NULL) == n &&
-                duty_first(d, vip, n) == d->me && !is_far(d, vip, n);
+        return p->state == FAILOVER_BACKUP && n->missed > 0 && failover_best_candidate(d, vip, NULL) == n &&
+                failover_best_candidate(d, vip, n) == d->self && !is_far(d, vip, n);
 }
 
-bool inquest_holds(const struct duty *d, size_t vip)
+bool failover_liveness_blocks(const struct failover *d, size_t vip)
 {
-        const struct node *h = d->posts[vip].holder;
+        const struct failover_peer *h = d->vips[vip].owner;
 
-        return h && h->phase == HELD && h->held_said && concerns(d, vip, h);
+        return h && h->phase == FAILOVER_LIVENESS_ANSWERED && h->block_reported && concerns(d, vip, h);
 }
 
 /* Up to REPS addresses, both families among them where there are both. */
-static void choose_reps(const struct duty *d, struct node *n)
+static void choose_sample_vips(const struct failover *d, struct failover_peer *n)
 {
         unsigned of[2] = { 0, 0 };
 
-        n->n_reps = 0;
-        for (size_t i = 0; i < d->set->n && n->n_reps < REPS; i++) {
+        n->n_sample_vips = 0;
+        for (size_t i = 0; i < d->set->n && n->n_sample_vips < SAMPLE_VIPS; i++) {
                 unsigned family = d->set->vips[i].ip.family == IP_V6;
 
-                if (of[family] < REPS / 2 && concerns(d, i, n)) {
+                if (of[family] < SAMPLE_VIPS / 2 && concerns(d, i, n)) {
                         of[family]++;
-                        n->reps[n->n_reps++] = i;
+                        n->sample_vips[n->n_sample_vips++] = i;
                 }
         }
 }
 
-static void given_up(struct duty *d, struct node *n)
+static void declare_down(struct failover *d, struct failover_peer *n)
 {
-        inquest_end(d, n);
-        n->gone = true;
+        failover_liveness_end(d, n);
+        n->down = true;
         d->dirty = true;
 }
 
 /* One of MetalLB's has said good-bye: it answers until its process has ended, and is asked often, since that is soon. */
-static bool is_ending(const struct duty *d, const struct node *n, uint64_t now_ms)
+static bool is_ending(const struct failover *d, const struct failover_peer *n, uint64_t now_ms)
 {
-        return n->status == DUTY_LEFT && node_is_theirs(d, n) && now_ms - n->died_ms < MOVE_MS;
+        return n->status == FAILOVER_PEER_LEFT && failover_peer_is_legacy(d, n) && now_ms - n->died_ms < MOVE_MS;
 }
 
-static void asking(struct duty *d, struct node *n, uint64_t now_ms)
+static void tick_liveness_probing(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
         bool ending = is_ending(d, n, now_ms);
-        unsigned asks = ending ? FOLLOW_ASKS : DUTY_ASKS;
+        unsigned n_probes = ending ? LEGACY_PROBES : FAILOVER_LIVENESS_PROBES;
 
         if (now_ms < n->next_ms)
                 return;
-        if (n->asked >= asks && (n->status != DUTY_ALIVE || n->missed >= DUTY_MISSES)) {
-                given_up(d, n);
+        if (n->probes_sent >= n_probes && (n->status != FAILOVER_PEER_ALIVE || n->missed >= FAILOVER_MISSED_PINGS)) {
+                declare_down(d, n);
                 return;
         }
-        for (size_t i = 0; i < n->n_reps; i++)
-                if (!ask(d, n->reps[i], NULL, now_ms)) {
-                        n->next_ms = again_ms(d, n->started_ms, now_ms);
+        for (size_t i = 0; i < n->n_sample_vips; i++)
+                if (!failover_send_probe(d, n->sample_vips[i], NULL, now_ms)) {
+                        n->next_ms = retry_time(d, n->started_ms, now_ms);
                         return;
                 }
-        n->asked++;
-        n->next_ms = now_ms + (ending ? FOLLOW_GAP_MS : n->asked >= asks ? DUTY_WAIT_MS : DUTY_ASK_GAP_MS);
+        n->probes_sent++;
+        n->next_ms = now_ms + (ending ? LEGACY_GAP_MS : n->probes_sent >= n_probes ? FAILOVER_REPLY_WAIT_MS : FAILOVER_LIVENESS_GAP_MS);
 }
 
 /* One lost ping is no news. */
-static void say_held(struct duty *d, struct node *n, size_t vip, uint64_t now_ms)
+static void report_blocked(struct failover *d, struct failover_peer *n, size_t vip, uint64_t now_ms)
 {
-        if (n->held_said || (n->status == DUTY_ALIVE && n->missed < DUTY_MISSES) || is_ending(d, n, now_ms))
+        if (n->block_reported || (n->status == FAILOVER_PEER_ALIVE && n->missed < FAILOVER_MISSED_PINGS) || is_ending(d, n, now_ms))
                 return;
-        n->held_said = true;
-        d->held_changed = true;
-        duty_say(d, vip, DUTY_HELD, DUTY_DIED, n, n->mac);
+        n->block_reported = true;
+        d->blocked_changed = true;
+        failover_emit_event(d, vip, FAILOVER_EVENT_BLOCKED, FAILOVER_CAUSE_OWNER_DIED, n, n->mac);
 }
 
-static void held(struct duty *d, struct node *n, uint64_t now_ms)
+static void tick_liveness_answered(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
         bool ending = is_ending(d, n, now_ms);
         /* A hold that has just begun may be of a link that was back for a moment, and not of gossip that is cut. */
-        uint64_t haste = n->answered_ms - n->started_ms < DUTY_HOLD_MS ? 2 : 1;
+        uint64_t haste = n->answered_ms - n->started_ms < FAILOVER_BLOCK_TIMEOUT_MS ? 2 : 1;
 
-        if (now_ms - n->answered_ms >= (ending ? FOLLOW_ASKS * FOLLOW_GAP_MS : DUTY_HOLD_MS / haste)) {
-                given_up(d, n);
+        if (now_ms - n->answered_ms >= (ending ? LEGACY_PROBES * LEGACY_GAP_MS : FAILOVER_BLOCK_TIMEOUT_MS / haste)) {
+                declare_down(d, n);
                 return;
         }
         if (now_ms < n->next_ms)
                 return;
-        for (size_t i = 0; i < (ending ? 1 : n->n_reps); i++)
-                (void)ask(d, n->reps[i], n->mac, now_ms);
-        say_held(d, n, n->reps[0], now_ms);
-        n->next_ms = now_ms + (ending ? FOLLOW_GAP_MS : HELD_GAP_MS / haste);
+        for (size_t i = 0; i < (ending ? 1 : n->n_sample_vips); i++)
+                (void)failover_send_probe(d, n->sample_vips[i], n->mac, now_ms);
+        report_blocked(d, n, n->sample_vips[0], now_ms);
+        n->next_ms = now_ms + (ending ? LEGACY_GAP_MS : UNICAST_PROBE_GAP_MS / haste);
 }
 
-void inquest(struct duty *d, struct node *n, uint64_t now_ms)
+void failover_liveness_tick(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
-        if (n == d->me || n->gone || !d->conf.gossip || (n->status == DUTY_ALIVE && n->missed == 0))
+        if (n == d->self || n->down || !d->conf.use_memberlist || (n->status == FAILOVER_PEER_ALIVE && n->missed == 0))
                 return;
-        choose_reps(d, n);
-        if (n->n_reps == 0) {
-                inquest_end(d, n);
+        choose_sample_vips(d, n);
+        if (n->n_sample_vips == 0) {
+                failover_liveness_end(d, n);
                 return;
         }
         switch (n->phase) {
-        case NO_INQUEST:
-                n->phase = ASKING;
+        case FAILOVER_LIVENESS_IDLE:
+                n->phase = FAILOVER_LIVENESS_PROBING;
                 n->started_ms = n->next_ms = now_ms;
-                n->asked = 0;
-                asking(d, n, now_ms);
+                n->probes_sent = 0;
+                tick_liveness_probing(d, n, now_ms);
                 break;
-        case ASKING: asking(d, n, now_ms); break;
-        case HELD: held(d, n, now_ms); break;
+        case FAILOVER_LIVENESS_PROBING: tick_liveness_probing(d, n, now_ms); break;
+        case FAILOVER_LIVENESS_ANSWERED: tick_liveness_answered(d, n, now_ms); break;
         }
 }
 
-void inquest_rebase(struct duty *d, struct node *n)
+void failover_liveness_rebase(struct failover *d, struct failover_peer *n)
 {
-        choose_reps(d, n);
-        if (n->n_reps == 0)
-                inquest_end(d, n);
+        choose_sample_vips(d, n);
+        if (n->n_sample_vips == 0)
+                failover_liveness_end(d, n);
 }
 
-void inquest_answered(
-        struct duty *d, struct node *n, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
+void failover_liveness_answered(
+        struct failover *d, struct failover_peer *n, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        uint64_t settle = is_ending(d, n, now_ms) ? 0 : SETTLE_MS;
+        uint64_t late_reply_ms = is_ending(d, n, now_ms) ? 0 : LATE_REPLY_MS;
 
-        if (n->phase == HELD) {
-                if (memcmp(mac, n->mac, 6) == 0 && now_ms - n->started_ms >= settle)
+        if (n->phase == FAILOVER_LIVENESS_ANSWERED) {
+                if (memcmp(mac, n->mac, 6) == 0 && now_ms - n->started_ms >= late_reply_ms)
                         n->answered_ms = now_ms;
-                say_held(d, n, vip, now_ms);
+                report_blocked(d, n, vip, now_ms);
                 return;
         }
-        n->phase = HELD;
+        n->phase = FAILOVER_LIVENESS_ANSWERED;
         n->started_ms = n->answered_ms = now_ms;
-        n->next_ms = now_ms + settle;
+        n->next_ms = now_ms + late_reply_ms;
         memcpy(n->mac, mac, 6);
         d->due_ms = MIN(d->due_ms, n->next_ms);
-        say_held(d, n, vip, now_ms);
+        report_blocked(d, n, vip, now_ms);
 }
 
 /* ---- what one address waits for ---- */
 
 /* One of MetalLB's answers for what is ours, and we have had no reason so far to think that it will not cease. */
-static bool is_followed(const struct duty *d, const struct post *p)
+static bool waits_for_legacy_owner(const struct failover *d, const struct failover_vip *p)
 {
-        return p->state == DUTY_HOLD && !p->told && p->holder && node_is_theirs(d, p->holder);
+        return p->state == FAILOVER_BLOCKED && !p->reported && p->owner && failover_peer_is_legacy(d, p->owner);
 }
 
-void post_hold(
-        struct duty *d, size_t vip, struct node *by, const uint8_t mac[static 6], bool say, uint64_t now_ms)
+void failover_vip_block(
+        struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6], bool report, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
-        bool member = by || duty_may_be_members(d, now_ms), told = p->state == DUTY_HOLD && p->told;
+        struct failover_vip *p = &d->vips[vip];
+        bool member = by || failover_has_new_peer_without_macs(d, now_ms), reported = p->state == FAILOVER_BLOCKED && p->reported;
         uint64_t check_ms, pause;
 
-        if (p->state == DUTY_RECHECK) /* for the others it was ours until now */
-                post_lose(d, vip, member || !d->conf.gossip ? DUTY_RIVAL : DUTY_STRANGER, by, now_ms);
-        if (p->state != DUTY_HOLD)
-                p->held_ms = now_ms;
-        check_ms = MIN(MAX((now_ms - p->held_ms) / 2, (uint64_t)HOLD_FIRST_MS), (uint64_t)HOLD_CHECK_MS);
-        d->held_changed |= memcmp(p->mac, mac, sizeof(p->mac)) != 0;
+        if (p->state == FAILOVER_RECHECKING) /* for the others it was ours until now */
+                failover_vip_lose(d, vip, member || !d->conf.use_memberlist ? FAILOVER_CAUSE_PEER_CONFLICT : FAILOVER_CAUSE_FOREIGN_HOST, by, now_ms);
+        if (p->state != FAILOVER_BLOCKED)
+                p->blocked_since_ms = now_ms;
+        check_ms = MIN(MAX((now_ms - p->blocked_since_ms) / 2, (uint64_t)BLOCKED_FIRST_MS), (uint64_t)BLOCKED_CHECK_MS);
+        d->blocked_changed |= memcmp(p->mac, mac, sizeof(p->mac)) != 0;
         memcpy(p->mac, mac, sizeof(p->mac));
-        post_set(d, vip, DUTY_HOLD, now_ms);
-        p->told = told || say;
-        d->held_changed |= p->stranger != (!member && p->told);
-        p->stranger = !member && p->told;
-        post_holder(p, by);
-        post_watch_rival(d, vip);
-        p->voided = false; /* whatever it has said before: it has it now */
-        pause = !say ? HOLD_SOON_MS : member || !d->conf.gossip ? check_ms : STRANGER_MS;
-        if (is_followed(d, p))
-                pause = MAX((now_ms - p->held_ms) / 16, (uint64_t)FOLLOW_GAP_MS);
-        if (by && told && node_present(d, by) && now_ms - by->disputed_ms >= DISPUTE_MS) {
+        failover_vip_set_state(d, vip, FAILOVER_BLOCKED, now_ms);
+        p->reported = reported || report;
+        d->blocked_changed |= p->foreign != (!member && p->reported);
+        p->foreign = !member && p->reported;
+        failover_vip_set_owner(p, by);
+        failover_vip_fast_ping_blocker(d, vip);
+        p->owner_reset = false; /* whatever it has said before: it has it now */
+        pause = !report ? BLOCKED_SOON_MS : member || !d->conf.use_memberlist ? check_ms : FOREIGN_CHECK_MS;
+        if (waits_for_legacy_owner(d, p))
+                pause = MAX((now_ms - p->blocked_since_ms) / 16, (uint64_t)LEGACY_GAP_MS);
+        if (by && reported && failover_peer_is_up(d, by) && now_ms - by->disputed_ms >= DISPUTE_MS) {
                 by->disputed_ms = now_ms;
                 d->disputed = by;
         }
         /* Both may hold: not both again at the same moment. One of MetalLB's never does. */
-        if (by && !node_is_theirs(d, by) && strcmp(by->name, d->me->name) < 0)
-                pause += HOLD_APART_MS;
-        post_wait(d, vip, now_ms + pause);
-        if (say && !told)
-                duty_say(d, vip, member ? DUTY_HELD : DUTY_CONFLICT, member ? DUTY_RIVAL : DUTY_STRANGER, by,
+        if (by && !failover_peer_is_legacy(d, by) && strcmp(by->name, d->self->name) < 0)
+                pause += BLOCKED_APART_MS;
+        failover_vip_wait(d, vip, now_ms + pause);
+        if (report && !reported)
+                failover_emit_event(d, vip, member ? FAILOVER_EVENT_BLOCKED : FAILOVER_EVENT_CONFLICT, member ? FAILOVER_CAUSE_PEER_CONFLICT : FAILOVER_CAUSE_FOREIGN_HOST, by,
                         mac);
 }
 
-void post_watch_rival(struct duty *d, size_t vip)
+void failover_vip_fast_ping_blocker(struct failover *d, size_t vip)
 {
-        struct node *h = d->posts[vip].holder;
+        struct failover_peer *h = d->vips[vip].owner;
 
-        if (d->posts[vip].state != DUTY_HOLD || !h || h->watched || !d->conf.gossip)
+        if (d->vips[vip].state != FAILOVER_BLOCKED || !h || h->fast_pinged || !d->conf.use_memberlist)
                 return;
-        h->watched = d->watch_changed = true;
+        h->fast_pinged = d->fast_ping_changed = true;
 }
 
-void post_rival_missed(struct duty *d, const struct node *n, uint64_t now_ms)
+void failover_on_blocker_ping_missed(struct failover *d, const struct failover_peer *n, uint64_t now_ms)
 {
         for (size_t i = 0; i < d->n_waiting; i++) {
-                const struct post *p = &d->posts[d->waiting[i]];
+                const struct failover_vip *p = &d->vips[d->waiting[i]];
 
-                if (p->state == DUTY_HOLD && p->holder == n && p->asked == 0)
-                        post_wait(d, d->waiting[i], now_ms);
+                if (p->state == FAILOVER_BLOCKED && p->owner == n && p->probes_sent == 0)
+                        failover_vip_wait(d, d->waiting[i], now_ms);
         }
 }
 
-void post_is_members(struct duty *d, struct node *n)
+void failover_on_peer_macs_learned(struct failover *d, struct failover_peer *n)
 {
         for (size_t i = 0; i < d->set->n; i++) {
-                struct post *p = &d->posts[i];
+                struct failover_vip *p = &d->vips[i];
 
-                if (p->state != DUTY_HOLD || !p->stranger || duty_by_mac(d, p->mac) != n)
+                if (p->state != FAILOVER_BLOCKED || !p->foreign || failover_peer_by_mac(d, p->mac) != n)
                         continue;
-                p->stranger = p->told = false;
-                d->held_changed = true;
-                post_holder(p, n);
-                post_wait(d, i, 0); /* it may be waiting for our question: see yielding() */
+                p->foreign = p->reported = false;
+                d->blocked_changed = true;
+                failover_vip_set_owner(p, n);
+                failover_vip_wait(d, i, 0); /* it may be waiting for our question: see yielding() */
         }
 }
 
 /* Asks @times, @gap apart, and says whether all of it passed in silence. */
-static bool asked_enough(struct duty *d, size_t vip, unsigned times, uint32_t gap, uint64_t now_ms)
+static bool probes_went_unanswered(struct failover *d, size_t vip, unsigned times, uint32_t gap, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
+        struct failover_vip *p = &d->vips[vip];
 
-        if (p->asked >= times)
+        if (p->probes_sent >= times)
                 return true;
-        if (!ask(d, vip, NULL, now_ms)) {
-                post_wait(d, vip, again_ms(d, p->since_ms, now_ms));
+        if (!failover_send_probe(d, vip, NULL, now_ms)) {
+                failover_vip_wait(d, vip, retry_time(d, p->since_ms, now_ms));
                 return false;
         }
-        p->asked++;
-        if (d->tokens < DUTY_ASKS_AT_ONCE / 2 && times > 1 && p->state != DUTY_HOLD)
-                p->asked = times; /* many at once: one question each must do */
-        post_wait(d, vip, now_ms + gap);
+        p->probes_sent++;
+        if (d->tokens < FAILOVER_PROBE_BURST / 2 && times > 1 && p->state != FAILOVER_BLOCKED)
+                p->probes_sent = times; /* many at once: one question each must do */
+        failover_vip_wait(d, vip, now_ms + gap);
         return false;
 }
 
 /* Like asked_enough(), when one of MetalLB's has had the address until now. Its silence is all that tells us to begin. When very
  * many move at once, we begin without: two answers are better than none. */
-static bool is_over(struct duty *d, size_t vip, uint64_t now_ms)
+static bool legacy_owner_stopped(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        return asked_enough(d, vip, FOLLOW_ASKS, FOLLOW_GAP_MS, now_ms) || d->tokens == 0;
+        return probes_went_unanswered(d, vip, LEGACY_PROBES, LEGACY_GAP_MS, now_ms) || d->tokens == 0;
 }
 
-static void probing(struct duty *d, size_t vip, uint64_t now_ms)
+static void tick_probing(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        const struct node *h = d->posts[vip].holder;
-        unsigned probes = d->conf.probes > 0 ? d->conf.probes : DUTY_PROBES;
+        const struct failover_peer *h = d->vips[vip].owner;
+        unsigned probes = d->conf.probes > 0 ? d->conf.probes : FAILOVER_CONFLICT_PROBES;
 
-        if (!d->set->vips[vip].ask && duty_followed(d, vip)
-                        ? is_over(d, vip, now_ms)
-                        : asked_enough(d, vip, probes, d->conf.probe_gap_ms, now_ms))
-                post_own(d, vip, h && h != d->me ? DUTY_HANDED : DUTY_FIRST, now_ms);
+        if (!d->set->vips[vip].probe_first && failover_legacy_owner(d, vip)
+                        ? legacy_owner_stopped(d, vip, now_ms)
+                        : probes_went_unanswered(d, vip, probes, d->conf.probe_gap_ms, now_ms))
+                failover_vip_acquire(d, vip, h && h != d->self ? FAILOVER_CAUSE_HANDOVER : FAILOVER_CAUSE_FIRST_USE, now_ms);
 }
 
 /* A rival was shown that it is ours. As long as we have only just taken it, it may need a moment. */
-static void fighting(struct duty *d, size_t vip, uint64_t now_ms)
+static void tick_defending(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
+        struct failover_vip *p = &d->vips[vip];
 
-        if (p->asked > 0) { /* it has understood: the next time is another story */
+        if (p->probes_sent > 0) { /* it has understood: the next time is another story */
                 /* Who was doubted has not turned out a stranger. It has gone, and clients have its MAC. */
-                if (post_is_doubted(p, now_ms) &&
-                        (p->warned_ms == 0 || now_ms - p->warned_ms >= 2 * FIGHT_MS))
+                if (failover_vip_is_doubted(p, now_ms) &&
+                        (p->warned_ms == 0 || now_ms - p->warned_ms >= 2 * DEFEND_MS))
                         d->conf.announce(d->conf.ctx, vip);
-                p->asked = 0;
-                p->fought_ms = 0;
-                post_wait(d, vip, NEVER);
+                p->probes_sent = 0;
+                p->peer_defended_ms = 0;
+                failover_vip_wait(d, vip, NEVER);
                 return;
         }
-        (void)ask(d, vip, NULL, now_ms);
-        p->asked = now_ms - p->since_ms >= FRESH_MS;
-        post_wait(d, vip, now_ms + (p->asked ? FIGHT_AGAIN_MS : FRESH_MS));
+        (void)failover_send_probe(d, vip, NULL, now_ms);
+        p->probes_sent = now_ms - p->since_ms >= FRESH_MS;
+        failover_vip_wait(d, vip, now_ms + (p->probes_sent ? DEFEND_AGAIN_MS : FRESH_MS));
 }
 
 /* Nobody has been heard who took it: the new owner may have had it all the time (the LAN was in two), may be slow, or may
  * believe that it is ours, since the API tells each node at another moment, and one of them nothing for as long as it is
  * gone. Silence would help nobody. */
-static void yielding(struct duty *d, size_t vip, uint64_t now_ms)
+static void tick_yielding(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
+        struct failover_vip *p = &d->vips[vip];
         uint64_t age = now_ms - p->since_ms;
-        struct node *first = duty_first(d, vip, NULL);
+        struct failover_peer *first = failover_best_candidate(d, vip, NULL);
 
-        if (age >= (d->leaving ? d->conf.hand_over_ms : YIELD_MAX_MS)) {
-                if (d->leaving || !in_earshot(d, vip, first)) {
-                        post_lose(d, vip, DUTY_ELECTED, first, now_ms);
+        if (age >= (d->leaving ? d->conf.handover_ms : YIELD_MAX_MS)) {
+                if (d->leaving || !shares_subnet(d, vip, first)) {
+                        failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_ELECTED, first, now_ms);
                         return;
                 }
-                if (!p->told)
-                        duty_say(d, vip, DUTY_KEPT, DUTY_ELECTED, first, NULL);
-                p->told = true;
-                p->speaks |= p->asked++ % YIELD_SPEAKS == 0;
+                if (!p->reported)
+                        failover_emit_event(d, vip, FAILOVER_EVENT_HANDOVER_DELAYED, FAILOVER_CAUSE_PEER_ELECTED, first, NULL);
+                p->reported = true;
+                p->may_reply_to_successor |= p->probes_sent++ % YIELD_PROBES_PER_REPLY == 0;
         }
-        (void)ask(d, vip, NULL, now_ms);
-        post_wait(d, vip,
+        (void)failover_send_probe(d, vip, NULL, now_ms);
+        failover_vip_wait(d, vip,
                 now_ms +
-                        (age < d->conf.hand_over_ms
+                        (age < d->conf.handover_ms
                                         ? YIELD_SOON_MS
-                                        : MAX((uint64_t)YIELD_ASK_MS, YIELD_EACH_MS * d->n_waiting)));
+                                        : MAX((uint64_t)YIELD_PROBE_MS, YIELD_EACH_MS * d->n_waiting)));
 }
 
-void post_tick(struct duty *d, size_t vip, uint64_t now_ms)
+void failover_vip_tick(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
+        struct failover_vip *p = &d->vips[vip];
 
         switch (p->state) {
-        case DUTY_PROBE: probing(d, vip, now_ms); break;
-        case DUTY_HOLD:
-                if (is_followed(d, p)) {
-                        if (is_over(d, vip, now_ms))
-                                post_own(d, vip, DUTY_HANDED, now_ms);
-                } else if (asked_enough(d, vip, DUTY_ASKS, DUTY_PROBE_GAP_MS, now_ms))
-                        post_own(d, vip, DUTY_FREED, now_ms);
+        case FAILOVER_PROBING: tick_probing(d, vip, now_ms); break;
+        case FAILOVER_BLOCKED:
+                if (waits_for_legacy_owner(d, p)) {
+                        if (legacy_owner_stopped(d, vip, now_ms))
+                                failover_vip_acquire(d, vip, FAILOVER_CAUSE_HANDOVER, now_ms);
+                } else if (probes_went_unanswered(d, vip, FAILOVER_LIVENESS_PROBES, FAILOVER_PROBE_GAP_MS, now_ms))
+                        failover_vip_acquire(d, vip, FAILOVER_CAUSE_UNBLOCKED, now_ms);
                 break;
-        case DUTY_RECHECK:
-                if (asked_enough(d, vip, DUTY_PROBES, DUTY_WAIT_MS, now_ms)) {
-                        post_set(d, vip, DUTY_OWN, now_ms);
-                        duty_say(d, vip, DUTY_TAKEN, DUTY_RESUMED, NULL, NULL);
-                        post_consider(d, vip, now_ms);
+        case FAILOVER_RECHECKING:
+                if (probes_went_unanswered(d, vip, FAILOVER_CONFLICT_PROBES, FAILOVER_REPLY_WAIT_MS, now_ms)) {
+                        failover_vip_set_state(d, vip, FAILOVER_ACTIVE, now_ms);
+                        failover_emit_event(d, vip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_RESUMED, NULL, NULL);
+                        failover_vip_evaluate(d, vip, now_ms);
                 }
                 break;
-        case DUTY_YIELD: yielding(d, vip, now_ms); break;
-        case DUTY_OWN: fighting(d, vip, now_ms); break;
-        case DUTY_SILENT:
-        case DUTY_ASK:
-        case DUTY_N_STATES: post_wait(d, vip, NEVER); break;
+        case FAILOVER_YIELDING: tick_yielding(d, vip, now_ms); break;
+        case FAILOVER_ACTIVE: tick_defending(d, vip, now_ms); break;
+        case FAILOVER_BACKUP:
+        case FAILOVER_CHECKING_OWNER:
+        case FAILOVER_N_STATES: failover_vip_wait(d, vip, NEVER); break;
         }
 }
 
@@ -429,280 +429,280 @@ void post_tick(struct duty *d, size_t vip, uint64_t now_ms)
 
 /* It may have announced our addresses, or have answered for them, while it was away. Both sides learn of that now, and
  * whoever goes on owning an address announces it last. */
-void announce_to(struct duty *d, const struct node *n)
+void failover_announce_to(struct failover *d, const struct failover_peer *n)
 {
         for (size_t i = 0; i < d->set->n; i++)
-                if (d->posts[i].state == DUTY_OWN && (duty_place(d, i, n) != SIZE_MAX || !n->in_line))
+                if (d->vips[i].state == FAILOVER_ACTIVE && (failover_rank(d, i, n) != SIZE_MAX || !n->n_candidacies))
                         d->conf.announce(d->conf.ctx, i);
 }
 
 /* A stranger claims what we announce. */
-static void stranger(struct duty *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
+static void on_foreign_conflict(struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
+        struct failover_vip *p = &d->vips[vip];
 
-        if (d->conf.policy == DUTY_GIVE_IN) {
-                post_lose(d, vip, DUTY_STRANGER, NULL, now_ms);
-                post_hold(d, vip, NULL, mac, true, now_ms);
+        if (d->conf.policy == FAILOVER_POLICY_YIELD) {
+                failover_vip_lose(d, vip, FAILOVER_CAUSE_FOREIGN_HOST, NULL, now_ms);
+                failover_vip_block(d, vip, NULL, mac, true, now_ms);
                 return;
         }
-        memcpy(p->foe, mac, sizeof(p->foe));
-        if (d->conf.policy == DUTY_DEFEND && (p->defended_ms == 0 || now_ms - p->defended_ms >= FIGHT_MS)) {
-                p->defended_ms = now_ms;
+        memcpy(p->foreign_mac, mac, sizeof(p->foreign_mac));
+        if (d->conf.policy == FAILOVER_POLICY_DEFEND && (p->foreign_defended_ms == 0 || now_ms - p->foreign_defended_ms >= DEFEND_MS)) {
+                p->foreign_defended_ms = now_ms;
                 d->conf.announce(d->conf.ctx, vip);
         }
-        if (p->warned_ms == 0 || now_ms - p->warned_ms >= FIGHT_MS) {
+        if (p->warned_ms == 0 || now_ms - p->warned_ms >= DEFEND_MS) {
                 p->warned_ms = now_ms;
-                duty_say(d, vip, DUTY_CONFLICT, DUTY_STRANGER, NULL, mac);
+                failover_emit_event(d, vip, FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, NULL, mac);
         }
 }
 
 /* The ends of lines are not kept: of two that do not know which of them is before the other, one must know it all the same.
  * Not for long: we may be a stranger to it. */
-static bool insists(const struct duty *d, size_t vip, const struct node *by, uint64_t now_ms)
+static bool wins_tie_break(const struct failover *d, size_t vip, const struct failover_peer *by, uint64_t now_ms)
 {
-        return by && now_ms - by->met_ms < INSIST_MS && duty_place(d, vip, by) == SIZE_MAX &&
-                strcmp(d->me->name, by->name) < 0;
+        return by && now_ms - by->announced_to_ms < TIE_BREAK_MS && failover_rank(d, vip, by) == SIZE_MAX &&
+                strcmp(d->self->name, by->name) < 0;
 }
 
 /* It hears what is ours at once, not address by address as it announces them. */
-static void meet(struct duty *d, struct node *n, uint64_t now_ms)
+static void meet(struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
-        if (node_present(d, n) || (n->met_ms != 0 && now_ms - n->met_ms < FIGHT_MS))
+        if (failover_peer_is_up(d, n) || (n->announced_to_ms != 0 && now_ms - n->announced_to_ms < DEFEND_MS))
                 return;
-        n->met_ms = now_ms;
-        announce_to(d, n);
+        n->announced_to_ms = now_ms;
+        failover_announce_to(d, n);
 }
 
 /* A member (@by NULL: one of MetalLB's, we do not know which) announces what we own. */
-static void rival(struct duty *d, size_t vip, struct node *by, const uint8_t mac[static 6], uint64_t now_ms)
+static void on_peer_conflict(struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
-        bool better = by && duty_before_us(d, vip, by);
+        struct failover_vip *p = &d->vips[vip];
+        bool better = by && failover_outranks_self(d, vip, by);
 
-        if (better && !node_present(d, by)) { /* the ring takes it for dead, and the LAN does not */
-                by->gone = false;
+        if (better && !failover_peer_is_up(d, by)) { /* the ring takes it for dead, and the LAN does not */
+                by->down = false;
                 d->dirty = true;
-                post_lose(d, vip, DUTY_ELECTED, by, now_ms);
-                announce_to(d, by);
+                failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms);
+                failover_announce_to(d, by);
         } else if (better) { /* most likely it has its reasons, and we shall hear of them in a moment */
-                post_lose(d, vip, DUTY_ELECTED, by, now_ms);
-                if (duty_first(d, vip, NULL) == d->me)
-                        post_hold(d, vip, by, mac, false, now_ms);
-        } else if (p->fought_ms == 0 || now_ms - p->fought_ms >= FIGHT_MS ||
-                (now_ms - p->fought_ms >= FIGHT_AGAIN_MS &&
-                        (now_ms - p->since_ms < FRESH_MS || insists(d, vip, by, now_ms)))) {
-                p->fought_ms = now_ms;
-                p->asked = 0;
-                post_wait(d, vip, now_ms + FIGHT_AGAIN_MS); /* then ask whether it has understood */
+                failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_ELECTED, by, now_ms);
+                if (failover_best_candidate(d, vip, NULL) == d->self)
+                        failover_vip_block(d, vip, by, mac, false, now_ms);
+        } else if (p->peer_defended_ms == 0 || now_ms - p->peer_defended_ms >= DEFEND_MS ||
+                (now_ms - p->peer_defended_ms >= DEFEND_AGAIN_MS &&
+                        (now_ms - p->since_ms < FRESH_MS || wins_tie_break(d, vip, by, now_ms)))) {
+                p->peer_defended_ms = now_ms;
+                p->probes_sent = 0;
+                failover_vip_wait(d, vip, now_ms + DEFEND_AGAIN_MS); /* then ask whether it has understood */
                 d->conf.announce(d->conf.ctx, vip);
                 if (by)
                         meet(d, by, now_ms);
-        } else if (now_ms - p->fought_ms >= FIGHT_AGAIN_MS && now_ms - p->since_ms >= FRESH_MS) {
-                post_lose(d, vip, DUTY_RIVAL, by, now_ms);
-                post_hold(d, vip, by, mac, true, now_ms);
+        } else if (now_ms - p->peer_defended_ms >= DEFEND_AGAIN_MS && now_ms - p->since_ms >= FRESH_MS) {
+                failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_CONFLICT, by, now_ms);
+                failover_vip_block(d, vip, by, mac, true, now_ms);
         }
 }
 
 /* One of MetalLB's may have heard before us that it has moved, or not yet. If it is ours all the same when everybody has heard, the
  * LAN is asked. */
-static void doubt(struct duty *d, size_t vip, uint64_t now_ms)
+static void doubt(struct failover *d, size_t vip, uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
+        struct failover_vip *p = &d->vips[vip];
 
-        if (post_is_doubted(p, now_ms))
+        if (failover_vip_is_doubted(p, now_ms))
                 return;
         p->doubted_ms = now_ms;
-        p->asked = 0;
-        post_wait(d, vip, now_ms + MOVE_MS);
+        p->probes_sent = 0;
+        failover_vip_wait(d, vip, now_ms + MOVE_MS);
 }
 
 /* The API and the ring tell one node later than another that an address has moved. */
-static bool is_new(const struct post *p, uint64_t now_ms)
+static bool is_new(const struct failover_vip *p, uint64_t now_ms)
 {
-        return p->state != DUTY_HOLD || now_ms - p->held_ms < MOVE_MS;
+        return p->state != FAILOVER_BLOCKED || now_ms - p->blocked_since_ms < MOVE_MS;
 }
 
 /* A MAC that nobody has told may be a member's: in a moment we know. Without a ring it may be of any node that has the address,
  * and does not know yet that it is ours. */
-static bool may_explain(const struct duty *d, const struct post *p, uint64_t now_ms)
+static bool may_explain(const struct failover *d, const struct failover_vip *p, uint64_t now_ms)
 {
-        return duty_may_be_members(d, now_ms) || (!d->conf.gossip && is_new(p, now_ms));
+        return failover_has_new_peer_without_macs(d, now_ms) || (!d->conf.use_memberlist && is_new(p, now_ms));
 }
 
 /* We asked, before using it for the first time or after a stall, and somebody has it. */
 static void found_taken(
-        struct duty *d, size_t vip, struct node *by, const uint8_t mac[static 6], uint64_t now_ms)
+        struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        const struct post *p = &d->posts[vip];
-        bool stalled = p->state == DUTY_RECHECK, new = is_new(p, now_ms);
-        struct node *theirs = by ? by
-                : new            ? duty_followed(d, vip)
+        const struct failover_vip *p = &d->vips[vip];
+        bool stalled = p->state == FAILOVER_RECHECKING, new = is_new(p, now_ms);
+        struct failover_peer *legacy = by ? by
+                : new            ? failover_legacy_owner(d, vip)
                                  : NULL; /* not all of its MACs are known */
 
-        if (stalled && !by && memcmp(p->foe, mac, sizeof(p->foe)) == 0 && !duty_may_be_members(d, now_ms))
+        if (stalled && !by && memcmp(p->foreign_mac, mac, sizeof(p->foreign_mac)) == 0 && !failover_has_new_peer_without_macs(d, now_ms))
                 return; /* it was ours all the same before; one that we have not met may be a new node */
-        if (d->set->vips[vip].ask) { /* what we know is old: whoever has it knows better */
-                post_hold(d, vip, by, mac, true, now_ms);
+        if (d->set->vips[vip].probe_first) { /* what we know is old: whoever has it knows better */
+                failover_vip_block(d, vip, by, mac, true, now_ms);
                 return;
         }
-        if (theirs && node_is_theirs(d, theirs) && node_present(d, theirs)) {
-                post_hold(d, vip, theirs, mac, !new, now_ms);
+        if (legacy && failover_peer_is_legacy(d, legacy) && failover_peer_is_up(d, legacy)) {
+                failover_vip_block(d, vip, legacy, mac, !new, now_ms);
                 if (stalled)
-                        duty_withhold(d, now_ms);
+                        failover_start_failback_delay(d, now_ms);
                 return;
         }
         if (!by) {
                 if (may_explain(d, p, now_ms)) {
-                        post_hold(d, vip, NULL, mac, false, now_ms);
+                        failover_vip_block(d, vip, NULL, mac, false, now_ms);
                         return;
                 }
-                if (d->conf.policy == DUTY_WARN) {
-                        post_own(d, vip, DUTY_FIRST, now_ms);
-                        duty_say(d, vip, DUTY_CONFLICT, DUTY_STRANGER, NULL, mac);
+                if (d->conf.policy == FAILOVER_POLICY_WARN) {
+                        failover_vip_acquire(d, vip, FAILOVER_CAUSE_FIRST_USE, now_ms);
+                        failover_emit_event(d, vip, FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, NULL, mac);
                 } else {
-                        post_hold(d, vip, NULL, mac, true, now_ms);
+                        failover_vip_block(d, vip, NULL, mac, true, now_ms);
                 }
                 return;
         }
-        post_lose(d, vip, DUTY_RIVAL, by, now_ms);
+        failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_CONFLICT, by, now_ms);
         if (stalled)
-                duty_withhold(d, now_ms);
+                failover_start_failback_delay(d, now_ms);
         /* It hands over; or it is the better one; or the ring takes it for dead, and the LAN does not. */
-        post_consider(d, vip, now_ms);
+        failover_vip_evaluate(d, vip, now_ms);
 }
 
 /* Whoever it is: the owner that we think gone, another member that was quicker, or a stranger. */
-static void claimed_silent(
-        struct duty *d, size_t vip, struct node *by, const uint8_t mac[static 6], uint64_t now_ms)
+static void on_claim_while_backup(
+        struct failover *d, size_t vip, struct failover_peer *by, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
-        struct node *h = p->holder;
-        bool known = h && h->meta && h->meta->ours;
+        struct failover_vip *p = &d->vips[vip];
+        struct failover_peer *h = p->owner;
+        bool known = h && h->meta && h->meta->native;
 
-        if (h && h != d->me && h->phase != NO_INQUEST && (by == h || (!by && !known))) {
-                inquest_answered(d, h, vip, mac, now_ms);
+        if (h && h != d->self && h->phase != FAILOVER_LIVENESS_IDLE && (by == h || (!by && !known))) {
+                failover_liveness_answered(d, h, vip, mac, now_ms);
                 return;
         }
-        if (by && by == h && node_present(d, h))
+        if (by && by == h && failover_peer_is_up(d, h))
                 return; /* it has come back just now, and gives it away */
         if (by &&
-                !node_present(d, by)) { /* the ring has not told yet that it is there, or takes it for dead */
-                post_holder(p, by);
-                p->heard = true;
+                !failover_peer_is_up(d, by)) { /* the ring has not told yet that it is there, or takes it for dead */
+                failover_vip_set_owner(p, by);
+                p->owner_answers = true;
                 d->dirty = true;
-        } else if (p->state == DUTY_ASK) {
-                post_hold(d, vip, by, mac, true, now_ms);
+        } else if (p->state == FAILOVER_CHECKING_OWNER) {
+                failover_vip_block(d, vip, by, mac, true, now_ms);
         }
 }
 
 /* Whoever has just started takes the first in line for the owner; but that one may want nothing for a while, and @mac has it. */
-static void correct_holder(struct duty *d, size_t vip, const uint8_t mac[static 6])
+static void correct_owner(struct failover *d, size_t vip, const uint8_t mac[static 6])
 {
-        struct post *p = &d->posts[vip];
-        struct node *by;
+        struct failover_vip *p = &d->vips[vip];
+        struct failover_peer *by;
 
-        if (!p->holder || !p->holder->meta || !p->holder->meta->withhold)
+        if (!p->owner || !p->owner->meta || !p->owner->meta->in_failback_delay)
                 return;
-        by = duty_by_mac(d, mac);
-        if (!by || by == p->holder || !node_present(d, by))
+        by = failover_peer_by_mac(d, mac);
+        if (!by || by == p->owner || !failover_peer_is_up(d, by))
                 return;
-        post_holder(p, by);
+        failover_vip_set_owner(p, by);
         d->dirty = true;
 }
 
-void duty_claimed(struct duty *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
+void failover_on_announcement(struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
-        struct node *by;
+        struct failover_vip *p = &d->vips[vip];
+        struct failover_peer *by;
 
-        if (p->state == DUTY_SILENT && !p->heard && (!p->holder || p->holder->phase == NO_INQUEST)) {
-                correct_holder(d, vip, mac); /* else it is none of our business */
+        if (p->state == FAILOVER_BACKUP && !p->owner_answers && (!p->owner || p->owner->phase == FAILOVER_LIVENESS_IDLE)) {
+                correct_owner(d, vip, mac); /* else it is none of our business */
                 return;
         }
-        by = duty_by_mac(d, mac);
-        if (p->state == DUTY_SILENT && p->heard && by && by == duty_first(d, vip, NULL)) { /* it has it now */
-                post_holder(p, by);
+        by = failover_peer_by_mac(d, mac);
+        if (p->state == FAILOVER_BACKUP && p->owner_answers && by && by == failover_best_candidate(d, vip, NULL)) { /* it has it now */
+                failover_vip_set_owner(p, by);
                 return;
         }
         switch (p->state) {
-        case DUTY_OWN:
-                if (duty_is_strangers(d, vip, mac, now_ms))
-                        stranger(d, vip, mac, now_ms);
-                else if (by || duty_may_be_members(d, now_ms))
-                        rival(d, vip, by, mac, now_ms);
+        case FAILOVER_ACTIVE:
+                if (failover_is_foreign_host(d, vip, mac, now_ms))
+                        on_foreign_conflict(d, vip, mac, now_ms);
+                else if (by || failover_has_new_peer_without_macs(d, now_ms))
+                        on_peer_conflict(d, vip, by, mac, now_ms);
                 else
                         doubt(d, vip, now_ms);
                 break;
-        case DUTY_YIELD:
-                d->handed_ms = (uint32_t)MIN(now_ms - p->since_ms, (uint64_t)UINT32_MAX - 1);
-                post_lose(d, vip, DUTY_ELECTED, by ? by : duty_first(d, vip, NULL), now_ms);
-                d->handed_ms = UINT32_MAX;
+        case FAILOVER_YIELDING:
+                d->handover_ms = (uint32_t)MIN(now_ms - p->since_ms, (uint64_t)UINT32_MAX - 1);
+                failover_vip_lose(d, vip, FAILOVER_CAUSE_PEER_ELECTED, by ? by : failover_best_candidate(d, vip, NULL), now_ms);
+                d->handover_ms = UINT32_MAX;
                 break;
-        case DUTY_PROBE:
-        case DUTY_RECHECK: found_taken(d, vip, by, mac, now_ms); break;
-        case DUTY_HOLD:
-                if (is_followed(d, p) || (!by && !p->holder && !p->told)) /* still undecided */
+        case FAILOVER_PROBING:
+        case FAILOVER_RECHECKING: found_taken(d, vip, by, mac, now_ms); break;
+        case FAILOVER_BLOCKED:
+                if (waits_for_legacy_owner(d, p) || (!by && !p->owner && !p->reported)) /* still undecided */
                         found_taken(d, vip, by, mac, now_ms);
                 else
-                        post_hold(d, vip, by, mac, true, now_ms);
+                        failover_vip_block(d, vip, by, mac, true, now_ms);
                 break;
-        case DUTY_SILENT:
-        case DUTY_ASK: claimed_silent(d, vip, by, mac, now_ms); break;
-        case DUTY_N_STATES: break;
+        case FAILOVER_BACKUP:
+        case FAILOVER_CHECKING_OWNER: on_claim_while_backup(d, vip, by, mac, now_ms); break;
+        case FAILOVER_N_STATES: break;
         }
 }
 
 /* @n asks for what we are about to take. Where we know that it lives, we have passed it over for what it has said of itself, and
  * it will not begin. It asks for another reason, and may go on with that for ever: it gives the address away, say. */
-static bool may_go_first(const struct duty *d, size_t vip, const struct node *n)
+static bool may_go_first(const struct failover *d, size_t vip, const struct failover_peer *n)
 {
-        return !node_present(d, n) && duty_place(d, vip, n) < duty_place(d, vip, d->me);
+        return !failover_peer_is_up(d, n) && failover_rank(d, vip, n) < failover_rank(d, vip, d->self);
 }
 
-void duty_asked(struct duty *d, size_t vip, const uint8_t mac[static 6], bool probe,
-        const uint8_t own[static 6], uint64_t now_ms)
+void failover_on_request(struct failover *d, size_t vip, const uint8_t mac[static 6], bool is_probe,
+        const uint8_t local_mac[static 6], uint64_t now_ms)
 {
-        struct post *p = &d->posts[vip];
-        struct node *by, *h = p->holder;
-        bool inquest = h && h->phase == ASKING && concerns(d, vip, h); /* our share of its addresses */
+        struct failover_vip *p = &d->vips[vip];
+        struct failover_peer *by, *h = p->owner;
+        bool checking_owner = h && h->phase == FAILOVER_LIVENESS_PROBING && concerns(d, vip, h); /* our share of its addresses */
 
-        if (p->speaks && duty_by_mac(d, mac) == duty_first(d, vip, NULL))
-                p->speaks = false;
-        if (p->state != DUTY_PROBE && !inquest) /* whoever asks, it is a question */
+        if (p->may_reply_to_successor && failover_peer_by_mac(d, mac) == failover_best_candidate(d, vip, NULL))
+                p->may_reply_to_successor = false;
+        if (p->state != FAILOVER_PROBING && !checking_owner) /* whoever asks, it is a question */
                 return;
-        by = duty_by_mac(d, mac);
-        if (!by && p->state == DUTY_PROBE && probe && memcmp(mac, own, 6) < 0)
+        by = failover_peer_by_mac(d, mac);
+        if (!by && p->state == FAILOVER_PROBING && is_probe && memcmp(mac, local_mac, 6) < 0)
                 found_taken(d, vip, NULL, mac, now_ms);
         if (!by || by == h || !may_go_first(d, vip, by))
                 return;
-        if (p->state == DUTY_PROBE) {
-                p->asked = 0;
-                post_wait(d, vip, now_ms + PAUSE_MS);
+        if (p->state == FAILOVER_PROBING) {
+                p->probes_sent = 0;
+                failover_vip_wait(d, vip, now_ms + PAUSE_MS);
         } else {
-                h->asked = 0;
+                h->probes_sent = 0;
                 h->next_ms = now_ms + PAUSE_MS;
         }
 }
 
 /* ---- witness ---- */
 
-bool duty_is_witness(const struct duty *d, size_t vip, const char **ret_owner)
+bool failover_should_selftest(const struct failover *d, size_t vip, const char **ret_owner)
 {
-        const struct post *p = &d->posts[vip];
-        const struct node *owner = p->holder;
+        const struct failover_vip *p = &d->vips[vip];
+        const struct failover_peer *owner = p->owner;
 
-        if (p->state != DUTY_SILENT || d->leaving || !owner || owner == d->me || owner->missed > 0 ||
-                owner->phase != NO_INQUEST || duty_first(d, vip, NULL) != owner ||
-                duty_first(d, vip, owner) != d->me || is_far(d, vip, owner))
+        if (p->state != FAILOVER_BACKUP || d->leaving || !owner || owner == d->self || owner->missed > 0 ||
+                owner->phase != FAILOVER_LIVENESS_IDLE || failover_best_candidate(d, vip, NULL) != owner ||
+                failover_best_candidate(d, vip, owner) != d->self || is_far(d, vip, owner))
                 return false;
         *ret_owner = owner->name;
         return true;
 }
 
-bool duty_is_owners(const struct duty *d, size_t vip, const uint8_t mac[static 6])
+bool failover_is_owner_mac(const struct failover *d, size_t vip, const uint8_t mac[static 6])
 {
-        const struct node *owner = d->posts[vip].holder, *by = duty_by_mac(d, mac);
+        const struct failover_peer *owner = d->vips[vip].owner, *by = failover_peer_by_mac(d, mac);
 
-        return owner && (by == owner || (!by && (!owner->meta || !owner->meta->ours)));
+        return owner && (by == owner || (!by && (!owner->meta || !owner->meta->native)));
 }

@@ -5,126 +5,126 @@
 
 #include "speaker/failover/internal.h"
 
-enum duty_state duty_state(const struct duty *d, size_t vip)
+enum failover_state failover_get_state(const struct failover *d, size_t vip)
 {
-        return d->posts[vip].state;
+        return d->vips[vip].state;
 }
 
-bool duty_replies(const struct duty *d, size_t vip, const uint8_t mac[static 6])
+bool failover_should_reply(const struct failover *d, size_t vip, const uint8_t mac[static 6])
 {
-        enum duty_state s = d->posts[vip].state;
-        struct node *by;
+        enum failover_state s = d->vips[vip].state;
+        struct failover_peer *by;
 
-        if (s != DUTY_YIELD)
-                return duty_answers(s);
-        by = duty_by_mac(d, mac);
-        return !by || by != duty_first(d, vip, NULL) ||
-                (d->posts[vip].speaks && strcmp(d->me->name, by->name) < 0);
+        if (s != FAILOVER_YIELDING)
+                return failover_state_answers(s);
+        by = failover_peer_by_mac(d, mac);
+        return !by || by != failover_best_candidate(d, vip, NULL) ||
+                (d->vips[vip].may_reply_to_successor && strcmp(d->self->name, by->name) < 0);
 }
 
 /* Without a ring nobody tells whether one of MetalLB's lives. */
-static bool may_be_theirs(const struct duty *d, uint64_t now_ms)
+static bool legacy_speaker_may_be_alive(const struct failover *d, uint64_t now_ms)
 {
-        if (!d->conf.gossip)
+        if (!d->conf.use_memberlist)
                 return true;
-        for (const struct node *n = d->nodes; n; n = n->hh.next)
-                if (node_is_theirs(d, n) && (node_present(d, n) || now_ms - n->died_ms < MOVE_MS))
+        for (const struct failover_peer *n = d->peers; n; n = n->hh.next)
+                if (failover_peer_is_legacy(d, n) && (failover_peer_is_up(d, n) || now_ms - n->died_ms < MOVE_MS))
                         return true;
         return false;
 }
 
-bool duty_is_strangers(const struct duty *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
+bool failover_is_foreign_host(const struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
 {
-        const struct post *p = &d->posts[vip];
+        const struct failover_vip *p = &d->vips[vip];
 
-        if (p->state != DUTY_OWN || duty_by_mac(d, mac) || duty_may_be_members(d, now_ms))
+        if (p->state != FAILOVER_ACTIVE || failover_peer_by_mac(d, mac) || failover_has_new_peer_without_macs(d, now_ms))
                 return false;
-        return (post_is_doubted(p, now_ms) && now_ms - p->doubted_ms >= MOVE_MS) || !may_be_theirs(d, now_ms);
+        return (failover_vip_is_doubted(p, now_ms) && now_ms - p->doubted_ms >= MOVE_MS) || !legacy_speaker_may_be_alive(d, now_ms);
 }
 
-bool duty_watch(struct duty *d, const char **names, size_t max, size_t *ret_n)
+bool failover_get_fast_ping_peers(struct failover *d, const char **names, size_t max, size_t *ret_n)
 {
         uint64_t sum = 0;
         bool changed;
 
         *ret_n = 0;
-        if (!d->watch_changed)
+        if (!d->fast_ping_changed)
                 return false;
-        d->watch_changed = false;
-        for (struct node *n = d->nodes; n; n = n->hh.next) {
-                if (!n->watched || n == d->me)
+        d->fast_ping_changed = false;
+        for (struct failover_peer *n = d->peers; n; n = n->hh.next) {
+                if (!n->fast_pinged || n == d->self)
                         continue;
                 sum += n->hh.hashv * 0x9e3779b97f4a7c15u; /* of its name; any order */
                 if (*ret_n < max)
                         names[(*ret_n)++] = n->name;
         }
-        changed = sum != d->watch_sum;
-        d->watch_sum = sum;
+        changed = sum != d->fast_ping_hash;
+        d->fast_ping_hash = sum;
         return changed;
 }
 
-size_t duty_heirs(struct duty *d, const char **names, size_t max)
+size_t failover_get_successors(struct failover *d, const char **names, size_t max)
 {
         size_t n = 0;
 
         for (size_t i = 0; i < d->set->n; i++) {
-                struct node *heir = duty_answers(d->posts[i].state) ? duty_first(d, i, d->me) : NULL;
+                struct failover_peer *successor = failover_state_answers(d->vips[i].state) ? failover_best_candidate(d, i, d->self) : NULL;
 
-                if (!heir || heir->heir || n >= max)
+                if (!successor || successor->is_successor || n >= max)
                         continue;
-                heir->heir = true;
-                names[n++] = heir->name;
+                successor->is_successor = true;
+                names[n++] = successor->name;
         }
-        for (struct node *h = d->nodes; h; h = h->hh.next)
-                h->heir = false;
+        for (struct failover_peer *h = d->peers; h; h = h->hh.next)
+                h->is_successor = false;
         return n;
 }
 
-const char *duty_disputed(struct duty *d)
+const char *failover_take_conflicting_peer(struct failover *d)
 {
-        const struct node *n = d->disputed;
+        const struct failover_peer *n = d->disputed;
 
         d->disputed = NULL;
         return n ? n->name : NULL;
 }
 
-bool duty_idle(const struct duty *d)
+bool failover_is_idle(const struct failover *d)
 {
         for (size_t i = 0; i < d->set->n; i++)
-                if (duty_answers(d->posts[i].state))
+                if (failover_state_answers(d->vips[i].state))
                         return false;
         return true;
 }
 
-uint64_t duty_withheld_until(const struct duty *d)
+uint64_t failover_failback_deadline(const struct failover *d)
 {
-        return d->withhold ? d->withhold_until_ms : 0;
+        return d->in_failback_delay ? d->failback_until_ms : 0;
 }
 
-bool duty_held_changed(struct duty *d)
+bool failover_blocked_changed(struct failover *d)
 {
-        bool changed = d->held_changed;
+        bool changed = d->blocked_changed;
 
-        d->held_changed = false;
+        d->blocked_changed = false;
         return changed;
 }
 
-size_t duty_held(const struct duty *d, struct duty_held *v, size_t max)
+size_t failover_get_blocked(const struct failover *d, struct failover_blocked_vip *v, size_t max)
 {
         size_t n = 0;
 
         for (size_t i = 0; i < d->set->n; i++) {
-                const struct post *p = &d->posts[i];
-                bool owner = inquest_holds(d, i);
+                const struct failover_vip *p = &d->vips[i];
+                bool owner = failover_liveness_blocks(d, i);
 
-                if (p->state != DUTY_HOLD && !owner)
+                if (p->state != FAILOVER_BLOCKED && !owner)
                         continue;
                 if (n < max) {
-                        v[n] = (struct duty_held){ .ip = d->set->vips[i].ip,
-                                .node = p->holder && !p->stranger ? p->holder->name : NULL,
-                                .stranger = !owner && p->stranger,
-                                .since_ms = owner ? p->holder->started_ms : p->held_ms };
-                        memcpy(v[n].mac, owner ? p->holder->mac : p->mac, sizeof(v[n].mac));
+                        v[n] = (struct failover_blocked_vip){ .ip = d->set->vips[i].ip,
+                                .node = p->owner && !p->foreign ? p->owner->name : NULL,
+                                .foreign = !owner && p->foreign,
+                                .since_ms = owner ? p->owner->started_ms : p->blocked_since_ms };
+                        memcpy(v[n].mac, owner ? p->owner->mac : p->mac, sizeof(v[n].mac));
                 }
                 n++;
         }

@@ -13,35 +13,35 @@
 
 #define SELFTEST_PER_S 50
 /* Maximum number of failing VIPs that are tracked. Further failures are only counted. */
-#define SELFTEST_WRONG  64
-#define SELFTEST_ACTIVE 64 /* Maximum number of tests that await a reply. */
+#define SELFTEST_FAILURES_MAX  64
+#define SELFTEST_IN_FLIGHT_MAX 64 /* Maximum number of tests that await a reply. */
 
 struct selftest;
 
 enum selftest_result {
         SELFTEST_OK,
-        SELFTEST_SILENT, /* No host replied. */
-        SELFTEST_OTHER, /* Only a host other than the owner replied. */
-        SELFTEST_MORE, /* Both the owner and another host replied. */
-        SELFTEST_RESULTS
+        SELFTEST_NO_REPLY, /* No host replied. */
+        SELFTEST_WRONG_HOST, /* Only a host other than the owner replied. */
+        SELFTEST_EXTRA_HOST, /* Both the owner and another host replied. */
+        SELFTEST_N_RESULTS
 };
 const char *selftest_result_name(enum selftest_result r); /* Returns a static one-word name. */
 
 struct selftest_conf { /* Copied by selftest_new(). */
-        uint32_t every_ms; /* Time in which all VIPs are tested once; at least 1000. */
+        uint32_t interval_ms; /* Time in which all VIPs are tested once; at least 1000. */
         struct rng *rng; /* Borrowed. */
         /* Returns true if this node should test the VIP now, and sets *ret_node to the owner's name (valid
          * until the next call). @vip is an index into the desired set. */
-        bool (*mine)(void *ctx, size_t vip, const char **ret_node);
-        unsigned (*ask)(void *ctx, size_t vip); /* Sends a probe. Returns the number of frames sent. */
+        bool (*should_test)(void *ctx, size_t vip, const char **ret_node);
+        unsigned (*probe)(void *ctx, size_t vip); /* Sends a probe. Returns the number of frames sent. */
         /* Receives the result of each test, for metrics. */
         void (*result)(void *ctx, enum selftest_result r);
         void *ctx;
 };
 
-struct selftest_wrong {
+struct selftest_failure {
         struct ip ip;
-        enum selftest_result what; /* Never SELFTEST_OK. */
+        enum selftest_result result; /* Never SELFTEST_OK. */
         uint8_t mac[6]; /* The other host that replied; all zero for SELFTEST_NO_REPLY. */
         char link[16]; /* The interface on which that reply arrived. */
         char node[254]; /* The VIP's owner. */
@@ -53,11 +53,11 @@ int selftest_new(struct selftest **ret, const struct selftest_conf *conf) MUST_C
 struct selftest *selftest_free(struct selftest *t);
 DEFINE_CLEANUP(struct selftest, selftest_free);
 
-void selftest_set(struct selftest *t, const struct desired *set, uint64_t now_ms); /* @set is borrowed. */
+void selftest_set_desired(struct selftest *t, const struct desired *set, uint64_t now_ms); /* @set is borrowed. */
 /* Reports that @mac claims @ip on interface @link. @from_owner is true if @mac may belong to the VIP's
  * owner. */
-void selftest_heard(
-        struct selftest *t, const struct ip *ip, const uint8_t mac[static 6], const char *link, bool owner);
+void selftest_on_reply(
+        struct selftest *t, const struct ip *ip, const uint8_t mac[static 6], const char *link, bool from_owner);
 void selftest_tick(struct selftest *t, uint64_t now_ms);
 /* Returns when selftest_tick() must be called next, or UINT64_MAX. */
 uint64_t selftest_deadline(const struct selftest *t);
@@ -66,4 +66,4 @@ uint64_t selftest_deadline(const struct selftest *t);
 bool selftest_changed(struct selftest *t);
 /* Stores the confirmed failures in @v, which must have room for SELFTEST_FAILURES_MAX, and returns their
  * number. */
-size_t selftest_wrong(const struct selftest *t, struct selftest_wrong *v);
+size_t selftest_get_failures(const struct selftest *t, struct selftest_failure *v);

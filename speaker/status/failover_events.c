@@ -24,12 +24,12 @@ void dutyreport_init(struct dutyreport *r, const char *node, struct metrics *reg
         r->held = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_held_total",
                 "Times that this node would have taken an address over, but somebody on the LAN answered for it.",
                 cause, NULL, 0);
-        for (int c = 0; c < DUTY_N_CAUSES; c++) {
+        for (int c = 0; c < FAILOVER_N_CAUSES; c++) {
                 /* Create every series with the value 0. Otherwise Prometheus would not see the first
                          * increment as an increase. */
-                (void)metrics_with(r->taken, duty_cause_name((enum duty_cause)c));
-                (void)metrics_with(r->lost, duty_cause_name((enum duty_cause)c));
-                (void)metrics_with(r->held, duty_cause_name((enum duty_cause)c));
+                (void)metrics_with(r->taken, failover_cause_name((enum failover_cause)c));
+                (void)metrics_with(r->lost, failover_cause_name((enum failover_cause)c));
+                (void)metrics_with(r->held, failover_cause_name((enum failover_cause)c));
         }
         f = metrics_family(reg, METRIC_COUNTER, "metallb_layer2_strangers_total",
                 "Times that a MAC address of no speaker was found at an address of ours.", none, NULL, 0);
@@ -64,7 +64,7 @@ static void tell_service(void *ctx, const struct view_holder *h)
                 EVENT_WARNING, t->reason, "%s", t->words);
 }
 
-static void warn(struct dutyreport *r, struct view *view, const struct duty_event *ev, const char *reason,
+static void warn(struct dutyreport *r, struct view *view, const struct failover_event *ev, const char *reason,
         const char *words)
 {
         char ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
@@ -74,24 +74,24 @@ static void warn(struct dutyreport *r, struct view *view, const struct duty_even
         log_warn("an address is answered for by somebody else", F_STR("reason", words),
                 F_STR("event", reason), F_STR("ip", ip_format(&ev->ip, ip)), F_STR("mac", mac),
                 F_STR("interface", ev->link), F_STR("announcer", ev->node ? ev->node : ""),
-                F_STR("state", duty_state_name(ev->state)));
+                F_STR("state", failover_state_name(ev->state)));
         if (r->events)
                 view_each_holder(view, &ev->ip, tell_service, &t);
 }
 
-static void say_held(struct dutyreport *r, struct view *view, const struct duty_event *ev)
+static void say_held(struct dutyreport *r, struct view *view, const struct failover_event *ev)
 {
         char words[256], ip[IP_TEXT_MAX];
 
-        series_add(metrics_with(r->held, duty_cause_name(ev->cause)), 1);
+        series_add(metrics_with(r->held, failover_cause_name(ev->cause)), 1);
         (void)snprintf(words, sizeof(words),
                 "node \"%s\" does not take over %s from node \"%s\": %s on the LAN", r->node,
                 ip_format(&ev->ip, ip), ev->node ? ev->node : "unknown",
-                ev->cause == DUTY_DIED ? "gossip does not reach it, but it answers" : "it answers, too");
+                ev->cause == FAILOVER_CAUSE_OWNER_DIED ? "gossip does not reach it, but it answers" : "it answers, too");
         warn(r, view, ev, "announceHeld", words);
 }
 
-static void say_kept(struct dutyreport *r, struct view *view, const struct duty_event *ev)
+static void say_kept(struct dutyreport *r, struct view *view, const struct failover_event *ev)
 {
         char words[256], ip[IP_TEXT_MAX];
         struct told t = { r, "announceKept", words };
@@ -105,36 +105,36 @@ static void say_kept(struct dutyreport *r, struct view *view, const struct duty_
                 view_each_holder(view, &ev->ip, tell_service, &t);
 }
 
-static void say_conflict(struct dutyreport *r, struct view *view, const struct duty_event *ev)
+static void say_conflict(struct dutyreport *r, struct view *view, const struct failover_event *ev)
 {
         char words[256], ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
 
         series_add(r->conflicts, 1);
         (void)snprintf(words, sizeof(words), "%s, which is no speaker's, answers for %s on the LAN: %s",
                 mac_format(ev->mac, mac), ip_format(&ev->ip, ip),
-                duty_answers(ev->state) ? "announced all the same" : "not announced");
+                failover_state_answers(ev->state) ? "announced all the same" : "not announced");
         warn(r, view, ev, "addressConflict", words);
 }
 
-void dutyreport_say(struct dutyreport *r, struct view *view, const struct duty_event *ev)
+void dutyreport_say(struct dutyreport *r, struct view *view, const struct failover_event *ev)
 {
         switch (ev->type) {
-        case DUTY_TAKEN:
-                series_add(metrics_with(r->taken, duty_cause_name(ev->cause)), 1);
-                if (ev->cause != DUTY_DIED)
+        case FAILOVER_EVENT_ACQUIRED:
+                series_add(metrics_with(r->taken, failover_cause_name(ev->cause)), 1);
+                if (ev->cause != FAILOVER_CAUSE_OWNER_DIED)
                         break;
                 series_observe(r->detection, (double)ev->detected_ms / 1000);
-                series_observe(r->takeover, (double)ev->asked_ms / 1000);
+                series_observe(r->takeover, (double)ev->probed_ms / 1000);
                 break;
-        case DUTY_LOST:
-                series_add(metrics_with(r->lost, duty_cause_name(ev->cause)), 1);
-                if (ev->handed_ms != UINT32_MAX)
-                        series_observe(r->handover, (double)ev->handed_ms / 1000);
+        case FAILOVER_EVENT_LOST:
+                series_add(metrics_with(r->lost, failover_cause_name(ev->cause)), 1);
+                if (ev->handover_ms != UINT32_MAX)
+                        series_observe(r->handover, (double)ev->handover_ms / 1000);
                 break;
-        case DUTY_HELD: say_held(r, view, ev); break;
-        case DUTY_KEPT: say_kept(r, view, ev); break;
-        case DUTY_CONFLICT: say_conflict(r, view, ev); break;
-        case DUTY_PASSED: break; /* The blocked takeover was reported earlier; its end needs no report. */
+        case FAILOVER_EVENT_BLOCKED: say_held(r, view, ev); break;
+        case FAILOVER_EVENT_HANDOVER_DELAYED: say_kept(r, view, ev); break;
+        case FAILOVER_EVENT_CONFLICT: say_conflict(r, view, ev); break;
+        case FAILOVER_EVENT_REASSIGNED: break; /* The blocked takeover was reported earlier; its end needs no report. */
         }
 }
 
@@ -155,26 +155,26 @@ static bool has_ip(const struct ip *ips, size_t n, const struct ip *ip)
         return false;
 }
 
-static void say_wrong(struct dutyreport *r, struct view *view, const struct selftest_wrong *w)
+static void say_wrong(struct dutyreport *r, struct view *view, const struct selftest_failure *w)
 {
         char words[448], heard[64] = "nobody answered", ip[IP_TEXT_MAX], mac[MAC_TEXT_MAX];
         struct told t = { r, "selfTestFailed", words };
 
         (void)mac_format(w->mac, mac);
-        if (w->what != SELFTEST_SILENT)
+        if (w->result != SELFTEST_NO_REPLY)
                 (void)snprintf(heard, sizeof(heard), "%s answered on %s, %s", mac, w->link,
-                        w->what == SELFTEST_MORE ? "too" : "and the node did not");
+                        w->result == SELFTEST_EXTRA_HOST ? "too" : "and the node did not");
         (void)snprintf(words, sizeof(words), "asked on the LAN for %s, which node \"%s\" announces: %s",
                 ip_format(&w->ip, ip), w->node, heard);
         log_warn("the LAN does not answer for an address as it should", F_STR("reason", words),
-                F_STR("event", t.reason), F_STR("ip", ip), F_STR("heard", selftest_result_name(w->what)),
-                F_STR("mac", w->what == SELFTEST_SILENT ? "" : mac), F_STR("interface", w->link),
+                F_STR("event", t.reason), F_STR("ip", ip), F_STR("heard", selftest_result_name(w->result)),
+                F_STR("mac", w->result == SELFTEST_NO_REPLY ? "" : mac), F_STR("interface", w->link),
                 F_STR("announcer", w->node));
         if (r->events)
                 view_each_holder(view, &w->ip, tell_service, &t);
 }
 
-void dutyreport_wrong(struct dutyreport *r, struct view *view, const struct selftest_wrong *wrong, size_t n)
+void dutyreport_wrong(struct dutyreport *r, struct view *view, const struct selftest_failure *wrong, size_t n)
 {
         struct ip *ips = calloc(n + 1, sizeof(*ips));
         char ip[IP_TEXT_MAX];

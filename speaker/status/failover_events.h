@@ -23,6 +23,6 @@ void dutyreport_init(struct dutyreport *r, const char *node, struct metrics *reg
 void dutyreport_fini(struct dutyreport *r);
 /* Takes the complete list of current self-test failures. Reports the VIPs that have started to fail and logs
  * those that have recovered. */
-void dutyreport_wrong(struct dutyreport *r, struct view *view, const struct selftest_wrong *wrong, size_t n);
+void dutyreport_wrong(struct dutyreport *r, struct view *view, const struct selftest_failure *wrong, size_t n);
 /* Reports one event of the failover state machine. */
-void dutyreport_say(struct dutyreport *r, struct view *view, const struct duty_event *ev);
+void dutyreport_say(struct dutyreport *r, struct view *view, const struct failover_event *ev);

@@ -69,7 +69,7 @@ static size_t put_wrong(const struct selfreport *s, struct nodereport_address *v
 static void on_timer(uv_timer_t *t)
 {
         struct selfreport *s = container_of(t, struct selfreport, timer);
-        struct nodereport_address wrong[SELFTEST_WRONG + STRICTARP_MAX];
+        struct nodereport_address wrong[SELFTEST_FAILURES_MAX + STRICTARP_MAX];
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         struct nodereport r = s->report;
 
@@ -104,7 +104,7 @@ static void changed(struct selfreport *s, enum part part, struct arena *a)
         (void)uv_timer_start(&s->timer, on_timer, s->conf.pause_ms + turn, 0);
 }
 
-static void put_link(struct nodereport_link *to, struct arena *a, const struct wire_link *l)
+static void put_link(struct nodereport_link *to, struct arena *a, const struct link_state_iface *l)
 {
         to->name = arena_dup(a, l->name);
         memcpy(to->mac, l->mac, sizeof(to->mac));
@@ -116,14 +116,14 @@ static void put_link(struct nodereport_link *to, struct arena *a, const struct w
 }
 
 /* True if addresses are announced on the interface, or would be if the interface were usable. */
-static bool is_used(const struct wire_link *l)
+static bool is_used(const struct link_state_iface *l)
 {
-        return l->arp != VOICE_UNKNOWN || l->ndp != VOICE_UNKNOWN;
+        return l->arp != LINK_STATE_UNKNOWN || l->ndp != LINK_STATE_UNKNOWN;
 }
 
 /* Copies the interfaces into the report. Used interfaces come first, so that they are kept if not all
  * interfaces fit. */
-static void take_links(struct selfreport *s, const struct wire_link *links, size_t n)
+static void take_links(struct selfreport *s, const struct link_state_iface *links, size_t n)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct nodereport_link *v =
@@ -167,11 +167,11 @@ static void take_members(struct selfreport *s, const struct dataplane_member *me
 }
 
 static struct nodereport_address wrong_of(
-        const struct selfreport *s, struct arena *a, const struct selftest_wrong *w)
+        const struct selfreport *s, struct arena *a, const struct selftest_failure *w)
 {
         struct nodereport_address to = { .ip = w->ip,
-                .reason = w->what == SELFTEST_SILENT   ? NODEREPORT_NO_REPLY
-                        : w->what == SELFTEST_OTHER ? NODEREPORT_WRONG_REPLY
+                .reason = w->result == SELFTEST_NO_REPLY   ? NODEREPORT_NO_REPLY
+                        : w->result == SELFTEST_WRONG_HOST ? NODEREPORT_WRONG_REPLY
                                                     : NODEREPORT_EXTRA_REPLY,
                 .iface = arena_dup(a, w->link),
                 .node = arena_dup(a, w->node),
@@ -187,10 +187,10 @@ static void take_self(struct selfreport *s, const struct dataplane_node_status *
         struct nodereport_address *v = a ? arena_calloc(a, self->n_blocked + 1, sizeof(*v)) : NULL, *wrong;
 
         for (size_t i = 0; v && i < self->n_blocked; i++) {
-                const struct duty_held *h = &self->blocked[i];
+                const struct failover_blocked_vip *h = &self->blocked[i];
 
                 v[i] = (struct nodereport_address){ .ip = h->ip,
-                        .reason = h->stranger ? NODEREPORT_CONFLICT : NODEREPORT_BLOCKED_BY_PEER,
+                        .reason = h->foreign ? NODEREPORT_CONFLICT : NODEREPORT_BLOCKED_BY_PEER,
                         .iface = "",
                         .node = arena_dup(a, h->node),
                         .since_s = wall(s, h->since_ms) };

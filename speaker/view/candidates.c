@@ -12,7 +12,7 @@
 
 #include "speaker/view/internal.h"
 
-#define BY_ORDER (LINE_PLACES / 2)
+#define BY_ORDER (CANDIDATE_LIST_MAX / 2)
 
 int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node, struct ifset **ret)
 {
@@ -41,7 +41,7 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
         return ifset_get(ret, &v->interfaces, v->names.p, n);
 }
 
-void view_set_line(struct view *v, struct vip *p, struct line *line)
+void view_set_line(struct view *v, struct vip *p, struct candidate_list *line)
 {
         /* The desired set omits VIPs for which this node is no candidate. */
         if (p->handed && line != p->line)
@@ -50,12 +50,12 @@ void view_set_line(struct view *v, struct vip *p, struct line *line)
                 ifset_unref(&v->names_kept, p->heir);
                 p->heir = NULL;
         }
-        line_unref(p->line);
+        candidate_list_unref(p->line);
         p->line = line;
 }
 
 static int able(
-        struct view *v, const struct vip *p, const struct elect_input *in, size_t node, enum meta_able *ret)
+        struct view *v, const struct vip *p, const struct elect_input *in, size_t node, enum node_meta_reach *ret)
 {
         struct ifset *names;
         int r = view_interfaces_of(v, in, node, &names);
@@ -95,23 +95,23 @@ static int by_number(const void *a, const void *b)
 static int prefer_able(struct view *v, const struct vip *p, const struct elect_input *in, size_t n_all,
         size_t *line, size_t n)
 {
-        size_t found[META_ABLE + 1][LINE_PLACES], count[META_ABLE + 1] = { 0 }, at = BY_ORDER;
-        enum meta_able how = META_ABLE;
+        size_t found[NODE_META_REACHABLE + 1][CANDIDATE_LIST_MAX], count[NODE_META_REACHABLE + 1] = { 0 }, at = BY_ORDER;
+        enum node_meta_reach how = NODE_META_REACHABLE;
         int r = 0;
 
-        for (size_t i = BY_ORDER; i < n && r == 0 && how == META_ABLE; i++)
+        for (size_t i = BY_ORDER; i < n && r == 0 && how == NODE_META_REACHABLE; i++)
                 r = able(v, p, in, line[i], &how);
-        if (r < 0 || how == META_ABLE)
+        if (r < 0 || how == NODE_META_REACHABLE)
                 return r;
         r = put_in_order(v, in, n_all);
-        for (size_t i = BY_ORDER; i < n_all && r == 0 && count[META_ABLE] < n - BY_ORDER; i++) {
+        for (size_t i = BY_ORDER; i < n_all && r == 0 && count[NODE_META_REACHABLE] < n - BY_ORDER; i++) {
                 r = able(v, p, in, ((const size_t *)v->order.p)[i], &how);
                 if (r == 0 && count[how] < n - BY_ORDER)
                         found[how][count[how]++] = i;
         }
         if (r < 0)
                 return r;
-        for (int a = META_ABLE; a >= META_UNABLE; a--)
+        for (int a = NODE_META_REACHABLE; a >= NODE_META_UNREACHABLE; a--)
                 for (size_t i = 0; i < count[a] && at < n; i++)
                         line[at++] = found[a][i];
         qsort(line + BY_ORDER, n - BY_ORDER, sizeof(*line), by_number);
@@ -123,11 +123,11 @@ static int prefer_able(struct view *v, const struct vip *p, const struct elect_i
 int view_make_line(struct view *v, struct vip *p, const struct elect_input *in, size_t n_candidates)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
-        struct ifset *interfaces[LINE_PLACES] = { NULL };
-        struct line_place places[LINE_PLACES];
+        struct ifset *interfaces[CANDIDATE_LIST_MAX] = { NULL };
+        struct candidate_list_entry places[CANDIDATE_LIST_MAX];
         size_t line[ELECT_CANDIDATES_MAX], n;
-        struct line *made = NULL;
-        int r = elect_candidate_list(v->elect, in, v->places.p, LINE_PLACES, line, &n);
+        struct candidate_list *made = NULL;
+        int r = elect_candidate_list(v->elect, in, v->places.p, CANDIDATE_LIST_MAX, line, &n);
 
         if (r == 0 && n_candidates > n && v->able)
                 r = prefer_able(v, p, in, n_candidates, line, n);
@@ -135,11 +135,11 @@ int view_make_line(struct view *v, struct vip *p, const struct elect_input *in, 
                 return r;
         for (size_t i = 0; i < n && r == 0; i++) {
                 r = view_interfaces_of(v, in, line[i], &interfaces[i]);
-                places[i] = (struct line_place){ t->nodes[line[i]].name, ifset_names(interfaces[i]),
+                places[i] = (struct candidate_list_entry){ t->nodes[line[i]].name, ifset_names(interfaces[i]),
                         ifset_count(interfaces[i]) };
         }
         if (r == 0)
-                r = line_get(&made, &v->kept, places, n);
+                r = candidate_list_get(&made, &v->kept, places, n);
         for (size_t i = 0; i < n; i++) {
                 if (r == 0 && line[i] == t->self_index) {
                         ifset_unref(&v->interfaces, p->interfaces);

@@ -57,7 +57,7 @@ struct vip {
         /* view_set_inactive() reported that a foreign host (not a speaker) owns the VIP. See also
          * owner_name. */
         bool stranger;
-        struct line *line; /* Set only with view_conf.use_candidate_lists. */
+        struct candidate_list *line; /* Set only with view_conf.use_candidate_lists. */
         /* This node's interfaces for the VIP. Set if this node is elected or is a candidate, and kept during
          * a handover. */
         struct ifset *interfaces;
@@ -90,7 +90,7 @@ struct view {
          * table's pointers. */
         struct vip **sorted;
         size_t n_sorted, cap_sorted;
-        struct lines kept;
+        struct candidate_list_table kept;
         struct ifset_table interfaces, names_kept;
         struct vservice *dirty, *report; /* Stacks of the Services that await step 1 and step 3. */
         /* The Services in their grace period. A FIFO queue is enough, because all grace periods have the same
@@ -104,7 +104,7 @@ struct view {
         size_t changes_left;
         struct voices voices;
         struct scratch ips, places, claims, ads, local, names, addresses, order;
-        enum meta_able (*able)(
+        enum node_meta_reach (*able)(
                 void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);
         void *able_ctx;
         struct view_counts counts;
@@ -129,7 +129,7 @@ void view_mark_changed(struct view *v, const struct vip *p);
 int view_make_line(
         struct view *v, struct vip *p, const struct elect_input *in, size_t n_candidates) MUST_CHECK;
 /* Takes over the reference to @list. NULL means that no node announces the VIP. */
-void view_set_line(struct view *v, struct vip *p, struct line *line);
+void view_set_line(struct view *v, struct vip *p, struct candidate_list *line);
 /* Returns in *ret the union of the interfaces of all applicable L2Advertisements that select @node. A NULL
  * set means all interfaces. Returns 0 or -ENOMEM. */
 int view_interfaces_of(

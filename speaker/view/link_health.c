@@ -11,7 +11,7 @@
 #define GONE_MAX 32
 
 struct voices_link {
-        struct wire_link link; /* A copy whose subnets point into this module's own allocation. */
+        struct link_state_iface link; /* A copy whose subnets point into this module's own allocation. */
         uint64_t sure_ms; /* Time from which a failure of the interface counts. */
         uint64_t until_ms; /* Time at which a removed interface is forgotten; 0 while the interface exists. */
 };
@@ -30,17 +30,17 @@ static const struct voices_link *known(const struct voices *t, const char *name)
         return NULL;
 }
 
-static bool is_wrong(const struct wire_link *l)
+static bool is_wrong(const struct link_state_iface *l)
 {
-        return l->arp < VOICE_UNKNOWN || l->ndp < VOICE_UNKNOWN;
+        return l->arp < LINK_STATE_UNKNOWN || l->ndp < LINK_STATE_UNKNOWN;
 }
 
 /* Appends @l to @to, and copies its subnets to @subnet_buf. @was is the interface's previous entry, or NULL
  * if the interface is new. */
 static void add(
-        struct voices *to, const struct wire_link *l, const struct voices_link *was, struct ip_prefix **room)
+        struct voices *to, const struct link_state_iface *l, const struct voices_link *was, struct ip_prefix **room)
 {
-        const struct wire_link *from = was && l->arp <= VOICE_NO_CARRIER ? &was->link : l;
+        const struct link_state_iface *from = was && l->arp <= LINK_STATE_NO_CARRIER ? &was->link : l;
         struct voices_link *k = &to->links[to->n++];
         bool same = was && was->link.arp == l->arp && was->link.ndp == l->ndp;
 
@@ -71,7 +71,7 @@ static bool is_forgotten(const struct voices_link *l, uint64_t now_ms)
 }
 
 /* True if one of @links has this interface index. The index stays the same when an interface is renamed. */
-static bool has_number(const struct wire_link *links, size_t n, unsigned index)
+static bool has_number(const struct link_state_iface *links, size_t n, unsigned index)
 {
         size_t i = 0;
 
@@ -80,7 +80,7 @@ static bool has_number(const struct wire_link *links, size_t n, unsigned index)
         return i < n;
 }
 
-int voices_set(struct voices *t, const struct wire_link *links, size_t n, uint64_t now_ms)
+int voices_set(struct voices *t, const struct link_state_iface *links, size_t n, uint64_t now_ms)
 {
         size_t size = (n + t->n + 1) * sizeof(struct voices_link), subnets = 0, n_gone = 0;
         struct voices now = { .now_ms = now_ms };
@@ -100,13 +100,13 @@ int voices_set(struct voices *t, const struct wire_link *links, size_t n, uint64
                 add(&now, &links[i], known(t, links[i].name), &room);
         for (size_t i = 0; i < t->n && n_gone < GONE_MAX; i++) {
                 struct voices_link *was = &t->links[i];
-                struct wire_link gone = was->link;
+                struct link_state_iface gone = was->link;
 
                 if (known(&now, gone.name) || is_forgotten(was, now_ms))
                         continue;
                 if (has_number(links, n, gone.index)) /* The interface was renamed, not removed. */
                         was->link.n_subnets = 0;
-                gone.arp = gone.ndp = VOICE_NO_LINK;
+                gone.arp = gone.ndp = LINK_STATE_DOWN;
                 add(&now, &gone, was, &room);
                 now.links[now.n - 1].until_ms = was->until_ms ? was->until_ms : now_ms + VOICE_GONE_MS;
                 n_gone++;
@@ -131,7 +131,7 @@ uint64_t voices_deadline(const struct voices *t)
         return t->links ? t->due_ms : UINT64_MAX;
 }
 
-static bool may(const struct wire_link *l, const char *const *names, size_t n)
+static bool may(const struct link_state_iface *l, const char *const *names, size_t n)
 {
         for (size_t i = 0; i < n; i++)
                 if (strcmp(names[i], l->name) == 0)
@@ -139,7 +139,7 @@ static bool may(const struct wire_link *l, const char *const *names, size_t n)
         return n == 0 && !l->in_vrf;
 }
 
-static bool is_on_subnet(const struct wire_link *l, const struct ip *ip)
+static bool is_on_subnet(const struct link_state_iface *l, const struct ip *ip)
 {
         for (size_t i = 0; i < l->n_subnets; i++)
                 if (ip_prefix_has(&l->subnets[i], ip))
@@ -147,19 +147,19 @@ static bool is_on_subnet(const struct wire_link *l, const struct ip *ip)
         return false;
 }
 
-enum voice voices_of(const struct voices *t, const struct ip *ip, const char *const *names, size_t n)
+enum link_state voices_of(const struct voices *t, const struct ip *ip, const char *const *names, size_t n)
 {
-        enum voice any = VOICE_NO_LINK, there = VOICE_NO_LINK;
+        enum link_state any = LINK_STATE_DOWN, there = LINK_STATE_DOWN;
         bool has_subnet = false;
 
         for (size_t i = 0; i < t->n; i++) {
-                const struct wire_link *l = &t->links[i].link;
-                enum voice v = ip->family == IP_V6 ? l->ndp : l->arp;
+                const struct link_state_iface *l = &t->links[i].link;
+                enum link_state v = ip->family == IP_V6 ? l->ndp : l->arp;
 
                 if (!may(l, names, n) || is_forgotten(&t->links[i], t->now_ms))
                         continue;
-                if (v < VOICE_UNKNOWN && t->now_ms < t->links[i].sure_ms)
-                        v = VOICE_UNKNOWN;
+                if (v < LINK_STATE_UNKNOWN && t->now_ms < t->links[i].sure_ms)
+                        v = LINK_STATE_UNKNOWN;
                 any = MAX(any, v);
                 if (!is_on_subnet(l, ip))
                         continue;
@@ -167,18 +167,18 @@ enum voice voices_of(const struct voices *t, const struct ip *ip, const char *co
                 there = MAX(there, v);
         }
         if (!t->links)
-                return VOICE_HEARD;
+                return LINK_STATE_USABLE;
         return has_subnet ? there : any;
 }
 
-bool voice_is_refused(const struct wire_link *links, size_t n)
+bool voice_is_refused(const struct link_state_iface *links, size_t n)
 {
         bool refused = false;
 
         for (size_t i = 0; i < n; i++) {
-                if (links[i].arp == VOICE_HEARD || links[i].ndp == VOICE_HEARD)
+                if (links[i].arp == LINK_STATE_USABLE || links[i].ndp == LINK_STATE_USABLE)
                         return false;
-                refused |= links[i].arp == VOICE_NO_SOCKET || links[i].ndp == VOICE_NO_SOCKET;
+                refused |= links[i].arp == LINK_STATE_NO_SOCKET || links[i].ndp == LINK_STATE_NO_SOCKET;
         }
         return refused;
 }

@@ -24,7 +24,7 @@ struct voices {
 
 /* Records the complete list of current interfaces. Returns 0, or -ENOMEM after resetting @t to its initial
  * state. */
-int voices_set(struct voices *t, const struct wire_link *links, size_t n, uint64_t now_ms) MUST_CHECK;
+int voices_set(struct voices *t, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
 void voices_fini(struct voices *t);
 /* Advances the time. Returns true if the results of link_health_state() may have changed. */
 bool voices_tick(struct voices *t, uint64_t now_ms);
@@ -32,7 +32,7 @@ bool voices_tick(struct voices *t, uint64_t now_ms);
 uint64_t voices_deadline(const struct voices *t);
 /* Returns the best state among the interfaces that may announce @ip: the interfaces in @names or, if @n is 0,
  * all interfaces outside a VRF. */
-enum voice voices_of(const struct voices *t, const struct ip *ip, const char *const *names, size_t n);
+enum link_state voices_of(const struct voices *t, const struct ip *ip, const char *const *names, size_t n);
 
 /* True if a packet socket has failed to open and no packet socket is open on any interface. */
-bool voice_is_refused(const struct wire_link *links, size_t n);
+bool voice_is_refused(const struct link_state_iface *links, size_t n);

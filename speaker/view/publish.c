@@ -39,7 +39,7 @@ static int add(struct desired *d, const struct vip *p)
         int r = desired_add(d, &p->ip, ifset_names(p->interfaces), ifset_count(p->interfaces));
 
         if (r == 0)
-                desired_line(d, &p->ip, line_ref(p->line));
+                desired_set_candidates(d, &p->ip, candidate_list_ref(p->line));
         return r;
 }
 
@@ -55,7 +55,7 @@ int view_desired(const struct view *v, struct desired **ret)
         for (size_t i = 0; i < v->n_sorted; i++)
                 if (is_handed_over(v, v->sorted[i]) && add(d, v->sorted[i]) < 0)
                         return -ENOMEM;
-        d->is_out = v->is_out;
+        d->node_ineligible = v->is_out;
         desired_seal(d);
         *ret = TAKE(d);
         return 0;
@@ -71,7 +71,7 @@ static int add_change(const struct view *v, struct desired *d, const struct ip *
                 return add(d, p);
         at = desired_put(d, &(struct desired_vip){ .ip = *ip });
         if (at >= 0)
-                d->vips[at].gone = true;
+                d->vips[at].removed = true;
         return MIN(at, 0);
 }
 
@@ -90,7 +90,7 @@ int view_next(struct view *v, struct desired **ret)
                         if (add_change(v, d, (const struct ip *)v->changed.p + i) < 0)
                                 return -ENOMEM;
                 d->is_partial = true;
-                d->is_out = v->is_out;
+                d->node_ineligible = v->is_out;
                 desired_seal(d);
         }
         v->n_changed = 0;

@@ -181,7 +181,7 @@ struct view *view_free(struct view *v)
         cluster_free(v->cluster);
         elect_free(v->elect);
         voices_fini(&v->voices);
-        lines_fini(&v->kept);
+        candidate_list_table_fini(&v->kept);
         free(v->ips.p);
         free(v->places.p);
         free(v->claims.p);
@@ -319,7 +319,7 @@ static void judge_mine(struct view *v)
                         view_mark_report(v, c->s);
 }
 
-int view_links(struct view *v, const struct wire_link *links, size_t n, uint64_t now_ms)
+int view_links(struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms)
 {
         int r = voices_set(&v->voices, links, n, now_ms);
 
@@ -333,24 +333,24 @@ int view_links(struct view *v, const struct wire_link *links, size_t n, uint64_t
  * cannot activate the VIP, and one of these holds: no other node can take the VIP; no other node will,
  * because there are no candidate lists; or this node has none of the interfaces that the L2Advertisements
  * name. */
-static bool is_hopeless(const struct view *v, const struct vip *p, enum voice voice)
+static bool is_hopeless(const struct view *v, const struct vip *p, enum link_state voice)
 {
-        return voice < VOICE_UNKNOWN &&
-                (!v->lines || p->n_candidates == 1 || (voice == VOICE_NO_LINK && p->interfaces));
+        return voice < LINK_STATE_UNKNOWN &&
+                (!v->lines || p->n_candidates == 1 || (voice == LINK_STATE_DOWN && p->interfaces));
 }
 
 /* Sets the state of an address that this node should announce, according to the state of its interfaces. */
-static void judge_voice(const struct claim *c, enum voice voice, struct view_address *a)
+static void judge_voice(const struct claim *c, enum link_state voice, struct view_address *a)
 {
-        static const enum elect_reason why[] = { [VOICE_NO_LINK] = ELECT_NO_INTERFACE,
-                [VOICE_NO_CARRIER] = ELECT_NO_CARRIER,
-                [VOICE_NO_SOCKET] = ELECT_NO_SOCKET };
+        static const enum elect_reason why[] = { [LINK_STATE_DOWN] = ELECT_NO_INTERFACE,
+                [LINK_STATE_NO_CARRIER] = ELECT_NO_CARRIER,
+                [LINK_STATE_NO_SOCKET] = ELECT_NO_SOCKET };
 
-        if (voice < VOICE_UNKNOWN) {
+        if (voice < LINK_STATE_UNKNOWN) {
                 a->now = VIEW_FAILED;
                 a->reason = why[voice];
                 a->winner = c->vip->heir ? a->winner : NULL;
-        } else if (voice == VOICE_HEARD || c->state == VIEW_ANNOUNCED) {
+        } else if (voice == LINK_STATE_USABLE || c->state == VIEW_ANNOUNCED) {
                 a->now = VIEW_ANNOUNCED;
         } else { /* The link state is not known yet, so repeat the last report. */
                 a->now = c->state;
@@ -365,7 +365,7 @@ static struct view_address address_of(const struct view *v, const struct claim *
         const struct cluster_pool *pool =
                 c->vip ? view_pool_of(v, c->vip) : cluster_pool_of(v->cluster, &c->ip);
         struct view_address a = { .ip = c->ip, .was = c->state, .reason = c->reason };
-        enum voice voice;
+        enum link_state voice;
 
         a.pool = pool ? (*pool->object)->name : "";
         if (!c->vip)

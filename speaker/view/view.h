@@ -45,7 +45,7 @@ struct view_conf { /* Copied by view_new(), including the strings. `members` is 
          * the node's metadata. NULL if that information is not available. Called only when there are more
          * eligible nodes than fit in a candidate list. Call view_members_changed() when the results
          * change. */
-        enum meta_able (*able)(
+        enum node_meta_reach (*able)(
                 void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);
         void *able_ctx;
 };
@@ -65,7 +65,7 @@ int view_l2adv(
 int view_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
 /* Records the complete list of this node's interfaces. Returns 0 or -ENOMEM. After -ENOMEM, as before the
  * first call, all interfaces are assumed to be usable. */
-int view_links(struct view *v, const struct wire_link *links, size_t n, uint64_t now_ms) MUST_CHECK;
+int view_links(struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
 /* Tells the view that the results of view_conf.members have changed. */
 void view_members_changed(struct view *v);
 /* Records that this node now answers for @ip. The call may precede the Service that claims the address, and

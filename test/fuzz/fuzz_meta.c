@@ -9,14 +9,14 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void again(const struct meta *m)
+static void again(const struct node_meta *m)
 {
-        uint8_t bytes[META_MAX];
-        size_t n = meta_put(bytes, m);
-        struct meta *copy = meta_get(bytes, n);
+        uint8_t bytes[NODE_META_MAX];
+        size_t n = node_meta_encode(bytes, m);
+        struct node_meta *copy = node_meta_decode(bytes, n);
 
-        assert(copy && copy->ours && copy->withhold == m->withhold && copy->leaving == m->leaving);
-        assert(copy->out == m->out);
+        assert(copy && copy->native && copy->in_failback_delay == m->in_failback_delay && copy->leaving == m->leaving);
+        assert(copy->ineligible == m->ineligible);
         assert(copy->n_links == m->n_links || copy->truncated);
         for (size_t i = 0; i < copy->n_links && copy->n_links == m->n_links; i++) {
                 assert(strcmp(copy->links[i].name, m->links[i].name) == 0);
@@ -28,11 +28,11 @@ static void again(const struct meta *m)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         struct ip ip = { IP_V4, { 192, 0, 2, 1 } };
-        struct meta *m = meta_get(data, size);
+        struct node_meta *m = node_meta_decode(data, size);
 
         assert(m);
-        assert(meta_able(m, &ip, NULL, 0) <= meta_heard(m, &ip, NULL, 0));
-        if (m->ours && size <= META_MAX)
+        assert(node_meta_reachability(m, &ip, NULL, 0) <= node_meta_reachability_with_dampened(m, &ip, NULL, 0));
+        if (m->native && size <= NODE_META_MAX)
                 again(m);
         free(m);
         return 0;

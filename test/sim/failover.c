@@ -79,17 +79,17 @@ static unsigned on_ask(void *ctx, size_t vip, const uint8_t *mac)
         return 1;
 }
 
-static void on_duty_event(void *ctx, const struct duty_event *ev)
+static void on_duty_event(void *ctx, const struct failover_event *ev)
 {
         static const char *const types[] = { "takes", "loses", "holds", "keeps", "conflict about", "passes" };
         const struct duties_member *m = ctx;
 
-        m->all->taken += ev->type == DUTY_TAKEN;
+        m->all->taken += ev->type == FAILOVER_EVENT_ACQUIRED;
         if (m->all->s->trace)
                 printf("%8.3f n%u: %s address %u, %s, %s (%s, detected %u asked %u)\n",
                         (double)m->all->s->now_ms / 1000, m->k, types[ev->type], ev->ip.b[3] - 1,
-                        duty_cause_name(ev->cause), ev->node ? ev->node : "-", duty_state_name(ev->state),
-                        ev->detected_ms, ev->asked_ms);
+                        failover_cause_name(ev->cause), ev->node ? ev->node : "-", failover_state_name(ev->state),
+                        ev->detected_ms, ev->probed_ms);
 }
 
 /* ---- Between SWIM and failover ---- */
@@ -97,24 +97,24 @@ static void on_duty_event(void *ctx, const struct duty_event *ev)
 static void publish(struct duties_member *m)
 {
         static const struct ip_prefix subnet = { { IP_V4, { 10 } }, 8 };
-        struct meta_link link = { .name = "eth0", .up = true, .subnets = &subnet, .n_subnets = 1 };
-        const struct meta meta = { .ours = true,
-                .withhold = m->flags.withhold,
+        struct node_meta_link link = { .name = "eth0", .up = true, .subnets = &subnet, .n_subnets = 1 };
+        const struct node_meta meta = { .native = true,
+                .in_failback_delay = m->flags.in_failback_delay,
                 .leaving = m->flags.leaving,
-                .out = m->flags.out,
+                .ineligible = m->flags.ineligible,
                 .links = &link,
                 .n_links = 1 };
         struct sim *s = m->all->s;
         const char *heirs[DUTIES_VIPS];
-        size_t n_heirs = duty_heirs(m->duty, heirs, DUTIES_VIPS), n;
-        uint8_t bytes[META_MAX];
-        struct meta *own;
+        size_t n_heirs = failover_get_successors(m->duty, heirs, DUTIES_VIPS), n;
+        uint8_t bytes[NODE_META_MAX];
+        struct node_meta *own;
 
         mac_of(link.mac, m->k);
-        n = meta_put(bytes, &meta);
-        own = meta_get(bytes, n);
+        n = node_meta_encode(bytes, &meta);
+        own = node_meta_decode(bytes, n);
         must(own ? 0 : -1);
-        duty_self(m->duty, own, s->now_ms);
+        failover_set_local_meta(m->duty, own, s->now_ms);
         must(swim_set_meta(s->nodes[m->k].swim, bytes, n, s->now_ms));
         swim_tell(s->nodes[m->k].swim, heirs, n_heirs, s->now_ms);
 }
@@ -125,27 +125,27 @@ static void after(struct duties_member *m)
         const char *disputed, **names = sim_alloc(s->conf.n, sizeof(*names));
         size_t n;
 
-        if (duty_watch(m->duty, names, s->conf.n, &n))
+        if (failover_get_fast_ping_peers(m->duty, names, s->conf.n, &n))
                 must(swim_watch(s->nodes[m->k].swim,
                         &(struct swim_watch){ names, n, WATCH_MS, WATCH_TIMEOUT_MS, WATCH_PER_S },
                         s->now_ms));
         free(names);
-        disputed = duty_disputed(m->duty);
+        disputed = failover_take_conflicting_peer(m->duty);
         if (disputed)
                 swim_sync(s->nodes[m->k].swim, disputed, s->now_ms);
-        if (duty_flags(m->duty, &m->flags))
+        if (failover_get_flags(m->duty, &m->flags))
                 publish(m);
 }
 
-static enum duty_status status_of(enum swim_status s)
+static enum failover_peer_status status_of(enum swim_status s)
 {
-        return s == SWIM_DEAD ? DUTY_DEAD : s == SWIM_LEFT ? DUTY_LEFT : DUTY_ALIVE;
+        return s == SWIM_DEAD ? FAILOVER_PEER_DEAD : s == SWIM_LEFT ? FAILOVER_PEER_LEFT : FAILOVER_PEER_ALIVE;
 }
 
 static void tell(struct duties_member *m, const struct swim_member *about)
 {
         uint64_t now = m->all->s->now_ms, known_ms;
-        struct meta *meta = NULL;
+        struct node_meta *meta = NULL;
 
         if (about->self)
                 return;
@@ -154,11 +154,11 @@ static void tell(struct duties_member *m, const struct swim_member *about)
                 known_ms = now + rng_below(&m->all->rng, API_MS);
                 m->set_ms = MIN(m->set_ms, known_ms);
         }
-        if (status_of(about->status) == DUTY_ALIVE) {
-                meta = meta_get(about->meta, about->n_meta);
+        if (status_of(about->status) == FAILOVER_PEER_ALIVE) {
+                meta = node_meta_decode(about->meta, about->n_meta);
                 must(meta ? 0 : -1);
         }
-        must(duty_member(m->duty, about->name, status_of(about->status), meta, now));
+        must(failover_update_peer(m->duty, about->name, status_of(about->status), meta, now));
 }
 
 static void on_event(void *layer, const struct swim_event *ev)
@@ -170,8 +170,8 @@ static void on_event(void *layer, const struct swim_event *ev)
         case SWIM_JOIN:
         case SWIM_LEAVE:
         case SWIM_UPDATE: tell(m, ev->member); break;
-        case SWIM_WATCH_MISS: duty_missed(m->duty, ev->member->name, ev->n_missed, now); break;
-        case SWIM_WATCH_BACK: duty_back(m->duty, ev->member->name, now); break;
+        case SWIM_WATCH_MISS: failover_on_ping_missed(m->duty, ev->member->name, ev->n_missed, now); break;
+        case SWIM_WATCH_BACK: failover_on_ping_answered(m->duty, ev->member->name, now); break;
         case SWIM_SUSPECTED:
         case SWIM_REFUTED:
         case SWIM_CONFLICT: return;
@@ -185,7 +185,7 @@ static void check_stall(struct duties_member *m, uint64_t now_ms)
         if (now_ms - m->alive_ms < STALL_MS)
                 return;
         m->alive_ms = now_ms;
-        duty_stalled(m->duty, now_ms);
+        failover_on_stall(m->duty, now_ms);
         m->soon = true;
 }
 
@@ -203,13 +203,13 @@ static void on_frame(void *layer, unsigned from, const void *bytes, size_t n)
         mac_of(mac, from);
         mac_of(own, m->k);
         if (f.what == CLAIM) {
-                duty_claimed(m->duty, f.vip, mac, now);
+                failover_on_announcement(m->duty, f.vip, mac, now);
                 m->soon = true;
                 return;
         }
-        if (duty_replies(m->duty, f.vip, mac))
+        if (failover_should_reply(m->duty, f.vip, mac))
                 tell_lan(m, (int)from, CLAIM, f.vip);
-        duty_asked(m->duty, f.vip, mac, true, own, now);
+        failover_on_request(m->duty, f.vip, mac, true, own, now);
 }
 
 /* ---- Timers ---- */
@@ -229,10 +229,10 @@ static struct desired *lines(struct duties_member *m)
 
         must(desired_new(&set, d->n_vips));
         for (size_t v = 0; v < d->n_vips; v++) {
-                struct line_place places[LINE_PLACES] = { 0 };
+                struct candidate_list_entry places[CANDIDATE_LIST_MAX] = { 0 };
                 struct ip ip = vip_ip(v);
                 const char *dead = NULL;
-                struct line *line;
+                struct candidate_list *line;
                 size_t n = 0;
 
                 for (unsigned i = 0; i < d->n_line; i++) {
@@ -244,16 +244,16 @@ static struct desired *lines(struct duties_member *m)
                         dead = name;
                         if (d->line[v][i] == m->k || d->s->mute ||
                                 (swim_find(d->s->nodes[m->k].swim, name, &about) &&
-                                        status_of(about.status) == DUTY_ALIVE))
+                                        status_of(about.status) == FAILOVER_PEER_ALIVE))
                                 places[n++].node = name;
                 }
                 if (n == 0)
                         places[n++].node = dead;
                 must(desired_add(set, &ip, NULL, 0));
-                must(line_get(&line, &d->known, places, n));
-                desired_line(set, &ip, line);
+                must(candidate_list_get(&line, &d->known, places, n));
+                desired_set_candidates(set, &ip, line);
         }
-        set->is_out = d->says_out && is_out(m->out, m->k);
+        set->node_ineligible = d->says_out && is_out(m->out, m->k);
         desired_seal(set);
         return set;
 }
@@ -262,15 +262,15 @@ static struct desired *lines(struct duties_member *m)
  * ownership of @set. */
 static void put_changes(struct duties_member *m, struct desired *set, uint64_t now_ms)
 {
-        must(duty_reserve(m->duty, set));
-        m->set->is_out = set->is_out;
+        must(failover_begin_partial(m->duty, set));
+        m->set->node_ineligible = set->node_ineligible;
         for (size_t v = 0; v < set->n; v++) {
-                if (set->vips[v].line == m->set->vips[v].line)
+                if (set->vips[v].candidates == m->set->vips[v].candidates)
                         continue;
-                desired_line(m->set, &set->vips[v].ip, line_ref(set->vips[v].line));
-                duty_put(m->duty, v, false, now_ms);
+                desired_set_candidates(m->set, &set->vips[v].ip, candidate_list_ref(set->vips[v].candidates));
+                failover_put_vip(m->duty, v, false, now_ms);
         }
-        duty_changed(m->duty);
+        failover_finish_partial(m->duty);
         (void)desired_free(set);
 }
 
@@ -295,23 +295,23 @@ static void on_tick(void *layer, uint64_t now_ms)
                         put_changes(m, lines(m), now_ms);
                 } else {
                         m->set = lines(m);
-                        must(duty_desired(m->duty, m->set, now_ms));
+                        must(failover_set_desired(m->duty, m->set, now_ms));
                         (void)desired_free(old);
                 }
                 m->all->changed = true;
         }
-        duty_tick(m->duty, now_ms);
+        failover_tick(m->duty, now_ms);
         for (size_t v = 0; m->set && v < m->all->n_vips; v++) {
                 if (now_ms < m->again_ms[v])
                         continue;
-                if (duty_state(m->duty, v) == DUTY_OWN) /* the same condition as engine_should_announce() */
+                if (failover_get_state(m->duty, v) == FAILOVER_ACTIVE) /* the same condition as engine_should_announce() */
                         tell_lan(m, -1, CLAIM, v);
                 m->again_ms[v] = now_ms +
                         (++m->announced[v] < ANNOUNCE_ROUNDS ? ANNOUNCE_GAP_MS
                                                              : rng_jitter(&m->all->rng, REFRESH_MS, 10));
         }
         after(m);
-        if (m->leave_ms && (duty_idle(m->duty) || now_ms >= m->leave_ms)) {
+        if (m->leave_ms && (failover_is_idle(m->duty) || now_ms >= m->leave_ms)) {
                 m->leave_ms = 0;
                 sim_leave(m->all->s, m->k);
         }
@@ -320,7 +320,7 @@ static void on_tick(void *layer, uint64_t now_ms)
 static uint64_t on_deadline(const void *layer)
 {
         const struct duties_member *m = layer;
-        uint64_t at = MIN(duty_deadline(m->duty), m->alive_ms + BEAT_MS);
+        uint64_t at = MIN(failover_deadline(m->duty), m->alive_ms + BEAT_MS);
 
         if (m->soon)
                 return m->all->s->now_ms;
@@ -338,17 +338,17 @@ static void *on_start(struct sim *s, unsigned k)
 {
         struct duties *d = s->conf.ctx;
         struct duties_member *m = sim_alloc(1, sizeof(*m));
-        const struct duty_conf conf = {
+        const struct failover_conf conf = {
                 .node = s->nodes[k].name,
-                .gossip = true,
+                .use_memberlist = true,
                 .require_subnet = true,
-                .probes = DUTY_PROBES,
-                .probe_gap_ms = DUTY_PROBE_GAP_MS,
-                .hand_over_ms = 1000,
+                .probes = FAILOVER_CONFLICT_PROBES,
+                .probe_gap_ms = FAILOVER_PROBE_GAP_MS,
+                .handover_ms = 1000,
                 .failback_ms = d->failback_ms,
-                .own = on_own,
+                .set_answering = on_own,
                 .announce = on_announce,
-                .ask = on_ask,
+                .probe = on_ask,
                 .event = on_duty_event,
                 .ctx = m,
         };
@@ -362,14 +362,14 @@ static void *on_start(struct sim *s, unsigned k)
                 .told_ms = UINT64_MAX };
         for (size_t v = 0; v < DUTIES_VIPS; v++)
                 m->again_ms[v] = UINT64_MAX;
-        must(duty_new(&m->duty, &conf, s->now_ms));
+        must(failover_new(&m->duty, &conf, s->now_ms));
         if (s->mute) {
                 /* The cluster starts fully formed, so this member is already established and has no failback
                  * delay. */
                 m->set = lines(m);
-                must(duty_desired(m->duty, m->set, s->now_ms));
+                must(failover_set_desired(m->duty, m->set, s->now_ms));
         } else {
-                duty_withhold(m->duty, s->now_ms);
+                failover_start_failback_delay(m->duty, s->now_ms);
         }
         publish(m);
         after(m);
@@ -383,7 +383,7 @@ static void on_stop(void *layer)
 
         m->all->changed = true;
         m->all->of[m->k] = NULL;
-        (void)duty_free(m->duty);
+        (void)failover_free(m->duty);
         (void)desired_free(m->set);
         free(m);
 }
@@ -402,7 +402,7 @@ void duties_leave(struct duties *d, unsigned k)
         struct duties_member *m = d->of[k];
 
         m->leaving_ms = d->s->now_ms;
-        duty_leave(m->duty, d->s->now_ms);
+        failover_leave(m->duty, d->s->now_ms);
         m->leave_ms = m->leaving_ms + HAND_OVER_MS;
         m->soon = true;
         sim_wake(d->s, k);
@@ -413,14 +413,14 @@ bool duties_left(const struct duties *d, unsigned k)
         const struct duties_member *m = d->of[k];
 
         return m && m->leaving_ms && sim_up(d->s, k) && swim_left(d->s->nodes[k].swim) &&
-                (duty_idle(m->duty) || d->s->now_ms - m->leaving_ms >= LEAVE_MS);
+                (failover_is_idle(m->duty) || d->s->now_ms - m->leaving_ms >= LEAVE_MS);
 }
 
 bool duties_answers(const struct duties *d, unsigned k, size_t vip)
 {
         const struct duties_member *m = d->of[k];
 
-        return m && m->set && sim_up(d->s, k) && duty_answers(duty_state(m->duty, vip));
+        return m && m->set && sim_up(d->s, k) && failover_state_answers(failover_get_state(m->duty, vip));
 }
 
 bool duties_ready(const struct duties *d, unsigned k)
@@ -465,7 +465,7 @@ void duties_init(struct duties *d, unsigned n, unsigned vips, uint64_t seed)
 
         d->rng.state = seed;
         d->n_vips = vips;
-        d->n_line = MIN(n, (unsigned)LINE_PLACES);
+        d->n_line = MIN(n, (unsigned)CANDIDATE_LIST_MAX);
         d->of = sim_alloc(n, sizeof(struct duties_member *));
         for (size_t v = 0; v < vips; v++) {
                 for (unsigned i = 0; i < n; i++) { /* Fisher-Yates shuffle */
@@ -487,6 +487,6 @@ void duties_init(struct duties *d, unsigned n, unsigned vips, uint64_t seed)
 void duties_fini(struct duties *d)
 {
         d->s = sim_free(d->s);
-        lines_fini(&d->known);
+        candidate_list_table_fini(&d->known);
         free(d->of);
 }

@@ -19,10 +19,10 @@
 
 struct duties_member { /* The failover state of one simulated node. */
         struct duties *all;
-        struct duty *duty;
+        struct failover *duty;
         struct desired *set; /* NULL: the control loop has not published a desired state yet */
         unsigned k;
-        struct duty_flags flags;
+        struct failover_flags flags;
         bool soon; /* Input has arrived, so tick at the end of this millisecond. */
         uint64_t set_ms; /* when the control loop next publishes the desired state */
         unsigned out; /* this member's view of sim_failover.excluded */
@@ -36,13 +36,13 @@ struct duties_member { /* The failover state of one simulated node. */
 struct duties {
         struct sim *s;
         unsigned n_vips, n_line;
-        unsigned line[DUTIES_VIPS][LINE_PLACES];
+        unsigned line[DUTIES_VIPS][CANDIDATE_LIST_MAX];
         unsigned out; /* index of the excluded node plus 1; 0: none */
         /* The exclusion is by Node label, which the node also publishes through memberlist. Otherwise it is
          * by L2Advertisement. */
         bool says_out;
         uint32_t failback_ms;
-        struct lines known; /* candidate lists shared by all members */
+        struct candidate_list_table known; /* candidate lists shared by all members */
         struct rng rng;
         struct duties_member **of; /* one per node; NULL: the node is down */
         bool changed; /* Set when the nodes that answer for a VIP may have changed. The caller clears it. */

@@ -137,7 +137,7 @@ static uint64_t may_be_silent(const struct round *r, unsigned segment)
                 return HAND_OVER_MS + weather_ms(r);
         /* A node that cannot reach the owner by gossip but sees it on the LAN waits for one more second of
          * silence. An owner that it never knew as a member is treated as a foreign host. */
-        return SILENT_MS + (r->n_cuts > 0 ? (r->newcomer ? STRANGER_MS : DUTY_HOLD_MS) + SILENT_MS : 0) +
+        return SILENT_MS + (r->n_cuts > 0 ? (r->newcomer ? STRANGER_MS : FAILOVER_BLOCK_TIMEOUT_MS) + SILENT_MS : 0) +
                 weather_ms(r);
 }
 

@@ -131,47 +131,47 @@ WRAP(void, swim_watch_due, struct swim *s, struct swim_watched *w)
 /* ---- Bugs in the failover code ---- */
 
 /* A node that misses three pings is considered down without probing the LAN. */
-WRAP(void, inquest, struct duty *d, struct node *n, uint64_t now_ms)
+WRAP(void, failover_liveness_tick, struct failover *d, struct failover_peer *n, uint64_t now_ms)
 {
         if (planted != DUTY_NO_QUESTIONS) {
-                __real_inquest(d, n, now_ms);
-        } else if (n != d->me && !n->gone && (n->missed >= DUTY_MISSES || n->status == DUTY_DEAD)) {
-                n->gone = true;
+                __real_failover_liveness_tick(d, n, now_ms);
+        } else if (n != d->self && !n->down && (n->missed >= FAILOVER_MISSED_PINGS || n->status == FAILOVER_PEER_DEAD)) {
+                n->down = true;
                 d->dirty = true;
         }
 }
 
-WRAP(void, duty_claimed, struct duty *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
+WRAP(void, failover_on_announcement, struct failover *d, size_t vip, const uint8_t mac[static 6], uint64_t now_ms)
 {
         if (planted != DUTY_DEAF_TO_CLAIMS)
-                __real_duty_claimed(d, vip, mac, now_ms);
+                __real_failover_on_announcement(d, vip, mac, now_ms);
 }
 
-WRAP(void, duty_missed, struct duty *d, const char *name, unsigned in_a_row, uint64_t now_ms)
+WRAP(void, failover_on_ping_missed, struct failover *d, const char *name, unsigned in_a_row, uint64_t now_ms)
 {
         if (planted != DUTY_DEAF_TO_MISSES)
-                __real_duty_missed(d, name, in_a_row, now_ms);
+                __real_failover_on_ping_missed(d, name, in_a_row, now_ms);
 }
 
 /* A claim seen on the LAN never makes a node release a VIP. */
-WRAP(void, post_lose, struct duty *d, size_t vip, enum duty_cause why, struct node *to, uint64_t now_ms)
+WRAP(void, failover_vip_lose, struct failover *d, size_t vip, enum failover_cause why, struct failover_peer *to, uint64_t now_ms)
 {
         if (planted != DUTY_NEVER_LOSES)
-                __real_post_lose(d, vip, why, to, now_ms);
+                __real_failover_vip_lose(d, vip, why, to, now_ms);
 }
 
 /* A node that hands over a VIP does nothing if the successor never announces it. */
-WRAP(void, post_tick, struct duty *d, size_t vip, uint64_t now_ms)
+WRAP(void, failover_vip_tick, struct failover *d, size_t vip, uint64_t now_ms)
 {
-        if (planted == DUTY_NO_SECOND_LOOK && d->posts[vip].state == DUTY_YIELD)
-                d->posts[vip].next_ms = NEVER;
+        if (planted == DUTY_NO_SECOND_LOOK && d->vips[vip].state == FAILOVER_YIELDING)
+                d->vips[vip].next_ms = NEVER;
         else
-                __real_post_tick(d, vip, now_ms);
+                __real_failover_vip_tick(d, vip, now_ms);
 }
 
 /* Nodes never appear to share a subnet, so an owner does not wait long for its successor. */
-WRAP(bool, meta_meets, const struct meta *m, const char *const *interfaces, size_t n,
-        const struct meta *other)
+WRAP(bool, node_meta_shares_subnet, const struct node_meta *m, const char *const *interfaces, size_t n,
+        const struct node_meta *other)
 {
-        return planted != DUTY_NO_PATIENCE && __real_meta_meets(m, interfaces, n, other);
+        return planted != DUTY_NO_PATIENCE && __real_node_meta_shares_subnet(m, interfaces, n, other);
 }

@@ -19,9 +19,9 @@ static void on_event(void *ctx, const struct dataplane_event *ev)
 
         switch (ev->type) {
         case DATAPLANE_FAILOVER:
-                b->n_taken += ev->failover->type == DUTY_TAKEN;
-                b->n_resumed += ev->failover->cause == DUTY_RESUMED;
-                if (ev->failover->type != DUTY_CONFLICT || !duty_answers(ev->failover->state))
+                b->n_taken += ev->failover->type == FAILOVER_EVENT_ACQUIRED;
+                b->n_resumed += ev->failover->cause == FAILOVER_CAUSE_RESUMED;
+                if (ev->failover->type != FAILOVER_EVENT_CONFLICT || !failover_state_answers(ev->failover->state))
                         break;
                 b->n_conflicts++;
                 b->conflict = *ev->failover;
@@ -83,7 +83,7 @@ static void on_links(void *ctx)
         b->n_link_events++;
 }
 
-static void on_duty(void *ctx, const struct duty_event *ev)
+static void on_duty(void *ctx, const struct failover_event *ev)
 {
         on_event(ctx, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = ev });
 }
@@ -163,7 +163,7 @@ static void own(struct bench *b, bool ask, const char *interface, const char *co
         struct desired *d = bench_desired(interface, texts);
 
         for (size_t i = 0; i < d->n; i++)
-                d->vips[i].ask = ask;
+                d->vips[i].probe_first = ask;
         if (b->engine)
                 engine_set_desired(b->engine, d);
         else

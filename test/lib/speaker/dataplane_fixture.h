@@ -14,9 +14,9 @@ struct bench {
         struct engine *engine; /* Set by dataplane_fixture_start_inline(). */
         struct metrics *reg;
         unsigned n_closed, n_conflicts, n_warnings, n_link_events;
-        struct wire_link links[128];
+        struct link_state_iface links[128];
         size_t n_links, n_members;
-        struct duty_event conflict; /* The last conflict event. */
+        struct failover_event conflict; /* The last conflict event. */
         /* Number of probe results in which another host answered, and in which no host answered. */
         unsigned n_answered, n_silent;
         unsigned n_taken; /* Number of VIPs acquired. */

@@ -7,7 +7,7 @@
 
 static bool is_same(const struct desired_vip *a, const struct desired_vip *b)
 {
-        bool same = a && a->line == b->line && a->ask == b->ask && a->n_interfaces == b->n_interfaces;
+        bool same = a && a->candidates == b->candidates && a->probe_first == b->probe_first && a->n_interfaces == b->n_interfaces;
 
         for (size_t i = 0; same && i < b->n_interfaces; i++)
                 same = desired_vip_allows(a, b->interfaces[i]);
@@ -23,7 +23,7 @@ struct desired *sets_between(const struct desired *was, const struct desired *is
                 if (desired_find(is, &was->vips[i].ip))
                         continue;
                 ck_assert_int_eq(desired_add(d, &was->vips[i].ip, NULL, 0), 0);
-                d->vips[d->n - 1].gone = true;
+                d->vips[d->n - 1].removed = true;
         }
         for (size_t i = 0; i < is->n; i++)
                 if (!is_same(desired_find(was, &is->vips[i].ip), &is->vips[i]))
@@ -33,36 +33,36 @@ struct desired *sets_between(const struct desired *was, const struct desired *is
         return d;
 }
 
-static void adopt_one(struct desired *have, const struct desired_vip *v, struct duty *duty, uint64_t now_ms)
+static void adopt_one(struct desired *have, const struct desired_vip *v, struct failover *duty, uint64_t now_ms)
 {
         const struct desired_vip *was = desired_find(have, &v->ip);
 
-        if (!v->gone) {
+        if (!v->removed) {
                 int at = desired_put(have, v);
 
                 ck_assert_int_ge(at, 0);
                 if (duty)
-                        duty_put(duty, (size_t)at, !was, now_ms);
+                        failover_put_vip(duty, (size_t)at, !was, now_ms);
         } else if (was) {
                 if (duty)
-                        duty_drop(duty, (size_t)(was - have->vips), now_ms);
+                        failover_drop_vip(duty, (size_t)(was - have->vips), now_ms);
                 desired_drop(have, (size_t)(was - have->vips));
         }
 }
 
-void sets_adopt(struct desired **have, struct desired *d, struct duty *duty, uint64_t now_ms)
+void sets_adopt(struct desired **have, struct desired *d, struct failover *duty, uint64_t now_ms)
 {
         bool paused = fault_pause();
 
         if (d->is_partial) {
-                ck_assert(!duty || duty_reserve(duty, d) == 0);
+                ck_assert(!duty || failover_begin_partial(duty, d) == 0);
                 for (size_t i = 0; i < d->n; i++)
                         adopt_one(*have, &d->vips[i], duty, now_ms);
                 if (duty)
-                        duty_changed(duty);
+                        failover_finish_partial(duty);
                 (void)desired_free(d);
         } else {
-                ck_assert(!duty || duty_desired(duty, d, now_ms) == 0);
+                ck_assert(!duty || failover_set_desired(duty, d, now_ms) == 0);
                 (void)desired_free(*have);
                 *have = d;
         }

@@ -8,4 +8,4 @@
 struct desired *sets_between(const struct desired *was, const struct desired *is);
 /* Applies @d to *current as the dataplane thread does, and takes ownership of @d. Also updates @failover,
  * unless that is NULL. */
-void sets_adopt(struct desired **have, struct desired *d, struct duty *duty, uint64_t now_ms);
+void sets_adopt(struct desired **have, struct desired *d, struct failover *duty, uint64_t now_ms);

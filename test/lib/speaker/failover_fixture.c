@@ -89,7 +89,7 @@ static unsigned on_ask(void *ctx, size_t vip, const uint8_t *mac)
         return !w->nodes[at->i].linkless;
 }
 
-static void on_event(void *ctx, const struct duty_event *ev)
+static void on_event(void *ctx, const struct failover_event *ev)
 {
         struct at *at = ctx;
         struct dw_node *n = &at->w->nodes[at->i];
@@ -98,26 +98,26 @@ static void on_event(void *ctx, const struct duty_event *ev)
                 char text[IP_TEXT_MAX];
 
                 (void)fprintf(stderr, "%8llu n%d type %d %s %s %s\n", (unsigned long long)at->w->now_ms,
-                        at->i, ev->type, ip_format(&ev->ip, text), duty_cause_name(ev->cause),
+                        at->i, ev->type, ip_format(&ev->ip, text), failover_cause_name(ev->cause),
                         ev->node ? ev->node : "-");
         }
         switch (ev->type) {
-        case DUTY_TAKEN:
+        case FAILOVER_EVENT_ACQUIRED:
                 n->taken[ev->cause]++;
                 n->detected_ms = ev->detected_ms;
-                n->asked_ms = ev->asked_ms;
+                n->asked_ms = ev->probed_ms;
                 break;
-        case DUTY_LOST:
+        case FAILOVER_EVENT_LOST:
                 n->lost[ev->cause]++;
-                n->handed_ms = ev->handed_ms;
+                n->handed_ms = ev->handover_ms;
                 break;
-        case DUTY_HELD: n->held++; break;
-        case DUTY_KEPT: n->kept++; break;
-        case DUTY_CONFLICT:
+        case FAILOVER_EVENT_BLOCKED: n->held++; break;
+        case FAILOVER_EVENT_HANDOVER_DELAYED: n->kept++; break;
+        case FAILOVER_EVENT_CONFLICT:
                 n->conflicts++;
-                n->defied += duty_answers(ev->state);
+                n->defied += failover_state_answers(ev->state);
                 break;
-        case DUTY_PASSED: n->passed++; break;
+        case FAILOVER_EVENT_REASSIGNED: n->passed++; break;
         }
 }
 
@@ -130,20 +130,20 @@ static struct desired *parse(struct dw *w, const char *lines)
 
         ck_assert_int_eq(desired_new(&d, 4), 0);
         for (char *one = strtok_r(copy, " ", &save); one; one = strtok_r(NULL, " ", &save)) {
-                struct line_place places[LINE_PLACES] = { 0 };
+                struct candidate_list_entry places[CANDIDATE_LIST_MAX] = { 0 };
                 char *names = strchr(one, '='), *save2 = NULL;
-                struct line *line;
+                struct candidate_list *line;
                 size_t n = 0;
                 struct ip ip;
 
                 *names++ = '\0';
                 ck_assert_int_eq(ip_parse(&ip, one), 0);
                 ck_assert_int_eq(desired_add(d, &ip, NULL, 0), 0);
-                for (char *name = strtok_r(names, ",", &save2); name && n < LINE_PLACES;
+                for (char *name = strtok_r(names, ",", &save2); name && n < CANDIDATE_LIST_MAX;
                         name = strtok_r(NULL, ",", &save2))
                         places[n++].node = name;
-                ck_assert_int_eq(line_get(&line, &w->known, places, n), 0);
-                desired_line(d, &ip, line);
+                ck_assert_int_eq(candidate_list_get(&line, &w->known, places, n), 0);
+                desired_set_candidates(d, &ip, line);
         }
         desired_seal(d);
         free(copy);
@@ -171,21 +171,21 @@ void dw_lines(struct dw *w, size_t i, const char *lines)
 
         carry_over(n, next);
         sets_adopt(&n->set, w->partial ? sets_between(n->set, next) : TAKE(next), n->duty, w->now_ms);
-        n->set->is_out = n->out;
+        n->set->node_ineligible = n->out;
 }
 
 /* ---- the ring ---- */
 
-static struct meta *meta_of(const struct dw_node *n)
+static struct node_meta *meta_of(const struct dw_node *n)
 {
         const struct ip_prefix subnet = { { IP_V4, { n->elsewhere ? 172 : 10 } }, 8 };
-        struct meta_link link = { "eth0", { 0 }, !n->linkless && !n->shaky, !n->linkless && n->shaky, &subnet,
+        struct node_meta_link link = { "eth0", { 0 }, !n->linkless && !n->shaky, !n->linkless && n->shaky, &subnet,
                 1 };
-        struct meta m = { true, n->told.withhold, n->told.leaving, n->told.out, false, &link, 1 };
-        uint8_t bytes[META_MAX];
+        struct node_meta m = { true, n->told.in_failback_delay, n->told.leaving, n->told.ineligible, false, &link, 1 };
+        uint8_t bytes[NODE_META_MAX];
 
         memcpy(link.mac, n->mac, 6);
-        return meta_get(bytes, n->foreign ? 0 : meta_put(bytes, &m));
+        return node_meta_decode(bytes, n->foreign ? 0 : node_meta_encode(bytes, &m));
 }
 
 static bool reaches(const struct dw *w, size_t a, size_t b)
@@ -194,10 +194,10 @@ static bool reaches(const struct dw *w, size_t a, size_t b)
                 w->nodes[a].ring == w->nodes[b].ring;
 }
 
-static void tell(struct dw *w, size_t to, size_t about, enum duty_status status)
+static void tell(struct dw *w, size_t to, size_t about, enum failover_peer_status status)
 {
-        ck_assert_int_eq(duty_member(w->nodes[to].duty, name_of(about), status,
-                                 status == DUTY_ALIVE ? meta_of(&w->nodes[about]) : NULL, w->now_ms),
+        ck_assert_int_eq(failover_update_peer(w->nodes[to].duty, name_of(about), status,
+                                 status == FAILOVER_PEER_ALIVE ? meta_of(&w->nodes[about]) : NULL, w->now_ms),
                 0);
 }
 
@@ -207,17 +207,17 @@ static void look(struct dw *w, size_t i, size_t k)
 
         if (w->nodes[k].left_ms != 0) {
                 if (!n->dead[k] && w->now_ms >= w->nodes[k].left_ms)
-                        tell(w, i, k, DUTY_LEFT);
+                        tell(w, i, k, FAILOVER_PEER_LEFT);
                 n->dead[k] |= w->now_ms >= w->nodes[k].left_ms;
                 return;
         }
         if (reaches(w, i, k)) {
                 n->lost_ms[k] = 0;
                 if (n->missed[k] && n->watched[k])
-                        duty_back(n->duty, name_of(k), w->now_ms);
+                        failover_on_ping_answered(n->duty, name_of(k), w->now_ms);
                 n->missed[k] = 0;
                 if (n->dead[k])
-                        tell(w, i, k, DUTY_ALIVE);
+                        tell(w, i, k, FAILOVER_PEER_ALIVE);
                 n->dead[k] = false;
                 return;
         }
@@ -225,7 +225,7 @@ static void look(struct dw *w, size_t i, size_t k)
                 n->lost_ms[k] = w->now_ms;
         if (!n->dead[k] && w->now_ms - n->lost_ms[k] >= DEATH_MS) {
                 n->dead[k] = true;
-                tell(w, i, k, DUTY_DEAD);
+                tell(w, i, k, FAILOVER_PEER_DEAD);
         }
 }
 
@@ -235,14 +235,14 @@ static void ping(struct dw *w, size_t i)
         struct dw_node *n = &w->nodes[i];
         size_t count;
 
-        if (duty_watch(n->duty, names, DW_NODES, &count)) {
+        if (failover_get_fast_ping_peers(n->duty, names, DW_NODES, &count)) {
                 memset(n->watched, 0, sizeof(n->watched));
                 for (size_t c = 0; c < count; c++)
                         n->watched[names[c][1] - '0'] = true;
         }
         for (size_t k = 0; k < w->n; k++)
                 if (n->watched[k] && !reaches(w, i, k) && !n->dead[k])
-                        duty_missed(n->duty, name_of(k), ++n->missed[k], w->now_ms);
+                        failover_on_ping_missed(n->duty, name_of(k), ++n->missed[k], w->now_ms);
 }
 
 /* Both hear what the other has to say of itself. */
@@ -250,31 +250,31 @@ static void sync_with(struct dw *w, size_t i, size_t k)
 {
         if (!reaches(w, i, k))
                 return;
-        tell(w, i, k, DUTY_ALIVE);
-        tell(w, k, i, DUTY_ALIVE);
+        tell(w, i, k, FAILOVER_PEER_ALIVE);
+        tell(w, k, i, FAILOVER_PEER_ALIVE);
 }
 
 static void spread(struct dw *w, size_t i)
 {
         struct dw_node *n = &w->nodes[i];
-        const char *disputed = duty_disputed(n->duty);
+        const char *disputed = failover_take_conflicting_peer(n->duty);
 
         if (disputed)
                 sync_with(w, i, (size_t)(disputed[1] - '0'));
-        if (duty_flags(n->duty, &n->told))
+        if (failover_get_flags(n->duty, &n->told))
                 n->flags_ms = w->now_ms + META_MS;
         if (n->flags_ms == 0 || w->now_ms < n->flags_ms)
                 return;
         n->flags_ms = 0;
         for (size_t k = 0; k < w->n; k++)
                 if (k != i && reaches(w, i, k) && !w->nodes[k].dead[i])
-                        tell(w, k, i, DUTY_ALIVE);
+                        tell(w, k, i, FAILOVER_PEER_ALIVE);
 }
 
 void dw_link(struct dw *w, size_t i, bool up)
 {
         w->nodes[i].linkless = !up;
-        duty_self(w->nodes[i].duty, meta_of(&w->nodes[i]), w->now_ms);
+        failover_set_local_meta(w->nodes[i].duty, meta_of(&w->nodes[i]), w->now_ms);
         w->nodes[i].flags_ms = w->now_ms + META_MS;
 }
 
@@ -285,9 +285,9 @@ static bool is_foreigns(const struct dw *w, size_t i, size_t vip)
         const struct desired_vip *v = &w->nodes[i].set->vips[vip];
         size_t k = 0;
 
-        while (k < line_count(v->line) && w->nodes[i].dead[v->line->places[k].node[1] - '0'])
+        while (k < candidate_list_count(v->candidates) && w->nodes[i].dead[v->candidates->entries[k].node[1] - '0'])
                 k++;
-        return k < line_count(v->line) && (size_t)(v->line->places[k].node[1] - '0') == i;
+        return k < candidate_list_count(v->candidates) && (size_t)(v->candidates->entries[k].node[1] - '0') == i;
 }
 
 static void elect(struct dw *w, size_t i)
@@ -314,15 +314,15 @@ static void elect(struct dw *w, size_t i)
 void dw_init(struct dw *w, size_t n, const char *lines)
 {
         *w = (struct dw){ .n = n, .lines = lines, .now_ms = 1000000 };
-        w->conf = (struct duty_conf){
-                .gossip = true,
+        w->conf = (struct failover_conf){
+                .use_memberlist = true,
                 .require_subnet = true,
-                .probes = DUTY_PROBES,
-                .probe_gap_ms = DUTY_PROBE_GAP_MS,
-                .hand_over_ms = 1000,
-                .own = on_own,
+                .probes = FAILOVER_CONFLICT_PROBES,
+                .probe_gap_ms = FAILOVER_PROBE_GAP_MS,
+                .handover_ms = 1000,
+                .set_answering = on_own,
                 .announce = on_announce,
-                .ask = on_ask,
+                .probe = on_ask,
                 .event = on_event,
         };
         for (size_t i = 0; i < n; i++) {
@@ -341,7 +341,7 @@ void dw_fini(struct dw *w)
         free(w->queue);
         w->queue = NULL;
         w->measured = desired_free(w->measured);
-        lines_fini(&w->known);
+        candidate_list_table_fini(&w->known);
 }
 
 void dw_start(struct dw *w, size_t i)
@@ -354,22 +354,22 @@ void dw_start(struct dw *w, size_t i)
         n->left_ms = 0;
         w->conf.node = name_of(i);
         w->conf.ctx = &ats[i];
-        ck_assert_int_eq(duty_new(&n->duty, &w->conf, w->now_ms), 0);
-        duty_self(n->duty, meta_of(n), w->now_ms);
-        duty_withhold(n->duty, w->now_ms);
+        ck_assert_int_eq(failover_new(&n->duty, &w->conf, w->now_ms), 0);
+        failover_set_local_meta(n->duty, meta_of(n), w->now_ms);
+        failover_start_failback_delay(n->duty, w->now_ms);
         if (!w->blind)
                 dw_lines(w, i, w->lines);
-        (void)duty_flags(n->duty, &n->told);
+        (void)failover_get_flags(n->duty, &n->told);
         for (size_t k = 0; k < w->n; k++) {
                 n->missed[k] = 0;
                 n->lost_ms[k] = 0;
                 n->dead[k] = k != i && (w->nodes[k].left_ms != 0 || !reaches(w, i, k));
                 if (k == i || !reaches(w, i, k))
                         continue;
-                tell(w, i, k, DUTY_ALIVE);
-                tell(w, k, i, DUTY_ALIVE);
+                tell(w, i, k, FAILOVER_PEER_ALIVE);
+                tell(w, k, i, FAILOVER_PEER_ALIVE);
                 if (w->nodes[k].missed[i])
-                        duty_back(w->nodes[k].duty, name_of(i), w->now_ms);
+                        failover_on_ping_answered(w->nodes[k].duty, name_of(i), w->now_ms);
                 w->nodes[k].missed[i] = 0;
                 w->nodes[k].lost_ms[i] = 0;
                 w->nodes[k].dead[i] = false;
@@ -378,7 +378,7 @@ void dw_start(struct dw *w, size_t i)
 
 void dw_kill(struct dw *w, size_t i)
 {
-        w->nodes[i].duty = duty_free(w->nodes[i].duty);
+        w->nodes[i].duty = failover_free(w->nodes[i].duty);
         w->nodes[i].set = desired_free(w->nodes[i].set);
         w->nodes[i].stopped = false;
 }
@@ -387,12 +387,12 @@ void dw_stop(struct dw *w, size_t i, bool stopped)
 {
         w->nodes[i].stopped = stopped;
         if (!stopped)
-                duty_stalled(w->nodes[i].duty, w->now_ms);
+                failover_on_stall(w->nodes[i].duty, w->now_ms);
 }
 
 void dw_leave(struct dw *w, size_t i)
 {
-        duty_leave(w->nodes[i].duty, w->now_ms);
+        failover_leave(w->nodes[i].duty, w->now_ms);
 }
 
 void dw_bye(struct dw *w, size_t i)
@@ -422,13 +422,13 @@ static void deliver(struct dw *w, const struct dw_message *m)
                 return;
         }
         if (m->what == DW_CLAIM) {
-                n->strangers += duty_is_strangers(n->duty, vip, mac, w->now_ms);
-                duty_claimed(n->duty, vip, mac, w->now_ms);
+                n->strangers += failover_is_foreign_host(n->duty, vip, mac, w->now_ms);
+                failover_on_announcement(n->duty, vip, mac, w->now_ms);
                 return;
         }
-        if (duty_replies(n->duty, vip, mac))
+        if (failover_should_reply(n->duty, vip, mac))
                 post(w, m->from, m->to, &m->ip, DW_CLAIM, 1);
-        duty_asked(n->duty, vip, mac, true, n->mac, w->now_ms);
+        failover_on_request(n->duty, vip, mac, true, n->mac, w->now_ms);
 }
 
 static void deliver_due(struct dw *w)
@@ -458,7 +458,7 @@ static bool answers(const struct dw_node *n, const struct ip *ip)
         if (!v)
                 return false;
         return n->foreign ? n->has[v - n->set->vips]
-                          : duty_answers(duty_state(n->duty, (size_t)(v - n->set->vips)));
+                          : failover_state_answers(failover_get_state(n->duty, (size_t)(v - n->set->vips)));
 }
 
 static int owner_of(const struct dw *w, const struct ip *ip, int lan)
@@ -502,8 +502,8 @@ void dw_run(struct dw *w, uint64_t ms)
                         }
                         if (w->now_ms % PING_MS == i * 7)
                                 ping(w, i);
-                        if (w->now_ms >= duty_deadline(w->nodes[i].duty))
-                                duty_tick(w->nodes[i].duty, w->now_ms);
+                        if (w->now_ms >= failover_deadline(w->nodes[i].duty))
+                                failover_tick(w->nodes[i].duty, w->now_ms);
                         spread(w, i);
                 }
                 measure(w);
@@ -523,7 +523,7 @@ void dw_three(struct dw *w, const char *lines)
                 dw_start(w, i);
         dw_run(w, 1000);
         for (const struct desired_vip *v = w->measured->vips; v < w->measured->vips + w->measured->n; v++)
-                ck_assert_int_eq(owner_of(w, &v->ip, 1), v->line->places[0].node[1] - '0');
+                ck_assert_int_eq(owner_of(w, &v->ip, 1), v->candidates->entries[0].node[1] - '0');
         dw_measure(w);
 }
 

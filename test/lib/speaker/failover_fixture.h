@@ -15,7 +15,7 @@
 #define DW_VIPS  64
 
 struct dw_node {
-        struct duty *duty; /* NULL if the node's speaker is not running. */
+        struct failover *duty; /* NULL if the node's speaker is not running. */
         struct desired *set;
         bool stopped; /* The process is suspended. */
         bool linkless; /* The node's link has no carrier. */
@@ -35,7 +35,7 @@ struct dw_node {
         /* Nodes with the same number can reach each other, on the LAN and by gossip respectively. */
         int lan, ring;
         uint8_t mac[6];
-        struct duty_flags told;
+        struct failover_flags told;
         /* Time at which the other nodes learn the node's flags; 0 if they are up to date. */
         uint64_t flags_ms;
         unsigned missed[DW_NODES]; /* Number of pings missed by each peer. */
@@ -44,7 +44,7 @@ struct dw_node {
         /* Time since which each peer has been unreachable; 0 if the peer is reachable. */
         uint64_t lost_ms[DW_NODES];
         bool dead[DW_NODES]; /* The peers that this node considers dead. */
-        unsigned taken[DUTY_N_CAUSES], lost[DUTY_N_CAUSES], held, kept, conflicts, passed;
+        unsigned taken[FAILOVER_N_CAUSES], lost[FAILOVER_N_CAUSES], held, kept, conflicts, passed;
         unsigned again; /* Number of repeated announcements of VIPs that the node already owned. */
         unsigned defied; /* Number of conflict events after which the node kept answering. */
         unsigned strangers; /* Number of claims that were attributed to a foreign host. */
@@ -63,8 +63,8 @@ struct dw {
         struct dw_node nodes[DW_NODES];
         size_t n;
         uint64_t now_ms;
-        struct duty_conf conf; /* Configuration for nodes that start later. The fixture sets the callbacks. */
-        struct lines known; /* Interned candidate lists, shared as in the control loop. */
+        struct failover_conf conf; /* Configuration for nodes that start later. The fixture sets the callbacks. */
+        struct candidate_list_table known; /* Interned candidate lists, shared as in the control loop. */
         /* The VIPs that are measured: the VIPs passed to failover_fixture_init(). */
         struct desired *measured;
         const char *lines; /* The candidates of each VIP, such as "10.0.0.1=n0,n1 10.0.0.2=n1,n0". */

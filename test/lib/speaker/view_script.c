@@ -269,16 +269,16 @@ static void line_slice(struct story *w, const struct words *in)
  * interface has no carrier, has no socket, or is still opening its socket. */
 static void line_links(struct story *w, const struct words *in)
 {
-        static const char *const lacks[VOICE_HEARD] = { "link", "carrier", "socket", "opening" };
-        struct wire_link links[24] = { { .name = "" } };
+        static const char *const lacks[LINK_STATE_USABLE] = { "link", "carrier", "socket", "opening" };
+        struct link_state_iface links[24] = { { .name = "" } };
 
         for (size_t i = 1; i < in->n; i++) {
-                struct wire_link *l = &links[i - 1];
+                struct link_state_iface *l = &links[i - 1];
                 const char *eq = strchr(in->v[i], '=');
 
                 (void)snprintf(l->name, sizeof(l->name), "%.*s", (int)strcspn(in->v[i], "="), in->v[i]);
-                l->arp = eq ? VOICE_NO_LINK : VOICE_HEARD;
-                while (eq && l->arp < VOICE_HEARD && strcmp(lacks[l->arp], eq + 1) != 0)
+                l->arp = eq ? LINK_STATE_DOWN : LINK_STATE_USABLE;
+                while (eq && l->arp < LINK_STATE_USABLE && strcmp(lacks[l->arp], eq + 1) != 0)
                         l->arp++;
                 l->ndp = l->arp;
         }
@@ -341,10 +341,10 @@ void story_run(struct story *w)
                 return;
         ck_assert_int_eq(view_desired(w->view, &now), 0);
         for (size_t i = 0; i < now->n; i++)
-                if (!now->vips[i].line)
+                if (!now->vips[i].candidates)
                         ck_assert_int_eq(view_taken(w->view, &now->vips[i].ip), 0);
         for (size_t i = 0; w->taken && i < w->taken->n; i++)
-                if (!w->taken->vips[i].line && !desired_find(now, &w->taken->vips[i].ip))
+                if (!w->taken->vips[i].candidates && !desired_find(now, &w->taken->vips[i].ip))
                         view_lost(w->view, &w->taken->vips[i].ip, NULL, false);
         (void)desired_free(w->taken);
         w->taken = now;
@@ -405,10 +405,10 @@ void story_desired(const struct view *v, char out[static 512])
                 (void)snprintf(out + strlen(out), 512 - strlen(out), "%s%s", i > 0 ? " " : "",
                         ip_format(&vip->ip, text));
                 add_names(out, vip->interfaces, vip->n_interfaces);
-                for (size_t k = 0; k < line_count(vip->line); k++) {
+                for (size_t k = 0; k < candidate_list_count(vip->candidates); k++) {
                         (void)snprintf(out + strlen(out), 512 - strlen(out), "%s%s", k == 0 ? "=" : ",",
-                                vip->line->places[k].node);
-                        add_names(out, vip->line->places[k].interfaces, vip->line->places[k].n_interfaces);
+                                vip->candidates->entries[k].node);
+                        add_names(out, vip->candidates->entries[k].interfaces, vip->candidates->entries[k].n_interfaces);
                 }
         }
 }

@@ -51,10 +51,10 @@ static void on_closed(void *ctx)
         r->n_closed++;
 }
 
-static void tell_duty(struct rig *r, const struct ip *ip, enum duty_event_type type, enum duty_cause cause)
+static void tell_duty(struct rig *r, const struct ip *ip, enum failover_event_type type, enum failover_cause cause)
 {
-        const enum duty_state state = type == DUTY_CONFLICT ? DUTY_HOLD : DUTY_SILENT;
-        const struct duty_event duty = { .type = type, .ip = *ip, .cause = cause, .state = state };
+        const enum failover_state state = type == FAILOVER_EVENT_CONFLICT ? FAILOVER_BLOCKED : FAILOVER_BACKUP;
+        const struct failover_event duty = { .type = type, .ip = *ip, .cause = cause, .state = state };
 
         control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_FAILOVER, .failover = &duty });
 }
@@ -71,8 +71,8 @@ static void on_post(void *ctx, struct desired *d)
         for (size_t i = 0; i < d->n; i++) {
                 (void)snprintf(r->desired + strlen(r->desired), sizeof(r->desired) - strlen(r->desired),
                         "%s%s", *r->desired ? " " : "", ip_format(&d->vips[i].ip, text));
-                if (!r->ring && !d->vips[i].ask)
-                        tell_duty(r, &d->vips[i].ip, DUTY_TAKEN, DUTY_FIRST);
+                if (!r->ring && !d->vips[i].probe_first)
+                        tell_duty(r, &d->vips[i].ip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
         }
         desired_free(d);
 }
@@ -499,8 +499,8 @@ END_TEST
 
 START_TEST(an_interface_that_is_not_there)
 {
-        static const struct wire_link links[] = { { .name = "eth0", .arp = VOICE_HEARD },
-                { .name = "eth7", .arp = VOICE_HEARD } };
+        static const struct link_state_iface links[] = { { .name = "eth0", .arp = LINK_STATE_USABLE },
+                { .name = "eth7", .arp = LINK_STATE_USABLE } };
         struct rig r;
 
         rig_init(&r);
@@ -536,9 +536,9 @@ static bool has_failed(void *ctx)
         return events(ctx, "announceFailed") == 1;
 }
 
-static void tell_link(struct rig *r, enum voice arp)
+static void tell_link(struct rig *r, enum link_state arp)
 {
-        const struct wire_link eth0 = { .name = "eth0", .arp = arp, .ndp = arp };
+        const struct link_state_iface eth0 = { .name = "eth0", .arp = arp, .ndp = arp };
 
         control_on_dataplane_event(r->control, &(struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
 }
@@ -553,22 +553,22 @@ START_TEST(a_cable_that_is_pulled)
         put_basics(&r);
         put_service(&r, "web", "192.168.1.200");
         rig_start(&r);
-        tell_link(&r, VOICE_UNKNOWN);
+        tell_link(&r, LINK_STATE_UNKNOWN);
         expect_desired(&r, "192.168.1.200");
         fake_run_for(&r.loop, 500);
         ck_assert(!has_metric(&r, "metallb_speaker_announced{")); /* The socket is not open yet. */
         ck_assert_uint_eq(events(&r, "nodeAssigned") + events(&r, "announceFailed"), 0);
-        tell_link(&r, VOICE_HEARD);
+        tell_link(&r, LINK_STATE_USABLE);
         ck_assert(fake_run_until(&r.loop, has_state, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         fake_run_for(&r.loop, 2500);
         fakekube_reset_writes(r.api);
         for (int i = 0; i < 20; i++) {
-                tell_link(&r, i % 2 ? VOICE_HEARD : VOICE_NO_CARRIER);
+                tell_link(&r, i % 2 ? LINK_STATE_USABLE : LINK_STATE_NO_CARRIER);
                 fake_run_for(&r.loop, 1000);
         }
         ck_assert_str_eq(fakekube_writes(r.api), "");
-        tell_link(&r, VOICE_NO_CARRIER);
+        tell_link(&r, LINK_STATE_NO_CARRIER);
         ck_assert(fake_run_until(&r.loop, has_failed, &r));
         ck_assert(fake_run_until(&r.loop, has_no_state, &r));
         ck_assert_str_eq(json_str_at(fakekube_at(r.api, EVENT_C, 1), "message", ""),
@@ -579,12 +579,12 @@ START_TEST(a_cable_that_is_pulled)
         ck_assert(!has_metric(&r, "metallb_speaker_announced{"));
         ck_assert(has_metric(&r, "metallb_speaker_addresses{reason=\"noCarrier\"} 1\n"));
         ck_assert(is_ready(&r)); /* The Pod stays ready, because replacing the Pod would not help. */
-        tell_link(&r, VOICE_HEARD);
+        tell_link(&r, LINK_STATE_USABLE);
         ck_assert(fake_run_until(&r.loop, has_state, &r));
         ck_assert(has_metric(&r, "metallb_speaker_announced{"));
         ck_assert_uint_eq(logged(&r, "\"event\":\"serviceAnnounced\"", "192.168.1.200"), 2);
         /* The Pod becomes unready, so a rollout without NET_RAW stops at its first Pod. */
-        tell_link(&r, VOICE_NO_SOCKET);
+        tell_link(&r, LINK_STATE_NO_SOCKET);
         ck_assert(!control_is_ready(r.control, &words));
         ck_assert_ptr_nonnull(strstr(buf_str(&words), "no packet socket"));
         rig_fini(&r);
@@ -594,8 +594,8 @@ END_TEST
 START_TEST(the_wire_reports)
 {
         struct rig r;
-        const struct duty_event duty = { DUTY_CONFLICT, DUTY_STRANGER, WEB, .mac = { 2, [5] = 9 },
-                .link = "eth0", .state = DUTY_OWN };
+        const struct failover_event duty = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, WEB, .mac = { 2, [5] = 9 },
+                .link = "eth0", .state = FAILOVER_ACTIVE };
 
         rig_init(&r);
         rig_start(&r);
@@ -616,7 +616,7 @@ static bool has_said(void *ctx)
 /* A repeated Kubernetes event is delayed for up to a minute, unless the speaker is shutting down. */
 START_TEST(what_waits_is_said_before_the_end)
 {
-        const struct duty_event duty = { DUTY_CONFLICT, DUTY_STRANGER, .ip = WEB, .state = DUTY_OWN };
+        const struct failover_event duty = { FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST, .ip = WEB, .state = FAILOVER_ACTIVE };
         const struct dataplane_event ev = { .type = DATAPLANE_FAILOVER, .failover = &duty };
         struct rig r;
 
@@ -777,7 +777,7 @@ START_TEST(a_start_without_the_api)
         expect_desired(&r, "192.168.1.200 192.168.1.201");
         ck_assert(!is_ready(&r));
         for (size_t i = 0; i < 2; i++)
-                tell_duty(&r, &asked[i].ip, DUTY_TAKEN, DUTY_FIRST);
+                tell_duty(&r, &asked[i].ip, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_FIRST_USE);
         control_on_dataplane_event(r.control, &ev);
         if (r.ring)
                 tell_members(&r);
@@ -793,7 +793,7 @@ START_TEST(a_start_without_the_api)
         ck_assert_uint_eq(r.n_posts, 2);
         ck_assert_uint_eq(logged(&r, "\"kept\":1,", "\"withdrawn\":1"), 1);
         if (r.ring)
-                tell_duty(&r, &asked[1].ip, DUTY_LOST, DUTY_WITHDRAWN);
+                tell_duty(&r, &asked[1].ip, FAILOVER_EVENT_LOST, FAILOVER_CAUSE_WITHDRAWN);
         ck_assert(!has_metric(&r, "192.168.1.201"));
         ck_assert(has_metric(&r,
                 "metallb_speaker_announced{ip=\"192.168.1.200\",node=\"n1\",protocol=\"layer2\",service=\"default/web\"} 1\n"));
@@ -862,15 +862,15 @@ START_TEST(a_stranger_is_named_as_the_cause)
         tell_members(&r);
         expect_desired(&r, "192.168.1.200");
         /* The conflict is detected before the VIP's first use. */
-        tell_duty(&r, &WEB, DUTY_CONFLICT, DUTY_STRANGER);
+        tell_duty(&r, &WEB, FAILOVER_EVENT_CONFLICT, FAILOVER_CAUSE_FOREIGN_HOST);
         fake_run_for(&r.loop, 100);
         ck_assert(has_metric(&r, "metallb_speaker_addresses{reason=\"conflict\"} 1\n"));
-        tell_duty(&r, &WEB, DUTY_PASSED, DUTY_ELECTED);
+        tell_duty(&r, &WEB, FAILOVER_EVENT_REASSIGNED, FAILOVER_CAUSE_PEER_ELECTED);
         fake_run_for(&r.loop, 100);
         ck_assert(has_metric(&r, "metallb_speaker_addresses{reason=\"notOwner\"} 1\n"));
-        tell_duty(&r, &WEB, DUTY_TAKEN, DUTY_FREED);
+        tell_duty(&r, &WEB, FAILOVER_EVENT_ACQUIRED, FAILOVER_CAUSE_UNBLOCKED);
         ck_assert(fake_run_until(&r.loop, has_state, &r));
-        tell_duty(&r, &WEB, DUTY_LOST, DUTY_STRANGER);
+        tell_duty(&r, &WEB, FAILOVER_EVENT_LOST, FAILOVER_CAUSE_FOREIGN_HOST);
         ck_assert(fake_run_until(&r.loop, has_no_state, &r));
         ck_assert_uint_eq(logged(&r, "serviceWithdrawn", "that is no speaker answers"), 1);
         rig_fini(&r);

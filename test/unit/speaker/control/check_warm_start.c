@@ -43,7 +43,7 @@ static void on_post(void *ctx, struct desired *d)
                 size_t len = strlen(r->posted);
 
                 (void)snprintf(r->posted + len, sizeof(r->posted) - len, "%s%s%s%s", i > 0 ? " " : "",
-                        ip_format(&d->vips[i].ip, text), d->vips[i].ask ? "?" : "",
+                        ip_format(&d->vips[i].ip, text), d->vips[i].probe_first ? "?" : "",
                         d->vips[i].n_interfaces ? d->vips[i].interfaces[0] : "");
         }
         desired_free(d);
@@ -263,7 +263,7 @@ END_TEST
 
 START_TEST(what_nobody_hears_is_not_shown_as_announced)
 {
-        static const enum voice voices[] = { VOICE_HEARD, VOICE_NO_CARRIER, VOICE_HEARD, VOICE_NO_SOCKET };
+        static const enum link_state voices[] = { LINK_STATE_USABLE, LINK_STATE_NO_CARRIER, LINK_STATE_USABLE, LINK_STATE_NO_SOCKET };
         struct rig r;
 
         rig_init(&r);
@@ -272,8 +272,8 @@ START_TEST(what_nobody_hears_is_not_shown_as_announced)
         ck_assert(fake_run_until(&r.loop, has_posted, &r));
         asked(&r, "192.0.2.1", false);
         for (size_t i = 0; i < ARRAY_LEN(voices); i++) {
-                warm_start_on_links(r.boot, &(struct wire_link){ .name = "eth0", .arp = voices[i] }, 1);
-                ck_assert(has_announced(&r, "192.0.2.1", "default/web") == (voices[i] == VOICE_HEARD));
+                warm_start_on_links(r.boot, &(struct link_state_iface){ .name = "eth0", .arp = voices[i] }, 1);
+                ck_assert(has_announced(&r, "192.0.2.1", "default/web") == (voices[i] == LINK_STATE_USABLE));
         }
         rig_fini(&r);
 }

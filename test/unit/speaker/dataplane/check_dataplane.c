@@ -281,8 +281,8 @@ START_TEST(interface_filter)
         ck_assert_uint_eq(bench_answers_before(&b, b1, "192.0.2.11", "192.0.2.10"), 1);
         ck_assert_uint_eq(b.n_links, 2);
         /* An interface on which no VIP is allowed has no socket. */
-        ck_assert_int_eq(b.links[0].arp, VOICE_UNKNOWN);
-        ck_assert_int_eq(b.links[1].arp, VOICE_HEARD);
+        ck_assert_int_eq(b.links[0].arp, LINK_STATE_UNKNOWN);
+        ck_assert_int_eq(b.links[1].arp, LINK_STATE_USABLE);
         BENCH_OWN(&b, NULL, "192.0.2.11", "192.0.2.12");
         ck_assert_uint_eq(bench_until_answered(&b, b0, "192.0.2.12"), A0);
         ck_assert_uint_eq(bench_answers_before(&b, b0, "192.0.2.10", "192.0.2.12"), 0);

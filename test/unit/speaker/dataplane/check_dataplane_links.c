@@ -37,7 +37,7 @@ static bool plug(int *ret_b0)
         return true;
 }
 
-static const struct wire_link *link_of(const struct bench *b, const char *name)
+static const struct link_state_iface *link_of(const struct bench *b, const char *name)
 {
         for (size_t i = 0; i < b->n_links; i++)
                 if (strcmp(b->links[i].name, name) == 0)
@@ -79,11 +79,11 @@ START_TEST(carrier_comes_back)
                 /* A veth interface loses its carrier when its peer goes down. */
                 lan_ip_there("link set b0 down");
                 bench_until(&b, is_down, "a0", "the carrier is lost");
-                ck_assert_int_eq(b.links[0].arp, VOICE_NO_CARRIER);
+                ck_assert_int_eq(b.links[0].arp, LINK_STATE_NO_CARRIER);
                 lan_ip_there("link set b0 up");
                 bench_until_announced(&b, b0, "192.0.2.10", A0);
                 bench_until(&b, is_up, "a0", "the carrier is back");
-                ck_assert_int_eq(b.links[0].arp, VOICE_HEARD);
+                ck_assert_int_eq(b.links[0].arp, LINK_STATE_USABLE);
                 (void)bench_until_answered(&b, b0, "192.0.2.10");
         }
         bench_stop(&b);
@@ -286,7 +286,7 @@ static bool all_open(struct bench *b, const void *n)
         size_t open = 0;
 
         for (size_t i = 0; i < b->n_links; i++)
-                open += b->links[i].arp == VOICE_HEARD && b->links[i].ndp == VOICE_HEARD;
+                open += b->links[i].arp == LINK_STATE_USABLE && b->links[i].ndp == LINK_STATE_USABLE;
         return open == *(const size_t *)n;
 }
 
@@ -658,7 +658,7 @@ END_TEST
 static bool both_open(struct bench *b, const void *unused)
 {
         (void)unused;
-        return b->n_links == 2 && b->links[0].arp == VOICE_HEARD && b->links[1].arp == VOICE_HEARD;
+        return b->n_links == 2 && b->links[0].arp == LINK_STATE_USABLE && b->links[1].arp == LINK_STATE_USABLE;
 }
 
 /* A macvlan interface and its parent are on the same LAN, although neither receives the other's frames. */

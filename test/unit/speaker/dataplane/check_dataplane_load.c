@@ -191,7 +191,7 @@ static struct desired *change(const char *text)
         struct desired *d = bench_desired(NULL, (const char *const[]){ text + 1, NULL });
 
         d->is_partial = true;
-        d->vips[0].gone = text[0] == '-';
+        d->vips[0].removed = text[0] == '-';
         return d;
 }
 
@@ -245,12 +245,12 @@ START_TEST(a_single_change_says_whether_the_node_is_out)
         BENCH_OWN(&b, NULL, "10.9.0.0");
         for (int out = 1; out >= 0; out--) {
                 struct desired *d = change("+10.9.0.1");
-                struct duty_flags flags;
+                struct failover_flags flags;
 
-                d->is_out = out;
+                d->node_ineligible = out;
                 engine_set_desired(b.engine, d);
-                (void)duty_flags(b.engine->failover, &flags);
-                ck_assert_int_eq(flags.out, out);
+                (void)failover_get_flags(b.engine->failover, &flags);
+                ck_assert_int_eq(flags.ineligible, out);
         }
         bench_stop(&b);
 }

@@ -151,7 +151,7 @@ END_TEST
 static bool has_link(struct bench *b, const void *arg)
 {
         (void)arg;
-        return b->n_links > 0 && b->links[0].arp == VOICE_HEARD;
+        return b->n_links > 0 && b->links[0].arp == LINK_STATE_USABLE;
 }
 
 /* Without an interface no probe can be sent, so the VIP is not taken. Once the interface exists, the probe is
@@ -180,7 +180,7 @@ END_TEST
 static bool has_no_socket(struct bench *b, const void *arg)
 {
         (void)arg;
-        return b->n_links > 0 && b->links[0].ndp == VOICE_NO_SOCKET;
+        return b->n_links > 0 && b->links[0].ndp == LINK_STATE_NO_SOCKET;
 }
 
 static bool verdict_among_sets(struct bench *b, const void *arg)
@@ -277,15 +277,15 @@ static bool resumed(struct bench *b, const void *arg)
 /* Builds a set with the VIP 192.0.2.10 and the candidates n1 and n2, in that order. */
 static struct desired *in_line(void)
 {
-        const struct line_place places[] = { { .node = "n1" }, { .node = "n2" } };
+        const struct candidate_list_entry places[] = { { .node = "n1" }, { .node = "n2" } };
         const struct ip vip = { IP_V4, { 192, 0, 2, 10 } };
         struct desired *d = NULL;
-        struct line *line;
+        struct candidate_list *line;
 
         ck_assert_int_eq(desired_new(&d, 1), 0);
         ck_assert_int_eq(desired_add(d, &vip, NULL, 0), 0);
-        ck_assert_int_eq(line_get(&line, NULL, places, ARRAY_LEN(places)), 0);
-        desired_line(d, &vip, line);
+        ck_assert_int_eq(candidate_list_get(&line, NULL, places, ARRAY_LEN(places)), 0);
+        desired_set_candidates(d, &vip, line);
         desired_seal(d);
         return d;
 }

@@ -13,25 +13,25 @@
 #include "test/lib/unit.h"
 
 /* Builds a list from text such as "n1 n2:eth0,eth1". Interns the list in @table unless that is NULL. */
-static struct line *line_of(struct lines *known, const char *text)
+static struct candidate_list *line_of(struct candidate_list_table *known, const char *text)
 {
-        struct line_place places[8] = { 0 };
+        struct candidate_list_entry places[8] = { 0 };
         const char *names[8][4];
         char *copy = strdup(text), *save, *more;
-        struct line *l;
+        struct candidate_list *l;
         size_t n = 0;
 
         for (char *one = strtok_r(copy, " ", &save); one; one = strtok_r(NULL, " ", &save), n++) {
                 char *interfaces = strchr(one, ':');
 
-                places[n] = (struct line_place){ one, names[n], 0 };
+                places[n] = (struct candidate_list_entry){ one, names[n], 0 };
                 if (!interfaces)
                         continue;
                 *interfaces++ = '\0';
                 for (char *i = strtok_r(interfaces, ",", &more); i; i = strtok_r(NULL, ",", &more))
                         names[n][places[n].n_interfaces++] = i;
         }
-        ck_assert_int_eq(line_get(&l, known, places, n), 0);
+        ck_assert_int_eq(candidate_list_get(&l, known, places, n), 0);
         free(copy);
         return l;
 }
@@ -51,9 +51,9 @@ static const struct {
 
 START_TEST(each_is_kept_once)
 {
-        struct lines known = { 0 };
-        struct line *a = line_of(&known, differences[_i].one), *b = line_of(&known, differences[_i].other);
-        struct line *again = line_of(&known, differences[_i].one),
+        struct candidate_list_table known = { 0 };
+        struct candidate_list *a = line_of(&known, differences[_i].one), *b = line_of(&known, differences[_i].other);
+        struct candidate_list *again = line_of(&known, differences[_i].one),
                     *apart = line_of(NULL, differences[_i].one);
 
         ck_assert_ptr_eq(a, again);
@@ -61,42 +61,42 @@ START_TEST(each_is_kept_once)
         ck_assert_ptr_ne(a, apart);
         ck_assert_uint_ne(a->digest, b->digest);
         ck_assert_uint_eq(a->digest, apart->digest);
-        line_unref(a);
-        lines_fini(&known); /* Lists that are still referenced outlive the table. */
-        ck_assert_str_eq(again->places[0].node, "n1");
-        line_unref(again);
-        line_unref(b);
-        line_unref(apart);
+        candidate_list_unref(a);
+        candidate_list_table_fini(&known); /* Lists that are still referenced outlive the table. */
+        ck_assert_str_eq(again->entries[0].node, "n1");
+        candidate_list_unref(again);
+        candidate_list_unref(b);
+        candidate_list_unref(apart);
 }
 END_TEST
 
 START_TEST(nobody_is_no_line)
 {
-        struct line *l;
+        struct candidate_list *l;
 
-        ck_assert_int_eq(line_get(&l, NULL, NULL, 0), 0);
+        ck_assert_int_eq(candidate_list_get(&l, NULL, NULL, 0), 0);
         ck_assert_ptr_null(l);
-        ck_assert_uint_eq(line_count(l), 0);
-        ck_assert_ptr_null(line_ref(l));
-        line_unref(l);
+        ck_assert_uint_eq(candidate_list_count(l), 0);
+        ck_assert_ptr_null(candidate_list_ref(l));
+        candidate_list_unref(l);
 }
 END_TEST
 
 START_TEST(those_that_nobody_has_are_let_go)
 {
-        struct lines known = { 0 };
-        struct line *kept = line_of(&known, "kept");
+        struct candidate_list_table known = { 0 };
+        struct candidate_list *kept = line_of(&known, "kept");
         char name[16];
 
         for (unsigned i = 0; i < 1000; i++) {
                 (void)snprintf(name, sizeof(name), "n%u", i);
-                line_unref(line_of(&known, name));
-                ck_assert_uint_le(known.kept, 2);
+                candidate_list_unref(line_of(&known, name));
+                ck_assert_uint_le(known.n_after_sweep, 2);
         }
         ck_assert_ptr_eq(line_of(&known, "kept"), kept);
-        line_unref(kept);
-        line_unref(kept);
-        lines_fini(&known);
+        candidate_list_unref(kept);
+        candidate_list_unref(kept);
+        candidate_list_table_fini(&known);
 }
 END_TEST
 
@@ -105,32 +105,32 @@ END_TEST
  * the other direction. */
 static void other_loop(void *arg)
 {
-        _Atomic(struct line *) *box = arg;
+        _Atomic(struct candidate_list *) *box = arg;
 
         for (unsigned n = 0; n < 2000;) {
-                struct line *l = atomic_exchange_explicit(box, NULL, memory_order_acquire);
+                struct candidate_list *l = atomic_exchange_explicit(box, NULL, memory_order_acquire);
 
                 if (!l) {
                         (void)sched_yield();
                         continue;
                 }
                 n++;
-                if (strcmp(l->places[1].node, "n2") != 0)
+                if (strcmp(l->entries[1].node, "n2") != 0)
                         abort();
-                line_unref(l);
+                candidate_list_unref(l);
         }
 }
 
 START_TEST(both_loops_share_them)
 {
-        _Atomic(struct line *) box = NULL;
-        struct lines known = { 0 };
+        _Atomic(struct candidate_list *) box = NULL;
+        struct candidate_list_table known = { 0 };
         uv_thread_t thread;
         char name[16];
 
         ck_assert_int_eq(uv_thread_create(&thread, other_loop, &box), 0);
         for (unsigned i = 0; i < 2000; i++) {
-                struct line *l, *none = NULL;
+                struct candidate_list *l, *none = NULL;
 
                 (void)snprintf(name, sizeof(name), "n%u n2", i % 50);
                 l = line_of(&known, name);
@@ -141,26 +141,26 @@ START_TEST(both_loops_share_them)
                 }
         }
         ck_assert_int_eq(uv_thread_join(&thread), 0);
-        lines_fini(&known);
+        candidate_list_table_fini(&known);
 }
 END_TEST
 
 START_TEST(no_memory)
 {
-        const struct line_place place = { .node = "n1" };
+        const struct candidate_list_entry place = { .node = "n1" };
 
         for (unsigned n = 0;; n++) {
-                struct lines known = { 0 };
-                struct line *l;
+                struct candidate_list_table known = { 0 };
+                struct candidate_list *l;
                 bool hit;
                 int r;
 
                 fault_arm(n);
-                r = line_get(&l, &known, &place, 1);
+                r = candidate_list_get(&l, &known, &place, 1);
                 hit = fault_disarm();
                 ck_assert(r == 0 || (hit && r == -ENOMEM && !l));
-                line_unref(l);
-                lines_fini(&known);
+                candidate_list_unref(l);
+                candidate_list_table_fini(&known);
                 if (!hit)
                         break;
         }

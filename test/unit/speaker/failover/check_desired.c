@@ -116,26 +116,26 @@ START_TEST(empty)
 END_TEST
 
 static uint64_t digest_of(
-        const char *first, const char *second, const char *interfaces, struct line_place place, bool ask)
+        const char *first, const char *second, const char *interfaces, struct candidate_list_entry place, bool ask)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
         struct ip ip = ip_of("192.0.2.1");
-        struct line *line;
+        struct candidate_list *line;
 
         ck_assert_int_eq(desired_new(&d, 1), 0);
         ck_assert_int_eq(add(d, first, interfaces), 0);
         ck_assert_int_eq(add(d, second, interfaces), 0);
-        ck_assert_int_eq(line_get(&line, NULL, &place, 1), 0);
-        desired_line(d, &ip, line);
+        ck_assert_int_eq(candidate_list_get(&line, NULL, &place, 1), 0);
+        desired_set_candidates(d, &ip, line);
         desired_seal(d);
-        d->vips[0].ask = ask;
+        d->vips[0].probe_first = ask;
         return desired_digest(d);
 }
 
 START_TEST(a_digest_tells_any_difference)
 {
         static const char *const eth0[] = { "eth0" };
-        const struct line_place n1 = { .node = "n1" }, n2 = { .node = "n2" }, n1_eth0 = { "n1", eth0, 1 };
+        const struct candidate_list_entry n1 = { .node = "n1" }, n2 = { .node = "n2" }, n1_eth0 = { "n1", eth0, 1 };
         const uint64_t one = digest_of("192.0.2.1", "192.0.2.2", "", n1, false);
 
         /* The order of insertion does not matter. */

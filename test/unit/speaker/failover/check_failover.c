@@ -29,7 +29,7 @@ START_TEST(first_use_is_probed)
         ck_assert_int_eq(dw_owner(&w, A, 1), -1);
         dw_run(&w, 100);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.nodes[0].taken[DUTY_FIRST], 1);
+        ck_assert_uint_eq(w.nodes[0].taken[FAILOVER_CAUSE_FIRST_USE], 1);
         ck_assert_uint_eq(w.asked, 6);
 }
 END_TEST
@@ -86,7 +86,7 @@ START_TEST(given_up_is_not_forgotten)
         dw_run(&w, 3000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0], 0);
-        ck_assert_uint_eq(w.nodes[2].taken[DUTY_DIED], 1);
+        ck_assert_uint_eq(w.nodes[2].taken[FAILOVER_CAUSE_OWNER_DIED], 1);
 }
 END_TEST
 
@@ -112,14 +112,14 @@ START_TEST(killed_owner_is_replaced)
         dw_run(&w, 600);
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
         ck_assert_int_eq(dw_owner(&w, B, 1), 1);
-        ck_assert_uint_eq(w.nodes[1].taken[DUTY_DIED], 1);
+        ck_assert_uint_eq(w.nodes[1].taken[FAILOVER_CAUSE_OWNER_DIED], 1);
         ck_assert_uint_lt(w.silent_ms[0], 500);
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_gt(w.nodes[1].detected_ms, 0);
-        ck_assert_uint_ge(w.nodes[1].asked_ms, 4 * DUTY_ASK_GAP_MS);
+        ck_assert_uint_ge(w.nodes[1].asked_ms, 4 * FAILOVER_LIVENESS_GAP_MS);
         dw_run(&w, 10000); /* and the ring's verdict changes nothing */
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_uint_eq(w.nodes[1].taken[DUTY_DIED], 1);
+        ck_assert_uint_eq(w.nodes[1].taken[FAILOVER_CAUSE_OWNER_DIED], 1);
 }
 END_TEST
 
@@ -161,7 +161,7 @@ START_TEST(returns_by_hand_over)
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
-        ck_assert_uint_eq(w.nodes[1].lost[DUTY_ELECTED], 1);
+        ck_assert_uint_eq(w.nodes[1].lost[FAILOVER_CAUSE_PEER_ELECTED], 1);
 }
 END_TEST
 
@@ -173,7 +173,7 @@ START_TEST(returns_after_the_delay)
                 dw_start(&w, i);
         dw_run(&w, 10000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0); /* all withhold: nobody does */
-        ck_assert_uint_eq(w.nodes[0].lost[DUTY_ELECTED] + w.nodes[1].lost[DUTY_ELECTED], 0);
+        ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_PEER_ELECTED] + w.nodes[1].lost[FAILOVER_CAUSE_PEER_ELECTED], 0);
         dw_kill(&w, 0);
         dw_run(&w, 1000);
         dw_measure(&w);
@@ -286,7 +286,7 @@ START_TEST(short_stall_ends_in_the_old_order)
         dw_stop(&w, 0, false);
         dw_run(&w, 400);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(w.nodes[0].taken[DUTY_RESUMED], 1);
+        ck_assert_uint_eq(w.nodes[0].taken[FAILOVER_CAUSE_RESUMED], 1);
         ck_assert_uint_eq(w.double_ms[0], 0);
 }
 END_TEST
@@ -308,14 +308,14 @@ START_TEST(a_stall_with_many_addresses_is_short)
         dw_stop(&w, 0, false);
         dw_run(&w, 1000);
         for (size_t i = 0; i < 1000; i++)
-                answers += duty_answers(duty_state(w.nodes[0].duty, i));
+                answers += failover_state_answers(failover_get_state(w.nodes[0].duty, i));
         ck_assert_uint_eq(answers, 1000);
 }
 END_TEST
 
 START_TEST(gossip_cut_moves_nothing)
 {
-        struct duty_held held;
+        struct failover_blocked_vip held;
 
         dw_three(&w, LINES);
         w.nodes[0].ring = 2;
@@ -325,15 +325,15 @@ START_TEST(gossip_cut_moves_nothing)
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_eq(w.nodes[1].held, 1);
-        ck_assert(duty_held_changed(w.nodes[1].duty) && !duty_held_changed(w.nodes[1].duty));
-        ck_assert_uint_eq(duty_held(w.nodes[1].duty, &held, 1), 1);
-        ck_assert(!held.stranger && held.since_ms > 0);
+        ck_assert(failover_blocked_changed(w.nodes[1].duty) && !failover_blocked_changed(w.nodes[1].duty));
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].duty, &held, 1), 1);
+        ck_assert(!held.foreign && held.since_ms > 0);
         ck_assert_str_eq(held.node, "n0");
         ck_assert_mem_eq(held.mac, w.nodes[0].mac, 6);
         w.nodes[0].ring = 1;
         dw_run(&w, 3000);
-        ck_assert(duty_held_changed(w.nodes[1].duty));
-        ck_assert_uint_eq(duty_held(w.nodes[1].duty, &held, 1), 0);
+        ck_assert(failover_blocked_changed(w.nodes[1].duty));
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].duty, &held, 1), 0);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
         /* and it still notices when the owner really dies */
@@ -373,7 +373,7 @@ START_TEST(who_left_may_be_back)
         dw_run(&w, 500);
         dw_kill(&w, 0);
         for (size_t i = 1; i < 3; i++) {
-                ck_assert_int_eq(duty_member(w.nodes[i].duty, "n0", DUTY_LEFT, NULL, w.now_ms), 0);
+                ck_assert_int_eq(failover_update_peer(w.nodes[i].duty, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms), 0);
                 w.nodes[i].dead[0] = true;
         }
         dw_run(&w, 3000);
@@ -400,18 +400,18 @@ START_TEST(next_in_line_is_the_witness)
 
         dw_three(&w, LINES);
         for (size_t i = 0; i < 3; i++)
-                n += duty_is_witness(w.nodes[i].duty, 0, &owner);
+                n += failover_should_selftest(w.nodes[i].duty, 0, &owner);
         ck_assert_uint_eq(n, 1);
-        ck_assert(duty_is_witness(w.nodes[1].duty, 0, &owner));
+        ck_assert(failover_should_selftest(w.nodes[1].duty, 0, &owner));
         ck_assert_str_eq(owner, "n0");
-        ck_assert(duty_is_owners(w.nodes[1].duty, 0, w.nodes[0].mac));
-        ck_assert(!duty_is_owners(w.nodes[1].duty, 0, w.nodes[2].mac));
-        ck_assert(!duty_is_owners(w.nodes[1].duty, 0, (const uint8_t[]){ 2, 9, 9, 9, 9, 9 }));
+        ck_assert(failover_is_owner_mac(w.nodes[1].duty, 0, w.nodes[0].mac));
+        ck_assert(!failover_is_owner_mac(w.nodes[1].duty, 0, w.nodes[2].mac));
+        ck_assert(!failover_is_owner_mac(w.nodes[1].duty, 0, (const uint8_t[]){ 2, 9, 9, 9, 9, 9 }));
         dw_kill(&w, 0);
         dw_run(&w, 100); /* it misses pings: not the time to test */
-        ck_assert(!duty_is_witness(w.nodes[1].duty, 0, &owner));
+        ck_assert(!failover_should_selftest(w.nodes[1].duty, 0, &owner));
         dw_run(&w, 10000);
-        ck_assert(duty_is_witness(w.nodes[2].duty, 0, &owner));
+        ck_assert(failover_should_selftest(w.nodes[2].duty, 0, &owner));
         ck_assert_str_eq(owner, "n1");
 }
 END_TEST
@@ -424,8 +424,8 @@ START_TEST(proxy_does_not_hold_for_long)
         dw_run(&w, 2000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.nodes[1].held, 1);
-        ck_assert_uint_gt(w.silent_ms[0], DUTY_HOLD_MS / 2);
-        ck_assert_uint_lt(w.silent_ms[0], DUTY_HOLD_MS);
+        ck_assert_uint_gt(w.silent_ms[0], FAILOVER_BLOCK_TIMEOUT_MS / 2);
+        ck_assert_uint_lt(w.silent_ms[0], FAILOVER_BLOCK_TIMEOUT_MS);
 }
 END_TEST
 
@@ -519,9 +519,9 @@ START_TEST(leaving_is_a_hand_over)
         dw_three(&w, LINES);
         dw_leave(&w, 0);
         dw_run(&w, 1000);
-        ck_assert(duty_idle(w.nodes[0].duty));
+        ck_assert(failover_is_idle(w.nodes[0].duty));
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
-        ck_assert_uint_eq(w.nodes[1].taken[DUTY_HANDED], 1);
+        ck_assert_uint_eq(w.nodes[1].taken[FAILOVER_CAUSE_HANDOVER], 1);
         ck_assert_uint_eq(w.silent_ms[0], 0);
         ck_assert_uint_lt(w.double_ms[0], 10);
         ck_assert(w.nodes[0].handed_ms >= 200 &&
@@ -534,7 +534,7 @@ START_TEST(a_false_good_bye_moves_nothing)
 {
         dw_three(&w, LINES);
         for (size_t i = 1; i < 3; i++) {
-                ck_assert_int_eq(duty_member(w.nodes[i].duty, "n0", DUTY_LEFT, NULL, w.now_ms), 0);
+                ck_assert_int_eq(failover_update_peer(w.nodes[i].duty, "n0", FAILOVER_PEER_LEFT, NULL, w.now_ms), 0);
                 dw_run(&w, 1000);
         }
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
@@ -637,20 +637,20 @@ START_TEST(heirs_of_what_is_answered_for)
         dw_init(&w, 4, A "=n0,n1,n2 " B "=n0,n2,n1 10.0.0.3=n0,n1,n2 10.0.0.4=n3,n2");
         for (size_t i = 0; i < 4; i++)
                 dw_start(&w, i);
-        ck_assert_uint_eq(duty_heirs(w.nodes[0].duty, names, 4), 0);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[0].duty, names, 4), 0);
         dw_run(&w, 1000);
-        n = duty_heirs(w.nodes[0].duty, names, 4);
+        n = failover_get_successors(w.nodes[0].duty, names, 4);
         ck_assert_uint_eq(n, 2);
         ck_assert_str_eq(names[0], "n1");
         ck_assert_str_eq(names[1], "n2");
-        ck_assert_uint_eq(duty_heirs(w.nodes[0].duty, names, 1), 1);
-        ck_assert_uint_eq(duty_heirs(w.nodes[3].duty, names, 4), 1);
-        ck_assert_uint_eq(duty_heirs(w.nodes[1].duty, names, 4), 0);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[0].duty, names, 1), 1);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[3].duty, names, 4), 1);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[1].duty, names, 4), 0);
         dw_leave(&w, 0);
         dw_run(&w, 20);
-        ck_assert_uint_eq(duty_heirs(w.nodes[0].duty, names, 4), 2); /* not heard yet */
+        ck_assert_uint_eq(failover_get_successors(w.nodes[0].duty, names, 4), 2); /* not heard yet */
         dw_run(&w, 1000);
-        ck_assert_uint_eq(duty_heirs(w.nodes[0].duty, names, 4), 0);
+        ck_assert_uint_eq(failover_get_successors(w.nodes[0].duty, names, 4), 0);
 }
 END_TEST
 
@@ -658,7 +658,7 @@ START_TEST(a_crash_loop_waits_longer)
 {
         dw_three(&w, LINES);
         w.conf.failback_ms = 2000;
-        w.conf.return_ms = 6000;
+        w.conf.initial_failback_ms = 6000;
         dw_kill(&w, 0);
         dw_run(&w, 2000);
         dw_start(&w, 0);
@@ -681,7 +681,7 @@ START_TEST(withdrawn_at_once)
         dw_three(&w, LINES);
         dw_lines(&w, 0, B "=n1,n2,n0");
         ck_assert(!dw_answers(&w, 0, A));
-        ck_assert_uint_eq(w.nodes[0].lost[DUTY_WITHDRAWN], 1);
+        ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_WITHDRAWN], 1);
 }
 END_TEST
 
@@ -728,7 +728,7 @@ START_TEST(who_starts_tries_again_at_once)
         dw_start(&w, 0);
         dw_run(&w, 40);
         dw_link(&w, 0, true);
-        dw_run(&w, DUTY_PROBES * DUTY_PROBE_GAP_MS + 15);
+        dw_run(&w, FAILOVER_CONFLICT_PROBES * FAILOVER_PROBE_GAP_MS + 15);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
 }
 END_TEST
@@ -736,7 +736,7 @@ END_TEST
 START_TEST(without_gossip_everybody_lives)
 {
         dw_init(&w, 2, LINES);
-        w.conf.gossip = false;
+        w.conf.use_memberlist = false;
         dw_start(&w, 0);
         dw_start(&w, 1);
         dw_run(&w, 1000);
@@ -810,14 +810,14 @@ END_TEST
 START_TEST(no_memory)
 {
         for (unsigned n = 0;; n++) {
-                CLEANUP(duty_freep) struct duty *d = NULL;
-                struct duty_conf conf = { .node = "n0", .gossip = true };
+                CLEANUP(failover_freep) struct failover *d = NULL;
+                struct failover_conf conf = { .node = "n0", .use_memberlist = true };
                 int r;
 
                 fault_arm(n);
-                r = duty_new(&d, &conf, 1);
+                r = failover_new(&d, &conf, 1);
                 if (r == 0)
-                        r = duty_member(d, "n1", DUTY_ALIVE, NULL, 1);
+                        r = failover_update_peer(d, "n1", FAILOVER_PEER_ALIVE, NULL, 1);
                 if (!fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);

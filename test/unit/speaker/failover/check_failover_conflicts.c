@@ -16,23 +16,23 @@ static void end(void)
 
 static const struct {
         const char *what;
-        enum duty_policy policy;
+        enum failover_policy policy;
         bool while_owning;
         int owner; /* after a while */
 } strangers[] = {
-        { "defend, first use", DUTY_DEFEND, false, -1 },
-        { "yield, first use", DUTY_GIVE_IN, false, -1 },
-        { "warn, first use", DUTY_WARN, false, 0 },
-        { "defend, owning", DUTY_DEFEND, true, 0 },
-        { "yield, owning", DUTY_GIVE_IN, true, -1 },
-        { "warn, owning", DUTY_WARN, true, 0 },
+        { "defend, first use", FAILOVER_POLICY_DEFEND, false, -1 },
+        { "yield, first use", FAILOVER_POLICY_YIELD, false, -1 },
+        { "warn, first use", FAILOVER_POLICY_WARN, false, 0 },
+        { "defend, owning", FAILOVER_POLICY_DEFEND, true, 0 },
+        { "yield, owning", FAILOVER_POLICY_YIELD, true, -1 },
+        { "warn, owning", FAILOVER_POLICY_WARN, true, 0 },
 };
 
 START_TEST(strangers_are_met)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
         bool holds = strangers[_i].owner < 0;
-        struct duty_held held;
+        struct failover_blocked_vip held;
 
         dw_init(&w, 2, A "=n0,n1");
         w.conf.policy = strangers[_i].policy;
@@ -43,19 +43,19 @@ START_TEST(strangers_are_met)
         dw_run(&w, 1000);
         w.stranger = A;
         if (strangers[_i].while_owning)
-                duty_claimed(w.nodes[0].duty, 0, mac, w.now_ms);
+                failover_on_announcement(w.nodes[0].duty, 0, mac, w.now_ms);
         dw_run(&w, 10000);
         ck_assert_msg(
                 dw_owner(&w, A, 1) == strangers[_i].owner, "%s: %d", strangers[_i].what, dw_owner(&w, A, 1));
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
         ck_assert_msg(w.nodes[0].defied == !holds, "%s: what is said of it", strangers[_i].what);
-        ck_assert_uint_eq(duty_held(w.nodes[0].duty, &held, 1), holds);
-        ck_assert(!holds || (held.stranger && !held.node && w.now_ms - held.since_ms > 5000));
-        ck_assert(duty_held_changed(w.nodes[0].duty));
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].duty, &held, 1), holds);
+        ck_assert(!holds || (held.foreign && !held.node && w.now_ms - held.since_ms > 5000));
+        ck_assert(failover_blocked_changed(w.nodes[0].duty));
         w.stranger = NULL; /* it goes away */
         dw_run(&w, 10000);
-        ck_assert(duty_held_changed(w.nodes[0].duty) == holds);
-        ck_assert_uint_eq(duty_held(w.nodes[0].duty, &held, 1), 0);
+        ck_assert(failover_blocked_changed(w.nodes[0].duty) == holds);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].duty, &held, 1), 0);
         ck_assert_msg(dw_owner(&w, A, 1) == 0, "%s: freed", strangers[_i].what);
 }
 END_TEST
@@ -85,14 +85,14 @@ END_TEST
 /* The owner stands still for a moment, and hears the stranger when it asks. */
 static const struct {
         const char *what;
-        enum duty_policy policy;
+        enum failover_policy policy;
         bool met; /* before that */
         int owner;
 } after_stalls[] = {
-        { "defend, met before", DUTY_DEFEND, true, 0 },
-        { "defend, new", DUTY_DEFEND, false, -1 }, /* it may be a node that we have not heard of */
-        { "yield, new", DUTY_GIVE_IN, false, -1 },
-        { "warn, met before", DUTY_WARN, true, 0 },
+        { "defend, met before", FAILOVER_POLICY_DEFEND, true, 0 },
+        { "defend, new", FAILOVER_POLICY_DEFEND, false, -1 }, /* it may be a node that we have not heard of */
+        { "yield, new", FAILOVER_POLICY_YIELD, false, -1 },
+        { "warn, met before", FAILOVER_POLICY_WARN, true, 0 },
 };
 
 START_TEST(strangers_are_met_after_a_stall)
@@ -108,13 +108,13 @@ START_TEST(strangers_are_met_after_a_stall)
         dw_run(&w, 1000);
         w.stranger = A;
         if (after_stalls[_i].met)
-                duty_claimed(w.nodes[0].duty, 0, mac, w.now_ms);
+                failover_on_announcement(w.nodes[0].duty, 0, mac, w.now_ms);
         dw_stop(&w, 0, true);
         dw_run(&w, 20);
         dw_stop(&w, 0, false);
         dw_run(&w, 500);
         ck_assert_msg(dw_owner(&w, A, 1) == after_stalls[_i].owner, "%s: %d", what, dw_owner(&w, A, 1));
-        ck_assert_msg(w.nodes[0].lost[DUTY_STRANGER] == lost, "%s: what is said of it", what);
+        ck_assert_msg(w.nodes[0].lost[FAILOVER_CAUSE_FOREIGN_HOST] == lost, "%s: what is said of it", what);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
 END_TEST
@@ -122,11 +122,11 @@ END_TEST
 /* Without a ring no node knows another one's MAC. The API tells n1 that the address is to move, and n0 a moment later. */
 START_TEST(a_move_without_a_ring_blames_nobody)
 {
-        struct duty_held held;
+        struct failover_blocked_vip held;
 
         dw_init(&w, 2, A "=n0,n1");
-        w.conf.gossip = false;
-        w.conf.policy = _i % 2 ? DUTY_WARN : DUTY_DEFEND;
+        w.conf.use_memberlist = false;
+        w.conf.policy = _i % 2 ? FAILOVER_POLICY_WARN : FAILOVER_POLICY_DEFEND;
         w.lines = A "=";
         w.nodes[1].ring = 2;
         dw_start(&w, 0);
@@ -136,7 +136,7 @@ START_TEST(a_move_without_a_ring_blames_nobody)
         dw_measure(&w);
         dw_lines(&w, 1, A "= " B "=");
         dw_run(&w, 20 + 100 * (uint64_t)_i);
-        ck_assert(duty_held(w.nodes[1].duty, &held, 1) == 0 || !held.stranger);
+        ck_assert(failover_get_blocked(w.nodes[1].duty, &held, 1) == 0 || !held.foreign);
         dw_lines(&w, 0, B "=");
         dw_run(&w, 1000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
@@ -150,8 +150,8 @@ END_TEST
 START_TEST(a_move_to_metallb_without_a_ring_blames_nobody)
 {
         dw_init(&w, 2, A "=n0,n1");
-        w.conf.gossip = false;
-        w.conf.policy = (enum duty_policy)(_i % 3);
+        w.conf.use_memberlist = false;
+        w.conf.policy = (enum failover_policy)(_i % 3);
         w.lines = A "=";
         dw_start(&w, 0);
         w.nodes[1].foreign = true;
@@ -173,14 +173,14 @@ END_TEST
 START_TEST(a_passing_claim_is_announced_over)
 {
         dw_init(&w, 2, A "=n0,n1");
-        w.conf.gossip = _i == 0;
+        w.conf.use_memberlist = _i == 0;
         dw_start(&w, 0);
-        if (w.conf.gossip)
+        if (w.conf.use_memberlist)
                 dw_start(&w, 1);
         dw_run(&w, 5000);
         w.nodes[0].again = 0;
-        duty_claimed(w.nodes[0].duty, 0, w.nodes[1].mac, w.now_ms);
-        dw_run(&w, w.conf.gossip ? 10 : 2500);
+        failover_on_announcement(w.nodes[0].duty, 0, w.nodes[1].mac, w.now_ms);
+        dw_run(&w, w.conf.use_memberlist ? 10 : 2500);
         ck_assert_uint_eq(w.nodes[0].again, 1);
         dw_run(&w, 20000);
         ck_assert_uint_eq(w.nodes[0].again, 1);
@@ -193,18 +193,18 @@ START_TEST(a_claim_without_a_ring_is_told_of_later)
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
 
         dw_init(&w, 1, A "=");
-        w.conf.gossip = false;
-        w.conf.policy = (enum duty_policy)_i;
+        w.conf.use_memberlist = false;
+        w.conf.policy = (enum failover_policy)_i;
         dw_start(&w, 0);
         dw_run(&w, 1000);
         w.stranger = A;
-        duty_claimed(w.nodes[0].duty, 0, mac, w.now_ms);
+        failover_on_announcement(w.nodes[0].duty, 0, mac, w.now_ms);
         dw_run(&w, 1900);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
         dw_run(&w, 200);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
-        ck_assert_int_eq(dw_owner(&w, A, 1), _i == DUTY_GIVE_IN ? -1 : 0);
+        ck_assert_int_eq(dw_owner(&w, A, 1), _i == FAILOVER_POLICY_YIELD ? -1 : 0);
 }
 END_TEST
 
@@ -214,7 +214,7 @@ START_TEST(a_stall_without_a_ring)
         bool moved = _i == 1;
 
         dw_init(&w, 2, A "=");
-        w.conf.gossip = false;
+        w.conf.use_memberlist = false;
         dw_start(&w, 0);
         w.nodes[1].ring = 2;
         w.lines = B "=";
@@ -230,8 +230,8 @@ START_TEST(a_stall_without_a_ring)
         ck_assert_int_eq(dw_owner(&w, A, 1), moved);
         ck_assert_uint_eq(w.double_ms[0], 0);
         ck_assert_uint_lt(w.silent_ms[0], 200);
-        ck_assert_uint_eq(w.nodes[0].taken[DUTY_RESUMED], !moved);
-        ck_assert_uint_eq(w.nodes[0].lost[DUTY_RIVAL], moved);
+        ck_assert_uint_eq(w.nodes[0].taken[FAILOVER_CAUSE_RESUMED], !moved);
+        ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_PEER_CONFLICT], moved);
         if (moved)
                 dw_lines(&w, 0, B "=");
         dw_run(&w, 1000);
@@ -243,35 +243,35 @@ END_TEST
 START_TEST(a_stranger_is_told_of_later_without_a_ring)
 {
         bool warn = _i == 1;
-        struct duty_held held;
+        struct failover_blocked_vip held;
 
         dw_init(&w, 1, A "=");
-        w.conf.gossip = false;
-        w.conf.policy = warn ? DUTY_WARN : DUTY_DEFEND;
+        w.conf.use_memberlist = false;
+        w.conf.policy = warn ? FAILOVER_POLICY_WARN : FAILOVER_POLICY_DEFEND;
         w.stranger = A;
         dw_start(&w, 0);
         dw_run(&w, 1000);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
-        ck_assert(duty_held_changed(w.nodes[0].duty));
+        ck_assert(failover_blocked_changed(w.nodes[0].duty));
         dw_run(&w, 2000);
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
-        ck_assert(duty_held_changed(w.nodes[0].duty));
+        ck_assert(failover_blocked_changed(w.nodes[0].duty));
         ck_assert_int_eq(dw_owner(&w, A, 1), warn ? 0 : -1);
-        ck_assert(warn || (duty_held(w.nodes[0].duty, &held, 1) == 1 && held.stranger));
+        ck_assert(warn || (failover_get_blocked(w.nodes[0].duty, &held, 1) == 1 && held.foreign));
 }
 END_TEST
 
 /* It may have been the one that answers, until it should have told its MACs. */
 START_TEST(who_has_come_delays_a_warning)
 {
-        const struct meta m = { .ours = true };
-        uint8_t bytes[META_MAX];
+        const struct node_meta m = { .native = true };
+        uint8_t bytes[NODE_META_MAX];
 
         dw_init(&w, 1, A "=n0");
-        w.conf.policy = DUTY_WARN;
+        w.conf.policy = FAILOVER_POLICY_WARN;
         w.stranger = A;
         dw_start(&w, 0);
-        ck_assert_int_eq(duty_member(w.nodes[0].duty, "n1", DUTY_ALIVE, meta_get(bytes, meta_put(bytes, &m)),
+        ck_assert_int_eq(failover_update_peer(w.nodes[0].duty, "n1", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
                                  w.now_ms),
                 0);
         dw_run(&w, 2000);

@@ -35,7 +35,7 @@ static void know_macs(void)
 
                                 memcpy(mac[0], w.nodes[k].mac, 6);
                                 mac[0][1] = two_networks;
-                                ck_assert_int_eq(duty_macs(w.nodes[i].duty, name, mac, 1), 0);
+                                ck_assert_int_eq(failover_set_peer_macs(w.nodes[i].duty, name, mac, 1), 0);
                         }
 }
 
@@ -82,7 +82,7 @@ START_TEST(speakers_are_rolled_in_and_back)
         turn = _i;
         dw_init(&w, 3, LINES);
         w.conf.failback_ms = 2000;
-        w.conf.probes = _i % 4 == 3 ? 0 : DUTY_PROBES;
+        w.conf.probes = _i % 4 == 3 ? 0 : FAILOVER_CONFLICT_PROBES;
         w.foreign_ms = slow_ms[_i % 5];
         for (size_t i = 0; i < 3; i++)
                 start(i, true);
@@ -206,7 +206,7 @@ START_TEST(strangers_are_met)
 {
         static const uint8_t mac[6] = { 0xde, 0xad, 0, 0, 0, 1 };
         bool owning = _i % 3 == 0;
-        struct duty_held held;
+        struct failover_blocked_vip held;
 
         two_networks = _i >= 3;
         dw_init(&w, 3, _i % 3 == 2 ? A "=n0,n2,n1" : A "=n0,n1,n2"); /* 2: it might have had the address */
@@ -220,14 +220,14 @@ START_TEST(strangers_are_met)
         dw_run(&w, 6000);
         if (owning) {
                 w.stranger = A;
-                duty_claimed(w.nodes[0].duty, 0, mac, w.now_ms);
+                failover_on_announcement(w.nodes[0].duty, 0, mac, w.now_ms);
                 dw_run(&w, 2100);
                 ck_assert_uint_eq(w.nodes[0].strangers, 1);
         }
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
         ck_assert_uint_eq(w.nodes[0].held, 0);
         expect("then", A, owning ? 0 : -1);
-        ck_assert(owning || (duty_held(w.nodes[0].duty, &held, 1) == 1 && held.stranger));
+        ck_assert(owning || (failover_get_blocked(w.nodes[0].duty, &held, 1) == 1 && held.foreign));
 }
 END_TEST
 
@@ -289,7 +289,7 @@ START_TEST(very_many_move_at_once)
         start(0, false);
         dw_run(&w, 100);
         for (size_t i = 0; i < 1000; i++)
-                answers += duty_answers(duty_state(w.nodes[0].duty, i));
+                answers += failover_state_answers(failover_get_state(w.nodes[0].duty, i));
         ck_assert_uint_eq(answers, 1000);
         for (size_t v = 0; v < DW_VIPS; v++)
                 ck_assert_msg(w.silent_ms[v] < 50 && w.double_ms[v] <= 110, "%zu: %d, %d", v,

@@ -108,7 +108,7 @@ START_TEST(who_is_out_is_passed_over)
         dw_run(&w, 1000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
         ck_assert_uint_eq(w.silent_ms[0], 0);
-        ck_assert_uint_eq(w.nodes[0].taken[DUTY_HANDED] + w.nodes[1].taken[DUTY_HANDED], 2);
+        ck_assert_uint_eq(w.nodes[0].taken[FAILOVER_CAUSE_HANDOVER] + w.nodes[1].taken[FAILOVER_CAUSE_HANDOVER], 2);
         ck_assert_uint_eq(w.nodes[1].held, 0);
 }
 END_TEST

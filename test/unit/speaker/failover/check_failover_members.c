@@ -41,7 +41,7 @@ START_TEST(the_dead_are_no_strangers)
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
         ck_assert_uint_eq(w.nodes[0].conflicts + w.nodes[1].conflicts, 0);
-        ck_assert_uint_eq(w.nodes[0].lost[DUTY_RIVAL], 1);
+        ck_assert_uint_eq(w.nodes[0].lost[FAILOVER_CAUSE_PEER_CONFLICT], 1);
         w.nodes[0].ring = 1;
         for (size_t i = 0; i < 3; i++)
                 dw_lines(&w, i, LINES);
@@ -130,7 +130,7 @@ START_TEST(a_healed_lan_gives_all_back)
         for (unsigned i = 1; i <= 4; i++)
                 ck_assert(dw_answers(
                         &w, 1, (const char[][9]){ "10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4" }[i - 1]));
-        ck_assert_uint_le(duty_deadline(w.nodes[1].duty), w.now_ms + 1000);
+        ck_assert_uint_le(failover_deadline(w.nodes[1].duty), w.now_ms + 1000);
         dw_measure(&w);
         w.nodes[0].lan = 1;
         dw_run(&w, 6000);
@@ -174,12 +174,12 @@ START_TEST(an_old_miss_is_forgotten)
         unsigned asked;
 
         dw_three(&w, LINES);
-        duty_missed(w.nodes[1].duty, "n0", 1, w.now_ms);
+        failover_on_ping_missed(w.nodes[1].duty, "n0", 1, w.now_ms);
         dw_run(&w, 3000);
         asked = w.asked;
         dw_run(&w, 5000);
         ck_assert_uint_eq(w.asked, asked);
-        ck_assert(duty_is_witness(w.nodes[1].duty, 0, &owner));
+        ck_assert(failover_should_selftest(w.nodes[1].duty, 0, &owner));
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
 }
 END_TEST
@@ -187,14 +187,14 @@ END_TEST
 /* The ring has it before its meta, or with one that names no links yet. */
 static void joins_without_macs(size_t at, const char *node, bool ours)
 {
-        const struct meta none = { .ours = ours };
-        uint8_t bytes[META_MAX];
-        size_t n = ours ? meta_put(bytes, &none) : 0;
-        struct duty *d = w.nodes[at].duty;
+        const struct node_meta none = { .native = ours };
+        uint8_t bytes[NODE_META_MAX];
+        size_t n = ours ? node_meta_encode(bytes, &none) : 0;
+        struct failover *d = w.nodes[at].duty;
 
         if (!ours)
-                ck_assert_int_eq(duty_member(d, node, DUTY_DEAD, NULL, w.now_ms), 0);
-        ck_assert_int_eq(duty_member(d, node, DUTY_ALIVE, meta_get(bytes, n), w.now_ms), 0);
+                ck_assert_int_eq(failover_update_peer(d, node, FAILOVER_PEER_DEAD, NULL, w.now_ms), 0);
+        ck_assert_int_eq(failover_update_peer(d, node, FAILOVER_PEER_ALIVE, node_meta_decode(bytes, n), w.now_ms), 0);
 }
 
 START_TEST(who_has_just_come_is_no_stranger)
@@ -204,17 +204,17 @@ START_TEST(who_has_just_come_is_no_stranger)
 
         dw_three(&w, LINES);
         joins_without_macs(0, again ? "n2" : "n3", ours);
-        duty_claimed(w.nodes[0].duty, 0, again ? w.nodes[2].mac : mac, w.now_ms);
+        failover_on_announcement(w.nodes[0].duty, 0, again ? w.nodes[2].mac : mac, w.now_ms);
         if (ours)
-                duty_tick(w.nodes[0].duty, w.now_ms);
-        duty_claimed(w.nodes[0].duty, 0, again ? w.nodes[2].mac : mac, w.now_ms);
+                failover_tick(w.nodes[0].duty, w.now_ms);
+        failover_on_announcement(w.nodes[0].duty, 0, again ? w.nodes[2].mac : mac, w.now_ms);
         ck_assert_uint_eq(w.nodes[0].conflicts, 0);
         dw_run(&w, 4000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
         if (!ours)
                 return;
-        ck_assert(again != duty_is_strangers(w.nodes[0].duty, 0, again ? w.nodes[2].mac : mac, w.now_ms));
-        duty_claimed(w.nodes[0].duty, 0, mac, w.now_ms); /* by now it would have told */
+        ck_assert(again != failover_is_foreign_host(w.nodes[0].duty, 0, again ? w.nodes[2].mac : mac, w.now_ms));
+        failover_on_announcement(w.nodes[0].duty, 0, mac, w.now_ms); /* by now it would have told */
         ck_assert_uint_eq(w.nodes[0].conflicts, 1);
 }
 END_TEST
@@ -222,7 +222,7 @@ END_TEST
 /* n0 starts again while gossip is cut, and knows nobody: who has its address is a stranger until the ring says who that is. */
 START_TEST(a_stranger_turns_out_to_be_a_member)
 {
-        struct duty_held held;
+        struct failover_blocked_vip held;
 
         dw_init(&w, 3, LINES);
         for (size_t i = 1; i < 3; i++)
@@ -232,8 +232,8 @@ START_TEST(a_stranger_turns_out_to_be_a_member)
         w.nodes[0].ring = 2;
         dw_start(&w, 0);
         dw_run(&w, 6000 + 500 * (uint64_t)_i); /* wherever between two questions to a stranger */
-        ck_assert_uint_eq(duty_held(w.nodes[0].duty, &held, 1), 2);
-        ck_assert(held.stranger);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[0].duty, &held, 1), 2);
+        ck_assert(held.foreign);
         dw_measure(&w);
         w.nodes[0].ring = 1;
         dw_run(&w, 1000);
@@ -254,9 +254,9 @@ START_TEST(who_announces_late_is_not_the_owner)
         dw_run(&w, 1000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 2);
         dw_start(&w, 1);
-        duty_tick(w.nodes[2].duty, w.now_ms);
-        ck_assert_int_eq(duty_state(w.nodes[2].duty, 0), DUTY_YIELD);
-        duty_claimed(w.nodes[2].duty, 0, w.nodes[0].mac, w.now_ms);
+        failover_tick(w.nodes[2].duty, w.now_ms);
+        ck_assert_int_eq(failover_get_state(w.nodes[2].duty, 0), FAILOVER_YIELDING);
+        failover_on_announcement(w.nodes[2].duty, 0, w.nodes[0].mac, w.now_ms);
         dw_run(&w, 3000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
         dw_kill(&w, 1);
@@ -330,8 +330,8 @@ START_TEST(two_who_keep_it_for_each_other)
         dw_run(&w, 3000);
         dw_lines(&w, 1, A "=n0,n2 " B "=n1,n2");
         dw_run(&w, 2000 + 470 * (uint64_t)_i);
-        ck_assert_int_eq(duty_state(w.nodes[0].duty, 0), DUTY_YIELD);
-        ck_assert_int_eq(duty_state(w.nodes[1].duty, 0), DUTY_YIELD);
+        ck_assert_int_eq(failover_get_state(w.nodes[0].duty, 0), FAILOVER_YIELDING);
+        ck_assert_int_eq(failover_get_state(w.nodes[1].duty, 0), FAILOVER_YIELDING);
         w.nodes[0].lan = 1;
         dw_measure(&w);
         dw_run(&w, 10000);
@@ -349,21 +349,21 @@ END_TEST
 /* Gossip has lost that n0 is ready: n1 thinks that it gives everything away, and n0 does not think so. */
 START_TEST(two_who_differ_compare)
 {
-        const struct meta m = { .ours = true, .leaving = true };
-        struct duty_held held;
-        uint8_t bytes[META_MAX];
+        const struct node_meta m = { .native = true, .leaving = true };
+        struct failover_blocked_vip held;
+        uint8_t bytes[NODE_META_MAX];
 
         dw_three(&w, LINES);
-        ck_assert_int_eq(duty_member(w.nodes[1].duty, "n0", DUTY_ALIVE, meta_get(bytes, meta_put(bytes, &m)),
+        ck_assert_int_eq(failover_update_peer(w.nodes[1].duty, "n0", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
                                  w.now_ms),
                 0);
         dw_run(&w, 500);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(duty_held(w.nodes[1].duty, &held, 1), 1);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].duty, &held, 1), 1);
         ck_assert_str_eq(held.node, "n0");
         dw_run(&w, 4000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 0);
-        ck_assert_uint_eq(duty_held(w.nodes[1].duty, &held, 1), 0);
+        ck_assert_uint_eq(failover_get_blocked(w.nodes[1].duty, &held, 1), 0);
 }
 END_TEST
 
@@ -412,16 +412,16 @@ START_TEST(a_machine_gets_another_name)
         dw_run(&w, 1000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 2);
         for (int i = 0; i < 2; i++) {
-                ck_assert(duty_is_witness(w.nodes[1].duty, 0, &owner));
+                ck_assert(failover_should_selftest(w.nodes[1].duty, 0, &owner));
                 ck_assert_str_eq(owner, "n2");
-                ck_assert(duty_is_owners(w.nodes[1].duty, 0, w.nodes[2].mac));
+                ck_assert(failover_is_owner_mac(w.nodes[1].duty, 0, w.nodes[2].mac));
                 w.now_ms += 3600000;
                 dw_lines(&w, 1, A "=n2,n1"); /* n0 is forgotten */
                 dw_run(&w, 1000);
         }
         dw_start(&w, 0); /* two machines that have the same MAC: it stays with the one that lived */
         dw_run(&w, 1000);
-        ck_assert(duty_is_owners(w.nodes[1].duty, 0, w.nodes[2].mac));
+        ck_assert(failover_is_owner_mac(w.nodes[1].duty, 0, w.nodes[2].mac));
 }
 END_TEST
 
@@ -436,7 +436,7 @@ START_TEST(who_cannot_hear_does_not_judge)
         dw_start(&w, 0);
         dw_start(&w, 1);
         dw_run(&w, 1000);
-        ck_assert(!duty_is_witness(w.nodes[1].duty, 0, &owner));
+        ck_assert(!failover_should_selftest(w.nodes[1].duty, 0, &owner));
         w.nodes[0].ring = 2;
         dw_run(&w, 2000);
         ck_assert(!dw_answers(&w, 1, A));
@@ -453,9 +453,9 @@ END_TEST
 START_TEST(a_common_lan_is_enough)
 {
         static const struct ip_prefix subnets[] = { { { IP_V4, { 10 } }, 8 }, { { IP_V4, { 172 } }, 8 } };
-        struct meta_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, false, subnets, 2 };
-        const struct meta m = { .ours = true, .links = &link, .n_links = 1 };
-        uint8_t bytes[META_MAX];
+        struct node_meta_link link = { "eth0", { 2, 0, 0, 0, 0, 1 }, true, false, subnets, 2 };
+        const struct node_meta m = { .native = true, .links = &link, .n_links = 1 };
+        uint8_t bytes[NODE_META_MAX];
         const char *owner;
 
         dw_init(&w, 2, A "=n0,n1");
@@ -463,11 +463,11 @@ START_TEST(a_common_lan_is_enough)
         dw_start(&w, 0);
         dw_start(&w, 1);
         dw_run(&w, 1000);
-        ck_assert_int_eq(duty_member(w.nodes[1].duty, "n0", DUTY_ALIVE, meta_get(bytes, meta_put(bytes, &m)),
+        ck_assert_int_eq(failover_update_peer(w.nodes[1].duty, "n0", FAILOVER_PEER_ALIVE, node_meta_decode(bytes, node_meta_encode(bytes, &m)),
                                  w.now_ms),
                 0);
         dw_run(&w, 1000);
-        ck_assert(duty_is_witness(w.nodes[1].duty, 0, &owner));
+        ck_assert(failover_should_selftest(w.nodes[1].duty, 0, &owner));
         dw_kill(&w, 0);
         dw_run(&w, 600);
         ck_assert(dw_answers(&w, 1, A));
@@ -482,9 +482,9 @@ START_TEST(who_has_come_hears_who_has_it)
         dw_start(&w, 1);
         dw_start(&w, 2);
         dw_run(&w, 3000);
-        w.conf.return_ms = 60000;
+        w.conf.initial_failback_ms = 60000;
         dw_start(&w, 0);
-        w.conf.return_ms = 0;
+        w.conf.initial_failback_ms = 0;
         dw_run(&w, 1000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
         dw_kill(&w, 1);
@@ -494,7 +494,7 @@ START_TEST(who_has_come_hears_who_has_it)
         dw_start(&w, 1);
         dw_run(&w, 1000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 2);
-        duty_claimed(w.nodes[1].duty, 0, w.nodes[2].mac, w.now_ms); /* it announces now and then */
+        failover_on_announcement(w.nodes[1].duty, 0, w.nodes[2].mac, w.now_ms); /* it announces now and then */
         dw_run(&w, 3000);
         ck_assert_int_eq(dw_owner(&w, A, 1), 1);
         dw_kill(&w, 2);
@@ -508,14 +508,14 @@ static void knows_mac(size_t at, const char *node)
 {
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
 
-        ck_assert_int_eq(duty_macs(w.nodes[at].duty, node, macs, 1), 0);
+        ck_assert_int_eq(failover_set_peer_macs(w.nodes[at].duty, node, macs, 1), 0);
 }
 
 /* One of MetalLB's owns what it owns, is cut from gossip, and the ring, the lines and the addresses go on without it. The
  * kernel has told who is at its MAC. */
 START_TEST(a_foreign_owner_is_held_for)
 {
-        struct duty_held held;
+        struct failover_blocked_vip held;
 
         dw_init(&w, 3, LINES);
         w.nodes[0].foreign = true;
@@ -527,7 +527,7 @@ START_TEST(a_foreign_owner_is_held_for)
         knows_mac(1, "n0");
         knows_mac(2, "n0");
         knows_mac(1, "n2"); /* that one tells its own */
-        ck_assert(duty_is_owners(w.nodes[1].duty, 0, w.nodes[0].mac));
+        ck_assert(failover_is_owner_mac(w.nodes[1].duty, 0, w.nodes[0].mac));
         w.nodes[0].ring = 2;
         dw_run(&w, 8000);
         dw_lines(&w, 0, LINES " 10.0.0.3=n0");
@@ -540,8 +540,8 @@ START_TEST(a_foreign_owner_is_held_for)
         ck_assert_uint_eq(w.double_ms[0] + w.silent_ms[0], 0);
         ck_assert_uint_eq(w.nodes[1].conflicts + w.nodes[2].conflicts, 0);
         ck_assert_uint_ge(w.nodes[1].held, 1);
-        ck_assert_uint_ge(duty_held(w.nodes[1].duty, &held, 1), 1);
-        ck_assert(!held.stranger);
+        ck_assert_uint_ge(failover_get_blocked(w.nodes[1].duty, &held, 1), 1);
+        ck_assert(!held.foreign);
         ck_assert_str_eq(held.node, "n0");
         dw_kill(&w, 0);
         dw_run(&w, 1600);
@@ -553,22 +553,22 @@ END_TEST
 START_TEST(macs_without_memory)
 {
         const uint8_t(*macs)[6] = (const uint8_t(*)[6])w.nodes[0].mac;
-        struct duty *d;
+        struct failover *d;
 
         dw_init(&w, 2, LINES);
         w.nodes[0].foreign = true;
         dw_start(&w, 0);
         dw_start(&w, 1);
         d = w.nodes[1].duty;
-        ck_assert(!duty_is_owners(d, 0, w.nodes[0].mac));
+        ck_assert(!failover_is_owner_mac(d, 0, w.nodes[0].mac));
         fault_arm(0);
-        ck_assert_int_eq(duty_macs(d, "n0", macs, 1), -ENOMEM);
+        ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 1), -ENOMEM);
         ck_assert(fault_disarm());
-        ck_assert_int_eq(duty_macs(d, "n0", macs, 1), 0);
-        ck_assert_int_eq(duty_macs(d, "n0", macs, 0), 0); /* nothing learned: as before */
-        ck_assert_int_eq(duty_macs(d, "n9", macs, 1), 0);
+        ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 1), 0);
+        ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 0), 0); /* nothing learned: as before */
+        ck_assert_int_eq(failover_set_peer_macs(d, "n9", macs, 1), 0);
         dw_run(&w, 1000);
-        ck_assert(duty_is_owners(d, 0, w.nodes[0].mac));
+        ck_assert(failover_is_owner_mac(d, 0, w.nodes[0].mac));
 }
 END_TEST
 
@@ -600,7 +600,7 @@ END_TEST
 START_TEST(a_kept_set_is_a_set)
 {
         CLEANUP(desired_freep) struct desired *set = NULL;
-        struct duty_flags flags;
+        struct failover_flags flags;
         struct ip ip;
 
         dw_init(&w, 1, A "=n0");
@@ -610,10 +610,10 @@ START_TEST(a_kept_set_is_a_set)
         ck_assert_int_eq(ip_parse(&ip, A), 0);
         ck_assert_int_eq(desired_new(&set, 1), 0);
         ck_assert_int_eq(desired_add(set, &ip, NULL, 0), 0);
-        set->vips[0].ask = true;
+        set->vips[0].probe_first = true;
         desired_seal(set);
-        ck_assert_int_eq(duty_desired(w.nodes[0].duty, set, w.now_ms), 0);
-        ck_assert(duty_flags(w.nodes[0].duty, &flags) && !flags.leaving);
+        ck_assert_int_eq(failover_set_desired(w.nodes[0].duty, set, w.now_ms), 0);
+        ck_assert(failover_get_flags(w.nodes[0].duty, &flags) && !flags.leaving);
         dw_kill(&w, 0);
 }
 END_TEST

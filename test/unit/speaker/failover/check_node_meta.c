@@ -15,21 +15,21 @@ static const struct ip_prefix subnets[] = {
         { { IP_V6, { 0x20, 0x01, 0x0d, 0xb8 } }, 64 },
         { { IP_V4, { 10, 128 } }, 9 },
 };
-static const struct meta_link links[] = {
+static const struct node_meta_link links[] = {
         { "eth0", { 2, 0, 0, 0, 0, 1 }, true, false, subnets, 2 },
         { "eth1", { 2, 0, 0, 0, 0, 2 }, false, false, subnets + 2, 1 },
         { "bond0.4094", { 2, 0, 0, 0, 0, 3 }, true, false, NULL, 0 },
 };
-static const struct meta whole = { true, true, false, false, false, links, ARRAY_LEN(links) };
+static const struct node_meta whole = { true, true, false, false, false, links, ARRAY_LEN(links) };
 
 START_TEST(what_is_put_is_got)
 {
-        uint8_t bytes[META_MAX];
-        size_t n = meta_put(bytes, &whole);
-        struct meta *m = meta_get(bytes, n);
+        uint8_t bytes[NODE_META_MAX];
+        size_t n = node_meta_encode(bytes, &whole);
+        struct node_meta *m = node_meta_decode(bytes, n);
 
         ck_assert_ptr_nonnull(m);
-        ck_assert(m->ours && m->withhold && !m->leaving && !m->truncated);
+        ck_assert(m->native && m->in_failback_delay && !m->leaving && !m->truncated);
         ck_assert_uint_eq(m->n_links, 3);
         for (size_t i = 0; i < 3; i++) {
                 ck_assert_str_eq(m->links[i].name, links[i].name);
@@ -50,16 +50,16 @@ START_TEST(layout)
 {
         static const uint8_t expected[] = { 'm', 'l', 'b', 'C', 1, 1, 1, 1, 2, 0, 0, 0, 0, 1, 4, 'e', 't',
                 'h', '0', 1, 4, 24, 192, 0, 2 };
-        struct meta_link link = links[0];
-        struct meta m = { true, true, false, false, false, &link, 1 };
-        uint8_t bytes[META_MAX];
+        struct node_meta_link link = links[0];
+        struct node_meta m = { true, true, false, false, false, &link, 1 };
+        uint8_t bytes[NODE_META_MAX];
 
         link.n_subnets = 1;
-        ck_assert_uint_eq(meta_put(bytes, &m), sizeof(expected));
+        ck_assert_uint_eq(node_meta_encode(bytes, &m), sizeof(expected));
         ck_assert_mem_eq(bytes, expected, sizeof(expected));
-        m.out = link.shaky = true;
+        m.ineligible = link.dampened = true;
         link.up = false;
-        ck_assert_uint_eq(meta_put(bytes, &m), sizeof(expected));
+        ck_assert_uint_eq(node_meta_encode(bytes, &m), sizeof(expected));
         ck_assert_uint_eq(bytes[5], 1 | 8);
         ck_assert_uint_eq(bytes[7], 2); /* A speaker that does not know this flag treats the link as down. */
 }
@@ -67,22 +67,22 @@ END_TEST
 
 START_TEST(cut_or_changed_is_nobodys)
 {
-        uint8_t bytes[META_MAX];
-        size_t n = meta_put(bytes, &whole);
+        uint8_t bytes[NODE_META_MAX];
+        size_t n = node_meta_encode(bytes, &whole);
 
         for (size_t cut = 0; cut < n; cut++) {
-                struct meta *m = meta_get(bytes, cut);
+                struct node_meta *m = node_meta_decode(bytes, cut);
 
                 ck_assert_ptr_nonnull(m);
-                ck_assert(!m->ours && m->n_links == 0);
+                ck_assert(!m->native && m->n_links == 0);
                 free(m);
         }
         for (size_t i = 0; i < n; i++)
                 for (unsigned bit = 0; bit < 8; bit++) {
-                        struct meta *m;
+                        struct node_meta *m;
 
                         bytes[i] ^= (uint8_t)(1 << bit);
-                        m = meta_get(bytes, n);
+                        m = node_meta_decode(bytes, n);
                         ck_assert_ptr_nonnull(m); /* The sanitizers check for invalid accesses. */
                         bytes[i] ^= (uint8_t)(1 << bit);
                         free(m);
@@ -92,27 +92,27 @@ END_TEST
 
 START_TEST(too_many_links_are_cut)
 {
-        static struct meta_link many[40];
-        uint8_t bytes[META_MAX];
-        struct meta m = { true, false, true, false, false, many, ARRAY_LEN(many) }, *got;
+        static struct node_meta_link many[40];
+        uint8_t bytes[NODE_META_MAX];
+        struct node_meta m = { true, false, true, false, false, many, ARRAY_LEN(many) }, *got;
 
         for (size_t i = 0; i < ARRAY_LEN(many); i++) {
                 many[i] = links[0];
                 many[i].mac[5] = (uint8_t)i;
         }
-        got = meta_get(bytes, meta_put(bytes, &m));
+        got = node_meta_decode(bytes, node_meta_encode(bytes, &m));
         ck_assert_ptr_nonnull(got);
-        ck_assert(got->ours && got->truncated && got->leaving && got->n_links > 5 && got->n_links < 40);
+        ck_assert(got->native && got->truncated && got->leaving && got->n_links > 5 && got->n_links < 40);
         free(got);
         for (size_t i = 5; i < ARRAY_LEN(many); i++)
                 many[i].up = false;
-        got = meta_get(bytes, meta_put(bytes, &m));
+        got = node_meta_decode(bytes, node_meta_encode(bytes, &m));
         ck_assert_ptr_nonnull(got);
         /* The omitted links are down, so the metadata does not count as truncated. */
         ck_assert(!got->truncated && got->n_links > 5 && got->n_links < 40);
         free(got);
-        many[39].shaky = true;
-        got = meta_get(bytes, meta_put(bytes, &m));
+        many[39].dampened = true;
+        got = node_meta_decode(bytes, node_meta_encode(bytes, &m));
         ck_assert(got && got->truncated);
         free(got);
 }
@@ -120,31 +120,31 @@ END_TEST
 
 static const struct {
         const char *what, *ip, *interface;
-        enum meta_able able;
+        enum node_meta_reach able;
 } able_cases[] = {
-        { "on the subnet", "192.0.2.77", NULL, META_ABLE },
-        { "on the subnet, named", "192.0.2.77", "eth0", META_ABLE },
-        { "its link is down", "10.200.0.1", "eth1", META_UNABLE },
-        { "another link is up", "10.200.0.1", NULL, META_OFF_SUBNET },
-        { "no subnet", "198.51.100.1", NULL, META_OFF_SUBNET },
-        { "no such link", "192.0.2.77", "eth9", META_UNABLE },
-        { "IPv6", "2001:db8::1", "eth0", META_ABLE },
-        { "IPv6 elsewhere", "2001:db8:1::1", "eth0", META_OFF_SUBNET },
+        { "on the subnet", "192.0.2.77", NULL, NODE_META_REACHABLE },
+        { "on the subnet, named", "192.0.2.77", "eth0", NODE_META_REACHABLE },
+        { "its link is down", "10.200.0.1", "eth1", NODE_META_UNREACHABLE },
+        { "another link is up", "10.200.0.1", NULL, NODE_META_OFF_SUBNET },
+        { "no subnet", "198.51.100.1", NULL, NODE_META_OFF_SUBNET },
+        { "no such link", "192.0.2.77", "eth9", NODE_META_UNREACHABLE },
+        { "IPv6", "2001:db8::1", "eth0", NODE_META_REACHABLE },
+        { "IPv6 elsewhere", "2001:db8:1::1", "eth0", NODE_META_OFF_SUBNET },
 };
 
 START_TEST(able)
 {
         const char *const names[] = { able_cases[_i].interface };
         size_t n = names[0] ? 1 : 0;
-        struct meta m = whole;
+        struct node_meta m = whole;
         struct ip ip;
 
         ck_assert_int_eq(ip_parse(&ip, able_cases[_i].ip), 0);
-        ck_assert_msg(meta_able(&m, &ip, names, n) == able_cases[_i].able, "%s", able_cases[_i].what);
+        ck_assert_msg(node_meta_reachability(&m, &ip, names, n) == able_cases[_i].able, "%s", able_cases[_i].what);
         m.truncated = true;
-        ck_assert(meta_able(&m, &ip, names, n) == META_ABLE);
-        m = (struct meta){ .ours = false };
-        ck_assert(meta_able(&m, &ip, names, n) == META_ABLE);
+        ck_assert(node_meta_reachability(&m, &ip, names, n) == NODE_META_REACHABLE);
+        m = (struct node_meta){ .native = false };
+        ck_assert(node_meta_reachability(&m, &ip, names, n) == NODE_META_REACHABLE);
 }
 END_TEST
 
@@ -169,16 +169,16 @@ START_TEST(meets)
         const char *const names[] = { meets_cases[_i].interface };
         size_t n = names[0] ? 1 : 0;
         struct ip_prefix subnet;
-        const struct meta_link link = {
+        const struct node_meta_link link = {
                 .name = "br0", .up = meets_cases[_i].up, .subnets = &subnet, .n_subnets = 1
         };
-        const struct meta other = { .ours = true, .links = &link, .n_links = 1 }, none = { .ours = false };
+        const struct node_meta other = { .native = true, .links = &link, .n_links = 1 }, none = { .native = false };
         struct err e;
 
         ck_assert_int_eq(ip_prefix_parse(&subnet, meets_cases[_i].subnet, &e), 0);
         ck_assert_msg(
-                meta_meets(&whole, names, n, &other) == meets_cases[_i].meets, "%s", meets_cases[_i].what);
-        ck_assert(!meta_meets(&whole, names, n, &none) && !meta_meets(&none, names, n, &whole));
+                node_meta_shares_subnet(&whole, names, n, &other) == meets_cases[_i].meets, "%s", meets_cases[_i].what);
+        ck_assert(!node_meta_shares_subnet(&whole, names, n, &none) && !node_meta_shares_subnet(&none, names, n, &whole));
 }
 END_TEST
 
@@ -200,9 +200,9 @@ static void on_change(void *ctx, const char *node, const struct ip *ip, bool joi
 START_TEST(roster_tells_who_came_and_went)
 {
         static const char *const eth1[] = { "eth1" };
-        const struct meta_link eth0 = { .name = "eth0", .up = true };
+        const struct node_meta_link eth0 = { .name = "eth0", .up = true };
         const struct ip ip = { .family = IP_V4 };
-        uint8_t meta[META_MAX];
+        uint8_t meta[NODE_META_MAX];
         uint64_t was;
         struct dataplane_member m[] = { { .name = "b", .alive = true },
                 { .name = "a", .alive = true, .self = true }, { .name = "c", .alive = false } };
@@ -219,15 +219,15 @@ START_TEST(roster_tells_who_came_and_went)
         ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
         ck_assert_str_eq(h.text, "-b+c");
         was = r.links_hash;
-        ck_assert_int_eq(control_members_reachability(&r, "c", &ip, eth1, 1), META_ABLE);
+        ck_assert_int_eq(control_members_reachability(&r, "c", &ip, eth1, 1), NODE_META_REACHABLE);
         m[2].meta = meta;
-        m[2].n_meta = meta_put(meta, &(struct meta){ .links = &eth0, .n_links = 1 });
+        m[2].n_meta = node_meta_encode(meta, &(struct node_meta){ .links = &eth0, .n_links = 1 });
         ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
         ck_assert(r.links_hash != was);
         was = r.links_hash;
-        ck_assert_int_eq(control_members_reachability(&r, "c", &ip, eth1, 1), META_UNABLE);
-        ck_assert_int_eq(control_members_reachability(&r, "a", &ip, eth1, 1), META_ABLE);
-        m[2].n_meta = meta_put(meta, &(struct meta){ .withhold = true, .links = &eth0, .n_links = 1 });
+        ck_assert_int_eq(control_members_reachability(&r, "c", &ip, eth1, 1), NODE_META_UNREACHABLE);
+        ck_assert_int_eq(control_members_reachability(&r, "a", &ip, eth1, 1), NODE_META_REACHABLE);
+        m[2].n_meta = node_meta_encode(meta, &(struct node_meta){ .in_failback_delay = true, .links = &eth0, .n_links = 1 });
         ck_assert_int_eq(control_members_set(&r, m, 3, on_change, &h), 0);
         ck_assert(r.links_hash == was);
         for (unsigned n = 0;; n++) {
@@ -245,7 +245,7 @@ START_TEST(roster_tells_who_came_and_went)
         ck_assert_str_eq(h.text, "+b");
         control_members_fini(&r);
         /* An unknown node counts as reachable. */
-        ck_assert_int_eq(control_members_reachability(&r, "b", &ip, eth1, 1), META_ABLE);
+        ck_assert_int_eq(control_members_reachability(&r, "b", &ip, eth1, 1), NODE_META_REACHABLE);
 }
 END_TEST
 
@@ -255,15 +255,15 @@ START_TEST(roster_counts_a_link_that_has_just_come_back)
 {
         const struct ip ip = { IP_V4, { 10, 0, 0, 7 } };
         const struct ip_prefix lan = { { IP_V4, { 10 } }, 24 };
-        const struct meta_link eth0 = { .name = "eth0", .shaky = _i, .subnets = &lan, .n_subnets = 1 };
-        uint8_t meta[META_MAX];
+        const struct node_meta_link eth0 = { .name = "eth0", .dampened = _i, .subnets = &lan, .n_subnets = 1 };
+        uint8_t meta[NODE_META_MAX];
         struct control_members r = { 0 };
         struct heard h = { "" };
         struct dataplane_member m = { .name = "a", .alive = true, .meta = meta };
 
-        m.n_meta = meta_put(meta, &(struct meta){ .links = &eth0, .n_links = 1 });
+        m.n_meta = node_meta_encode(meta, &(struct node_meta){ .links = &eth0, .n_links = 1 });
         ck_assert_int_eq(control_members_set(&r, &m, 1, on_change, &h), 0);
-        ck_assert_int_eq(control_members_reachability(&r, "a", &ip, NULL, 0), _i ? META_ABLE : META_UNABLE);
+        ck_assert_int_eq(control_members_reachability(&r, "a", &ip, NULL, 0), _i ? NODE_META_REACHABLE : NODE_META_UNREACHABLE);
         control_members_fini(&r);
 }
 END_TEST

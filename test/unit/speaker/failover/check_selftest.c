@@ -21,7 +21,7 @@ struct world {
         uint64_t now_ms;
         const char *owner; /* The owner of every VIP; NULL if this node should not test the VIPs. */
         bool owner_answers, other_answers, third_answers, deaf;
-        unsigned asked, results[SELFTEST_RESULTS];
+        unsigned asked, results[SELFTEST_N_RESULTS];
         unsigned asked_of[64], in_second, most_in_second;
         uint64_t second;
 };
@@ -68,7 +68,7 @@ static void set_addresses(struct world *w, size_t n)
                                 NULL, 0),
                         0);
         desired_seal(w->set);
-        selftest_set(w->t, w->set, w->now_ms);
+        selftest_set_desired(w->t, w->set, w->now_ms);
         (void)desired_free(old);
 }
 
@@ -99,11 +99,11 @@ static void run(struct world *w, uint64_t ms)
                         const struct ip *ip = &w->set->vips[i].ip;
 
                         if (w->owner_answers)
-                                selftest_heard(w->t, ip, owner_mac, "eth0", true);
+                                selftest_on_reply(w->t, ip, owner_mac, "eth0", true);
                         if (w->other_answers)
-                                selftest_heard(w->t, ip, other_mac, "eth1", false);
+                                selftest_on_reply(w->t, ip, other_mac, "eth1", false);
                         if (w->third_answers)
-                                selftest_heard(w->t, ip, third_mac, "eth2", false);
+                                selftest_on_reply(w->t, ip, third_mac, "eth2", false);
                 }
         }
 }
@@ -141,15 +141,15 @@ static const struct {
         const uint8_t *mac;
         const char *link;
 } wrong_cases[] = {
-        { "silence", false, false, false, SELFTEST_SILENT, (const uint8_t[6]){ 0 }, "" },
-        { "another", false, true, false, SELFTEST_OTHER, other_mac, "eth1" },
-        { "another, too", true, true, false, SELFTEST_MORE, other_mac, "eth1" },
-        { "of two others the same one", true, true, true, SELFTEST_MORE, third_mac, "eth2" },
+        { "silence", false, false, false, SELFTEST_NO_REPLY, (const uint8_t[6]){ 0 }, "" },
+        { "another", false, true, false, SELFTEST_WRONG_HOST, other_mac, "eth1" },
+        { "another, too", true, true, false, SELFTEST_EXTRA_HOST, other_mac, "eth1" },
+        { "of two others the same one", true, true, true, SELFTEST_EXTRA_HOST, third_mac, "eth2" },
 };
 
 START_TEST(wrong_is_told_when_sure)
 {
-        struct selftest_wrong v[SELFTEST_WRONG];
+        struct selftest_failure v[SELFTEST_FAILURES_MAX];
         struct world w;
 
         init(&w, 1);
@@ -162,8 +162,8 @@ START_TEST(wrong_is_told_when_sure)
         ck_assert_msg(!selftest_changed(w.t), "%s: once is not sure", wrong_cases[_i].what);
         run(&w, 5000);
         ck_assert(selftest_changed(w.t) && !selftest_changed(w.t));
-        ck_assert_uint_eq(selftest_wrong(w.t, v), 1);
-        ck_assert_int_eq(v[0].what, wrong_cases[_i].want);
+        ck_assert_uint_eq(selftest_get_failures(w.t, v), 1);
+        ck_assert_int_eq(v[0].result, wrong_cases[_i].want);
         ck_assert_mem_eq(v[0].mac, wrong_cases[_i].mac, 6);
         ck_assert_str_eq(v[0].link, wrong_cases[_i].link);
         ck_assert_str_eq(v[0].node, "n1");
@@ -173,14 +173,14 @@ START_TEST(wrong_is_told_when_sure)
         w.other_answers = w.third_answers = false;
         run(&w, 20000);
         ck_assert(selftest_changed(w.t));
-        ck_assert_uint_eq(selftest_wrong(w.t, v), 0);
+        ck_assert_uint_eq(selftest_get_failures(w.t, v), 0);
         fini(&w);
 }
 END_TEST
 
 START_TEST(what_moves_is_no_fault)
 {
-        struct selftest_wrong v[SELFTEST_WRONG];
+        struct selftest_failure v[SELFTEST_FAILURES_MAX];
         struct world w;
 
         init(&w, 1);
@@ -189,20 +189,20 @@ START_TEST(what_moves_is_no_fault)
                 run(&w, 10);
         w.owner = "n2"; /* The owner changes in the middle of a test. */
         run(&w, 3000);
-        ck_assert_uint_eq(w.results[SELFTEST_SILENT], 0);
-        while (w.results[SELFTEST_SILENT] < 2)
+        ck_assert_uint_eq(w.results[SELFTEST_NO_REPLY], 0);
+        while (w.results[SELFTEST_NO_REPLY] < 2)
                 run(&w, 10);
-        ck_assert_uint_eq(selftest_wrong(w.t, v), 1);
+        ck_assert_uint_eq(selftest_get_failures(w.t, v), 1);
         w.owner = NULL; /* Another node now tests the VIP. */
         run(&w, 20000);
-        ck_assert_uint_eq(selftest_wrong(w.t, v), 0);
+        ck_assert_uint_eq(selftest_get_failures(w.t, v), 0);
         w.owner = "n2";
-        while (w.results[SELFTEST_SILENT] < 4)
+        while (w.results[SELFTEST_NO_REPLY] < 4)
                 run(&w, 10);
-        ck_assert_uint_eq(selftest_wrong(w.t, v), 1);
+        ck_assert_uint_eq(selftest_get_failures(w.t, v), 1);
         set_addresses(&w, 0); /* The VIP is no longer announced. */
         run(&w, 20000);
-        ck_assert_uint_eq(selftest_wrong(w.t, v), 0);
+        ck_assert_uint_eq(selftest_get_failures(w.t, v), 0);
         ck_assert(selftest_deadline(w.t) == UINT64_MAX);
         fini(&w);
 }
@@ -215,7 +215,7 @@ START_TEST(without_a_socket_nothing_is_wrong)
         init(&w, 1);
         w.deaf = true;
         run(&w, 3 * EVERY_MS);
-        for (int i = 0; i < SELFTEST_RESULTS; i++)
+        for (int i = 0; i < SELFTEST_N_RESULTS; i++)
                 ck_assert_uint_eq(w.results[i], 0);
         fini(&w);
 }
@@ -223,27 +223,27 @@ END_TEST
 
 START_TEST(many_faults_are_bounded)
 {
-        struct selftest_wrong v[SELFTEST_WRONG];
+        struct selftest_failure v[SELFTEST_FAILURES_MAX];
         struct world w;
 
         init(&w, 300);
         w.owner_answers = false;
         run(&w, (uint64_t)3 * EVERY_MS);
-        ck_assert_uint_eq(selftest_wrong(w.t, v), SELFTEST_WRONG);
+        ck_assert_uint_eq(selftest_get_failures(w.t, v), SELFTEST_FAILURES_MAX);
         w.owner_answers = true;
         run(&w, (uint64_t)3 * EVERY_MS);
-        ck_assert_uint_eq(selftest_wrong(w.t, v), 0);
+        ck_assert_uint_eq(selftest_get_failures(w.t, v), 0);
         fini(&w);
 }
 END_TEST
 
 START_TEST(odd_settings)
 {
-        struct selftest_conf conf = { .every_ms = 999 };
+        struct selftest_conf conf = { .interval_ms = 999 };
         struct selftest *t = NULL;
 
         ck_assert_int_eq(selftest_new(&t, &conf), -EINVAL);
-        conf.every_ms = 1000;
+        conf.interval_ms = 1000;
         fault_arm(0);
         ck_assert_int_eq(selftest_new(&t, &conf), -ENOMEM);
         ck_assert(fault_disarm());

@@ -70,7 +70,7 @@ static void settle(struct rig *r)
 }
 
 static const struct ip_prefix net = { { IP_V4, { 192, 0, 2 } }, 24 };
-static const struct wire_link eth0 = {
+static const struct link_state_iface eth0 = {
         .name = "eth0", .mac = { 2, 0, 0, 0, 0, 1 }, .index = 7, .up = true, .subnets = &net, .n_subnets = 1
 };
 static const struct dataplane_member members[] = {
@@ -82,7 +82,7 @@ static const struct dataplane_member members[] = {
 
 START_TEST(one_text_a_change)
 {
-        const struct duty_held held = { { IP_V4, { 192, 0, 2, 9 } }, "", { 2, 0, 0, 0, 0, 9 }, true,
+        const struct failover_blocked_vip held = { { IP_V4, { 192, 0, 2, 9 } }, "", { 2, 0, 0, 0, 0, 9 }, true,
                 uv_hrtime() / 1000000 };
         struct dataplane_node_status self = { .joined = true, .blocked = &held, .n_blocked = 1 };
         const struct dataplane_event links = { .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 };
@@ -169,17 +169,17 @@ END_TEST
  * created last. It must still be in the report. */
 START_TEST(more_links_than_fit)
 {
-        struct wire_link links[3 * NODEREPORT_LINKS_MAX];
+        struct link_state_iface links[3 * NODEREPORT_LINKS_MAX];
         struct rig r;
 
         for (size_t i = 0; i < ARRAY_LEN(links); i++) {
-                links[i] = (struct wire_link){ .up = true, .arp = VOICE_UNKNOWN, .ndp = VOICE_UNKNOWN };
+                links[i] = (struct link_state_iface){ .up = true, .arp = LINK_STATE_UNKNOWN, .ndp = LINK_STATE_UNKNOWN };
                 (void)snprintf(links[i].name, sizeof(links[i].name), "tap%zu", i);
         }
         (void)snprintf(links[150].name, sizeof(links[150].name), "bond0");
-        links[150].arp = VOICE_HEARD;
+        links[150].arp = LINK_STATE_USABLE;
         (void)snprintf(links[160].name, sizeof(links[160].name), "bond1");
-        links[160].ndp = VOICE_NO_CARRIER;
+        links[160].ndp = LINK_STATE_NO_CARRIER;
         rig_init(&r, true);
         give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = links, .n_links = ARRAY_LEN(links) });
         settle(&r);
@@ -222,9 +222,9 @@ static size_t warnings(int log_fd)
 /* Puts Service addresses on kube-ipvs0, as kube-proxy does in IPVS mode. */
 START_TEST(the_kernel_answers_too)
 {
-        static const struct wire_link a0 = { .name = "a0", .mac = { 2, 0, 0, 0, 0, 0x0a }, .up = true };
+        static const struct link_state_iface a0 = { .name = "a0", .mac = { 2, 0, 0, 0, 0, 0x0a }, .up = true };
         struct ip_prefix lan, containers;
-        const struct wire_link both[] = { { .name = "a0", .up = true, .subnets = &lan, .n_subnets = 1 },
+        const struct link_state_iface both[] = { { .name = "a0", .up = true, .subnets = &lan, .n_subnets = 1 },
                 { .name = "br0", .up = true, .subnets = &containers, .n_subnets = 1 } };
         struct rig r = { .n_texts = 0 };
         struct selfreport_conf conf = {

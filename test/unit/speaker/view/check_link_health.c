@@ -71,17 +71,17 @@ static const struct {
 static const struct ip vip = { IP_V4, { 192, 0, 2, 10 } };
 static const struct ip_prefix net = { { IP_V4, { 192, 0, 2, 0 } }, 24 };
 
-static enum voice voice(const char *word)
+static enum link_state voice(const char *word)
 {
         static const char *const words[] = { "link", "carrier", "socket", "unknown", "heard" };
-        int v = VOICE_HEARD;
+        int v = LINK_STATE_USABLE;
 
         while (v > 0 && strncmp(word, words[v], strlen(words[v])) != 0)
                 v--;
-        return (enum voice)v;
+        return (enum link_state)v;
 }
 
-static size_t make(const char *told, struct wire_link links[static 2])
+static size_t make(const char *told, struct link_state_iface links[static 2])
 {
         size_t n = 0;
 
@@ -92,7 +92,7 @@ static size_t make(const char *told, struct wire_link links[static 2])
 
                 (void)snprintf(word, sizeof(word), "%.*s", len, p);
                 was = strstr(word, "/was-");
-                links[n] = (struct wire_link){ .arp = voice(word + name + 1),
+                links[n] = (struct link_state_iface){ .arp = voice(word + name + 1),
                         .in_vrf = strstr(word, "/vrf") != NULL,
                         .subnets = &net,
                         .n_subnets = strstr(word, "/net") != NULL };
@@ -108,13 +108,13 @@ START_TEST(who_is_heard)
         const char *const *only = &stories[_i].only;
         struct voices t = { .n = 0 };
 
-        ck_assert_int_eq(voices_of(&t, &vip, only, *only != NULL), VOICE_HEARD);
+        ck_assert_int_eq(voices_of(&t, &vip, only, *only != NULL), LINK_STATE_USABLE);
         ck_assert_uint_eq(voices_deadline(&t), UINT64_MAX);
         for (size_t i = 0; stories[_i].steps[i].want; i++) {
                 const char *told = stories[_i].steps[i].told;
                 uint64_t now = stories[_i].steps[i].at_ms;
-                struct wire_link links[2];
-                enum voice got;
+                struct link_state_iface links[2];
+                enum link_state got;
 
                 if (told)
                         ck_assert_int_eq(voices_set(&t, links, make(told, links), now), 0);
@@ -133,7 +133,7 @@ END_TEST
  * limit. */
 START_TEST(what_is_gone_is_forgotten_some_day)
 {
-        struct wire_link l = { .arp = VOICE_HEARD };
+        struct link_state_iface l = { .arp = LINK_STATE_USABLE };
         struct voices t = { .n = 0 };
 
         for (unsigned i = 0; i < 1000; i++) {
@@ -147,34 +147,34 @@ END_TEST
 
 START_TEST(without_memory_nothing_is_told)
 {
-        struct wire_link l = { .name = "eth0", .arp = VOICE_NO_CARRIER };
+        struct link_state_iface l = { .name = "eth0", .arp = LINK_STATE_NO_CARRIER };
         struct voices t = { .n = 0 };
 
         ck_assert_int_eq(voices_set(&t, &l, 1, 0), 0);
         fault_arm(0);
         ck_assert_int_lt(voices_set(&t, &l, 1, 9000), 0);
         ck_assert(fault_disarm());
-        ck_assert_int_eq(voices_of(&t, &vip, NULL, 0), VOICE_HEARD);
+        ck_assert_int_eq(voices_of(&t, &vip, NULL, 0), LINK_STATE_USABLE);
         ck_assert(!voices_tick(&t, 99000));
         voices_fini(&t);
 }
 END_TEST
 
 static const struct {
-        enum voice voices[4]; /* The ARP and NDP states of the first interface, then of the second. */
+        enum link_state voices[4]; /* The ARP and NDP states of the first interface, then of the second. */
         bool refused;
 } refusals[] = {
-        { { VOICE_UNKNOWN, VOICE_UNKNOWN, VOICE_UNKNOWN, VOICE_UNKNOWN }, false },
-        { { VOICE_NO_SOCKET, VOICE_UNKNOWN, VOICE_UNKNOWN, VOICE_UNKNOWN }, true },
-        { { VOICE_NO_CARRIER, VOICE_NO_CARRIER, VOICE_UNKNOWN, VOICE_NO_SOCKET }, true },
-        { { VOICE_NO_SOCKET, VOICE_UNKNOWN, VOICE_UNKNOWN, VOICE_HEARD }, false },
-        { { VOICE_NO_CARRIER, VOICE_NO_CARRIER, VOICE_UNKNOWN, VOICE_UNKNOWN }, false },
+        { { LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN }, false },
+        { { LINK_STATE_NO_SOCKET, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN }, true },
+        { { LINK_STATE_NO_CARRIER, LINK_STATE_NO_CARRIER, LINK_STATE_UNKNOWN, LINK_STATE_NO_SOCKET }, true },
+        { { LINK_STATE_NO_SOCKET, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN, LINK_STATE_USABLE }, false },
+        { { LINK_STATE_NO_CARRIER, LINK_STATE_NO_CARRIER, LINK_STATE_UNKNOWN, LINK_STATE_UNKNOWN }, false },
 };
 
 START_TEST(when_all_is_refused)
 {
-        const enum voice *v = refusals[_i].voices;
-        const struct wire_link links[2] = { { .arp = v[0], .ndp = v[1] }, { .arp = v[2], .ndp = v[3] } };
+        const enum link_state *v = refusals[_i].voices;
+        const struct link_state_iface links[2] = { { .arp = v[0], .ndp = v[1] }, { .arp = v[2], .ndp = v[3] } };
 
         ck_assert_int_eq(voice_is_refused(links, 2), refusals[_i].refused);
 }

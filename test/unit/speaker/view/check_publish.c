@@ -112,8 +112,8 @@ static bool says_out(struct story *w, const char *line)
         story_run(w);
         ck_assert_int_eq(view_next(w->view, &next), 0);
         ck_assert_int_eq(view_desired(w->view, &whole), 0);
-        ck_assert(next->is_out == whole->is_out);
-        return next->is_out;
+        ck_assert(next->node_ineligible == whole->node_ineligible);
+        return next->node_ineligible;
 }
 
 START_TEST(every_set_says_whether_the_node_is_out)

@@ -458,12 +458,12 @@ END_TEST
 
 /* ---- more eligible nodes than fit in a candidate list ---- */
 
-static enum meta_able only_n3(
+static enum node_meta_reach only_n3(
         void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n)
 {
         (void)ctx;
         ck_assert(ip->family == IP_V4 && n == 1 && strcmp(interfaces[0], "vlan100") == 0);
-        return strcmp(node, "n3") == 0 ? META_ABLE : META_UNABLE;
+        return strcmp(node, "n3") == 0 ? NODE_META_REACHABLE : NODE_META_UNREACHABLE;
 }
 
 static size_t three_nodes(const char *line)
@@ -795,7 +795,7 @@ static void on_change_quiet(void *ctx, const struct view_change *c)
  * result is a bug. */
 static int try_it_all(struct story *w, struct view **ret)
 {
-        static const struct wire_link eth0 = { .name = "eth0", .arp = VOICE_HEARD, .ndp = VOICE_HEARD };
+        static const struct link_state_iface eth0 = { .name = "eth0", .arp = LINK_STATE_USABLE, .ndp = LINK_STATE_USABLE };
         struct desired *d = NULL;
         struct view *v = NULL;
         struct ip ip;
