@@ -68,7 +68,7 @@ UNITS   := $(patsubst %.c,$(BIN)/unit/%,$(notdir $(UNITSRC)))
 FUZZERS := $(patsubst test/fuzz/%.c,$(BIN)/fuzz/%,$(sort $(wildcard test/fuzz/fuzz_*.c)))
 SIM     := $(BIN)/sim
 SIMOBJ  := $(patsubst %.c,$(O)/%.o,$(wildcard test/sim/*.c))
-SIMWRAP := swim_self_msg swim_ack swim_queue_limit swim_watch_missed swim_watch_due swim_alive swim_dead swim_suspect \
+SIMWRAP := swim_self_alive_msg swim_handle_ack swim_queue_retransmit_limit swim_fast_ping_missed swim_fast_ping_due swim_handle_alive swim_handle_dead swim_handle_suspect \
 	   failover_liveness_tick failover_vip_lose failover_vip_tick failover_on_announcement failover_on_ping_missed node_meta_shares_subnet
 LABTOOLS := $(patsubst test/lab/%.c,$(BIN)/lab/%,$(wildcard test/lab/*.c))
 CLUSTER := $(patsubst test/cluster/%.c,$(BIN)/cluster/%,$(wildcard test/cluster/*.c))

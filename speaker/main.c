@@ -46,7 +46,7 @@ struct speaker {
         /* Stays empty, which means that every Node counts as alive. Used when memberlist is disabled. */
         struct members members;
         bool use_memberlist;
-        struct gossip_conf gossip;
+        struct memberlist_conf gossip;
         struct buf secret_path;
         uv_fs_poll_t secret_poll;
         /* The key that becomes the primary (encrypting) key when rekey_timer fires. */
@@ -223,11 +223,11 @@ static void on_secret_changed(uv_fs_poll_t *h, int status, const uv_stat_t *prev
         (void)curr;
         if (status < 0 || s->closing || !s->dataplane)
                 return;
-        r = ringfiles_key(&fresh, s->opt.ml_secret_key_path, &e);
+        r = config_files_load_key(&fresh, s->opt.ml_secret_key_path, &e);
         if (r == 0 && fresh.n == 0)
                 r = err_set(&e, -EINVAL, "it is empty");
         if (r == 0)
-                r = keyring_offer(&s->gossip.keys, &fresh.keys[0]);
+                r = keyring_stage(&s->gossip.keys, &fresh.keys[0]);
         if (r < 0) {
                 log_error("the memberlist secret has changed and cannot be used", F_STR("error", e.text));
         } else if (r == 0) {
@@ -407,16 +407,16 @@ static int configure_memberlist(struct speaker *s, struct err *e)
                         F_STR("op", "startup"));
                 return 0;
         }
-        s->gossip = (struct gossip_conf){ .name = s->opt.node_name,
+        s->gossip = (struct memberlist_conf){ .name = s->opt.node_name,
                 .port = (uint16_t)strtol(s->opt.ml_bind_port, NULL, 10) };
-        r = speaker_options_memberlist_addrs(&s->gossip.bind, &s->gossip.at, &s->opt, e);
+        r = speaker_options_memberlist_addrs(&s->gossip.bind, &s->gossip.advertise, &s->opt, e);
         if (r == 0)
-                r = ringfiles_tuning(&s->gossip.tuning, s->opt.ml_wan, RINGFILES_TUNING, e);
+                r = config_files_load_tuning(&s->gossip.tuning, s->opt.ml_wan, CONFIG_FILES_TUNING_PATH, e);
         if (r > 0)
                 log_info("loading memberlist config from file", F_STR("op", "startup"),
-                        F_STR("path", RINGFILES_TUNING));
+                        F_STR("path", CONFIG_FILES_TUNING_PATH));
         if (r >= 0)
-                r = ringfiles_key(&s->gossip.keys, s->opt.ml_secret_key_path, e);
+                r = config_files_load_key(&s->gossip.keys, s->opt.ml_secret_key_path, e);
         if (r == 0 && s->gossip.keys.n == 0)
                 log_warn("no ml-secret-key set, memberlist traffic will not be encrypted",
                         F_STR("op", "startup"));

@@ -39,7 +39,7 @@ struct engine_conf { /* Copied by engine_new(). */
         uint32_t selftest_ms; /* Self-test interval; 0 disables the self-test. */
         bool require_subnet;
         /* Memberlist settings, which are copied; NULL disables memberlist. */
-        const struct gossip_conf *gossip;
+        const struct memberlist_conf *gossip;
         void (*on_members)(void *ctx); /* Called when the result of engine_get_members() has changed. */
         void (*on_node_status)(void *ctx); /* Called when the result of engine_get_node_status() has changed. */
         void (*on_left)(void *ctx); /* Called when the handover started by engine_leave() has finished. */

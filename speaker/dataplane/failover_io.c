@@ -428,7 +428,7 @@ static void on_membership_warning(void *ctx, const char *message)
                 engine_warn(e, message);
 }
 
-int engine_membership_new(struct engine *e, const struct gossip_conf *gossip, struct err *err)
+int engine_membership_new(struct engine *e, const struct memberlist_conf *gossip, struct err *err)
 {
         const struct membership_conf conf = {
                 .gossip = *gossip,

@@ -200,7 +200,7 @@ uint64_t engine_boottime_ms(void);
  * probed before this node answers again. Returns true throughout the loop iteration that detects the stall;
  * the caller must then send nothing, because pending link changes have not been read yet. */
 bool engine_check_stall(struct engine *e);
-int engine_membership_new(struct engine *e, const struct gossip_conf *conf, struct err *err) MUST_CHECK;
+int engine_membership_new(struct engine *e, const struct memberlist_conf *conf, struct err *err) MUST_CHECK;
 /* Sends a probe for the VIP to @mac, or to all hosts if @mac is NULL, and returns the number of frames sent.
  * If @use_dad is false, avoids IPv6 duplicate address detection probes, which signal that this node is about
  * to use the address. */

@@ -44,7 +44,7 @@ struct link_damping {
 struct membership {
         uv_loop_t *loop;
         struct membership_conf conf;
-        struct gossip *gossip;
+        struct memberlist *gossip;
         uv_timer_t timer; /* Drives join completion, the expiry of flap damping, and member notifications. */
         struct link_damping damping[LINKS_MAX];
         struct node_meta_link links[LINKS_MAX];
@@ -115,11 +115,11 @@ static void update_member(struct membership *r, const struct swim_member *m)
 
 static void update_all_members(struct membership *r)
 {
-        const struct swim *s = gossip_swim(r->gossip);
+        const struct swim *s = memberlist_swim(r->gossip);
         struct swim_member m;
 
-        for (size_t i = 0; i < swim_count(s); i++)
-                if (swim_at(s, i, &m))
+        for (size_t i = 0; i < swim_member_count(s); i++)
+                if (swim_member_at(s, i, &m))
                         update_member(r, &m);
 }
 
@@ -139,8 +139,8 @@ static void on_swim(void *ctx, const struct swim_event *ev)
         case SWIM_JOIN:
         case SWIM_LEAVE:
         case SWIM_UPDATE: update_member(r, ev->member); break;
-        case SWIM_WATCH_MISS: failover_on_ping_missed(r->conf.failover, ev->member->name, ev->n_missed, now); break;
-        case SWIM_WATCH_BACK: failover_on_ping_answered(r->conf.failover, ev->member->name, now); break;
+        case SWIM_FAST_PING_MISSED: failover_on_ping_missed(r->conf.failover, ev->member->name, ev->n_missed, now); break;
+        case SWIM_FAST_PING_RECOVERED: failover_on_ping_answered(r->conf.failover, ev->member->name, now); break;
         case SWIM_SUSPECTED:
                 /* Failover relies on pings rather than suspicion, so a suspicion is only reported to the
                  * control loop. */
@@ -234,9 +234,9 @@ static void publish_meta(struct membership *r)
 
         if (own)
                 failover_set_local_meta(r->conf.failover, own, uv_now(r->loop));
-        if (!own || gossip_set_meta(r->gossip, bytes, n) < 0)
+        if (!own || memberlist_set_meta(r->gossip, bytes, n) < 0)
                 r->conf.on_warning(r->conf.ctx, "no memory to tell the ring about this node");
-        gossip_tell(r->gossip, successors, n_successors);
+        memberlist_send_alive_to(r->gossip, successors, n_successors);
         r->conf.on_failover_input(r->conf.ctx);
 }
 
@@ -319,7 +319,7 @@ static void leave_when_ready(struct membership *r)
                 return;
         }
         r->leave_ms = 0;
-        gossip_leave(r->gossip, LEAVE_TIMEOUT_MS, on_left, r);
+        memberlist_leave(r->gossip, LEAVE_TIMEOUT_MS, on_left, r);
 }
 
 void membership_after_tick(struct membership *r)
@@ -330,14 +330,14 @@ void membership_after_tick(struct membership *r)
         if (r->closing)
                 return;
         if (failover_get_fast_ping_peers(r->conf.failover, names, FAST_PING_MAX, &n)) {
-                const struct swim_watch w = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS, FAST_PING_PER_S };
+                const struct swim_fast_ping_conf w = { names, n, FAST_PING_MS, FAST_PING_TIMEOUT_MS, FAST_PING_PER_S };
 
-                if (gossip_watch(r->gossip, &w) < 0)
+                if (memberlist_set_fast_ping(r->gossip, &w) < 0)
                         r->conf.on_warning(r->conf.ctx, "no memory to watch the owners of addresses");
         }
         disputed = failover_take_conflicting_peer(r->conf.failover);
         if (disputed)
-                gossip_sync(r->gossip, disputed);
+                memberlist_push_pull_with(r->gossip, disputed);
         if (failover_get_flags(r->conf.failover, &r->flags))
                 publish_meta(r);
         leave_when_ready(r);
@@ -370,7 +370,7 @@ static void on_neighbour(void *ctx, const struct ip *ip, const uint8_t mac[stati
  * later. */
 static void learn_legacy_macs(struct membership *r)
 {
-        const struct swim *s = gossip_swim(r->gossip);
+        const struct swim *s = memberlist_swim(r->gossip);
         CLEANUP(freep) struct legacy_peer *v = NULL;
         struct legacy_peer_list all = { .n = 0 };
         uint64_t now = uv_now(r->loop), again = NEIGH_MS;
@@ -382,10 +382,10 @@ static void learn_legacy_macs(struct membership *r)
                 schedule(r, r->neigh_ms - now);
                 return;
         }
-        all.v = v = calloc(swim_count(s) + 1, sizeof(*v));
-        for (size_t i = 0; v && swim_at(s, i, &m); i++)
+        all.v = v = calloc(swim_member_count(s) + 1, sizeof(*v));
+        for (size_t i = 0; v && swim_member_at(s, i, &m); i++)
                 if (is_legacy(&m))
-                        v[all.n++] = (struct legacy_peer){ .ip = m.at.ip, .name = m.name };
+                        v[all.n++] = (struct legacy_peer){ .ip = m.addr.ip, .name = m.name };
         if (all.n > 0 && ringneigh_read(on_neighbour, &all) == 0)
                 for (size_t i = 0; i < all.n; i++)
                         if (failover_set_peer_macs(r->conf.failover, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
@@ -400,17 +400,17 @@ static void learn_legacy_macs(struct membership *r)
 
 bool membership_is_joined(const struct membership *r)
 {
-        return gossip_joined(r->gossip);
+        return memberlist_initial_join_done(r->gossip);
 }
 
 static size_t count_suspects(const struct membership *r)
 {
-        const struct swim *s = gossip_swim(r->gossip);
+        const struct swim *s = memberlist_swim(r->gossip);
         struct swim_member m;
         size_t n = 0;
 
-        for (size_t i = 0; i < swim_count(s); i++)
-                n += swim_at(s, i, &m) && m.status == SWIM_SUSPECT;
+        for (size_t i = 0; i < swim_member_count(s); i++)
+                n += swim_member_at(s, i, &m) && m.status == SWIM_SUSPECT;
         return n;
 }
 
@@ -429,14 +429,14 @@ static void poll_suspects(struct membership *r)
 
 struct dataplane_member *membership_get_members(const struct membership *r, size_t *ret_n)
 {
-        const struct swim *s = gossip_swim(r->gossip);
-        size_t n = r->joined ? swim_count(s) : 0, at = 0, text = 0;
+        const struct swim *s = memberlist_swim(r->gossip);
+        size_t n = r->joined ? swim_member_count(s) : 0, at = 0, text = 0;
         struct dataplane_member *all;
         struct swim_member m;
         char *names;
 
         for (size_t i = 0; i < n; i++)
-                text += swim_at(s, i, &m) ? strlen(m.name) + 1 + m.n_meta : 0;
+                text += swim_member_at(s, i, &m) ? strlen(m.name) + 1 + m.n_meta : 0;
         all = calloc(1, (n + 1) * sizeof(*all) + text);
         if (!all)
                 return NULL;
@@ -444,12 +444,12 @@ struct dataplane_member *membership_get_members(const struct membership *r, size
         for (size_t i = 0; i < n; i++) {
                 size_t len;
 
-                if (!swim_at(s, i, &m))
+                if (!swim_member_at(s, i, &m))
                         continue;
                 len = strlen(m.name) + 1;
                 memcpy(names, m.name, len);
                 all[at++] = (struct dataplane_member){ .name = names,
-                        .ip = m.at.ip,
+                        .ip = m.addr.ip,
                         .alive = status_of(m.status) == FAILOVER_PEER_ALIVE,
                         .self = m.self,
                         .suspect = m.status == SWIM_SUSPECT,
@@ -475,7 +475,7 @@ static void on_timer(uv_timer_t *t)
         learn_legacy_macs(r);
         expire_damping(r);
         if (r->join_started && !r->joined) {
-                r->joined = gossip_joined(r->gossip) || uv_now(r->loop) >= r->join_started_ms + JOIN_TIMEOUT_MS;
+                r->joined = memberlist_initial_join_done(r->gossip) || uv_now(r->loop) >= r->join_started_ms + JOIN_TIMEOUT_MS;
                 if (!r->joined)
                         schedule(r, 20);
         }
@@ -495,7 +495,7 @@ void membership_join(struct membership *r)
                 return;
         r->join_started = true;
         r->join_started_ms = uv_now(r->loop);
-        gossip_begin(r->gossip);
+        memberlist_start(r->gossip);
         schedule(r, 0);
 }
 
@@ -505,7 +505,7 @@ void membership_set_peers(struct membership *r, const struct ip *peers, size_t n
 
         for (size_t i = 0; list && i < n; i++)
                 list[i].ip = peers[i];
-        if (!list || gossip_peers(r->gossip, list, n) < 0)
+        if (!list || memberlist_set_peers(r->gossip, list, n) < 0)
                 r->conf.on_warning(r->conf.ctx, "no memory for the addresses of other speakers");
         free(list);
         schedule(r, 0);
@@ -513,7 +513,7 @@ void membership_set_peers(struct membership *r, const struct ip *peers, size_t n
 
 void membership_set_keys(struct membership *r, const struct keyring *keys)
 {
-        gossip_keys(r->gossip, keys);
+        memberlist_set_keys(r->gossip, keys);
 }
 
 void membership_leave(struct membership *r, void (*done)(void *ctx), void *ctx)
@@ -550,7 +550,7 @@ static void on_timer_closed(uv_handle_t *h)
 int membership_new(struct membership **ret, uv_loop_t *loop, const struct membership_conf *conf, struct err *e)
 {
         struct membership *r = calloc(1, sizeof(*r));
-        struct gossip_conf gossip = conf->gossip;
+        struct memberlist_conf gossip = conf->gossip;
         int code;
 
         if (!r)
@@ -560,8 +560,8 @@ int membership_new(struct membership **ret, uv_loop_t *loop, const struct member
         gossip.event = on_swim;
         gossip.warning = on_gossip_warning;
         gossip.ctx = r;
-        gossip.quiet = true;
-        code = gossip_new(&r->gossip, loop, &gossip, e);
+        gossip.paused = true;
+        code = memberlist_new(&r->gossip, loop, &gossip, e);
         keyring_wipe(&gossip.keys);
         keyring_wipe(&r->conf.gossip.keys); /* The transport keeps its own copy of the keys. */
         if (code < 0) {
@@ -583,6 +583,6 @@ void membership_close(struct membership *r, void (*closed)(void *ctx), void *ctx
         r->closing = true;
         r->closed = closed;
         r->closed_ctx = ctx;
-        gossip_close(TAKE(r->gossip), on_gossip_closed, r);
+        memberlist_close(TAKE(r->gossip), on_gossip_closed, r);
         uv_close((uv_handle_t *)&r->timer, on_timer_closed);
 }

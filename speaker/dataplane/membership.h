@@ -19,7 +19,7 @@
 struct membership;
 
 struct membership_conf { /* Copied by membership_new(), which fills in the callbacks of `gossip`. */
-        struct gossip_conf gossip;
+        struct memberlist_conf gossip;
         struct failover *failover; /* Borrowed. */
         uint32_t failback_ms;
         void (*on_failover_input)(void *ctx); /* Called after input was passed to the failover state machine. */
@@ -51,7 +51,7 @@ void membership_after_tick(struct membership *r);
  * running until then, and until it hears a successor. */
 void membership_leave(struct membership *r, void (*done)(void *ctx), void *ctx);
 
-/* True once the cluster's membership is known; see gossip_joined(). */
+/* True once the cluster's membership is known; see memberlist_initial_join_done(). */
 bool membership_is_joined(const struct membership *r);
 /* Returns the members in a single allocation, which the caller frees with free(), or NULL if allocation
  * fails. *ret_n is 0 until the cluster has been joined. */

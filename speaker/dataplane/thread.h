@@ -88,7 +88,7 @@ struct dataplane_conf { /* Copied by dataplane_new(). A field that is zero gets 
         const char *node; /* This node's name, as it appears in candidate lists. The string is borrowed. */
         /* Memberlist settings, which are copied. NULL disables memberlist, and every node then counts as
          * alive. */
-        const struct gossip_conf *gossip;
+        const struct memberlist_conf *gossip;
         bool require_subnet;
         enum failover_policy policy;
         unsigned probes; /* Number of conflict probes before the first use of a VIP; 0 disables them. */

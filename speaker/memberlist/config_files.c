@@ -21,7 +21,7 @@ static void closep(int *fd)
 
 /* Reads the whole file into @bytes. Returns its length, -errno, or -E2BIG if it has FILE_MAX bytes or
  * more. */
-static ssize_t read_all(const char *path, char bytes[static FILE_MAX])
+static ssize_t read_file(const char *path, char bytes[static FILE_MAX])
 {
         CLEANUP(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
         size_t n = 0;
@@ -38,7 +38,7 @@ static ssize_t read_all(const char *path, char bytes[static FILE_MAX])
         return n < FILE_MAX ? (ssize_t)n : -E2BIG;
 }
 
-int ringfiles_key(struct keyring *k, const char *dir, struct err *e)
+int config_files_load_key(struct keyring *k, const char *dir, struct err *e)
 {
         CLEANUP(buf_fini) struct buf path = BUF_INIT;
         struct keyring_key key = { .n = 0 };
@@ -51,7 +51,7 @@ int ringfiles_key(struct keyring *k, const char *dir, struct err *e)
         buf_addf(&path, "%s/secretkey", dir);
         if (!buf_ok(&path))
                 return err_set(e, -ENOMEM, "out of memory");
-        n = read_all(buf_str(&path), bytes);
+        n = read_file(buf_str(&path), bytes);
         if (n < 0)
                 return err_set(e, (int)n, "memberlist: %s: %s", buf_str(&path), strerror((int)-n));
         if (n > 0)
@@ -63,10 +63,10 @@ int ringfiles_key(struct keyring *k, const char *dir, struct err *e)
         return r < 0 ? err_set(e, r, "memberlist: too many keys are accepted already") : 0;
 }
 
-int ringfiles_tuning(struct tuning *ret, bool wan, const char *path, struct err *e)
+int config_files_load_tuning(struct tuning *ret, bool wan, const char *path, struct err *e)
 {
         char bytes[FILE_MAX];
-        ssize_t n = read_all(path, bytes);
+        ssize_t n = read_file(path, bytes);
         int r;
 
         if (n == -ENOENT || n == -ENOTDIR) {

@@ -8,32 +8,32 @@
 
 #include <openssl/evp.h>
 
-#define PAD 16 /* Encryption version 0 pads to whole blocks, always adding 1 to 16 bytes. */
+#define PAD_BLOCK_LEN 16 /* Encryption version 0 pads to whole blocks, always adding 1 to 16 bytes. */
 
 static void ctx_freep(EVP_CIPHER_CTX **ctx)
 {
         EVP_CIPHER_CTX_free(*ctx);
 }
 
-struct form { /* The bytes of one of a keyring key's two variants; borrowed from the keyring. */
+struct aes_key { /* The bytes of one of a keyring key's two variants; borrowed from the keyring. */
         const uint8_t *bytes;
         size_t n;
 };
 
-static struct form form_of(const struct keyring_key *key, bool newer)
+static struct aes_key select_variant(const struct keyring_key *key, bool use_sha256)
 {
-        return newer && key->has_newer ? (struct form){ key->newer, sizeof(key->newer) }
-                                       : (struct form){ key->bytes, key->n };
+        return use_sha256 && key->has_sha256 ? (struct aes_key){ key->sha256, sizeof(key->sha256) }
+                                       : (struct aes_key){ key->bytes, key->n };
 }
 
-static const EVP_CIPHER *cipher_of(struct form f)
+static const EVP_CIPHER *cipher_of(struct aes_key f)
 {
         return f.n == 16 ? EVP_aes_128_gcm() : f.n == 24 ? EVP_aes_192_gcm() : EVP_aes_256_gcm();
 }
 
 /* Initialises the cipher and passes it the additional authenticated data. */
-static bool begin(
-        EVP_CIPHER_CTX *ctx, struct form f, const uint8_t *nonce, const struct envelope_aad *aad, int encrypt)
+static bool init_cipher(
+        EVP_CIPHER_CTX *ctx, struct aes_key f, const uint8_t *nonce, const struct memberlist_aad *aad, int encrypt)
 {
         int n;
 
@@ -61,92 +61,92 @@ static void shrink(struct buf *out, size_t len)
                 out->p[len] = '\0';
 }
 
-int envelope_seal(struct buf *out, const struct keyring_key *key, bool newer, const struct envelope_aad *aad,
-        const uint8_t nonce[static ENVELOPE_NONCE], const uint8_t *plain, size_t n)
+int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_sha256, const struct memberlist_aad *aad,
+        const uint8_t nonce[static MEMBERLIST_NONCE_LEN], const uint8_t *plain, size_t n)
 {
         CLEANUP(ctx_freep) EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
         /* A copy of the header, because @aad may point into @out, which moves when it grows. */
-        uint8_t head[ENVELOPE_NONCE + 64];
-        struct envelope_aad bound = *aad;
-        uint8_t *at;
-        int done, rest;
+        uint8_t head[MEMBERLIST_NONCE_LEN + 64];
+        struct memberlist_aad aad_copy = *aad;
+        uint8_t *dst;
+        int done, final_len;
 
         if (!ctx)
                 return -ENOMEM;
-        if (n == 0 || n > INT_MAX - ENVELOPE_OVERHEAD || aad->n_head > sizeof(head))
+        if (n == 0 || n > INT_MAX - MEMBERLIST_CRYPTO_OVERHEAD || aad->n_head > sizeof(head))
                 return -EINVAL;
         if (aad->n_head > 0)
                 memcpy(head, aad->head, aad->n_head);
-        bound.head = head;
+        aad_copy.head = head;
         buf_addc(out, 1);
-        buf_add(out, nonce, ENVELOPE_NONCE);
-        at = grow(out, n + ENVELOPE_TAG);
-        if (!at)
+        buf_add(out, nonce, MEMBERLIST_NONCE_LEN);
+        dst = grow(out, n + MEMBERLIST_TAG_LEN);
+        if (!dst)
                 return -ENOMEM;
-        if (!begin(ctx, form_of(key, newer), nonce, &bound, 1) ||
-                EVP_CipherUpdate(ctx, at, &done, plain, (int)n) != 1 ||
-                EVP_CipherFinal_ex(ctx, at + done, &rest) != 1 ||
-                EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_GCM_GET_TAG, ENVELOPE_TAG, at + n) != 1)
+        if (!init_cipher(ctx, select_variant(key, use_sha256), nonce, &aad_copy, 1) ||
+                EVP_CipherUpdate(ctx, dst, &done, plain, (int)n) != 1 ||
+                EVP_CipherFinal_ex(ctx, dst + done, &final_len) != 1 ||
+                EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_GCM_GET_TAG, MEMBERLIST_TAG_LEN, dst + n) != 1)
                 return -EIO;
         return 0;
 }
 
 /* Decrypts @n bytes of ciphertext into @dst, which has room for all of them. Returns 0, -EBADMSG if the key
  * does not match, or -EIO. */
-static int open_with(EVP_CIPHER_CTX *ctx, uint8_t *at, struct form f, const struct envelope_aad *aad,
+static int decrypt_with_aes_key(EVP_CIPHER_CTX *ctx, uint8_t *dst, struct aes_key f, const struct memberlist_aad *aad,
         const uint8_t *bytes, size_t n)
 {
-        const uint8_t *text = bytes + 1 + ENVELOPE_NONCE;
-        uint8_t tag[ENVELOPE_TAG];
-        int done, rest;
+        const uint8_t *text = bytes + 1 + MEMBERLIST_NONCE_LEN;
+        uint8_t tag[MEMBERLIST_TAG_LEN];
+        int done, final_len;
 
         memcpy(tag, text + n, sizeof(tag));
-        if (!begin(ctx, f, bytes + 1, aad, 0) || EVP_CipherUpdate(ctx, at, &done, text, (int)n) != 1 ||
+        if (!init_cipher(ctx, f, bytes + 1, aad, 0) || EVP_CipherUpdate(ctx, dst, &done, text, (int)n) != 1 ||
                 EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_GCM_SET_TAG, sizeof(tag), tag) != 1)
                 return -EIO;
-        return EVP_CipherFinal_ex(ctx, at + done, &rest) == 1 ? 0 : -EBADMSG;
+        return EVP_CipherFinal_ex(ctx, dst + done, &final_len) == 1 ? 0 : -EBADMSG;
 }
 
 /* Tries both variants of @key. Returns KEYRING_VARIANT_SHA256 if that variant matched, otherwise the same as
  * decrypt_with_aes_key(). */
-static int open_with_key(EVP_CIPHER_CTX *ctx, uint8_t *at, const struct keyring_key *key,
-        const struct envelope_aad *aad, const uint8_t *bytes, size_t n)
+static int decrypt_with_either_variant(EVP_CIPHER_CTX *ctx, uint8_t *dst, const struct keyring_key *key,
+        const struct memberlist_aad *aad, const uint8_t *bytes, size_t n)
 {
-        int r = open_with(ctx, at, form_of(key, false), aad, bytes, n);
+        int r = decrypt_with_aes_key(ctx, dst, select_variant(key, false), aad, bytes, n);
 
-        if (r != -EBADMSG || !key->has_newer)
+        if (r != -EBADMSG || !key->has_sha256)
                 return r;
-        r = open_with(ctx, at, form_of(key, true), aad, bytes, n);
-        return r == 0 ? KEYRING_NEWER : r;
+        r = decrypt_with_aes_key(ctx, dst, select_variant(key, true), aad, bytes, n);
+        return r == 0 ? KEYRING_VARIANT_SHA256 : r;
 }
 
-int envelope_open(struct buf *out, const struct keyring *keys, const struct envelope_aad *aad,
+int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct memberlist_aad *aad,
         const uint8_t *bytes, size_t n)
 {
         CLEANUP(ctx_freep) EVP_CIPHER_CTX *ctx = NULL;
         size_t before = out->len, len;
-        uint8_t *at;
+        uint8_t *dst;
         int r = -EBADMSG;
 
-        if (n < ENVELOPE_OVERHEAD || n > INT_MAX || bytes[0] > 1 ||
-                (bytes[0] == 0 && n < ENVELOPE_OVERHEAD + PAD))
+        if (n < MEMBERLIST_CRYPTO_OVERHEAD || n > INT_MAX || bytes[0] > 1 ||
+                (bytes[0] == 0 && n < MEMBERLIST_CRYPTO_OVERHEAD + PAD_BLOCK_LEN))
                 return -EBADMSG;
-        len = n - ENVELOPE_OVERHEAD;
+        len = n - MEMBERLIST_CRYPTO_OVERHEAD;
         ctx = EVP_CIPHER_CTX_new();
-        at = grow(out, len);
-        if (!ctx || !at) {
+        dst = grow(out, len);
+        if (!ctx || !dst) {
                 shrink(out, before);
                 return -ENOMEM;
         }
         for (size_t i = 0; i < keys->n && r == -EBADMSG; i++) {
-                r = open_with_key(ctx, at, &keys->keys[i], aad, bytes, len);
+                r = decrypt_with_either_variant(ctx, dst, &keys->keys[i], aad, bytes, len);
                 if (r >= 0 && i == 1 && keys->has_next)
-                        r |= KEYRING_NEXT;
+                        r |= KEYRING_VARIANT_NEXT;
         }
         if (r >= 0 && bytes[0] == 0) {
-                uint8_t pad = at[len - 1];
+                uint8_t pad = dst[len - 1];
 
-                if (pad < 1 || pad > PAD || pad > len)
+                if (pad < 1 || pad > PAD_BLOCK_LEN || pad > len)
                         r = -EBADMSG;
                 else
                         shrink(out, before + len - pad);

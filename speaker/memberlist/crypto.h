@@ -8,13 +8,13 @@
 #include "common/base/buf.h"
 #include "speaker/memberlist/keyring.h"
 
-#define ENVELOPE_NONCE    12
-#define ENVELOPE_TAG      16
-#define ENVELOPE_OVERHEAD (1 + ENVELOPE_NONCE + ENVELOPE_TAG)
+#define MEMBERLIST_NONCE_LEN    12
+#define MEMBERLIST_TAG_LEN      16
+#define MEMBERLIST_CRYPTO_OVERHEAD (1 + MEMBERLIST_NONCE_LEN + MEMBERLIST_TAG_LEN)
 
 /* Additional authenticated data, which the tag covers but the ciphertext does not contain: the stream header,
  * then the label. */
-struct envelope_aad {
+struct memberlist_aad {
         const void *head;
         size_t n_head;
         const void *label;
@@ -23,11 +23,11 @@ struct envelope_aad {
 
 /* Encrypts @plain and appends the result to @out. With @use_sha256, the SHA-256 variant of @key is used if
  * the key has one. Returns 0, -ENOMEM, -EIO, or -EINVAL if @plain is empty or too long. */
-int envelope_seal(struct buf *out, const struct keyring_key *key, bool newer, const struct envelope_aad *aad,
-        const uint8_t nonce[static ENVELOPE_NONCE], const uint8_t *plain, size_t n) MUST_CHECK;
+int memberlist_encrypt(struct buf *out, const struct keyring_key *key, bool use_sha256, const struct memberlist_aad *aad,
+        const uint8_t nonce[static MEMBERLIST_NONCE_LEN], const uint8_t *plain, size_t n) MUST_CHECK;
 /* Decrypts @bytes with the first matching key of @keys and appends the plaintext to @out. Returns the
  * KEYRING_VARIANT_SHA256 and KEYRING_VARIANT_NEXT flags that describe that key (0 if neither applies).
  * Returns -EBADMSG if no key matches or the format is invalid, -ENOMEM or -EIO. On failure @out is
  * unchanged. */
-int envelope_open(struct buf *out, const struct keyring *keys, const struct envelope_aad *aad,
+int memberlist_decrypt(struct buf *out, const struct keyring *keys, const struct memberlist_aad *aad,
         const uint8_t *bytes, size_t n) MUST_CHECK;

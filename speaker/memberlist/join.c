@@ -6,151 +6,151 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct join {
-        struct swim_addr at;
+struct join_peer {
+        struct swim_addr addr;
         uint64_t due_ms;
-        uint32_t pause_ms; /* Delay after the next attempt that connects without making the peer a member. */
-        bool busy, tried, in;
+        uint32_t backoff_ms; /* Delay after the next attempt that connects without making the peer a member. */
+        bool dialing, tried, is_member;
 };
 
-static int by_address(const void *pa, const void *pb)
+static int compare_by_address(const void *pa, const void *pb)
 {
-        const struct join *a = pa, *b = pb;
-        int r = ip_cmp(&a->at.ip, &b->at.ip);
+        const struct join_peer *a = pa, *b = pb;
+        int r = ip_cmp(&a->addr.ip, &b->addr.ip);
 
-        return r != 0 ? r : (a->at.port > b->at.port) - (a->at.port < b->at.port);
+        return r != 0 ? r : (a->addr.port > b->addr.port) - (a->addr.port < b->addr.port);
 }
 
-void joins_init(struct joins *j, uint64_t seed)
+void join_list_init(struct join_list *j, uint64_t seed)
 {
-        *j = (struct joins){ .rng = { seed } };
+        *j = (struct join_list){ .rng = { seed } };
 }
 
-void joins_fini(struct joins *j)
+void join_list_fini(struct join_list *j)
 {
-        free(j->list);
-        *j = (struct joins){ .list = NULL };
+        free(j->peers);
+        *j = (struct join_list){ .peers = NULL };
 }
 
-static struct join *find(const struct joins *j, const struct swim_addr *at)
+static struct join_peer *find(const struct join_list *j, const struct swim_addr *addr)
 {
-        struct join key = { .at = *at };
+        struct join_peer key = { .addr = *addr };
 
-        return j->n > 0 ? bsearch(&key, j->list, j->n, sizeof(key), by_address) : NULL;
+        return j->n > 0 ? bsearch(&key, j->peers, j->n, sizeof(key), compare_by_address) : NULL;
 }
 
-static bool all_tried(const struct joins *j)
+static bool all_tried(const struct join_list *j)
 {
         for (size_t i = 0; i < j->n; i++)
-                if (!j->list[i].tried && !j->list[i].in)
+                if (!j->peers[i].tried && !j->peers[i].is_member)
                         return false;
-        return j->given;
+        return j->has_list;
 }
 
-int joins_set(struct joins *j, const struct swim_addr *peers, size_t n, uint64_t now_ms)
+int join_set_peers(struct join_list *j, const struct swim_addr *peers, size_t n, uint64_t now_ms)
 {
-        struct join *list = calloc(n + 1, sizeof(*list));
-        size_t kept = 0, n_busy = 0;
+        struct join_peer *list = calloc(n + 1, sizeof(*list));
+        size_t kept = 0, n_dialing = 0;
 
         if (!list)
                 return -ENOMEM;
         for (size_t i = 0; i < n; i++) {
-                const struct join *old = find(j, &peers[i]);
+                const struct join_peer *old = find(j, &peers[i]);
 
                 if (old)
                         list[i] = *old;
                 else
-                        list[i] = (struct join){
-                                .at = peers[i], .due_ms = now_ms, .pause_ms = JOINS_PAUSE_MIN_MS
+                        list[i] = (struct join_peer){
+                                .addr = peers[i], .due_ms = now_ms, .backoff_ms = JOIN_RETRY_MIN_MS
                         };
         }
-        qsort(list, n, sizeof(*list), by_address);
+        qsort(list, n, sizeof(*list), compare_by_address);
         for (size_t i = 0; i < n; i++)
-                if (kept == 0 || by_address(&list[kept - 1], &list[i]) != 0) {
+                if (kept == 0 || compare_by_address(&list[kept - 1], &list[i]) != 0) {
                         list[kept++] = list[i];
-                        n_busy += list[i].busy;
+                        n_dialing += list[i].dialing;
                 }
-        free(j->list);
-        j->list = list;
+        free(j->peers);
+        j->peers = list;
         j->n = kept;
-        j->n_busy = n_busy;
-        j->next = 0;
-        j->given = true;
-        j->look_ms = now_ms;
-        j->settled |= n == 0;
+        j->n_dialing = n_dialing;
+        j->scan_index = 0;
+        j->has_list = true;
+        j->next_scan_ms = now_ms;
+        j->first_pass_done |= n == 0;
         return 0;
 }
 
-static uint32_t pace_of(const struct joins *j)
+static uint32_t retry_interval_ms(const struct join_list *j)
 {
         return (uint32_t)MIN(
-                MAX(j->n * JOINS_EACH_MS, (size_t)JOINS_PAUSE_MIN_MS), (size_t)JOINS_PAUSE_MAX_MS);
+                MAX(j->n * JOIN_RETRY_PER_PEER_MS, (size_t)JOIN_RETRY_MIN_MS), (size_t)JOIN_RETRY_MAX_MS);
 }
 
-bool joins_next(struct joins *j, bool (*is_member)(void *ctx, const struct swim_addr *at), void *ctx,
+bool join_next(struct join_list *j, bool (*is_member)(void *ctx, const struct swim_addr *addr), void *ctx,
         uint64_t now_ms, struct swim_addr *ret)
 {
-        if (now_ms < j->look_ms)
+        if (now_ms < j->next_scan_ms)
                 return false;
-        for (; j->next < j->n; j->next++) {
-                struct join *one = &j->list[j->next];
+        for (; j->scan_index < j->n; j->scan_index++) {
+                struct join_peer *entry = &j->peers[j->scan_index];
 
-                one->in = is_member(ctx, &one->at);
-                if (one->in) {
+                entry->is_member = is_member(ctx, &entry->addr);
+                if (entry->is_member) {
                         /* Reset the backoff, so that the peer is dialed at once when it stops being a
                          * member. */
-                        one->due_ms = now_ms;
-                        one->pause_ms = JOINS_PAUSE_MIN_MS;
-                } else if (!one->busy && one->due_ms <= now_ms) {
-                        one->busy = true;
-                        one->due_ms = now_ms + rng_jitter(&j->rng, pace_of(j), 20);
-                        j->n_busy++;
-                        *ret = one->at;
-                        j->next++;
+                        entry->due_ms = now_ms;
+                        entry->backoff_ms = JOIN_RETRY_MIN_MS;
+                } else if (!entry->dialing && entry->due_ms <= now_ms) {
+                        entry->dialing = true;
+                        entry->due_ms = now_ms + rng_jitter(&j->rng, retry_interval_ms(j), 20);
+                        j->n_dialing++;
+                        *ret = entry->addr;
+                        j->scan_index++;
                         return true;
                 }
         }
-        j->next = 0;
-        j->look_ms = now_ms + JOINS_LOOK_MS;
-        j->settled |= all_tried(j);
+        j->scan_index = 0;
+        j->next_scan_ms = now_ms + JOIN_SCAN_INTERVAL_MS;
+        j->first_pass_done |= all_tried(j);
         return false;
 }
 
-void joins_done(struct joins *j, const struct swim_addr *peer, enum joins_end end, uint64_t now_ms)
+void join_done(struct join_list *j, const struct swim_addr *peer, enum join_result result, uint64_t now_ms)
 {
-        struct join *one = find(j, peer);
+        struct join_peer *entry = find(j, peer);
 
-        j->settled |= end == JOINS_OK;
-        if (!one || !one->busy)
+        j->first_pass_done |= result == JOIN_OK;
+        if (!entry || !entry->dialing)
                 return;
-        one->busy = false;
-        one->tried = true;
-        one->in |= end == JOINS_OK;
-        j->n_busy--;
-        if (end == JOINS_SILENT) {
-                one->pause_ms = JOINS_PAUSE_MIN_MS;
+        entry->dialing = false;
+        entry->tried = true;
+        entry->is_member |= result == JOIN_OK;
+        j->n_dialing--;
+        if (result == JOIN_UNREACHABLE) {
+                entry->backoff_ms = JOIN_RETRY_MIN_MS;
         } else {
-                one->due_ms = now_ms + rng_jitter(&j->rng, one->pause_ms, 20);
-                one->pause_ms = MIN(one->pause_ms * 2, (uint32_t)JOINS_PAUSE_MAX_MS);
+                entry->due_ms = now_ms + rng_jitter(&j->rng, entry->backoff_ms, 20);
+                entry->backoff_ms = MIN(entry->backoff_ms * 2, (uint32_t)JOIN_RETRY_MAX_MS);
         }
-        j->settled |= all_tried(j);
+        j->first_pass_done |= all_tried(j);
 }
 
-uint64_t joins_deadline(const struct joins *j)
+uint64_t join_deadline(const struct join_list *j)
 {
-        return j->n > 0 ? j->look_ms : UINT64_MAX;
+        return j->n > 0 ? j->next_scan_ms : UINT64_MAX;
 }
 
-bool joins_settled(const struct joins *j)
+bool join_first_pass_done(const struct join_list *j)
 {
-        return j->settled;
+        return j->first_pass_done;
 }
 
-size_t joins_out(const struct joins *j)
+size_t join_count_missing(const struct join_list *j)
 {
         size_t n = 0;
 
         for (size_t i = 0; i < j->n; i++)
-                n += !j->list[i].in;
+                n += !j->peers[i].is_member;
         return n;
 }

@@ -10,39 +10,39 @@
 #include "common/base/rng.h"
 #include "speaker/memberlist/swim.h"
 
-#define JOINS_LOOK_MS      1000 /* Interval between checks of whether each peer is still a member. */
-#define JOINS_PAUSE_MIN_MS 1000
-#define JOINS_PAUSE_MAX_MS 10000
+#define JOIN_SCAN_INTERVAL_MS      1000 /* Interval between checks of whether each peer is still a member. */
+#define JOIN_RETRY_MIN_MS 1000
+#define JOIN_RETRY_MAX_MS 10000
 /* The retry interval grows by this much per listed peer. In a large cluster, some other member is always
  * dialing the same peer. */
-#define JOINS_EACH_MS 50
+#define JOIN_RETRY_PER_PEER_MS 50
 
-struct joins {
-        struct join *list; /* sorted by address */
-        size_t n, n_busy;
-        size_t next; /* Index at which the scan resumes, so that no peer is starved. */
-        bool given; /* join_set_peers() has been called */
-        bool settled; /* see join_first_pass_done() */
+struct join_list {
+        struct join_peer *peers; /* sorted by address */
+        size_t n, n_dialing;
+        size_t scan_index; /* Index at which the scan resumes, so that no peer is starved. */
+        bool has_list; /* join_set_peers() has been called */
+        bool first_pass_done; /* see join_first_pass_done() */
         struct rng rng;
-        uint64_t look_ms; /* time of the next scan of the list */
+        uint64_t next_scan_ms; /* time of the next scan of the list */
 };
 
-void joins_init(struct joins *j, uint64_t seed);
-void joins_fini(struct joins *j);
+void join_list_init(struct join_list *j, uint64_t seed);
+void join_list_fini(struct join_list *j);
 /* Replaces the peer list with a copy of @peers, without duplicates. Peers that were already listed keep their
  * backoff. Returns 0 or -ENOMEM. */
-int joins_set(struct joins *j, const struct swim_addr *peers, size_t n, uint64_t now_ms) MUST_CHECK;
+int join_set_peers(struct join_list *j, const struct swim_addr *peers, size_t n, uint64_t now_ms) MUST_CHECK;
 /* Stores the next address to dial in *ret. The caller must report the outcome with join_done(). @is_member
  * returns whether a live member has a given address. Returns false if there is nothing to dial until
  * join_deadline(). */
-bool joins_next(struct joins *j, bool (*is_member)(void *ctx, const struct swim_addr *at), void *ctx,
+bool join_next(struct join_list *j, bool (*is_member)(void *ctx, const struct swim_addr *addr), void *ctx,
         uint64_t now_ms, struct swim_addr *ret);
 /* Outcome of a join attempt: no connection; connected, but the state exchange failed; state exchanged. */
-enum joins_end { JOINS_SILENT, JOINS_IN_VAIN, JOINS_OK };
-void joins_done(struct joins *j, const struct swim_addr *peer, enum joins_end end, uint64_t now_ms);
-uint64_t joins_deadline(const struct joins *j); /* UINT64_MAX: the list is empty */
+enum join_result { JOIN_UNREACHABLE, JOIN_EXCHANGE_FAILED, JOIN_OK };
+void join_done(struct join_list *j, const struct swim_addr *peer, enum join_result result, uint64_t now_ms);
+uint64_t join_deadline(const struct join_list *j); /* UINT64_MAX: the list is empty */
 /* True once a list was set and each of its peers was tried or is a member, or once any attempt succeeded.
  * Never becomes false again. */
-bool joins_settled(const struct joins *j);
+bool join_first_pass_done(const struct join_list *j);
 /* Returns the number of listed peers that are not known to be members. */
-size_t joins_out(const struct joins *j);
+size_t join_count_missing(const struct join_list *j);

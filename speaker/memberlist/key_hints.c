@@ -2,39 +2,39 @@
 /* Implements the key hints as a fixed-size hash table with linear probing. Pure: no I/O, clock or logging. */
 #include "speaker/memberlist/key_hints.h"
 
-#define NEAR 16 /* number of consecutive slots in which an address may be stored */
+#define PROBE_LEN 16 /* number of consecutive slots in which an address may be stored */
 
 static size_t slot(const struct ip *ip, size_t i)
 {
-        return (ip_hash(ip) + i) % DIALECT_SLOTS;
+        return (ip_hash(ip) + i) % KEY_HINTS_SLOTS;
 }
 
-static size_t find(const struct dialect *d, const struct ip *ip)
+static size_t find(const struct key_hints *hints, const struct ip *ip)
 {
         size_t i = 0;
 
-        while (i < NEAR && !ip_equal(&d->peers[slot(ip, i)].ip, ip))
+        while (i < PROBE_LEN && !ip_equal(&hints->peers[slot(ip, i)].ip, ip))
                 i++;
         return i;
 }
 
-unsigned dialect_of(const struct dialect *d, const struct ip *to)
+unsigned key_hints_lookup(const struct key_hints *hints, const struct ip *to)
 {
-        size_t i = find(d, to);
+        size_t i = find(hints, to);
 
-        return to->family != IP_NONE && i < NEAR ? d->peers[slot(to, i)].form : 0;
+        return to->family != IP_NONE && i < PROBE_LEN ? hints->peers[slot(to, i)].variant : 0;
 }
 
-void dialect_heard(struct dialect *d, const struct ip *from, unsigned form)
+void key_hints_record(struct key_hints *hints, const struct ip *from, unsigned variant)
 {
-        size_t i = find(d, from);
+        size_t i = find(hints, from);
 
-        if (from->family == IP_NONE || (form == 0 && i == NEAR))
+        if (from->family == IP_NONE || (variant == 0 && i == PROBE_LEN))
                 return;
-        if (i == NEAR)
-                for (i = 0; i < NEAR - 1 && d->peers[slot(from, i)].ip.family != IP_NONE;)
+        if (i == PROBE_LEN)
+                for (i = 0; i < PROBE_LEN - 1 && hints->peers[slot(from, i)].ip.family != IP_NONE;)
                         i++;
         /* If no slot was free, this overwrites the last one and evicts another peer. */
-        d->peers[slot(from, i)].ip = form == 0 ? (struct ip){ .family = IP_NONE } : *from;
-        d->peers[slot(from, i)].form = form;
+        hints->peers[slot(from, i)].ip = variant == 0 ? (struct ip){ .family = IP_NONE } : *from;
+        hints->peers[slot(from, i)].variant = variant;
 }

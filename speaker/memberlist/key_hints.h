@@ -7,16 +7,16 @@
  * variant until it sends again. */
 #include "common/base/ip.h"
 
-#define DIALECT_SLOTS 2048
+#define KEY_HINTS_SLOTS 2048
 
-struct dialect {
+struct key_hints {
         struct {
                 struct ip ip; /* IP_NONE: the slot is free */
-                unsigned form;
-        } peers[DIALECT_SLOTS]; /* hash table with a short linear probe */
+                unsigned variant;
+        } peers[KEY_HINTS_SLOTS]; /* hash table with a short linear probe */
 };
 
 /* Records the key variant of a message received from @from. @variant is a combination of
  * KEYRING_VARIANT_SHA256 and KEYRING_VARIANT_NEXT, or 0 for the default. */
-void dialect_heard(struct dialect *d, const struct ip *from, unsigned form);
-unsigned dialect_of(const struct dialect *d, const struct ip *to);
+void key_hints_record(struct key_hints *hints, const struct ip *from, unsigned variant);
+unsigned key_hints_lookup(const struct key_hints *hints, const struct ip *to);

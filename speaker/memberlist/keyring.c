@@ -11,19 +11,19 @@
 int keyring_derive(struct keyring_key *ret, const uint8_t *secret, size_t n)
 {
         /* MetalLB intended to hash the secret, but appended the hash of the empty string instead. */
-        static const uint8_t sha256_of_nothing[32] = { 0xe3, 0xb0, 0xc4, 0x42, 0x98, 0xfc, 0x1c, 0x14, 0x9a,
+        static const uint8_t sha256_of_empty[32] = { 0xe3, 0xb0, 0xc4, 0x42, 0x98, 0xfc, 0x1c, 0x14, 0x9a,
                 0xfb, 0xf4, 0xc8, 0x99, 0x6f, 0xb9, 0x24, 0x27, 0xae, 0x41, 0xe4, 0x64, 0x9b, 0x93, 0x4c,
                 0xa4, 0x95, 0x99, 0x1b, 0x78, 0x52, 0xb8, 0x55 };
 
         if (n == 0)
                 return -EINVAL;
-        if (EVP_Digest(secret, n, ret->newer, NULL, EVP_sha256(), NULL) != 1)
+        if (EVP_Digest(secret, n, ret->sha256, NULL, EVP_sha256(), NULL) != 1)
                 return -EIO;
-        ret->has_newer = true;
+        ret->has_sha256 = true;
         ret->n = sizeof(ret->bytes);
         n = MIN(n, sizeof(ret->bytes));
         memcpy(ret->bytes, secret, n);
-        memcpy(ret->bytes + n, sha256_of_nothing, sizeof(ret->bytes) - n);
+        memcpy(ret->bytes + n, sha256_of_empty, sizeof(ret->bytes) - n);
         return 0;
 }
 
@@ -37,7 +37,7 @@ static size_t find(const struct keyring *k, const struct keyring_key *key)
         return i;
 }
 
-static bool is_key(const struct keyring_key *key)
+static bool has_valid_length(const struct keyring_key *key)
 {
         return key->n == 16 || key->n == 24 || key->n == 32;
 }
@@ -47,7 +47,7 @@ int keyring_use(struct keyring *k, const struct keyring_key *key)
         struct keyring_key copy = *key; /* @key may point into the keyring */
         size_t at = find(k, key);
 
-        if (!is_key(key))
+        if (!has_valid_length(key))
                 return -EINVAL;
         if (at == k->n && k->n == KEYRING_MAX)
                 return -ENOSPC;
@@ -62,7 +62,7 @@ int keyring_use(struct keyring *k, const struct keyring_key *key)
 
 int keyring_add(struct keyring *k, const struct keyring_key *key)
 {
-        if (!is_key(key))
+        if (!has_valid_length(key))
                 return -EINVAL;
         if (find(k, key) < k->n)
                 return 0;
@@ -72,11 +72,11 @@ int keyring_add(struct keyring *k, const struct keyring_key *key)
         return 0;
 }
 
-int keyring_offer(struct keyring *k, const struct keyring_key *key)
+int keyring_stage(struct keyring *k, const struct keyring_key *key)
 {
         struct keyring_key copy = *key;
 
-        if (!is_key(key))
+        if (!has_valid_length(key))
                 return -EINVAL;
         if (k->n > 0 && find(k, key) == 0)
                 return 0;

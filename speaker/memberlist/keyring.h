@@ -13,8 +13,8 @@ struct keyring_key {
         size_t n; /* key length in bytes: 16, 24 or 32 */
         /* sha256 holds a second, 32-byte key derived from the same secret, which MetalLB's speakers use since
          * 0.16.2. */
-        bool has_newer;
-        uint8_t newer[32];
+        bool has_sha256;
+        uint8_t sha256[32];
 };
 
 struct keyring {
@@ -26,7 +26,7 @@ struct keyring {
 
 /* Flags that describe the key a peer encrypts with, and that messages to that peer should use. 0 means the
  * default variant of the primary key. */
-enum { KEYRING_NEWER = 1 /* the key's SHA-256 variant */, KEYRING_NEXT = 2 /* the staged key */ };
+enum { KEYRING_VARIANT_SHA256 = 1 /* the key's SHA-256 variant */, KEYRING_VARIANT_NEXT = 2 /* the staged key */ };
 
 /* Derives a key from a secret as MetalLB does. The default variant is the first 32 bytes of secret ||
  * SHA-256(""), which all MetalLB releases up to 0.16.1 use, as do metallb-c speakers among themselves. The
@@ -43,7 +43,7 @@ int keyring_derive(struct keyring_key *ret, const uint8_t *secret, size_t n) MUS
  *   key. */
 int keyring_use(struct keyring *k, const struct keyring_key *key) MUST_CHECK;
 int keyring_add(struct keyring *k, const struct keyring_key *key) MUST_CHECK;
-int keyring_offer(struct keyring *k, const struct keyring_key *key) MUST_CHECK;
+int keyring_stage(struct keyring *k, const struct keyring_key *key) MUST_CHECK;
 /* Removes @key, unless it is the primary key. */
 void keyring_remove(struct keyring *k, const struct keyring_key *key);
 void keyring_wipe(struct keyring *k); /* overwrites all keys with zeros */

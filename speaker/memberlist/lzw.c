@@ -16,7 +16,7 @@
 
 /* ---- Encoder ---- */
 
-struct encoder {
+struct lzw_encoder {
         struct buf *out;
         uint32_t bits, n_bits; /* Pending output bits; fewer than 8 remain after each code. */
         unsigned width, hi;
@@ -25,7 +25,7 @@ struct encoder {
         uint32_t slots[SLOTS];
 };
 
-static void put_code(struct encoder *e, unsigned code)
+static void put_code(struct lzw_encoder *e, unsigned code)
 {
         e->bits |= code << e->n_bits;
         for (e->n_bits += e->width; e->n_bits >= 8; e->n_bits -= 8) {
@@ -34,7 +34,7 @@ static void put_code(struct encoder *e, unsigned code)
         }
 }
 
-static void start_table(struct encoder *e)
+static void start_table(struct lzw_encoder *e)
 {
         e->width = WIDTH_MIN;
         e->hi = END;
@@ -42,7 +42,7 @@ static void start_table(struct encoder *e)
 }
 
 /* Advances the table after each data code. Returns false if the table was full and has been cleared. */
-static bool count_code(struct encoder *e)
+static bool advance_table(struct lzw_encoder *e)
 {
         e->hi++;
         if (e->hi == 1u << e->width)
@@ -55,7 +55,7 @@ static bool count_code(struct encoder *e)
 }
 
 /* Returns the slot that holds @pair, or the free slot where @pair belongs. */
-static uint32_t *find_slot(struct encoder *e, uint32_t pair)
+static uint32_t *find_slot(struct lzw_encoder *e, uint32_t pair)
 {
         uint32_t at = (pair * 2654435761u) >> 19; /* the upper 13 bits of Knuth's multiplicative hash */
 
@@ -66,7 +66,7 @@ static uint32_t *find_slot(struct encoder *e, uint32_t pair)
 
 int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n)
 {
-        struct encoder e = { .out = out };
+        struct lzw_encoder e = { .out = out };
         unsigned code = n > 0 ? bytes[0] : END;
 
         start_table(&e);
@@ -80,14 +80,14 @@ int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n)
                         continue;
                 }
                 put_code(&e, code);
-                if (count_code(&e))
+                if (advance_table(&e))
                         *slot = pair << WIDTH_MAX | e.hi;
                 code = bytes[i];
         }
         if (n > 0) {
                 put_code(&e, code);
                 /* Called only to update the width for the end code; no entry is added. */
-                (void)count_code(&e);
+                (void)advance_table(&e);
                 put_code(&e, END);
         } else {
                 put_code(&e, END);
@@ -101,7 +101,7 @@ int lzw_encode(struct buf *out, const uint8_t *bytes, size_t n)
 
 #define NONE CODES
 
-struct decoder {
+struct lzw_decoder {
         const uint8_t *p, *end;
         uint32_t bits, n_bits;
         /* last is the previous code, or NONE after a clear code or when the table is full. */
@@ -111,7 +111,7 @@ struct decoder {
         uint8_t text[CODES + 1]; /* The expansion of the current code, aligned to the end of the array. */
 };
 
-static int get_code(struct decoder *d, unsigned *ret)
+static int get_code(struct lzw_decoder *d, unsigned *ret)
 {
         while (d->n_bits < d->width) {
                 if (d->p == d->end)
@@ -127,7 +127,7 @@ static int get_code(struct decoder *d, unsigned *ret)
 
 /* Expands @code into d->text and returns its first byte's address, or NULL if the code is undefined. The loop
  * terminates because a prefix is always a smaller code. */
-static const uint8_t *expand(struct decoder *d, unsigned code)
+static const uint8_t *expand(struct lzw_decoder *d, unsigned code)
 {
         uint8_t *at = d->text + sizeof(d->text);
         /* The code is the one being defined. It expands to the previous string followed by that string's
@@ -148,7 +148,7 @@ static const uint8_t *expand(struct decoder *d, unsigned code)
 }
 
 /* Adds the table entry that @code completes, and updates the width for the next code. */
-static void learn(struct decoder *d, unsigned code, uint8_t first)
+static void add_table_entry(struct lzw_decoder *d, unsigned code, uint8_t first)
 {
         if (d->last != NONE) {
                 d->prefix[d->hi] = (uint16_t)d->last;
@@ -168,7 +168,7 @@ static void learn(struct decoder *d, unsigned code, uint8_t first)
 
 int lzw_decode(struct buf *out, const uint8_t *bytes, size_t n, size_t max)
 {
-        struct decoder d = { .p = bytes, .end = bytes + n, .width = WIDTH_MIN, .hi = END, .last = NONE };
+        struct lzw_decoder d = { .p = bytes, .end = bytes + n, .width = WIDTH_MIN, .hi = END, .last = NONE };
         size_t from = out->len;
 
         for (;;) {
@@ -195,6 +195,6 @@ int lzw_decode(struct buf *out, const uint8_t *bytes, size_t n, size_t max)
                 buf_add(out, at, len);
                 if (!buf_ok(out))
                         return -ENOMEM;
-                learn(&d, code, *at);
+                add_table_entry(&d, code, *at);
         }
 }

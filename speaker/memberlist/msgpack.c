@@ -15,12 +15,12 @@ struct value {
         enum { VALUE_NIL, VALUE_BOOL, VALUE_INT, VALUE_HUGE, VALUE_RAW, VALUE_OUTER, VALUE_OTHER } kind;
         /* The value of an integer or boolean. Integers above INT64_MAX have kind VALUE_HUGE instead. */
         int64_t i;
-        struct gossip_bytes raw;
+        struct memberlist_bytes raw;
 };
 
 /* The parser's state while it fills one struct. */
 struct reading {
-        const struct field *fields;
+        const struct memberlist_field *fields;
         size_t n_fields;
         uint8_t *ret;
         size_t n_values;
@@ -34,7 +34,7 @@ struct reading {
 static inline int on_value(struct reading *r, struct value *ret, struct value v)
 {
         *ret = v;
-        return ++r->n_values <= FIELDS_VALUES_MAX ? 0 : -1;
+        return ++r->n_values <= MEMBERLIST_UNPACK_VALUES_MAX ? 0 : -1;
 }
 
 static inline int on_int(struct reading *r, struct value *ret, int64_t i)
@@ -67,63 +67,63 @@ static inline int store_number(const struct value *v, uint64_t max, uint64_t *re
         return 0;
 }
 
-static int store_uint(uint8_t *at, enum field_type type, const struct value *v)
+static int store_uint(uint8_t *at, enum memberlist_field_type type, const struct value *v)
 {
         uint64_t n = 0;
 
         if (store_number(v,
-                    type == FIELD_U8            ? UINT8_MAX
-                            : type == FIELD_U16 ? UINT16_MAX
+                    type == MEMBERLIST_FIELD_U8            ? UINT8_MAX
+                            : type == MEMBERLIST_FIELD_U16 ? UINT16_MAX
                                                 : UINT32_MAX,
                     &n) < 0)
                 return -1;
-        if (type == FIELD_U8)
+        if (type == MEMBERLIST_FIELD_U8)
                 *at = (uint8_t)n;
-        else if (type == FIELD_U16)
+        else if (type == MEMBERLIST_FIELD_U16)
                 memcpy(at, &(uint16_t){ (uint16_t)n }, sizeof(uint16_t));
         else
                 memcpy(at, &(uint32_t){ (uint32_t)n }, sizeof(uint32_t));
         return 0;
 }
 
-static int store(struct reading *r, const struct field *f, const struct value *v)
+static int store(struct reading *r, const struct memberlist_field *f, const struct value *v)
 {
         static const size_t sizes[] = {
-                [FIELD_BYTES] = sizeof(struct gossip_bytes),
-                [FIELD_U8] = sizeof(uint8_t),
-                [FIELD_U16] = sizeof(uint16_t),
-                [FIELD_U32] = sizeof(uint32_t),
-                [FIELD_INT] = sizeof(int64_t),
-                [FIELD_BOOL] = sizeof(bool),
+                [MEMBERLIST_FIELD_BYTES] = sizeof(struct memberlist_bytes),
+                [MEMBERLIST_FIELD_U8] = sizeof(uint8_t),
+                [MEMBERLIST_FIELD_U16] = sizeof(uint16_t),
+                [MEMBERLIST_FIELD_U32] = sizeof(uint32_t),
+                [MEMBERLIST_FIELD_INT] = sizeof(int64_t),
+                [MEMBERLIST_FIELD_BOOL] = sizeof(bool),
         };
         uint8_t *at = r->ret + f->offset;
-        bool yes;
+        bool flag;
 
         if (v->kind == VALUE_NIL) {
                 memset(at, 0, sizes[f->type]);
                 return 0;
         }
         switch (f->type) {
-        case FIELD_BYTES:
+        case MEMBERLIST_FIELD_BYTES:
                 if (v->kind != VALUE_RAW)
                         return -1;
                 memcpy(at, &v->raw, sizeof(v->raw));
                 return 0;
-        case FIELD_U8:
-        case FIELD_U16:
-        case FIELD_U32: return store_uint(at, f->type, v);
-        case FIELD_INT:
+        case MEMBERLIST_FIELD_U8:
+        case MEMBERLIST_FIELD_U16:
+        case MEMBERLIST_FIELD_U32: return store_uint(at, f->type, v);
+        case MEMBERLIST_FIELD_INT:
                 if (v->kind != VALUE_INT)
                         return -1;
                 memcpy(at, &v->i, sizeof(v->i));
                 return 0;
-        case FIELD_BOOL:
+        case MEMBERLIST_FIELD_BOOL:
                 if (v->kind != VALUE_BOOL && v->kind != VALUE_INT)
                         return -1;
                 if (v->i != 0 && v->i != 1)
                         return -1;
-                yes = v->i == 1;
-                memcpy(at, &yes, sizeof(yes));
+                flag = v->i == 1;
+                memcpy(at, &flag, sizeof(flag));
                 return 0;
         }
         return -1;
@@ -196,7 +196,7 @@ static inline struct value read_root(const struct reading *r)
 #define msgpack_unpack_user            struct reading
 #include <msgpack/unpack_template.h>
 
-int fields_read(void *ret, const struct field *fields, size_t n_fields, const uint8_t *bytes, size_t n,
+int memberlist_unpack(void *ret, const struct memberlist_field *fields, size_t n_fields, const uint8_t *bytes, size_t n,
         size_t *ret_used)
 {
         struct parser_context p;
@@ -228,36 +228,36 @@ static int on_write(void *out, const char *bytes, size_t n)
 
 #define PACKER(out) (&(msgpack_packer){ .data = (out), .callback = on_write })
 
-void fields_put_map(struct buf *out, unsigned n)
+void memberlist_pack_map(struct buf *out, unsigned n)
 {
         msgpack_pack_map(PACKER(out), n);
 }
 
-void fields_put_str(struct buf *out, struct gossip_bytes text)
+void memberlist_pack_str(struct buf *out, struct memberlist_bytes text)
 {
         msgpack_pack_v4raw(PACKER(out), text.n);
         buf_add(out, text.p, text.n);
 }
 
-void fields_put_key(struct buf *out, const char *name)
+void memberlist_pack_key(struct buf *out, const char *name)
 {
-        fields_put_str(out, (struct gossip_bytes){ (const uint8_t *)name, strlen(name) });
+        memberlist_pack_str(out, (struct memberlist_bytes){ (const uint8_t *)name, strlen(name) });
 }
 
-void fields_put_bytes(struct buf *out, struct gossip_bytes bytes)
+void memberlist_pack_bytes(struct buf *out, struct memberlist_bytes bytes)
 {
         if (bytes.p)
-                fields_put_str(out, bytes);
+                memberlist_pack_str(out, bytes);
         else
                 msgpack_pack_nil(PACKER(out));
 }
 
-void fields_put_uint(struct buf *out, uint32_t v)
+void memberlist_pack_uint(struct buf *out, uint32_t v)
 {
         msgpack_pack_uint32(PACKER(out), v);
 }
 
-void fields_put_int(struct buf *out, int64_t v)
+void memberlist_pack_int(struct buf *out, int64_t v)
 {
         if (v <= INT8_MAX)
                 msgpack_pack_int64(PACKER(out), v); /* a one-byte or negative integer */
@@ -269,7 +269,7 @@ void fields_put_int(struct buf *out, int64_t v)
                 msgpack_pack_fix_int64(PACKER(out), v);
 }
 
-void fields_put_bool(struct buf *out, bool v)
+void memberlist_pack_bool(struct buf *out, bool v)
 {
         if (v)
                 msgpack_pack_true(PACKER(out));

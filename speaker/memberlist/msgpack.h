@@ -11,22 +11,22 @@
 #include "speaker/memberlist/msg.h"
 
 /* Maximum values in one struct, including nested values. memberlist sends at most 20. */
-#define FIELDS_VALUES_MAX 1024
+#define MEMBERLIST_UNPACK_VALUES_MAX 1024
 
-enum field_type {
-        FIELD_BYTES, /* struct memberlist_bytes, from raw, str or bin */
-        FIELD_U8, /* uint8_t */
-        FIELD_U16, /* uint16_t */
-        FIELD_U32, /* uint32_t */
-        FIELD_INT, /* int64_t */
-        FIELD_BOOL, /* bool */
+enum memberlist_field_type {
+        MEMBERLIST_FIELD_BYTES, /* struct memberlist_bytes, from raw, str or bin */
+        MEMBERLIST_FIELD_U8, /* uint8_t */
+        MEMBERLIST_FIELD_U16, /* uint16_t */
+        MEMBERLIST_FIELD_U32, /* uint32_t */
+        MEMBERLIST_FIELD_INT, /* int64_t */
+        MEMBERLIST_FIELD_BOOL, /* bool */
 };
 
 /* Describes one struct field. A table must list the fields in the Go struct's declaration order, because a
  * struct may be encoded as an array. */
-struct field {
+struct memberlist_field {
         const char *name;
-        enum field_type type;
+        enum memberlist_field_type type;
         size_t offset;
 };
 
@@ -34,15 +34,15 @@ struct field {
  * stay zero. Unknown keys are skipped, and for a duplicate key the last value wins. Returns 0 and stores the
  * encoded length in *ret_used. Returns -EAGAIN if the input is truncated, or -EBADMSG if it is not such a
  * struct, a number is out of range or there are too many values. On failure *@ret may be partly filled. */
-int fields_read(void *ret, const struct field *fields, size_t n_fields, const uint8_t *bytes, size_t n,
+int memberlist_unpack(void *ret, const struct memberlist_field *fields, size_t n_fields, const uint8_t *bytes, size_t n,
         size_t *ret_used) MUST_CHECK;
 
 /* These functions append to @out. An allocation failure is recorded in @out; check it with buf_ok(). */
-void fields_put_map(struct buf *out, unsigned n); /* must be followed by @n key/value pairs */
-void fields_put_key(struct buf *out, const char *name);
-void fields_put_str(struct buf *out, struct gossip_bytes text); /* never writes nil */
-void fields_put_bytes(struct buf *out, struct gossip_bytes bytes); /* writes nil if bytes.p is NULL */
-void fields_put_uint(struct buf *out, uint32_t v);
+void memberlist_pack_map(struct buf *out, unsigned n); /* must be followed by @n key/value pairs */
+void memberlist_pack_key(struct buf *out, const char *name);
+void memberlist_pack_str(struct buf *out, struct memberlist_bytes text); /* never writes nil */
+void memberlist_pack_bytes(struct buf *out, struct memberlist_bytes bytes); /* writes nil if bytes.p is NULL */
+void memberlist_pack_uint(struct buf *out, uint32_t v);
 /* Encodes like Go's int: values above 127 use the signed formats. */
-void fields_put_int(struct buf *out, int64_t v);
-void fields_put_bool(struct buf *out, bool v);
+void memberlist_pack_int(struct buf *out, int64_t v);
+void memberlist_pack_bool(struct buf *out, bool v);

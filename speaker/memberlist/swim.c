@@ -11,18 +11,18 @@
 #include "speaker/memberlist/swim_internal.h"
 
 #define MEMBERS_MAX 20000
-#define LATE_MS     20 /* A timer that fires more than this late means that the process stalled. */
-#define SPARE_MS    50 /* Extension of a ping timeout after a stall, to read pending datagrams first. */
-#define PMIN_OURS   1
-#define PMAX_OURS   5
-#define PCUR_OURS   2
+#define STALL_THRESHOLD_MS     20 /* A timer that fires more than this late means that the process stalled. */
+#define STALL_GRACE_MS    50 /* Extension of a ping timeout after a stall, to read pending datagrams first. */
+#define PROTOCOL_MIN   1
+#define PROTOCOL_MAX   5
+#define PROTOCOL_CURRENT   2
 /* Sequence numbers start at a random value, so a host that did not receive a ping cannot ack it. */
-#define PICK_SEQ_BITS 0x3fffffff
+#define INITIAL_SEQ_MASK 0x3fffffff
 /* Up to this cluster size, a metadata change is sent directly to every member. In such a cluster each member
- * retransmits a broadcast only 4 or 8 times (see swim_queue_limit()), often piggybacked on fast pings to the
+ * retransmits a broadcast only 4 or 8 times (see swim_queue_retransmit_limit()), often piggybacked on fast pings to the
  * same target. With gossip alone, up to one change in ten would reach some member only with the next
  * push/pull, 30 seconds later. */
-#define TELL_ALL_MAX 99
+#define DIRECT_SEND_MEMBERS_MAX 99
 
 /* ---- Timers ---- */
 
@@ -35,24 +35,24 @@ static int timer_cmp(struct tree_node *a, struct tree_node *b)
 {
         const struct swim_timer *x = timer_of(a), *y = timer_of(b);
 
-        if (x->at != y->at)
-                return x->at < y->at ? -1 : 1;
+        if (x->due_ms != y->due_ms)
+                return x->due_ms < y->due_ms ? -1 : 1;
         return x->seq == y->seq ? 0 : x->seq < y->seq ? -1 : 1;
 }
 
-void swim_disarm(struct swim *s, struct swim_timer *t)
+void swim_timer_disarm(struct swim *s, struct swim_timer *t)
 {
         if (t->armed)
                 tree_remove(&s->timers, &t->node);
         t->armed = false;
 }
 
-void swim_arm(struct swim *s, struct swim_timer *t, uint64_t at_ms)
+void swim_timer_arm(struct swim *s, struct swim_timer *t, uint64_t at_ms)
 {
-        swim_disarm(s, t);
-        t->at = MAX(at_ms, s->now_ms);
+        swim_timer_disarm(s, t);
+        t->due_ms = MAX(at_ms, s->now_ms);
         t->seq = s->timer_seq++;
-        t->spared = false;
+        t->extended = false;
         t->armed = true;
         (void)tree_insert(&s->timers, &t->node, timer_cmp); /* cannot fail, because seq is unique */
 }
@@ -61,18 +61,18 @@ uint64_t swim_deadline(const struct swim *s)
 {
         struct tree_node *first = tree_first(&s->timers);
 
-        return first ? timer_of(first)->at : UINT64_MAX;
+        return first ? timer_of(first)->due_ms : UINT64_MAX;
 }
 
 static void fire(struct swim *s, struct swim_timer *t)
 {
         switch ((enum swim_timer_kind)t->kind) {
-        case TIMER_PROBE: swim_probe_due(s); break;
-        case TIMER_GOSSIP: swim_gossip(s); break;
-        case TIMER_PUSH_PULL: swim_push_pull_due(s); break;
-        case TIMER_WATCH: swim_watch_due(s, container_of(t, struct swim_watched, timer)); break;
-        case TIMER_PING: swim_ping_due(s, container_of(t, struct swim_ping, timer)); break;
-        case TIMER_SUSPICION: swim_suspicion_expired(s, container_of(t, struct swim_accused, timer)); break;
+        case SWIM_TIMER_PROBE: swim_probe_due(s); break;
+        case SWIM_TIMER_GOSSIP: swim_gossip(s); break;
+        case SWIM_TIMER_PUSH_PULL: swim_push_pull_due(s); break;
+        case SWIM_TIMER_FAST_PING: swim_fast_ping_due(s, container_of(t, struct swim_fast_ping_target, timer)); break;
+        case SWIM_TIMER_PING: swim_ping_due(s, container_of(t, struct swim_ping, timer)); break;
+        case SWIM_TIMER_SUSPICION: swim_suspicion_due(s, container_of(t, struct swim_suspect_state, timer)); break;
         }
 }
 
@@ -81,65 +81,65 @@ void swim_tick(struct swim *s, uint64_t now_ms)
         struct tree_node *first;
 
         s->now_ms = MAX(s->now_ms, now_ms);
-        while ((first = tree_first(&s->timers)) && timer_of(first)->at <= s->now_ms) {
+        while ((first = tree_first(&s->timers)) && timer_of(first)->due_ms <= s->now_ms) {
                 struct swim_timer *t = timer_of(first);
-                uint64_t late = s->now_ms - t->at;
+                uint64_t late = s->now_ms - t->due_ms;
 
-                if (t->kind >= TIMER_VERDICTS && late > LATE_MS && !t->spared) {
-                        swim_arm(s, t,
+                if (t->kind >= SWIM_TIMER_FIRST_TIMEOUT && late > STALL_THRESHOLD_MS && !t->extended) {
+                        swim_timer_arm(s, t,
                                 s->now_ms +
-                                        (t->kind == TIMER_SUSPICION ? s->tuning->probe_timeout : SPARE_MS));
-                        t->spared = true;
+                                        (t->kind == SWIM_TIMER_SUSPICION ? s->tuning->probe_timeout : STALL_GRACE_MS));
+                        t->extended = true;
                         continue;
                 }
-                swim_disarm(s, t);
+                swim_timer_disarm(s, t);
                 fire(s, t);
         }
 }
 
 /* ---- Lifecycle ---- */
 
-static bool conf_is_sane(const struct swim_conf *c)
+static bool conf_is_valid(const struct swim_conf *c)
 {
         size_t n = c->name ? strlen(c->name) : 0;
 
         return n > 0 && n <= SWIM_NAME_MAX && c->tuning && c->send && c->push_pull && c->stream_ping &&
-                c->event && c->at.port != 0 && (c->at.ip.family == IP_V4 || c->at.ip.family == IP_V6) &&
+                c->event && c->advertise.port != 0 && (c->advertise.ip.family == IP_V4 || c->advertise.ip.family == IP_V6) &&
                 c->tuning->probe_interval > 0;
 }
 
 static int self_new(struct swim *s)
 {
-        const struct swim_addr *at = &s->conf.at;
-        const uint8_t *own = s->conf.delegate;
-        const uint8_t vsn[GOSSIP_VSN_LEN] = { PMIN_OURS, PMAX_OURS, PCUR_OURS, own[0], own[1], own[2] };
+        const struct swim_addr *addr = &s->conf.advertise;
+        const uint8_t *delegate_vsn = s->conf.delegate_vsn;
+        const uint8_t vsn[MEMBERLIST_VSN_LEN] = { PROTOCOL_MIN, PROTOCOL_MAX, PROTOCOL_CURRENT, delegate_vsn[0], delegate_vsn[1], delegate_vsn[2] };
 
         s->self = swim_node_new(s,
-                &(struct gossip_msg){ .node = { (const uint8_t *)s->conf.name, strlen(s->conf.name) },
-                        .addr = { at->ip.b, at->ip.family == IP_V4 ? 4 : 16 },
-                        .port = at->port });
+                &(struct memberlist_msg){ .node = { (const uint8_t *)s->conf.name, strlen(s->conf.name) },
+                        .addr = { addr->ip.b, addr->ip.family == IP_V4 ? 4 : 16 },
+                        .port = addr->port });
         if (!s->self)
                 return -ENOMEM;
         memcpy(s->self->vsn, vsn, sizeof(vsn));
         swim_node_set_state(s, s->self, SWIM_ALIVE);
         s->incarnation = 1;
         swim_self_changed(s);
-        return s->self->item ? 0 : -ENOMEM;
+        return s->self->broadcast ? 0 : -ENOMEM;
 }
 
 /* Starts the periodic timers at random phases, so that members that start together do not send in
  * lockstep. */
-static void start_beats(struct swim *s)
+static void start_periodic_timers(struct swim *s)
 {
         const struct tuning *t = s->tuning;
 
-        s->probe_timer.kind = TIMER_PROBE;
-        s->gossip_timer.kind = TIMER_GOSSIP;
-        s->push_pull_timer.kind = TIMER_PUSH_PULL;
+        s->probe_timer.kind = SWIM_TIMER_PROBE;
+        s->gossip_timer.kind = SWIM_TIMER_GOSSIP;
+        s->push_pull_timer.kind = SWIM_TIMER_PUSH_PULL;
         s->gossip_phase_ms = s->now_ms - MIN(s->now_ms, rng_below(&s->rng, t->gossip_interval));
-        swim_arm(s, &s->probe_timer, s->now_ms + rng_below(&s->rng, t->probe_interval));
+        swim_timer_arm(s, &s->probe_timer, s->now_ms + rng_below(&s->rng, t->probe_interval));
         if (t->push_pull_interval > 0)
-                swim_arm(s, &s->push_pull_timer,
+                swim_timer_arm(s, &s->push_pull_timer,
                         s->now_ms + t->push_pull_interval + rng_below(&s->rng, t->push_pull_interval));
 }
 
@@ -148,7 +148,7 @@ int swim_new(struct swim **ret, const struct swim_conf *conf, uint64_t now_ms)
         CLEANUP(swim_freep) struct swim *s = NULL;
         int err;
 
-        if (!conf_is_sane(conf))
+        if (!conf_is_valid(conf))
                 return -EINVAL;
         s = calloc(1, sizeof(*s));
         if (!s)
@@ -160,9 +160,9 @@ int swim_new(struct swim **ret, const struct swim_conf *conf, uint64_t now_ms)
         s->now_ms = now_ms;
         s->rng.state = conf->seed;
         s->hash_seed = rng_next(&s->rng);
-        s->seq = (uint32_t)(rng_next(&s->rng) & PICK_SEQ_BITS);
+        s->seq = (uint32_t)(rng_next(&s->rng) & INITIAL_SEQ_MASK);
         s->queue.max = SWIM_QUEUE_MAX;
-        start_beats(s);
+        start_periodic_timers(s);
         err = self_new(s);
         if (err < 0)
                 return err;
@@ -175,7 +175,7 @@ struct swim *swim_free(struct swim *s)
 {
         if (!s)
                 return NULL;
-        swim_watch_fini(s);
+        swim_fast_ping_fini(s);
         for (size_t i = 0; i < SWIM_PINGS_SLOTS; i++)
                 while (s->pings[i])
                         swim_ping_drop(s, s->pings[i]);
@@ -191,14 +191,14 @@ struct swim *swim_free(struct swim *s)
 
 /* ---- Commands ---- */
 
-static void tell(struct swim *s, const struct swim_node *to)
+static void send_alive(struct swim *s, const struct swim_node *to)
 {
-        struct gossip_msg m = swim_self_msg(s);
-        struct swim_addr at;
+        struct memberlist_msg m = swim_self_alive_msg(s);
+        struct swim_addr addr;
 
-        if (!s->leaving && to && to != s->self && !swim_is_gone(to) &&
-                swim_addr_of(&at, (struct gossip_bytes){ to->addr, to->n_addr }, to->port))
-                swim_send(s, &at, &m, false);
+        if (!s->leaving && to && to != s->self && !swim_is_dead_or_left(to) &&
+                swim_addr_of(&addr, (struct memberlist_bytes){ to->addr, to->n_addr }, to->port))
+                swim_send(s, &addr, &m, false);
 }
 
 int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms)
@@ -206,7 +206,7 @@ int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms
         int err;
 
         s->now_ms = MAX(s->now_ms, now_ms);
-        if (n > GOSSIP_META_MAX)
+        if (n > MEMBERLIST_META_MAX)
                 return -E2BIG;
         if (n == s->self->n_meta && (n == 0 || memcmp(meta, s->self->meta, n) == 0))
                 return 0;
@@ -216,27 +216,27 @@ int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms
         s->incarnation++;
         if (!s->leaving)
                 swim_self_changed(s);
-        for (size_t i = 0; i < s->n_nodes && s->n_nodes <= TELL_ALL_MAX; i++)
-                tell(s, s->nodes[i]);
+        for (size_t i = 0; i < s->n_nodes && s->n_nodes <= DIRECT_SEND_MEMBERS_MAX; i++)
+                send_alive(s, s->nodes[i]);
         return 0;
 }
 
-void swim_tell(struct swim *s, const char *const *names, size_t n, uint64_t now_ms)
+void swim_send_alive_to(struct swim *s, const char *const *names, size_t n, uint64_t now_ms)
 {
         s->now_ms = MAX(s->now_ms, now_ms);
         for (size_t i = 0; i < n; i++)
-                tell(s, swim_node_find(s, names[i], strlen(names[i])));
+                send_alive(s, swim_node_find(s, names[i], strlen(names[i])));
 }
 
-void swim_sync(struct swim *s, const char *name, uint64_t now_ms)
+void swim_push_pull_with(struct swim *s, const char *name, uint64_t now_ms)
 {
-        struct swim_node *with = swim_node_find(s, name, strlen(name));
-        struct swim_addr at;
+        struct swim_node *peer = swim_node_find(s, name, strlen(name));
+        struct swim_addr addr;
 
         s->now_ms = MAX(s->now_ms, now_ms);
-        if (with && with != s->self && !swim_is_gone(with) &&
-                swim_addr_of(&at, (struct gossip_bytes){ with->addr, with->n_addr }, with->port))
-                s->conf.push_pull(s->conf.ctx, &at, false);
+        if (peer && peer != s->self && !swim_is_dead_or_left(peer) &&
+                swim_addr_of(&addr, (struct memberlist_bytes){ peer->addr, peer->n_addr }, peer->port))
+                s->conf.push_pull(s->conf.ctx, &addr, false);
 }
 
 void swim_leave(struct swim *s, uint64_t now_ms)
@@ -245,16 +245,16 @@ void swim_leave(struct swim *s, uint64_t now_ms)
         if (s->leaving)
                 return;
         s->leaving = true;
-        swim_dead(s,
-                &(struct gossip_msg){ .type = GOSSIP_DEAD,
+        swim_handle_dead(s,
+                &(struct memberlist_msg){ .type = MEMBERLIST_MSG_DEAD,
                         .incarnation = s->self->incarnation,
                         .node = swim_name_of(s->self),
                         .from = swim_name_of(s->self) });
 }
 
-bool swim_left(const struct swim *s)
+bool swim_leave_done(const struct swim *s)
 {
-        return s->leaving && (!s->self->item || s->n_nodes == s->n_gone);
+        return s->leaving && (!s->self->broadcast || s->n_nodes == s->n_dead_or_left);
 }
 
 void swim_stream_acked(struct swim *s, uint32_t seq, uint64_t now_ms)
@@ -262,8 +262,8 @@ void swim_stream_acked(struct swim *s, uint32_t seq, uint64_t now_ms)
         struct swim_ping *p = swim_ping_find(s, seq);
 
         s->now_ms = MAX(s->now_ms, now_ms);
-        if (p && p->kind == PING_PROBE)
-                p->stream_ok = true;
+        if (p && p->kind == SWIM_PING_PROBE)
+                p->stream_acked = true;
 }
 
 /* ---- Events and queries ---- */
@@ -279,26 +279,26 @@ void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim
                 .self = n == s->self,
         };
         /* Cannot fail: the address was validated when the member was added. */
-        (void)swim_addr_of(&ret->at, (struct gossip_bytes){ n->addr, n->n_addr }, n->port);
+        (void)swim_addr_of(&ret->addr, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port);
         memcpy(ret->vsn, n->vsn, sizeof(ret->vsn));
 }
 
 void swim_emit(struct swim *s, enum swim_event_type type, const struct swim_node *n, unsigned n_missed,
-        const char *words)
+        const char *message)
 {
         struct swim_member m;
 
         swim_member_of(s, n, &m);
         s->conf.event(s->conf.ctx,
-                &(struct swim_event){ .type = type, .member = &m, .n_missed = n_missed, .words = words });
+                &(struct swim_event){ .type = type, .member = &m, .n_missed = n_missed, .message = message });
 }
 
-size_t swim_count(const struct swim *s)
+size_t swim_member_count(const struct swim *s)
 {
         return s->n_nodes;
 }
 
-bool swim_at(const struct swim *s, size_t i, struct swim_member *ret)
+bool swim_member_at(const struct swim *s, size_t i, struct swim_member *ret)
 {
         if (i >= s->n_nodes)
                 return false;
@@ -306,7 +306,7 @@ bool swim_at(const struct swim *s, size_t i, struct swim_member *ret)
         return true;
 }
 
-bool swim_find(const struct swim *s, const char *name, struct swim_member *ret)
+bool swim_find_member(const struct swim *s, const char *name, struct swim_member *ret)
 {
         struct swim_node *n = swim_node_find(s, name, strlen(name));
 
@@ -315,13 +315,13 @@ bool swim_find(const struct swim *s, const char *name, struct swim_member *ret)
         return n != NULL;
 }
 
-void swim_count_all(const struct swim *s, struct swim_counts *ret)
+void swim_get_stats(const struct swim *s, struct swim_stats *ret)
 {
-        *ret = s->counts;
+        *ret = s->stats;
         ret->dropped_broadcasts = s->queue.dropped;
         ret->members = s->n_nodes;
-        ret->alive = s->n_nodes - s->n_gone;
+        ret->alive = s->n_nodes - s->n_dead_or_left;
         ret->health = s->health;
         ret->broadcasts = s->queue.order.n;
-        ret->watched = s->n_watched;
+        ret->fast_ping_targets = s->n_targets;
 }

@@ -32,13 +32,13 @@ enum swim_status { SWIM_ALIVE, SWIM_SUSPECT, SWIM_DEAD, SWIM_LEFT };
 /* A view of one member. Its pointers are valid until the next call that modifies the struct swim. */
 struct swim_member {
         const char *name;
-        struct swim_addr at;
+        struct swim_addr addr;
         enum swim_status status;
         uint32_t incarnation;
         const uint8_t *meta;
         size_t n_meta;
         bool self;
-        uint8_t vsn[GOSSIP_VSN_LEN];
+        uint8_t vsn[MEMBERLIST_VSN_LEN];
 };
 
 enum swim_event_type {
@@ -50,20 +50,20 @@ enum swim_event_type {
         SWIM_CONFLICT,
         SWIM_SUSPECTED, /* An alive member became suspect. It still counts as a member. */
         SWIM_REFUTED, /* The local member refuted a claim about itself. */
-        SWIM_WATCH_MISS, /* A fast ping timed out. n_missed is the number of consecutive misses. */
-        SWIM_WATCH_BACK, /* After a miss, a fast ping was acked again, directly or through another member. */
+        SWIM_FAST_PING_MISSED, /* A fast ping timed out. n_missed is the number of consecutive misses. */
+        SWIM_FAST_PING_RECOVERED, /* After a miss, a fast ping was acked again, directly or through another member. */
 };
 
 struct swim_event {
         enum swim_event_type type;
         const struct swim_member *member;
         unsigned n_missed;
-        const char *words;
+        const char *message;
 };
 
 struct swim_conf { /* swim_new() copies this struct. */
         const char *name;
-        struct swim_addr at; /* The address that other members use. An IPv4 address is sent as 4 bytes. */
+        struct swim_addr advertise; /* The address that other members use. An IPv4 address is sent as 4 bytes. */
         const struct tuning *tuning; /* borrowed until swim_free() */
         uint64_t seed;
         /* Limit of the member table; 0 means 20000. When the table is full, dead and left members are evicted
@@ -71,7 +71,7 @@ struct swim_conf { /* swim_new() copies this struct. */
         size_t max_members;
         /* Delegate (application) protocol versions: minimum, maximum, current. They must be compatible across
          * the cluster. MetalLB uses 0. */
-        uint8_t delegate[3];
+        uint8_t delegate_vsn[3];
         unsigned label_and_crypt_overhead; /* bytes that packet.h adds to each datagram */
         /* Sends the plaintext of one datagram, which is a single or compound message. @crc is true if the
          * receiver supports a CRC header. */
@@ -86,14 +86,14 @@ struct swim_conf { /* swim_new() copies this struct. */
         void *ctx;
 };
 
-struct swim_counts {
-        uint64_t suspicions, refutations, conflicts, acks, nacks, probes, probe_failures, watch_pings,
-                watch_misses, bad_messages, ignored;
+struct swim_stats {
+        uint64_t suspicions, refutations, conflicts, acks, nacks, probes, probe_failures, fast_pings,
+                fast_ping_misses, bad_messages, ignored;
         uint64_t dropped_broadcasts; /* broadcasts lost to a full queue or lack of memory */
-        uint64_t refused_members; /* New members rejected because the table held max_members live members. */
+        uint64_t rejected_members; /* New members rejected because the table held max_members live members. */
         size_t members, alive; /* alive includes suspect members */
         size_t health; /* Lifeguard awareness score. 0 is healthy; higher values lengthen probe timeouts. */
-        size_t broadcasts, watched; /* current numbers, not running totals */
+        size_t broadcasts, fast_ping_targets; /* current numbers, not running totals */
 };
 
 /* Returns 0, -EINVAL or -ENOMEM. */
@@ -105,7 +105,7 @@ DEFINE_CLEANUP(struct swim, swim_free);
 
 /* Processes the plaintext of one datagram, unpacking compound and compress messages. Malformed parts are only
  * counted. */
-void swim_packet(
+void swim_handle_packet(
         struct swim *s, const struct swim_addr *from, const uint8_t *bytes, size_t n, uint64_t now_ms);
 /* Merges a complete push/pull message from another member, starting with the type byte. Returns 0, -EBADMSG,
  * or -EPROTO if the protocol versions are incompatible, in which case nothing is merged. */
@@ -128,15 +128,15 @@ int swim_set_meta(struct swim *s, const uint8_t *meta, size_t n, uint64_t now_ms
 /* Sends the local member's alive message, including its metadata, directly to the named members, so that a
  * VIP handover need not wait for a gossip round. Gossip still carries the message to all members. Unknown,
  * dead and left members are skipped. */
-void swim_tell(struct swim *s, const char *const *names, size_t n, uint64_t now_ms);
+void swim_send_alive_to(struct swim *s, const char *const *names, size_t n, uint64_t now_ms);
 /* Starts a push/pull with the named member now, in addition to the periodic ones. Does nothing if that member
  * is unknown, dead or has left. */
-void swim_sync(struct swim *s, const char *name, uint64_t now_ms);
+void swim_push_pull_with(struct swim *s, const char *name, uint64_t now_ms);
 /* Starts broadcasting that the local member leaves the cluster. Pings are still answered afterwards. */
 void swim_leave(struct swim *s, uint64_t now_ms);
 /* True after swim_leave() once the leave message has reached its retransmit limit, or if no other live member
  * exists. */
-bool swim_left(const struct swim *s);
+bool swim_leave_done(const struct swim *s);
 
 /* Arguments of swim_fast_ping_set(), which replaces the list of fast ping targets and returns 0, -EINVAL or
  * -ENOMEM.
@@ -146,18 +146,18 @@ bool swim_left(const struct swim *s);
  * and direct pings continue. An unknown member is pinged as soon as it becomes known. Dead members are pinged
  * too, at most every 200 ms, so that a healed partition is noticed at once. The interval is stretched to keep
  * the total within @max_per_s pings per second. */
-struct swim_watch {
+struct swim_fast_ping_conf {
         const char *const *names;
         size_t n;
-        uint32_t every_ms, timeout_ms, max_per_s;
+        uint32_t interval_ms, timeout_ms, max_per_s;
 };
-int swim_watch(struct swim *s, const struct swim_watch *w, uint64_t now_ms) MUST_CHECK;
+int swim_fast_ping_set(struct swim *s, const struct swim_fast_ping_conf *w, uint64_t now_ms) MUST_CHECK;
 
 /* ---- Queries ---- */
 
-size_t swim_count(const struct swim *s);
+size_t swim_member_count(const struct swim *s);
 /* Gets the member at index @i. The order is arbitrary, and dead members are included until they are
  * reaped. */
-bool swim_at(const struct swim *s, size_t i, struct swim_member *ret);
-bool swim_find(const struct swim *s, const char *name, struct swim_member *ret);
-void swim_count_all(const struct swim *s, struct swim_counts *ret);
+bool swim_member_at(const struct swim *s, size_t i, struct swim_member *ret);
+bool swim_find_member(const struct swim *s, const char *name, struct swim_member *ret);
+void swim_get_stats(const struct swim *s, struct swim_stats *ret);

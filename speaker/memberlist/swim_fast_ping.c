@@ -17,391 +17,391 @@
 
 #include "speaker/memberlist/swim_internal.h"
 
-#define DEAD_EVERY_MS 200 /* minimum time between two pings to a dead target */
+#define DEAD_INTERVAL_MIN_MS 200 /* minimum time between two pings to a dead target */
 #define VSN_PMAX      1
 #define PMAX_CRC      5
 /* If more targets than this are unresponsive, the local link is the likely cause, and extra pings are limited
  * to avoid a packet storm. */
-#define FEW_MISSING  8
-#define QUICK_MISSES 3 /* After a miss, pings use QUICK_RETRY_MS until this many were missed. */
+#define UNRESPONSIVE_FEW  8
+#define QUICK_RETRIES 3 /* After a miss, pings use QUICK_RETRY_MS until this many were missed. */
 /* The interval of those quick retries, as a fraction of the ack timeout. */
-#define QUICK(ms) ((ms)*3 / 4)
+#define QUICK_RETRY_MS(ms) ((ms)*3 / 4)
 /* Delay from an ack by a dead target to the next ping, which prompts the target's refutation. */
-#define HEAL_AGAIN_MS 20
-#define HEAL_FAST     3 /* maximum consecutive pings that are sent early in this way */
-#define HEAL_EVERY_MS 1000 /* minimum time between push/pulls with the same dead target */
-#define HEAL_APART_MS 100 /* minimum time between push/pulls with any dead targets */
+#define HEAL_PING_DELAY_MS 20
+#define HEAL_QUICK_PINGS     3 /* maximum consecutive pings that are sent early in this way */
+#define HEAL_PER_TARGET_INTERVAL_MS 1000 /* minimum time between push/pulls with the same dead target */
+#define HEAL_GLOBAL_INTERVAL_MS 100 /* minimum time between push/pulls with any dead targets */
 #define IN_FLIGHT_MAX 4096
 #define RTT_SHIFT     3
-#define RTT_SHORTER   8 /* A shorter round-trip sample moves the estimate by 1/8 of the difference. */
+#define RTT_DECREASE_DIVISOR   8 /* A shorter round-trip sample moves the estimate by 1/8 of the difference. */
 /* A longer sample moves the estimate by only 1/64, because a stall is more common than a lasting rise in
  * latency. */
-#define RTT_LONGER 64
+#define RTT_INCREASE_DIVISOR 64
 
-static bool believed_dead(const struct swim_watched *w)
+static bool believed_dead(const struct swim_fast_ping_target *target)
 {
-        return !w->of || w->of->state == SWIM_DEAD;
+        return !target->node || target->node->state == SWIM_DEAD;
 }
 
-static uint32_t timeout_of(const struct swim *s, const struct swim_watched *w)
+static uint32_t timeout_of(const struct swim *s, const struct swim_fast_ping_target *target)
 {
         /* Allow for the round-trip time, so that a distant target does not look unresponsive. */
-        uint32_t slow = 2 * (w->rtt_ms >> RTT_SHIFT) + 20;
+        uint32_t rtt_based = 2 * (target->rtt_ms >> RTT_SHIFT) + 20;
 
-        return MAX(s->watch_timeout_ms, MIN(slow, s->tuning->probe_timeout));
+        return MAX(s->fast_ping_timeout_ms, MIN(rtt_based, s->tuning->probe_timeout));
 }
 
-static uint32_t period_of(const struct swim *s, const struct swim_watched *w)
+static uint32_t period_of(const struct swim *s, const struct swim_fast_ping_target *target)
 {
-        if (believed_dead(w))
-                return MAX(s->watch_stretched_ms, DEAD_EVERY_MS);
-        if (w->missing && s->n_missing <= FEW_MISSING)
-                return w->n_missed < QUICK_MISSES
-                        ? MIN(s->watch_every_ms, MAX(QUICK(s->watch_timeout_ms), 1u))
-                        : s->watch_every_ms;
-        return s->watch_stretched_ms;
+        if (believed_dead(target))
+                return MAX(s->fast_ping_stretched_ms, DEAD_INTERVAL_MIN_MS);
+        if (target->unresponsive && s->n_unresponsive <= UNRESPONSIVE_FEW)
+                return target->n_missed < QUICK_RETRIES
+                        ? MIN(s->fast_ping_interval_ms, MAX(QUICK_RETRY_MS(s->fast_ping_timeout_ms), 1u))
+                        : s->fast_ping_interval_ms;
+        return s->fast_ping_stretched_ms;
 }
 
-static void set_missing(struct swim *s, struct swim_watched *w, bool missing)
+static void set_unresponsive(struct swim *s, struct swim_fast_ping_target *target, bool unresponsive)
 {
-        if (w->missing == missing)
+        if (target->unresponsive == unresponsive)
                 return;
-        w->missing = missing;
-        if (missing)
-                s->n_missing++;
+        target->unresponsive = unresponsive;
+        if (unresponsive)
+                s->n_unresponsive++;
         else
-                s->n_missing--;
+                s->n_unresponsive--;
 }
 
 /* ---- Sending pings ---- */
 
 static struct swim_ping *ping_new(
-        struct swim *s, struct swim_watched *w, enum swim_ping_kind kind, uint32_t wait_ms)
+        struct swim *s, struct swim_fast_ping_target *target, enum swim_ping_kind kind, uint32_t wait_ms)
 {
         struct swim_ping *p;
 
-        if (s->n_watch_pings >= IN_FLIGHT_MAX)
+        if (s->n_fast_pings >= IN_FLIGHT_MAX)
                 return NULL;
         p = swim_ping_new(s, kind, s->now_ms + wait_ms);
         if (!p)
                 return NULL;
-        s->n_watch_pings++;
-        p->watched = w;
-        p->round = w->round;
+        s->n_fast_pings++;
+        p->target = target;
+        p->round = target->round;
         return p;
 }
 
 static void ping_drop(struct swim *s, struct swim_ping *p)
 {
-        s->n_watch_pings--;
+        s->n_fast_pings--;
         swim_ping_drop(s, p);
 }
 
-static void ask_others(struct swim *s, struct swim_watched *w, uint64_t round)
+static void send_indirect_pings(struct swim *s, struct swim_fast_ping_target *target, uint64_t round)
 {
         struct swim_ping *p;
 
-        if (!w->of)
+        if (!target->node)
                 return;
-        p = ping_new(s, w, PING_WATCH_VIA, s->tuning->probe_timeout);
+        p = ping_new(s, target, SWIM_PING_FAST_INDIRECT, s->tuning->probe_timeout);
         if (!p)
                 return;
         p->round = round;
-        (void)swim_ask_others(s, w->of, p->seq);
+        (void)swim_send_indirect_pings(s, target->node, p->seq);
 }
 
-void swim_watch_due(struct swim *s, struct swim_watched *w)
+void swim_fast_ping_due(struct swim *s, struct swim_fast_ping_target *target)
 {
-        struct gossip_bytes name = { (const uint8_t *)w->name, w->hh.keylen };
-        struct gossip_msg ping, suspect;
+        struct memberlist_bytes name = { (const uint8_t *)target->name, target->hh.keylen };
+        struct memberlist_msg ping, suspect;
         struct swim_ping *p;
 
-        if (!w->has_at || (w->of && w->of->state == SWIM_LEFT))
+        if (!target->has_addr || (target->node && target->node->state == SWIM_LEFT))
                 return;
-        swim_arm(s, &w->timer, s->now_ms + period_of(s, w));
-        w->round++;
-        p = ping_new(s, w, PING_WATCH, timeout_of(s, w));
+        swim_timer_arm(s, &target->timer, s->now_ms + period_of(s, target));
+        target->round++;
+        p = ping_new(s, target, SWIM_PING_FAST, timeout_of(s, target));
         if (!p)
                 return;
-        s->counts.watch_pings++;
+        s->stats.fast_pings++;
         ping = swim_ping_msg(s, p->seq, name);
-        suspect = swim_suspect_msg(s, name, w->of ? w->of->incarnation : w->incarnation);
+        suspect = swim_suspect_msg(s, name, target->node ? target->node->incarnation : target->incarnation);
         /* The dead target has acked before. Put the suspect message first, so that the ack carries the
          * refutation. */
-        if (believed_dead(w) && w->n_heals > 0)
-                swim_send_pair(s, &w->at, &suspect, &ping, w->of && w->of->vsn[VSN_PMAX] >= PMAX_CRC);
-        else if (w->of && w->of->state == SWIM_SUSPECT)
-                swim_send_pair(s, &w->at, &suspect, &ping, w->of->vsn[VSN_PMAX] >= PMAX_CRC);
+        if (believed_dead(target) && target->n_acks_while_dead > 0)
+                swim_send_pair(s, &target->addr, &suspect, &ping, target->node && target->node->vsn[VSN_PMAX] >= PMAX_CRC);
+        else if (target->node && target->node->state == SWIM_SUSPECT)
+                swim_send_pair(s, &target->addr, &suspect, &ping, target->node->vsn[VSN_PMAX] >= PMAX_CRC);
         else
-                swim_send(s, &w->at, &ping, true);
-        if (w->by_others && !believed_dead(w))
-                ask_others(s, w, w->round);
+                swim_send(s, &target->addr, &ping, true);
+        if (target->indirect_only && !believed_dead(target))
+                send_indirect_pings(s, target, target->round);
 }
 
 /* ---- Acks and timeouts ---- */
 
-void swim_watch_missed(struct swim *s, struct swim_ping *p)
+void swim_fast_ping_missed(struct swim *s, struct swim_ping *p)
 {
-        struct swim_watched *w = p->watched;
+        struct swim_fast_ping_target *target = p->target;
         uint64_t round = p->round;
-        bool dead = believed_dead(w), first = !w->missing, few;
+        bool dead = believed_dead(target), first = !target->unresponsive, few;
 
-        if (p->kind == PING_WATCH_VIA || p->asked_others || round <= w->answered) {
+        if (p->kind == SWIM_PING_FAST_INDIRECT || p->indirect_sent || round <= target->acked_round) {
                 ping_drop(s, p);
                 return;
         }
         /* Marks the ping as missed. It stays in flight so that a late ack still counts. */
-        p->asked_others = true;
-        swim_arm(s, &p->timer, p->sent_ms + MAX(s->tuning->probe_timeout, timeout_of(s, w)));
-        w->n_missed++;
-        w->n_heals = 0;
-        set_missing(s, w, true);
+        p->indirect_sent = true;
+        swim_timer_arm(s, &p->timer, p->sent_ms + MAX(s->tuning->probe_timeout, timeout_of(s, target)));
+        target->n_missed++;
+        target->n_acks_while_dead = 0;
+        set_unresponsive(s, target, true);
         if (dead && !first)
                 return;
-        s->counts.watch_misses++;
-        few = s->n_missing <= FEW_MISSING;
-        if (!dead && !w->by_others && (first || few))
-                ask_others(s, w, round);
-        if (!dead && few && w->of->refs == 0 &&
-                (first || s->now_ms - w->probed_ms >= s->tuning->probe_interval)) {
-                w->probed_ms = s->now_ms;
-                swim_probe(s, w->of, false);
+        s->stats.fast_ping_misses++;
+        few = s->n_unresponsive <= UNRESPONSIVE_FEW;
+        if (!dead && !target->indirect_only && (first || few))
+                send_indirect_pings(s, target, round);
+        if (!dead && few && target->node->refs == 0 &&
+                (first || s->now_ms - target->probed_ms >= s->tuning->probe_interval)) {
+                target->probed_ms = s->now_ms;
+                swim_probe(s, target->node, false);
         }
-        if (first && w->timer.armed && ((!dead && few) || w->timer.at > s->now_ms + s->watch_every_ms))
-                swim_arm(s, &w->timer, s->now_ms);
-        if (w->of)
-                swim_emit(s, SWIM_WATCH_MISS, w->of, w->n_missed, NULL);
+        if (first && target->timer.armed && ((!dead && few) || target->timer.due_ms > s->now_ms + s->fast_ping_interval_ms))
+                swim_timer_arm(s, &target->timer, s->now_ms);
+        if (target->node)
+                swim_emit(s, SWIM_FAST_PING_MISSED, target->node, target->n_missed, NULL);
 }
 
 /* Handles an ack from a target that is considered dead: pings it again soon and starts a push/pull, both
  * rate-limited. */
-static void heal(struct swim *s, struct swim_watched *w)
+static void heal(struct swim *s, struct swim_fast_ping_target *target)
 {
-        if (w->n_heals < HEAL_FAST)
-                swim_arm(s, &w->timer, s->now_ms + (w->n_heals ? HEAL_AGAIN_MS : 0));
-        w->n_heals++;
-        if (w->healed_ms && s->now_ms - w->healed_ms < HEAL_EVERY_MS)
+        if (target->n_acks_while_dead < HEAL_QUICK_PINGS)
+                swim_timer_arm(s, &target->timer, s->now_ms + (target->n_acks_while_dead ? HEAL_PING_DELAY_MS : 0));
+        target->n_acks_while_dead++;
+        if (target->heal_push_pull_ms && s->now_ms - target->heal_push_pull_ms < HEAL_PER_TARGET_INTERVAL_MS)
                 return;
-        if (s->healed_ms && s->now_ms - s->healed_ms < HEAL_APART_MS)
+        if (s->heal_push_pull_ms && s->now_ms - s->heal_push_pull_ms < HEAL_GLOBAL_INTERVAL_MS)
                 return;
-        w->healed_ms = s->healed_ms = s->now_ms;
-        s->conf.push_pull(s->conf.ctx, &w->at, false);
+        target->heal_push_pull_ms = s->heal_push_pull_ms = s->now_ms;
+        s->conf.push_pull(s->conf.ctx, &target->addr, false);
 }
 
-void swim_watch_acked(struct swim *s, struct swim_ping *p)
+void swim_fast_ping_acked(struct swim *s, struct swim_ping *p)
 {
-        struct swim_watched *w = p->watched;
-        bool back = w->missing;
+        struct swim_fast_ping_target *target = p->target;
+        bool recovered = target->unresponsive;
 
-        if (p->kind == PING_WATCH) {
-                int64_t rtt = (int64_t)((s->now_ms - p->sent_ms) << RTT_SHIFT), was = w->rtt_ms;
+        if (p->kind == SWIM_PING_FAST) {
+                int64_t rtt = (int64_t)((s->now_ms - p->sent_ms) << RTT_SHIFT), was = target->rtt_ms;
 
-                w->rtt_ms =
-                        (uint32_t)(w->answered ? was + (rtt - was) / (rtt < was ? RTT_SHORTER : RTT_LONGER)
+                target->rtt_ms =
+                        (uint32_t)(target->acked_round ? was + (rtt - was) / (rtt < was ? RTT_DECREASE_DIVISOR : RTT_INCREASE_DIVISOR)
                                                : rtt);
-                w->by_others = false;
-                w->direct = MAX(w->direct, p->round);
-        } else if (p->round > w->direct) {
-                w->by_others = true;
+                target->indirect_only = false;
+                target->direct_acked_round = MAX(target->direct_acked_round, p->round);
+        } else if (p->round > target->direct_acked_round) {
+                target->indirect_only = true;
         }
-        w->answered = MAX(w->answered, p->round);
-        w->n_missed = 0;
-        set_missing(s, w, false);
+        target->acked_round = MAX(target->acked_round, p->round);
+        target->n_missed = 0;
+        set_unresponsive(s, target, false);
         ping_drop(s, p);
-        if (back && w->of)
-                swim_emit(s, SWIM_WATCH_BACK, w->of, 0, NULL);
-        if (believed_dead(w))
-                heal(s, w);
+        if (recovered && target->node)
+                swim_emit(s, SWIM_FAST_PING_RECOVERED, target->node, 0, NULL);
+        if (believed_dead(target))
+                heal(s, target);
 }
 
 /* ---- The target list ---- */
 
 /* Schedules the next ping within one period. This also moves up a ping that was scheduled at the longer
  * interval for dead targets. */
-static void start(struct swim *s, struct swim_watched *w)
+static void schedule_ping(struct swim *s, struct swim_fast_ping_target *target)
 {
-        uint32_t period = period_of(s, w);
+        uint32_t period = period_of(s, target);
 
-        if (!w->timer.armed || w->timer.at > s->now_ms + period)
-                swim_arm(s, &w->timer, s->now_ms + rng_below(&s->rng, period));
+        if (!target->timer.armed || target->timer.due_ms > s->now_ms + period)
+                swim_timer_arm(s, &target->timer, s->now_ms + rng_below(&s->rng, period));
 }
 
-void swim_watch_known(struct swim *s, struct swim_node *n, bool joined)
+void swim_fast_ping_node_changed(struct swim *s, struct swim_node *n, bool joined)
 {
-        struct swim_watched *w = n->watched;
+        struct swim_fast_ping_target *target = n->fast_ping;
 
-        if (!w) {
-                HASH_FIND_BYHASHVALUE(hh, s->watched, n->name, n->hh.keylen, n->hh.hashv, w);
-                if (!w || n == s->self)
+        if (!target) {
+                HASH_FIND_BYHASHVALUE(hh, s->targets, n->name, n->hh.keylen, n->hh.hashv, target);
+                if (!target || n == s->self)
                         return;
-                w->of = n;
-                n->watched = w;
+                target->node = n;
+                n->fast_ping = target;
         }
-        w->has_at = swim_addr_of(&w->at, (struct gossip_bytes){ n->addr, n->n_addr }, n->port);
-        w->incarnation = n->incarnation;
+        target->has_addr = swim_addr_of(&target->addr, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port);
+        target->incarnation = n->incarnation;
         if (joined) { /* Earlier misses belong to the time before the member rejoined. */
-                w->n_heals = w->n_missed = 0;
-                w->by_others = false;
-                set_missing(s, w, false);
-                w->answered = w->round;
+                target->n_acks_while_dead = target->n_missed = 0;
+                target->indirect_only = false;
+                set_unresponsive(s, target, false);
+                target->acked_round = target->round;
         }
-        start(s, w);
+        schedule_ping(s, target);
 }
 
-static struct swim_grave *grave_of(struct swim *s, uint64_t hash)
+static struct swim_tombstone *find_tombstone(struct swim *s, uint64_t hash)
 {
-        for (size_t i = 0; i < SWIM_GRAVES; i++)
-                if (s->graves[i].hash == hash)
-                        return &s->graves[i];
+        for (size_t i = 0; i < SWIM_TOMBSTONES; i++)
+                if (s->tombstones[i].hash == hash)
+                        return &s->tombstones[i];
         return NULL;
 }
 
 /* Saves the address of a reaped member, so that it can still become a target. A member that left gets no
  * tombstone and is not pinged again. */
-static void bury(struct swim *s, const struct swim_node *n)
+static void save_tombstone(struct swim *s, const struct swim_node *n)
 {
-        struct swim_grave fresh = { .hash = swim_hash(s, n->name, n->hh.keylen),
+        struct swim_tombstone tombstone = { .hash = swim_hash(s, n->name, n->hh.keylen),
                 .incarnation = n->incarnation };
-        struct swim_grave *g = grave_of(s, fresh.hash);
+        struct swim_tombstone *g = find_tombstone(s, tombstone.hash);
 
         if (n->state == SWIM_LEFT ||
-                !swim_addr_of(&fresh.at, (struct gossip_bytes){ n->addr, n->n_addr }, n->port)) {
+                !swim_addr_of(&tombstone.addr, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port)) {
                 if (g)
                         g->hash = 0;
                 return;
         }
         if (!g)
-                g = &s->graves[s->n_graves++ % SWIM_GRAVES];
-        *g = fresh;
+                g = &s->tombstones[s->n_tombstones++ % SWIM_TOMBSTONES];
+        *g = tombstone;
 }
 
-static void dig_up(struct swim *s, struct swim_watched *w)
+static void restore_from_tombstone(struct swim *s, struct swim_fast_ping_target *target)
 {
-        const struct swim_grave *g = grave_of(s, swim_hash(s, w->name, w->hh.keylen));
+        const struct swim_tombstone *g = find_tombstone(s, swim_hash(s, target->name, target->hh.keylen));
 
         if (!g)
                 return;
-        w->at = g->at;
-        w->has_at = true;
-        w->incarnation = g->incarnation;
-        start(s, w);
+        target->addr = g->addr;
+        target->has_addr = true;
+        target->incarnation = g->incarnation;
+        schedule_ping(s, target);
 }
 
-void swim_watch_forget(struct swim *s, struct swim_node *n)
+void swim_fast_ping_node_removed(struct swim *s, struct swim_node *n)
 {
-        bury(s, n);
-        if (!n->watched)
+        save_tombstone(s, n);
+        if (!n->fast_ping)
                 return;
         if (n->state == SWIM_LEFT) {
-                n->watched->has_at = false;
-                swim_disarm(s, &n->watched->timer);
+                n->fast_ping->has_addr = false;
+                swim_timer_disarm(s, &n->fast_ping->timer);
         }
-        n->watched->incarnation = n->incarnation;
-        n->watched->of = NULL;
-        n->watched = NULL;
+        n->fast_ping->incarnation = n->incarnation;
+        n->fast_ping->node = NULL;
+        n->fast_ping = NULL;
 }
 
-static void watched_drop(struct swim *s, struct swim_watched *w)
+static void target_drop(struct swim *s, struct swim_fast_ping_target *target)
 {
-        set_missing(s, w, false);
-        swim_disarm(s, &w->timer);
-        if (w->of)
-                w->of->watched = NULL;
-        HASH_DEL(s->watched, w);
-        s->n_watched--;
-        free(w);
+        set_unresponsive(s, target, false);
+        swim_timer_disarm(s, &target->timer);
+        if (target->node)
+                target->node->fast_ping = NULL;
+        HASH_DEL(s->targets, target);
+        s->n_targets--;
+        free(target);
 }
 
 /* Removes all targets that are not marked as listed, together with their in-flight pings. */
-static void sweep(struct swim *s)
+static void drop_unlisted_targets(struct swim *s)
 {
-        struct swim_watched *w, *next;
+        struct swim_fast_ping_target *target, *next;
 
         for (size_t i = 0; i < SWIM_PINGS_SLOTS; i++)
                 for (struct swim_ping *p = s->pings[i], *after; p; p = after) {
                         after = p->next;
-                        if (p->watched && !p->watched->listed)
+                        if (p->target && !p->target->listed)
                                 ping_drop(s, p);
                 }
-        HASH_ITER (hh, s->watched, w, next) {
-                if (!w->listed)
-                        watched_drop(s, w);
+        HASH_ITER (hh, s->targets, target, next) {
+                if (!target->listed)
+                        target_drop(s, target);
         }
 }
 
-void swim_watch_fini(struct swim *s)
+void swim_fast_ping_fini(struct swim *s)
 {
-        struct swim_watched *w, *next;
+        struct swim_fast_ping_target *target, *next;
 
-        HASH_ITER (hh, s->watched, w, next) {
-                w->listed = false;
+        HASH_ITER (hh, s->targets, target, next) {
+                target->listed = false;
         }
-        sweep(s);
+        drop_unlisted_targets(s);
 }
 
-static struct swim_watched *watched_of(struct swim *s, const char *name, unsigned hash)
+static struct swim_fast_ping_target *find_or_add_target(struct swim *s, const char *name, unsigned hash)
 {
         size_t len = strlen(name);
-        struct swim_watched *w = NULL;
+        struct swim_fast_ping_target *target = NULL;
 
-        HASH_FIND_BYHASHVALUE(hh, s->watched, name, (unsigned)len, hash, w);
-        if (w)
-                return w;
-        w = calloc(1, sizeof(*w) + len + 1);
-        if (!w)
+        HASH_FIND_BYHASHVALUE(hh, s->targets, name, (unsigned)len, hash, target);
+        if (target)
+                return target;
+        target = calloc(1, sizeof(*target) + len + 1);
+        if (!target)
                 return NULL;
-        memcpy(w->name, name, len);
-        w->fresh = true;
-        w->timer.kind = TIMER_WATCH;
-        HASH_ADD_KEYPTR_BYHASHVALUE(hh, s->watched, w->name, (unsigned)len, hash, w);
-        if (!w->hh.tbl) {
-                free(w);
+        memcpy(target->name, name, len);
+        target->is_new = true;
+        target->timer.kind = SWIM_TIMER_FAST_PING;
+        HASH_ADD_KEYPTR_BYHASHVALUE(hh, s->targets, target->name, (unsigned)len, hash, target);
+        if (!target->hh.tbl) {
+                free(target);
                 return NULL;
         }
-        s->n_watched++;
-        return w;
+        s->n_targets++;
+        return target;
 }
 
-int swim_watch(struct swim *s, const struct swim_watch *watch, uint64_t now_ms)
+int swim_fast_ping_set(struct swim *s, const struct swim_fast_ping_conf *conf, uint64_t now_ms)
 {
-        struct swim_watched *w, *next;
-        uint64_t stretched = watch->every_ms;
+        struct swim_fast_ping_target *target, *next;
+        uint64_t stretched = conf->interval_ms;
         int err = 0;
 
-        if (watch->every_ms == 0 || watch->timeout_ms == 0)
+        if (conf->interval_ms == 0 || conf->timeout_ms == 0)
                 return -EINVAL;
         s->now_ms = MAX(s->now_ms, now_ms);
-        HASH_ITER (hh, s->watched, w, next) {
-                w->listed = false;
+        HASH_ITER (hh, s->targets, target, next) {
+                target->listed = false;
         }
-        for (size_t i = 0; i < watch->n && err == 0; i++) {
-                w = watched_of(
-                        s, watch->names[i], (unsigned)swim_hash(s, watch->names[i], strlen(watch->names[i])));
-                if (w)
-                        w->listed = true;
+        for (size_t i = 0; i < conf->n && err == 0; i++) {
+                target = find_or_add_target(
+                        s, conf->names[i], (unsigned)swim_hash(s, conf->names[i], strlen(conf->names[i])));
+                if (target)
+                        target->listed = true;
                 else
                         err = -ENOMEM;
         }
-        HASH_ITER (hh, s->watched, w, next) {
+        HASH_ITER (hh, s->targets, target, next) {
                 if (err < 0) /* On failure, keep exactly the previous targets. */
-                        w->listed = !w->fresh;
-                w->fresh = false;
+                        target->listed = !target->is_new;
+                target->is_new = false;
         }
-        sweep(s);
+        drop_unlisted_targets(s);
         if (err < 0)
                 return err;
-        if (watch->max_per_s > 0)
-                stretched = MAX(stretched, (s->n_watched * 1000 + watch->max_per_s - 1) / watch->max_per_s);
-        s->watch_every_ms = watch->every_ms;
-        s->watch_timeout_ms = watch->timeout_ms;
-        s->watch_stretched_ms = (uint32_t)MIN(stretched, UINT32_MAX);
-        HASH_ITER (hh, s->watched, w, next) {
-                struct swim_node *n = w->of ? NULL : swim_node_find(s, w->name, w->hh.keylen);
+        if (conf->max_per_s > 0)
+                stretched = MAX(stretched, (s->n_targets * 1000 + conf->max_per_s - 1) / conf->max_per_s);
+        s->fast_ping_interval_ms = conf->interval_ms;
+        s->fast_ping_timeout_ms = conf->timeout_ms;
+        s->fast_ping_stretched_ms = (uint32_t)MIN(stretched, UINT32_MAX);
+        HASH_ITER (hh, s->targets, target, next) {
+                struct swim_node *n = target->node ? NULL : swim_node_find(s, target->name, target->hh.keylen);
 
                 if (n)
-                        swim_watch_known(s, n, false);
-                else if (!w->of && !w->has_at)
-                        dig_up(s, w);
+                        swim_fast_ping_node_changed(s, n, false);
+                else if (!target->node && !target->has_addr)
+                        restore_from_tombstone(s, target);
         }
         return 0;
 }

@@ -20,60 +20,60 @@
 #define SWIM_QUEUE_MAX   4096 /* maximum queued broadcasts */
 #define SWIM_RELAYS_MAX  1024 /* maximum pings in flight on behalf of other members */
 #define SWIM_PINGS_SLOTS 256
-#define SWIM_GRAVES      64
-#define SWIM_PARTS_MAX   255 /* a compound message stores its part count in one byte */
+#define SWIM_TOMBSTONES      64
+#define SWIM_COMPOUND_PARTS_MAX   255 /* a compound message stores its part count in one byte */
 
 enum swim_timer_kind {
-        TIMER_PROBE, /* the next periodic probe */
-        TIMER_GOSSIP,
-        TIMER_PUSH_PULL,
-        TIMER_WATCH, /* the next fast ping to one target */
+        SWIM_TIMER_PROBE, /* the next periodic probe */
+        SWIM_TIMER_GOSSIP,
+        SWIM_TIMER_PUSH_PULL,
+        SWIM_TIMER_FAST_PING, /* the next fast ping to one target */
         /* Kinds from this value on are timeouts that count against another member. They are extended once
          * after a stall. */
-        TIMER_VERDICTS,
-        TIMER_PING = TIMER_VERDICTS,
-        TIMER_SUSPICION,
+        SWIM_TIMER_FIRST_TIMEOUT,
+        SWIM_TIMER_PING = SWIM_TIMER_FIRST_TIMEOUT,
+        SWIM_TIMER_SUSPICION,
 };
 
 struct swim_timer {
         struct tree_node node;
-        uint64_t at, seq; /* seq orders timers that are due at the same time */
+        uint64_t due_ms, seq; /* seq orders timers that are due at the same time */
         uint8_t kind;
-        bool armed, spared; /* extended: the timer fired late once and was given more time */
+        bool armed, extended; /* extended: the timer fired late once and was given more time */
 };
 
 struct swim_node {
         UT_hash_handle hh; /* hashed by name */
         /* Links in the list of dead and left members, ordered by the time of the state change. */
         struct swim_node *older, *newer;
-        struct swim_item *item; /* the queued broadcast about this member, or NULL */
-        struct swim_accused *accused; /* NULL unless the member is suspect */
-        struct swim_watched *watched;
+        struct swim_queue_item *broadcast; /* the queued broadcast about this member, or NULL */
+        struct swim_suspect_state *suspect; /* NULL unless the member is suspect */
+        struct swim_fast_ping_target *fast_ping;
         uint8_t *meta;
         uint64_t changed_ms; /* time of the last state change */
         /* When this member was last told that it is marked dead or left although it is running. */
-        uint64_t told_ms;
+        uint64_t notified_ms;
         size_t index; /* position in swim.nodes[] */
         uint32_t incarnation, n_meta;
         uint32_t refs; /* Probes in flight to this member. The member is not reaped while this is nonzero. */
         uint16_t port;
-        uint8_t n_addr, addr[16], vsn[GOSSIP_VSN_LEN], state; /* state is an enum swim_status. */
+        uint8_t n_addr, addr[16], vsn[MEMBERLIST_VSN_LEN], state; /* state is an enum swim_status. */
         char name[];
 };
 
-struct swim_accused {
+struct swim_suspect_state {
         struct swim_timer timer;
-        struct swim_suspicion s;
-        struct swim_node *of;
+        struct swim_suspicion suspicion;
+        struct swim_node *node;
         /* When to ping the suspect next, and the interval, which doubles each time up to suspicion.min_ms. */
-        uint64_t ask_ms, gap_ms;
+        uint64_t next_ping_ms, ping_interval_ms;
 };
 
 enum swim_ping_kind {
-        PING_PROBE, /* a periodic probe, or a probe triggered by a missed fast ping */
-        PING_WATCH,
-        PING_WATCH_VIA, /* a fast ping sent through other members */
-        PING_RELAY, /* sent on behalf of another member's indirect ping */
+        SWIM_PING_PROBE, /* a periodic probe, or a probe triggered by a missed fast ping */
+        SWIM_PING_FAST,
+        SWIM_PING_FAST_INDIRECT, /* a fast ping sent through other members */
+        SWIM_PING_RELAY, /* sent on behalf of another member's indirect ping */
 };
 
 struct swim_ping { /* A ping in flight. It exists until it is acked or times out. */
@@ -81,38 +81,38 @@ struct swim_ping { /* A ping in flight. It exists until it is acked or times out
         struct swim_ping *next; /* next ping in the same hash slot */
         uint32_t seq;
         uint8_t kind;
-        bool by_turn; /* This is the periodic probe, whose outcome updates the health score. */
-        bool asked_others, stream_ok;
-        unsigned nacks_due, nacks;
-        struct swim_node *of; /* probe only: the probed member */
-        struct swim_watched *watched;
+        bool periodic; /* This is the periodic probe, whose outcome updates the health score. */
+        bool indirect_sent, stream_acked;
+        unsigned nacks_expected, nacks;
+        struct swim_node *node; /* probe only: the probed member */
+        struct swim_fast_ping_target *target;
         uint64_t sent_ms, ends_ms;
         uint64_t round; /* fast ping only: the target's round number */
-        struct swim_addr asker; /* relay only: the member that sent the indirect ping */
-        uint32_t asker_seq;
-        bool nack;
+        struct swim_addr requester; /* relay only: the member that sent the indirect ping */
+        uint32_t requester_seq;
+        bool nack_requested;
 };
 
-struct swim_watched {
+struct swim_fast_ping_target {
         UT_hash_handle hh; /* hashed by name */
         struct swim_timer timer;
-        struct swim_node *of; /* NULL: the member is unknown or was reaped */
-        struct swim_addr at; /* last known address */
-        bool has_at, missing, by_others, listed, fresh;
+        struct swim_node *node; /* NULL: the member is unknown or was reaped */
+        struct swim_addr addr; /* last known address */
+        bool has_addr, unresponsive, indirect_only, listed, is_new;
         uint32_t incarnation; /* last known incarnation */
-        unsigned n_missed, n_heals;
+        unsigned n_missed, n_acks_while_dead;
         uint32_t rtt_ms; /* smoothed round-trip time, in eighths of a millisecond */
         /* Round numbers of the last ping sent, the last ping acked, and the last ping acked directly. */
-        uint64_t round, answered, direct;
-        uint64_t probed_ms, healed_ms;
+        uint64_t round, acked_round, direct_acked_round;
+        uint64_t probed_ms, heal_push_pull_ms;
         char name[];
 };
 
 /* The record of a dead member that was reaped. It supplies the address if the member later becomes a fast
  * ping target. */
-struct swim_grave {
+struct swim_tombstone {
         uint64_t hash; /* hash of the member's name; 0: unused entry */
-        struct swim_addr at;
+        struct swim_addr addr;
         uint32_t incarnation;
 };
 
@@ -121,8 +121,8 @@ struct swim {
         const struct tuning *tuning;
         struct rng rng;
         uint64_t hash_seed;
-        struct swim_node *by_name, **nodes, *self, *gone_first, *gone_last;
-        size_t n_nodes, cap_nodes, n_gone;
+        struct swim_node *by_name, **nodes, *self, *oldest_dead, *newest_dead;
+        size_t n_nodes, cap_nodes, n_dead_or_left;
         char *name;
         uint32_t incarnation, seq; /* the last values used */
         unsigned health;
@@ -133,95 +133,95 @@ struct swim {
         struct swim_timer probe_timer, gossip_timer, push_pull_timer;
         uint64_t gossip_phase_ms;
         size_t probe_index;
-        struct swim_ping *probing; /* the periodic probe in flight, or NULL */
-        bool probe_held; /* The next periodic probe became due while the previous one was in flight. */
+        struct swim_ping *periodic_probe; /* the periodic probe in flight, or NULL */
+        bool probe_deferred; /* The next periodic probe became due while the previous one was in flight. */
 
         struct swim_ping *pings[SWIM_PINGS_SLOTS]; /* hashed by sequence number */
-        size_t n_relays, n_watch_pings;
-        struct swim_watched *watched;
-        uint32_t watch_every_ms, watch_timeout_ms, watch_stretched_ms;
-        size_t n_watched, n_missing;
-        uint64_t healed_ms, conflict_ms;
-        struct swim_grave graves[SWIM_GRAVES];
-        size_t n_graves; /* Tombstones created so far. Beyond SWIM_TOMBSTONES, the oldest is overwritten. */
+        size_t n_relays, n_fast_pings;
+        struct swim_fast_ping_target *targets;
+        uint32_t fast_ping_interval_ms, fast_ping_timeout_ms, fast_ping_stretched_ms;
+        size_t n_targets, n_unresponsive;
+        uint64_t heal_push_pull_ms, conflict_ms;
+        struct swim_tombstone tombstones[SWIM_TOMBSTONES];
+        size_t n_tombstones; /* Tombstones created so far. Beyond SWIM_TOMBSTONES, the oldest is overwritten. */
 
         struct swim_queue queue;
         struct buf out, msg;
-        struct swim_counts counts;
+        struct swim_stats stats;
 };
 
 /* swim.c */
-void swim_arm(struct swim *s, struct swim_timer *t, uint64_t at_ms);
-void swim_disarm(struct swim *s, struct swim_timer *t);
+void swim_timer_arm(struct swim *s, struct swim_timer *t, uint64_t at_ms);
+void swim_timer_disarm(struct swim *s, struct swim_timer *t);
 void swim_emit(struct swim *s, enum swim_event_type type, const struct swim_node *n, unsigned n_missed,
-        const char *words);
+        const char *message);
 void swim_member_of(const struct swim *s, const struct swim_node *n, struct swim_member *ret);
 
 /* swim_node.c */
 struct swim_node *swim_node_find(const struct swim *s, const void *name, size_t n);
 /* Adds a member in state dead with incarnation 0. Returns NULL if out of memory, if the name is invalid, or
  * if the table is full of live members. */
-struct swim_node *swim_node_new(struct swim *s, const struct gossip_msg *alive);
+struct swim_node *swim_node_new(struct swim *s, const struct memberlist_msg *alive);
 void swim_node_drop(struct swim *s, struct swim_node *n);
 void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status state);
 int swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len);
-void swim_node_set_addr(struct swim_node *n, struct gossip_bytes addr, uint16_t port);
+void swim_node_set_addr(struct swim_node *n, struct memberlist_bytes addr, uint16_t port);
 /* Removes members that have been dead or left for longer than gossip_to_dead. */
 void swim_nodes_reap(struct swim *s);
 void swim_nodes_shuffle(struct swim *s);
 /* Picks up to @k distinct random members that are @eligible, excluding @except and the local member. Returns
  * their number. */
-size_t swim_nodes_pick(struct swim *s, size_t k, bool (*fits)(const struct swim *, const struct swim_node *),
+size_t swim_nodes_pick(struct swim *s, size_t k, bool (*eligible)(const struct swim *, const struct swim_node *),
         const struct swim_node *except, struct swim_node **ret);
 uint64_t swim_hash(const struct swim *s, const void *name, size_t n);
-bool swim_addr_of(struct swim_addr *ret, struct gossip_bytes addr, uint16_t port);
-bool swim_is_gone(const struct swim_node *n);
-struct gossip_bytes swim_name_of(const struct swim_node *n);
+bool swim_addr_of(struct swim_addr *ret, struct memberlist_bytes addr, uint16_t port);
+bool swim_is_dead_or_left(const struct swim_node *n);
+struct memberlist_bytes swim_name_of(const struct swim_node *n);
 
 /* swim_rules.c */
-void swim_alive(struct swim *s, const struct gossip_msg *m);
-void swim_suspect(struct swim *s, const struct gossip_msg *m);
-void swim_dead(struct swim *s, const struct gossip_msg *m);
+void swim_handle_alive(struct swim *s, const struct memberlist_msg *m);
+void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m);
+void swim_handle_dead(struct swim *s, const struct memberlist_msg *m);
 void swim_self_changed(struct swim *s); /* Broadcasts the local member's new incarnation. */
-void swim_suspicion_expired(struct swim *s, struct swim_accused *a);
-void swim_health(struct swim *s, int delta);
+void swim_suspicion_due(struct swim *s, struct swim_suspect_state *a);
+void swim_adjust_health(struct swim *s, int delta);
 
 /* swim_send.c */
 /* Sends one message. With @piggyback, as many queued broadcasts as fit are added to the datagram. */
-void swim_send(struct swim *s, const struct swim_addr *to, const struct gossip_msg *m, bool piggyback);
-void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct gossip_msg *a,
-        const struct gossip_msg *b, bool crc);
-void swim_broadcast(struct swim *s, struct swim_node *about, const struct gossip_msg *m);
-struct gossip_msg swim_self_msg(const struct swim *s); /* Returns the local member's alive message. */
+void swim_send(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *m, bool piggyback);
+void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *a,
+        const struct memberlist_msg *b, bool crc);
+void swim_broadcast(struct swim *s, struct swim_node *about, const struct memberlist_msg *m);
+struct memberlist_msg swim_self_alive_msg(const struct swim *s); /* Returns the local member's alive message. */
 void swim_gossip(struct swim *s);
 void swim_push_pull_due(struct swim *s);
 unsigned swim_push_pull_scale(size_t members);
 bool swim_is_alive(const struct swim *s, const struct swim_node *n); /* predicate for swim_nodes_pick() */
-struct gossip_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct gossip_bytes node);
-struct gossip_msg swim_suspect_msg(const struct swim *s, struct gossip_bytes node, uint32_t incarnation);
+struct memberlist_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct memberlist_bytes node);
+struct memberlist_msg swim_suspect_msg(const struct swim *s, struct memberlist_bytes node, uint32_t incarnation);
 
 /* swim_probe.c */
 void swim_probe_due(struct swim *s);
-void swim_probe(struct swim *s, struct swim_node *n, bool by_turn);
-void swim_relay(struct swim *s, const struct swim_addr *from, const struct gossip_msg *m);
-void swim_ack(struct swim *s, uint32_t seq);
-void swim_nack(struct swim *s, uint32_t seq);
+void swim_probe(struct swim *s, struct swim_node *n, bool periodic);
+void swim_handle_indirect_ping(struct swim *s, const struct swim_addr *from, const struct memberlist_msg *m);
+void swim_handle_ack(struct swim *s, uint32_t seq);
+void swim_handle_nack(struct swim *s, uint32_t seq);
 void swim_ping_due(struct swim *s, struct swim_ping *p);
 struct swim_ping *swim_ping_new(struct swim *s, enum swim_ping_kind kind, uint64_t due_ms);
 void swim_ping_drop(struct swim *s, struct swim_ping *p);
 struct swim_ping *swim_ping_find(struct swim *s, uint32_t seq);
 /* Sends @n a ping and a suspect message, so that it can refute. */
-void swim_ask_suspect(struct swim *s, const struct swim_node *n);
+void swim_ping_suspect(struct swim *s, const struct swim_node *n);
 /* Asks up to indirect_checks other members to ping @n, using sequence number @seq. Returns how many of them
  * will send a nack on failure. */
-unsigned swim_ask_others(struct swim *s, const struct swim_node *n, uint32_t seq);
+unsigned swim_send_indirect_pings(struct swim *s, const struct swim_node *n, uint32_t seq);
 
 /* swim_fast_ping.c */
-void swim_watch_due(struct swim *s, struct swim_watched *w);
-void swim_watch_acked(struct swim *s, struct swim_ping *p);
-void swim_watch_missed(struct swim *s, struct swim_ping *p);
+void swim_fast_ping_due(struct swim *s, struct swim_fast_ping_target *target);
+void swim_fast_ping_acked(struct swim *s, struct swim_ping *p);
+void swim_fast_ping_missed(struct swim *s, struct swim_ping *p);
 /* Called when @n was added, became alive again, moved to another address, died or left. @joined is true if @n
  * was unknown, dead or left and is now alive. */
-void swim_watch_known(struct swim *s, struct swim_node *n, bool joined);
-void swim_watch_forget(struct swim *s, struct swim_node *n);
-void swim_watch_fini(struct swim *s);
+void swim_fast_ping_node_changed(struct swim *s, struct swim_node *n, bool joined);
+void swim_fast_ping_node_removed(struct swim *s, struct swim_node *n);
+void swim_fast_ping_fini(struct swim *s);

@@ -19,25 +19,25 @@ uint64_t swim_hash(const struct swim *s, const void *name, size_t n)
         return rng_next(&mix);
 }
 
-bool swim_is_gone(const struct swim_node *n)
+bool swim_is_dead_or_left(const struct swim_node *n)
 {
         return n->state == SWIM_DEAD || n->state == SWIM_LEFT;
 }
 
-struct gossip_bytes swim_name_of(const struct swim_node *n)
+struct memberlist_bytes swim_name_of(const struct swim_node *n)
 {
-        return (struct gossip_bytes){ (const uint8_t *)n->name, n->hh.keylen };
+        return (struct memberlist_bytes){ (const uint8_t *)n->name, n->hh.keylen };
 }
 
 /* Converts an address from a message. Go encodes IPv4 either as 4 bytes or as a 16-byte IPv4-mapped
  * address. */
-bool swim_addr_of(struct swim_addr *ret, struct gossip_bytes addr, uint16_t port)
+bool swim_addr_of(struct swim_addr *ret, struct memberlist_bytes addr, uint16_t port)
 {
         static const uint8_t mapped[12] = { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff };
         struct swim_addr a = { .port = port };
 
         if (addr.n == 16 && memcmp(addr.p, mapped, sizeof(mapped)) == 0)
-                addr = (struct gossip_bytes){ addr.p + sizeof(mapped), 4 };
+                addr = (struct memberlist_bytes){ addr.p + sizeof(mapped), 4 };
         if (addr.n != 4 && addr.n != 16)
                 return false;
         a.ip.family = addr.n == 4 ? IP_V4 : IP_V6;
@@ -58,42 +58,42 @@ struct swim_node *swim_node_find(const struct swim *s, const void *name, size_t 
         return found;
 }
 
-static void gone_link(struct swim *s, struct swim_node *n)
+static void dead_list_append(struct swim *s, struct swim_node *n)
 {
-        n->older = s->gone_last;
+        n->older = s->newest_dead;
         n->newer = NULL;
-        if (s->gone_last)
-                s->gone_last->newer = n;
+        if (s->newest_dead)
+                s->newest_dead->newer = n;
         else
-                s->gone_first = n;
-        s->gone_last = n;
-        s->n_gone++;
+                s->oldest_dead = n;
+        s->newest_dead = n;
+        s->n_dead_or_left++;
 }
 
-static void gone_unlink(struct swim *s, struct swim_node *n)
+static void dead_list_remove(struct swim *s, struct swim_node *n)
 {
         if (n->older)
                 n->older->newer = n->newer;
         else
-                s->gone_first = n->newer;
+                s->oldest_dead = n->newer;
         if (n->newer)
                 n->newer->older = n->older;
         else
-                s->gone_last = n->older;
+                s->newest_dead = n->older;
         n->older = n->newer = NULL;
-        s->n_gone--;
+        s->n_dead_or_left--;
 }
 
 void swim_node_set_state(struct swim *s, struct swim_node *n, enum swim_status state)
 {
-        bool was_gone = swim_is_gone(n), is_gone = state == SWIM_DEAD || state == SWIM_LEFT;
+        bool was_listed = swim_is_dead_or_left(n), must_list = state == SWIM_DEAD || state == SWIM_LEFT;
 
-        if (was_gone)
-                gone_unlink(s, n);
+        if (was_listed)
+                dead_list_remove(s, n);
         n->state = (uint8_t)state;
         n->changed_ms = s->now_ms;
-        if (is_gone)
-                gone_link(s, n);
+        if (must_list)
+                dead_list_append(s, n);
 }
 
 int swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len)
@@ -112,7 +112,7 @@ int swim_node_set_meta(struct swim_node *n, const uint8_t *meta, size_t len)
         return 0;
 }
 
-void swim_node_set_addr(struct swim_node *n, struct gossip_bytes addr, uint16_t port)
+void swim_node_set_addr(struct swim_node *n, struct memberlist_bytes addr, uint16_t port)
 {
         memset(n->addr, 0, sizeof(n->addr));
         memcpy(n->addr, addr.p, addr.n);
@@ -123,13 +123,13 @@ void swim_node_set_addr(struct swim_node *n, struct gossip_bytes addr, uint16_t 
 /* Makes room for one more member. Live members are never evicted, however many names an attacker invents. */
 static bool make_room(struct swim *s)
 {
-        struct swim_node **bigger, *n = s->gone_first;
+        struct swim_node **bigger, *n = s->oldest_dead;
 
         if (s->n_nodes >= s->conf.max_members) {
                 while (n && (n->refs > 0 || n == s->self))
                         n = n->newer;
                 if (!n) {
-                        s->counts.refused_members++;
+                        s->stats.rejected_members++;
                         return false;
                 }
                 swim_node_drop(s, n);
@@ -154,7 +154,7 @@ static void swap_nodes(struct swim *s, size_t a, size_t b)
         s->nodes[b]->index = b;
 }
 
-struct swim_node *swim_node_new(struct swim *s, const struct gossip_msg *m)
+struct swim_node *swim_node_new(struct swim *s, const struct memberlist_msg *m)
 {
         struct swim_node *n;
         unsigned hash;
@@ -177,19 +177,19 @@ struct swim_node *swim_node_new(struct swim *s, const struct gossip_msg *m)
         swap_nodes(s, n->index, rng_below(&s->rng, s->n_nodes));
         n->state = SWIM_DEAD;
         n->changed_ms = s->now_ms;
-        gone_link(s, n);
+        dead_list_append(s, n);
         return n;
 }
 
 void swim_node_drop(struct swim *s, struct swim_node *n)
 {
-        swim_watch_forget(s, n);
-        if (n->accused)
-                swim_disarm(s, &n->accused->timer);
-        free(n->accused);
-        swim_queue_drop(&s->queue, &n->item);
-        if (swim_is_gone(n))
-                gone_unlink(s, n);
+        swim_fast_ping_node_removed(s, n);
+        if (n->suspect)
+                swim_timer_disarm(s, &n->suspect->timer);
+        free(n->suspect);
+        swim_queue_drop(&s->queue, &n->broadcast);
+        if (swim_is_dead_or_left(n))
+                dead_list_remove(s, n);
         HASH_DEL(s->by_name, n);
         swap_nodes(s, n->index, s->n_nodes - 1);
         s->n_nodes--;
@@ -199,7 +199,7 @@ void swim_node_drop(struct swim *s, struct swim_node *n)
 
 void swim_nodes_reap(struct swim *s)
 {
-        struct swim_node *n = s->gone_first, *next;
+        struct swim_node *n = s->oldest_dead, *next;
 
         for (; n && s->now_ms - n->changed_ms > s->tuning->gossip_to_dead; n = next) {
                 next = n->newer;
@@ -216,25 +216,25 @@ void swim_nodes_shuffle(struct swim *s)
 
 /* Up to this many members, picking scans the whole table, because random draws would miss eligible members
  * too often. */
-#define PICK_ALL   64
+#define PICK_SCAN_MAX   64
 #define PICK_DRAWS 300
 
-size_t swim_nodes_pick(struct swim *s, size_t k, bool (*fits)(const struct swim *, const struct swim_node *),
+size_t swim_nodes_pick(struct swim *s, size_t k, bool (*eligible)(const struct swim *, const struct swim_node *),
         const struct swim_node *except, struct swim_node **ret)
 {
-        size_t n = 0, have = 0;
+        size_t n = 0, n_eligible = 0;
 
-        if (s->n_nodes <= PICK_ALL) {
-                struct swim_node *all[PICK_ALL];
+        if (s->n_nodes <= PICK_SCAN_MAX) {
+                struct swim_node *all[PICK_SCAN_MAX];
 
                 for (size_t i = 0; i < s->n_nodes; i++)
-                        if (s->nodes[i] != s->self && s->nodes[i] != except && fits(s, s->nodes[i]))
-                                all[have++] = s->nodes[i];
-                for (; n < k && have > 0; n++) {
-                        size_t i = rng_below(&s->rng, have);
+                        if (s->nodes[i] != s->self && s->nodes[i] != except && eligible(s, s->nodes[i]))
+                                all[n_eligible++] = s->nodes[i];
+                for (; n < k && n_eligible > 0; n++) {
+                        size_t i = rng_below(&s->rng, n_eligible);
 
                         ret[n] = all[i];
-                        all[i] = all[--have];
+                        all[i] = all[--n_eligible];
                 }
                 return n;
         }
@@ -244,7 +244,7 @@ size_t swim_nodes_pick(struct swim *s, size_t k, bool (*fits)(const struct swim 
 
                 while (i < n && ret[i] != c)
                         i++;
-                if (i == n && c != s->self && c != except && fits(s, c))
+                if (i == n && c != s->self && c != except && eligible(s, c))
                         ret[n++] = c;
         }
         return n;

@@ -13,7 +13,7 @@
 #define PMAX_STREAM    3 /* lowest maximum protocol version that supports TCP pings */
 #define PMAX_NACK      4
 #define PMAX_CRC       5
-#define ASK_OTHERS_MAX 16
+#define INDIRECT_CHECKS_MAX 16
 
 static struct swim_ping **slot_of(struct swim *s, uint32_t seq)
 {
@@ -38,81 +38,81 @@ struct swim_ping *swim_ping_new(struct swim *s, enum swim_ping_kind kind, uint64
         p->kind = (uint8_t)kind;
         p->seq = ++s->seq;
         p->sent_ms = s->now_ms;
-        p->timer.kind = TIMER_PING;
+        p->timer.kind = SWIM_TIMER_PING;
         slot = slot_of(s, p->seq);
         p->next = *slot;
         *slot = p;
-        swim_arm(s, &p->timer, due_ms);
+        swim_timer_arm(s, &p->timer, due_ms);
         return p;
 }
 
 void swim_ping_drop(struct swim *s, struct swim_ping *p)
 {
-        struct swim_ping **at = slot_of(s, p->seq);
+        struct swim_ping **link = slot_of(s, p->seq);
 
-        while (*at != p)
-                at = &(*at)->next;
-        *at = p->next;
-        swim_disarm(s, &p->timer);
-        if (p->of)
-                p->of->refs--;
-        if (p->kind == PING_RELAY)
+        while (*link != p)
+                link = &(*link)->next;
+        *link = p->next;
+        swim_timer_disarm(s, &p->timer);
+        if (p->node)
+                p->node->refs--;
+        if (p->kind == SWIM_PING_RELAY)
                 s->n_relays--;
-        if (s->probing == p)
-                s->probing = NULL;
+        if (s->periodic_probe == p)
+                s->periodic_probe = NULL;
         free(p);
 }
 
-static bool at_of(const struct swim_node *n, struct swim_addr *ret)
+static bool node_addr(const struct swim_node *n, struct swim_addr *ret)
 {
-        return swim_addr_of(ret, (struct gossip_bytes){ n->addr, n->n_addr }, n->port);
+        return swim_addr_of(ret, (struct memberlist_bytes){ n->addr, n->n_addr }, n->port);
 }
 
 /* ---- Probes ---- */
 
-void swim_probe(struct swim *s, struct swim_node *n, bool by_turn)
+void swim_probe(struct swim *s, struct swim_node *n, bool periodic)
 {
         const struct tuning *t = s->tuning;
         uint64_t ends = s->now_ms + (uint64_t)t->probe_interval * (s->health + 1);
-        struct swim_ping *p = swim_ping_new(s, PING_PROBE, MIN(s->now_ms + t->probe_timeout, ends));
-        struct gossip_msg ping, suspect;
-        struct swim_addr at;
+        struct swim_ping *p = swim_ping_new(s, SWIM_PING_PROBE, MIN(s->now_ms + t->probe_timeout, ends));
+        struct memberlist_msg ping, suspect;
+        struct swim_addr addr;
 
         if (!p)
                 return;
-        p->of = n;
+        p->node = n;
         n->refs++;
         p->ends_ms = ends;
-        p->by_turn = by_turn;
-        if (by_turn)
-                s->probing = p;
-        s->counts.probes++;
-        if (!at_of(n, &at))
+        p->periodic = periodic;
+        if (periodic)
+                s->periodic_probe = p;
+        s->stats.probes++;
+        if (!node_addr(n, &addr))
                 return;
         ping = swim_ping_msg(s, p->seq, swim_name_of(n));
         if (n->state != SWIM_SUSPECT) {
-                swim_send(s, &at, &ping, true);
+                swim_send(s, &addr, &ping, true);
                 return;
         }
         /* Include the suspect message, so that the member can refute at once. */
         suspect = swim_suspect_msg(s, swim_name_of(n), n->incarnation);
-        swim_send_pair(s, &at, &ping, &suspect, n->vsn[VSN_PMAX] >= PMAX_CRC);
+        swim_send_pair(s, &addr, &ping, &suspect, n->vsn[VSN_PMAX] >= PMAX_CRC);
 }
 
 /* The ping is not tracked, because only a refutation ends a suspicion; an ack does not. */
-void swim_ask_suspect(struct swim *s, const struct swim_node *n)
+void swim_ping_suspect(struct swim *s, const struct swim_node *n)
 {
-        struct gossip_msg ping = swim_ping_msg(s, ++s->seq, swim_name_of(n));
-        struct gossip_msg suspect = swim_suspect_msg(s, swim_name_of(n), n->incarnation);
-        struct swim_addr at;
+        struct memberlist_msg ping = swim_ping_msg(s, ++s->seq, swim_name_of(n));
+        struct memberlist_msg suspect = swim_suspect_msg(s, swim_name_of(n), n->incarnation);
+        struct swim_addr addr;
 
-        if (at_of(n, &at))
-                swim_send_pair(s, &at, &ping, &suspect, n->vsn[VSN_PMAX] >= PMAX_CRC);
+        if (node_addr(n, &addr))
+                swim_send_pair(s, &addr, &ping, &suspect, n->vsn[VSN_PMAX] >= PMAX_CRC);
 }
 
-static struct swim_node *next_in_turn(struct swim *s)
+static struct swim_node *next_probe_target(struct swim *s)
 {
-        for (size_t looked = 0; looked < 2 * s->n_nodes; looked++) {
+        for (size_t scanned = 0; scanned < 2 * s->n_nodes; scanned++) {
                 struct swim_node *n;
 
                 if (s->probe_index >= s->n_nodes) {
@@ -121,7 +121,7 @@ static struct swim_node *next_in_turn(struct swim *s)
                         s->probe_index = 0;
                 }
                 n = s->nodes[s->probe_index++];
-                if (n != s->self && !swim_is_gone(n))
+                if (n != s->self && !swim_is_dead_or_left(n))
                         return n;
         }
         return NULL;
@@ -133,114 +133,114 @@ void swim_probe_due(struct swim *s)
 {
         struct swim_node *n;
 
-        swim_arm(s, &s->probe_timer, s->now_ms + s->tuning->probe_interval);
-        if (s->probing) {
-                s->probe_held = true;
+        swim_timer_arm(s, &s->probe_timer, s->now_ms + s->tuning->probe_interval);
+        if (s->periodic_probe) {
+                s->probe_deferred = true;
                 return;
         }
-        n = next_in_turn(s);
+        n = next_probe_target(s);
         if (n)
                 swim_probe(s, n, true);
 }
 
-static void probe_end(struct swim *s, struct swim_ping *p, int health)
+static void probe_end(struct swim *s, struct swim_ping *p, int health_delta)
 {
-        bool by_turn = p->by_turn;
+        bool periodic = p->periodic;
 
-        if (by_turn)
-                swim_health(s, health);
+        if (periodic)
+                swim_adjust_health(s, health_delta);
         swim_ping_drop(s, p);
-        if (by_turn && s->probe_held) {
-                s->probe_held = false;
+        if (periodic && s->probe_deferred) {
+                s->probe_deferred = false;
                 swim_probe_due(s);
         }
 }
 
-unsigned swim_ask_others(struct swim *s, const struct swim_node *n, uint32_t seq)
+unsigned swim_send_indirect_pings(struct swim *s, const struct swim_node *n, uint32_t seq)
 {
-        struct swim_node *via[ASK_OTHERS_MAX];
+        struct swim_node *via[INDIRECT_CHECKS_MAX];
         size_t n_via =
-                swim_nodes_pick(s, MIN(s->tuning->indirect_checks, ASK_OTHERS_MAX), swim_is_alive, n, via);
+                swim_nodes_pick(s, MIN(s->tuning->indirect_checks, INDIRECT_CHECKS_MAX), swim_is_alive, n, via);
         unsigned nacks = 0;
 
         for (size_t i = 0; i < n_via; i++) {
-                struct gossip_msg ask = swim_ping_msg(s, seq, swim_name_of(n));
-                struct swim_addr at;
+                struct memberlist_msg indirect_ping = swim_ping_msg(s, seq, swim_name_of(n));
+                struct swim_addr addr;
 
-                ask.type = GOSSIP_INDIRECT_PING;
-                ask.addr = (struct gossip_bytes){ n->addr, n->n_addr };
-                ask.port = n->port;
-                ask.nack = via[i]->vsn[VSN_PMAX] >= PMAX_NACK;
-                nacks += ask.nack;
-                if (at_of(via[i], &at))
-                        swim_send(s, &at, &ask, true);
+                indirect_ping.type = MEMBERLIST_MSG_INDIRECT_PING;
+                indirect_ping.addr = (struct memberlist_bytes){ n->addr, n->n_addr };
+                indirect_ping.port = n->port;
+                indirect_ping.nack = via[i]->vsn[VSN_PMAX] >= PMAX_NACK;
+                nacks += indirect_ping.nack;
+                if (node_addr(via[i], &addr))
+                        swim_send(s, &addr, &indirect_ping, true);
         }
         return nacks;
 }
 
 static void probe_due(struct swim *s, struct swim_ping *p)
 {
-        struct swim_node *n = p->of;
-        struct swim_addr at;
+        struct swim_node *n = p->node;
+        struct swim_addr addr;
 
-        if (!p->asked_others && s->now_ms < p->ends_ms) {
-                p->asked_others = true;
-                swim_arm(s, &p->timer, p->ends_ms);
-                p->nacks_due = swim_ask_others(s, n, p->seq);
-                if (!s->tuning->no_tcp_pings && n->vsn[VSN_PMAX] >= PMAX_STREAM && at_of(n, &at))
+        if (!p->indirect_sent && s->now_ms < p->ends_ms) {
+                p->indirect_sent = true;
+                swim_timer_arm(s, &p->timer, p->ends_ms);
+                p->nacks_expected = swim_send_indirect_pings(s, n, p->seq);
+                if (!s->tuning->no_tcp_pings && n->vsn[VSN_PMAX] >= PMAX_STREAM && node_addr(n, &addr))
                         s->conf.stream_ping(
-                                s->conf.ctx, &at, n->name, p->seq, (uint32_t)(p->ends_ms - s->now_ms));
+                                s->conf.ctx, &addr, n->name, p->seq, (uint32_t)(p->ends_ms - s->now_ms));
                 return;
         }
-        if (p->stream_ok) { /* The member is alive, although no datagram got through. */
+        if (p->stream_acked) { /* The member is alive, although no datagram got through. */
                 probe_end(s, p, -1);
                 return;
         }
-        s->counts.probe_failures++;
+        s->stats.probe_failures++;
         /* Suspect the member. Each missing nack also worsens the local health score, because it suggests a
          * local problem. */
-        swim_suspect(s,
-                &(struct gossip_msg){ .type = GOSSIP_SUSPECT,
+        swim_handle_suspect(s,
+                &(struct memberlist_msg){ .type = MEMBERLIST_MSG_SUSPECT,
                         .incarnation = n->incarnation,
                         .node = swim_name_of(n),
                         .from = swim_name_of(s->self) });
-        probe_end(s, p, p->nacks_due > 0 ? (int)(p->nacks_due - MIN(p->nacks, p->nacks_due)) : 1);
+        probe_end(s, p, p->nacks_expected > 0 ? (int)(p->nacks_expected - MIN(p->nacks, p->nacks_expected)) : 1);
 }
 
 /* ---- Pings relayed for other members ---- */
 
-void swim_relay(struct swim *s, const struct swim_addr *from, const struct gossip_msg *m)
+void swim_handle_indirect_ping(struct swim *s, const struct swim_addr *from, const struct memberlist_msg *m)
 {
-        struct swim_addr target, asker = *from;
-        struct gossip_msg ping;
+        struct swim_addr target, requester = *from;
+        struct memberlist_msg ping;
         struct swim_ping *p;
 
         if (!swim_addr_of(&target, m->addr, m->port ? m->port : s->self->port) ||
                 s->n_relays >= SWIM_RELAYS_MAX) {
-                s->counts.ignored++;
+                s->stats.ignored++;
                 return;
         }
         if (m->source_addr.n > 0 && m->source_port != 0)
                 /* If the source address is invalid, reply to the datagram's sender. */
-                (void)swim_addr_of(&asker, m->source_addr, m->source_port);
-        p = swim_ping_new(s, PING_RELAY, s->now_ms + s->tuning->probe_timeout);
+                (void)swim_addr_of(&requester, m->source_addr, m->source_port);
+        p = swim_ping_new(s, SWIM_PING_RELAY, s->now_ms + s->tuning->probe_timeout);
         if (!p)
                 return;
         s->n_relays++;
-        p->asker = asker;
-        p->asker_seq = m->seq;
-        p->nack = m->nack;
+        p->requester = requester;
+        p->requester_seq = m->seq;
+        p->nack_requested = m->nack;
         ping = swim_ping_msg(s, p->seq, m->node);
         swim_send(s, &target, &ping, true);
 }
 
-static void relay_end(struct swim *s, struct swim_ping *p, enum gossip_type type)
+static void relay_end(struct swim *s, struct swim_ping *p, enum memberlist_msg_type type)
 {
-        struct gossip_msg m = { .type = type, .seq = p->asker_seq };
-        struct swim_addr asker = p->asker;
+        struct memberlist_msg m = { .type = type, .seq = p->requester_seq };
+        struct swim_addr requester = p->requester;
 
         swim_ping_drop(s, p);
-        swim_send(s, &asker, &m, true);
+        swim_send(s, &requester, &m, true);
 }
 
 /* ---- Acks, nacks and timeouts ---- */
@@ -248,40 +248,40 @@ static void relay_end(struct swim *s, struct swim_ping *p, enum gossip_type type
 void swim_ping_due(struct swim *s, struct swim_ping *p)
 {
         switch ((enum swim_ping_kind)p->kind) {
-        case PING_PROBE: probe_due(s, p); break;
-        case PING_RELAY:
-                if (p->nack)
-                        relay_end(s, p, GOSSIP_NACK);
+        case SWIM_PING_PROBE: probe_due(s, p); break;
+        case SWIM_PING_RELAY:
+                if (p->nack_requested)
+                        relay_end(s, p, MEMBERLIST_MSG_NACK);
                 else
                         swim_ping_drop(s, p);
                 break;
-        case PING_WATCH:
-        case PING_WATCH_VIA: swim_watch_missed(s, p); break;
+        case SWIM_PING_FAST:
+        case SWIM_PING_FAST_INDIRECT: swim_fast_ping_missed(s, p); break;
         }
 }
 
-void swim_ack(struct swim *s, uint32_t seq)
+void swim_handle_ack(struct swim *s, uint32_t seq)
 {
         struct swim_ping *p = swim_ping_find(s, seq);
 
         if (!p) {
-                s->counts.ignored++;
+                s->stats.ignored++;
                 return;
         }
-        s->counts.acks++;
+        s->stats.acks++;
         switch ((enum swim_ping_kind)p->kind) {
-        case PING_PROBE: probe_end(s, p, -1); break;
-        case PING_RELAY: relay_end(s, p, GOSSIP_ACK); break;
-        case PING_WATCH:
-        case PING_WATCH_VIA: swim_watch_acked(s, p); break;
+        case SWIM_PING_PROBE: probe_end(s, p, -1); break;
+        case SWIM_PING_RELAY: relay_end(s, p, MEMBERLIST_MSG_ACK); break;
+        case SWIM_PING_FAST:
+        case SWIM_PING_FAST_INDIRECT: swim_fast_ping_acked(s, p); break;
         }
 }
 
-void swim_nack(struct swim *s, uint32_t seq)
+void swim_handle_nack(struct swim *s, uint32_t seq)
 {
         struct swim_ping *p = swim_ping_find(s, seq);
 
-        s->counts.nacks += p != NULL;
+        s->stats.nacks += p != NULL;
         if (p)
                 p->nacks++;
 }

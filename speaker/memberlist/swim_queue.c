@@ -7,23 +7,23 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RANK_PLAIN (UINT32_C(1) << 16) /* added to the transmit count of a non-urgent item */
+#define RANK_NORMAL (UINT32_C(1) << 16) /* added to the transmit count of a non-urgent item */
 
-struct place {
+struct swim_queue_key {
         uint32_t rank;
         size_t n;
         uint64_t id;
 };
 
-static struct swim_item *item_of(struct tree_node *node)
+static struct swim_queue_item *item_of(struct tree_node *node)
 {
-        return container_of(node, struct swim_item, node);
+        return container_of(node, struct swim_queue_item, node);
 }
 
-static int place_cmp(const void *key, struct tree_node *node)
+static int key_cmp(const void *key, struct tree_node *node)
 {
-        const struct place *p = key;
-        const struct swim_item *i = item_of(node);
+        const struct swim_queue_key *p = key;
+        const struct swim_queue_item *i = item_of(node);
 
         if (p->rank != i->rank)
                 return p->rank < i->rank ? -1 : 1;
@@ -34,10 +34,10 @@ static int place_cmp(const void *key, struct tree_node *node)
 
 static int item_cmp(struct tree_node *a, struct tree_node *b)
 {
-        const struct swim_item *i = item_of(a);
-        const struct place p = { i->rank, i->n, i->id };
+        const struct swim_queue_item *i = item_of(a);
+        const struct swim_queue_key p = { i->rank, i->n, i->id };
 
-        return place_cmp(&p, b);
+        return key_cmp(&p, b);
 }
 
 void swim_queue_fini(struct swim_queue *q)
@@ -45,14 +45,14 @@ void swim_queue_fini(struct swim_queue *q)
         struct tree_node *node;
 
         while ((node = tree_pop_any(&q->order))) {
-                struct swim_item *i = item_of(node);
+                struct swim_queue_item *i = item_of(node);
 
                 *i->slot = NULL;
                 free(i);
         }
 }
 
-void swim_queue_drop(struct swim_queue *q, struct swim_item **slot)
+void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot)
 {
         if (!*slot)
                 return;
@@ -61,23 +61,23 @@ void swim_queue_drop(struct swim_queue *q, struct swim_item **slot)
         *slot = NULL;
 }
 
-int swim_queue_add(struct swim_queue *q, struct swim_item **slot, bool urgent, const uint8_t *bytes, size_t n)
+int swim_queue_add(struct swim_queue *q, struct swim_queue_item **slot, bool urgent, const uint8_t *bytes, size_t n)
 {
-        struct swim_item *i = n > UINT16_MAX ? NULL : malloc(sizeof(*i) + n);
+        struct swim_queue_item *i = n > UINT16_MAX ? NULL : malloc(sizeof(*i) + n);
         struct tree_node *last;
 
         if (!i)
                 return -ENOMEM;
         swim_queue_drop(q, slot);
         while (q->max && q->order.n >= q->max && (last = tree_last(&q->order))) {
-                if (item_of(last)->rank < RANK_PLAIN)
+                if (item_of(last)->rank < RANK_NORMAL)
                         break;
                 swim_queue_drop(q, item_of(last)->slot);
                 q->dropped++;
         }
         i->slot = slot;
         i->id = q->next_id++;
-        i->rank = urgent ? 0 : RANK_PLAIN;
+        i->rank = urgent ? 0 : RANK_NORMAL;
         i->n = (uint32_t)n;
         memcpy(i->bytes, bytes, n);
         (void)tree_insert(&q->order, &i->node, item_cmp); /* cannot fail, because ids are unique */
@@ -86,17 +86,17 @@ int swim_queue_add(struct swim_queue *q, struct swim_item **slot, bool urgent, c
 }
 
 size_t swim_queue_take(
-        struct swim_queue *q, size_t budget, size_t overhead, struct swim_item **ret, size_t max)
+        struct swim_queue *q, size_t budget, size_t overhead, struct swim_queue_item **ret, size_t max)
 {
-        struct place p = { 0, 0, UINT64_MAX };
+        struct swim_queue_key p = { 0, 0, UINT64_MAX };
         size_t n = 0;
 
         while (n < max && budget > overhead) {
                 struct tree_node *node;
-                struct swim_item *i;
+                struct swim_queue_item *i;
 
                 p.n = budget - overhead;
-                node = tree_at_least(&q->order, &p, place_cmp);
+                node = tree_at_least(&q->order, &p, key_cmp);
                 if (!node)
                         break;
                 i = item_of(node);
@@ -113,13 +113,13 @@ size_t swim_queue_take(
         return n;
 }
 
-void swim_queue_sent(struct swim_queue *q, struct swim_item **items, size_t n, unsigned limit)
+void swim_queue_mark_sent(struct swim_queue *q, struct swim_queue_item **items, size_t n, unsigned limit)
 {
         for (size_t k = 0; k < n; k++) {
-                struct swim_item *i = items[k];
+                struct swim_queue_item *i = items[k];
 
                 i->rank++;
-                if (i->rank % RANK_PLAIN >= MIN(limit, RANK_PLAIN - 1)) {
+                if (i->rank % RANK_NORMAL >= MIN(limit, RANK_NORMAL - 1)) {
                         *i->slot = NULL;
                         free(i);
                 } else {
@@ -128,7 +128,7 @@ void swim_queue_sent(struct swim_queue *q, struct swim_item **items, size_t n, u
         }
 }
 
-unsigned swim_queue_limit(unsigned mult, size_t members)
+unsigned swim_queue_retransmit_limit(unsigned mult, size_t members)
 {
         unsigned digits = 0;
 

@@ -14,10 +14,10 @@
 #include "common/base/base.h"
 #include "common/base/tree.h"
 
-struct swim_item {
+struct swim_queue_item {
         struct tree_node node;
         /* The owner's pointer to this item. It is set to NULL when the item is freed. */
-        struct swim_item **slot;
+        struct swim_queue_item **slot;
         uint64_t id; /* higher ids are newer */
         uint32_t rank; /* Transmit count, offset so that urgent items sort before all others. */
         uint32_t n;
@@ -32,14 +32,14 @@ struct swim_queue { /* A zeroed struct is an empty queue without a size limit. *
 
 void swim_queue_fini(struct swim_queue *q);
 /* Queues a copy of @bytes, replacing the item in *slot. Returns 0, or -ENOMEM and leaves *slot unchanged. */
-int swim_queue_add(struct swim_queue *q, struct swim_item **slot, bool urgent, const uint8_t *bytes,
+int swim_queue_add(struct swim_queue *q, struct swim_queue_item **slot, bool urgent, const uint8_t *bytes,
         size_t n) MUST_CHECK;
-void swim_queue_drop(struct swim_queue *q, struct swim_item **slot); /* *slot may be NULL */
+void swim_queue_drop(struct swim_queue *q, struct swim_queue_item **slot); /* *slot may be NULL */
 /* Removes up to @max items that fit into @budget bytes, counting @overhead extra bytes per item. The caller
  * must return them with swim_queue_mark_sent(). */
 size_t swim_queue_take(
-        struct swim_queue *q, size_t budget, size_t overhead, struct swim_item **ret, size_t max);
+        struct swim_queue *q, size_t budget, size_t overhead, struct swim_queue_item **ret, size_t max);
 /* Counts one transmission of each item and requeues it, or frees it after @limit transmissions. */
-void swim_queue_sent(struct swim_queue *q, struct swim_item **items, size_t n, unsigned limit);
+void swim_queue_mark_sent(struct swim_queue *q, struct swim_queue_item **items, size_t n, unsigned limit);
 /* Returns mult * ceil(log10(members + 1)). */
-unsigned swim_queue_limit(unsigned mult, size_t members);
+unsigned swim_queue_retransmit_limit(unsigned mult, size_t members);

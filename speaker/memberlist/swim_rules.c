@@ -12,16 +12,16 @@
 #include "speaker/memberlist/swim_internal.h"
 
 /* Minimum time between conflict events. The conflicting messages arrive with every gossip round. */
-#define CONFLICT_EVERY_MS 1000
+#define CONFLICT_INTERVAL_MS 1000
 
 enum { VSN_PMIN, VSN_PMAX, VSN_PCUR, VSN_DMIN, VSN_DMAX, VSN_DCUR };
 
-static bool bytes_equal(struct gossip_bytes a, const void *p, size_t n)
+static bool bytes_equal(struct memberlist_bytes a, const void *p, size_t n)
 {
         return a.n == n && (n == 0 || memcmp(a.p, p, n) == 0);
 }
 
-void swim_health(struct swim *s, int delta)
+void swim_adjust_health(struct swim *s, int delta)
 {
         int max = s->tuning->awareness_max > 0 ? (int)s->tuning->awareness_max - 1 : 0;
         int now = (int)s->health + delta;
@@ -31,57 +31,57 @@ void swim_health(struct swim *s, int delta)
 
 void swim_self_changed(struct swim *s)
 {
-        struct gossip_msg m;
+        struct memberlist_msg m;
 
         s->self->incarnation = s->incarnation;
-        m = swim_self_msg(s);
+        m = swim_self_alive_msg(s);
         swim_broadcast(s, s->self, &m);
 }
 
-static void refute(struct swim *s, uint32_t accused)
+static void refute(struct swim *s, uint32_t accused_incarnation)
 {
         s->incarnation++;
-        if (accused >= s->incarnation)
-                s->incarnation = accused + 1;
-        s->counts.refutations++;
-        swim_health(s, 1);
+        if (accused_incarnation >= s->incarnation)
+                s->incarnation = accused_incarnation + 1;
+        s->stats.refutations++;
+        swim_adjust_health(s, 1);
         swim_self_changed(s);
         swim_emit(s, SWIM_REFUTED, s->self, 0, NULL);
 }
 
 static void suspicion_drop(struct swim *s, struct swim_node *n)
 {
-        if (!n->accused)
+        if (!n->suspect)
                 return;
-        swim_disarm(s, &n->accused->timer);
-        free(n->accused);
-        n->accused = NULL;
+        swim_timer_disarm(s, &n->suspect->timer);
+        free(n->suspect);
+        n->suspect = NULL;
 }
 
-static void conflict(struct swim *s, const struct swim_node *n, const struct swim_addr *claims)
+static void report_conflict(struct swim *s, const struct swim_node *n, const struct swim_addr *claimant)
 {
         char text[IP_TEXT_MAX + 64], ip[IP_TEXT_MAX];
 
-        s->counts.conflicts++;
-        if (s->conflict_ms && s->now_ms - s->conflict_ms < CONFLICT_EVERY_MS)
+        s->stats.conflicts++;
+        if (s->conflict_ms && s->now_ms - s->conflict_ms < CONFLICT_INTERVAL_MS)
                 return;
         s->conflict_ms = s->now_ms;
-        (void)snprintf(text, sizeof(text), "%s port %u claims the name as well", ip_format(&claims->ip, ip),
-                claims->port);
+        (void)snprintf(text, sizeof(text), "%s port %u claims the name as well", ip_format(&claimant->ip, ip),
+                claimant->port);
         swim_emit(s, SWIM_CONFLICT, n, 0, text);
 }
 
 /* Invalid alive messages are neither stored nor forwarded. Go's memberlist crashes on a short version vector,
  * and rejects every push/pull that contains an empty one. */
-static bool alive_is_sane(const struct gossip_msg *m, struct swim_addr *at)
+static bool alive_is_valid(const struct memberlist_msg *m, struct swim_addr *at)
 {
-        return m->vsn.n == GOSSIP_VSN_LEN && m->vsn.p[VSN_PMIN] != 0 && m->vsn.p[VSN_PMAX] != 0 &&
-                m->vsn.p[VSN_PMIN] <= m->vsn.p[VSN_PMAX] && m->meta.n <= GOSSIP_META_MAX && m->port != 0 &&
+        return m->vsn.n == MEMBERLIST_VSN_LEN && m->vsn.p[VSN_PMIN] != 0 && m->vsn.p[VSN_PMAX] != 0 &&
+                m->vsn.p[VSN_PMIN] <= m->vsn.p[VSN_PMAX] && m->meta.n <= MEMBERLIST_META_MAX && m->port != 0 &&
                 swim_addr_of(at, m->addr, m->port);
 }
 
 /* Applies the alive message @m to @n. Returns false, with nothing changed, if out of memory. */
-static bool alive_take(struct swim *s, struct swim_node *n, const struct gossip_msg *m)
+static bool apply_alive(struct swim *s, struct swim_node *n, const struct memberlist_msg *m)
 {
         bool same_meta = bytes_equal(m->meta, n->meta, n->n_meta);
 
@@ -93,10 +93,10 @@ static bool alive_take(struct swim *s, struct swim_node *n, const struct gossip_
         n->incarnation = m->incarnation;
         swim_broadcast(s, n, m);
         if (n->state != SWIM_ALIVE) {
-                bool joined = swim_is_gone(n);
+                bool joined = swim_is_dead_or_left(n);
 
                 swim_node_set_state(s, n, SWIM_ALIVE);
-                swim_watch_known(s, n, joined);
+                swim_fast_ping_node_changed(s, n, joined);
                 if (joined)
                         swim_emit(s, SWIM_JOIN, n, 0, NULL);
                 else if (!same_meta)
@@ -107,19 +107,19 @@ static bool alive_take(struct swim *s, struct swim_node *n, const struct gossip_
         return true;
 }
 
-void swim_alive(struct swim *s, const struct gossip_msg *m)
+void swim_handle_alive(struct swim *s, const struct memberlist_msg *m)
 {
         struct swim_node *n = swim_node_find(s, m->node.p, m->node.n);
         bool created = false, override = false;
         struct swim_addr at;
 
-        if ((n == s->self && s->leaving) || !alive_is_sane(m, &at)) {
-                s->counts.ignored++;
+        if ((n == s->self && s->leaving) || !alive_is_valid(m, &at)) {
+                s->stats.ignored++;
                 return;
         }
         if (!n) {
                 if (m->incarnation == 0) {
-                        s->counts.ignored++;
+                        s->stats.ignored++;
                         return;
                 }
                 n = swim_node_new(s, m);
@@ -128,59 +128,59 @@ void swim_alive(struct swim *s, const struct gossip_msg *m)
                 created = true;
         } else if (m->port != n->port || !bytes_equal(m->addr, n->addr, n->n_addr)) {
                 if (n->state != SWIM_LEFT) {
-                        conflict(s, n, &at);
+                        report_conflict(s, n, &at);
                         return;
                 }
                 override = true;
         }
         if (n == s->self) {
-                bool echo = m->incarnation == n->incarnation && bytes_equal(m->meta, n->meta, n->n_meta) &&
+                bool is_current = m->incarnation == n->incarnation && bytes_equal(m->meta, n->meta, n->n_meta) &&
                         bytes_equal(m->vsn, n->vsn, sizeof(n->vsn));
 
-                if (m->incarnation < n->incarnation || echo)
-                        s->counts.ignored++;
+                if (m->incarnation < n->incarnation || is_current)
+                        s->stats.ignored++;
                 else
                         refute(s, m->incarnation);
                 return;
         }
         if (m->incarnation <= n->incarnation && !override) {
-                s->counts.ignored++;
+                s->stats.ignored++;
                 return;
         }
-        if (!alive_take(s, n, m) && created)
+        if (!apply_alive(s, n, m) && created)
                 swim_node_drop(s, n);
 }
 
 /* Arms the timer for the end of the suspicion or the next ping to the suspect, whichever comes first. A
  * confirmation can move the end into the past, which would leave the suspect no time to refute, so at least
  * one probe timeout is allowed after a confirmation. */
-static void suspicion_arm(struct swim *s, struct swim_accused *a, bool confirmed)
+static void suspicion_arm(struct swim *s, struct swim_suspect_state *a, bool confirmed)
 {
-        uint64_t ends = swim_suspicion_ends(&a->s);
+        uint64_t ends = swim_suspicion_deadline(&a->suspicion);
 
         if (confirmed)
                 ends = MAX(ends, s->now_ms + s->tuning->probe_timeout);
-        swim_arm(s, &a->timer, MIN(ends, a->ask_ms));
+        swim_timer_arm(s, &a->timer, MIN(ends, a->next_ping_ms));
 }
 
-void swim_suspect(struct swim *s, const struct gossip_msg *m)
+void swim_handle_suspect(struct swim *s, const struct memberlist_msg *m)
 {
         struct swim_node *n = swim_node_find(s, m->node.p, m->node.n);
-        struct swim_accused *a;
+        struct swim_suspect_state *a;
 
         if (!n || m->incarnation < n->incarnation) {
-                s->counts.ignored++;
+                s->stats.ignored++;
                 return;
         }
-        if (n->accused) {
-                if (swim_suspicion_confirm(&n->accused->s, swim_hash(s, m->from.p, m->from.n))) {
-                        suspicion_arm(s, n->accused, true);
+        if (n->suspect) {
+                if (swim_suspicion_confirm(&n->suspect->suspicion, swim_hash(s, m->from.p, m->from.n))) {
+                        suspicion_arm(s, n->suspect, true);
                         swim_broadcast(s, n, m);
                 }
                 return;
         }
         if (n->state != SWIM_ALIVE) {
-                s->counts.ignored++;
+                s->stats.ignored++;
                 return;
         }
         if (n == s->self) {
@@ -190,50 +190,50 @@ void swim_suspect(struct swim *s, const struct gossip_msg *m)
         a = calloc(1, sizeof(*a));
         if (!a)
                 return;
-        a->timer.kind = TIMER_SUSPICION;
-        a->of = n;
-        swim_suspicion_init(&a->s, s->tuning, s->n_nodes, swim_hash(s, m->from.p, m->from.n), s->now_ms);
-        n->accused = a;
-        a->gap_ms = s->tuning->probe_interval;
+        a->timer.kind = SWIM_TIMER_SUSPICION;
+        a->node = n;
+        swim_suspicion_init(&a->suspicion, s->tuning, s->n_nodes, swim_hash(s, m->from.p, m->from.n), s->now_ms);
+        n->suspect = a;
+        a->ping_interval_ms = s->tuning->probe_interval;
         /* For another member's suspicion, ping the suspect after a random delay, so that not all members ping
          * it at once. */
         if (!bytes_equal(m->from, s->self->name, s->self->hh.keylen))
-                a->gap_ms = a->s.min_ms / 4 + rng_below(&s->rng, a->s.min_ms / 2 + 1);
-        a->ask_ms = s->now_ms + a->gap_ms;
+                a->ping_interval_ms = a->suspicion.min_ms / 4 + rng_below(&s->rng, a->suspicion.min_ms / 2 + 1);
+        a->next_ping_ms = s->now_ms + a->ping_interval_ms;
         suspicion_arm(s, a, false);
         swim_broadcast(s, n, m);
         n->incarnation = m->incarnation;
         swim_node_set_state(s, n, SWIM_SUSPECT);
-        s->counts.suspicions++;
+        s->stats.suspicions++;
         swim_emit(s, SWIM_SUSPECTED, n, 0, NULL);
 }
 
-void swim_suspicion_expired(struct swim *s, struct swim_accused *a)
+void swim_suspicion_due(struct swim *s, struct swim_suspect_state *a)
 {
-        struct swim_node *n = a->of;
+        struct swim_node *n = a->node;
 
-        if (s->now_ms < swim_suspicion_ends(&a->s)) {
+        if (s->now_ms < swim_suspicion_deadline(&a->suspicion)) {
                 /* The suspicion has not expired yet. Ping the suspect again, because the suspect message or
                  * its refutation may have been lost. */
-                swim_ask_suspect(s, n);
-                a->gap_ms = MIN(a->gap_ms * 2, MAX(a->s.min_ms, 1u));
-                a->ask_ms = s->now_ms + a->gap_ms;
+                swim_ping_suspect(s, n);
+                a->ping_interval_ms = MIN(a->ping_interval_ms * 2, MAX(a->suspicion.min_ms, 1u));
+                a->next_ping_ms = s->now_ms + a->ping_interval_ms;
                 suspicion_arm(s, a, false);
                 return;
         }
-        swim_dead(s,
-                &(struct gossip_msg){ .type = GOSSIP_DEAD,
+        swim_handle_dead(s,
+                &(struct memberlist_msg){ .type = MEMBERLIST_MSG_DEAD,
                         .incarnation = n->incarnation,
                         .node = swim_name_of(n),
                         .from = swim_name_of(s->self) });
 }
 
-void swim_dead(struct swim *s, const struct gossip_msg *m)
+void swim_handle_dead(struct swim *s, const struct memberlist_msg *m)
 {
         struct swim_node *n = swim_node_find(s, m->node.p, m->node.n);
 
-        if (!n || m->incarnation < n->incarnation || swim_is_gone(n)) {
-                s->counts.ignored++;
+        if (!n || m->incarnation < n->incarnation || swim_is_dead_or_left(n)) {
+                s->stats.ignored++;
                 return;
         }
         if (n == s->self && !s->leaving) {
@@ -244,7 +244,7 @@ void swim_dead(struct swim *s, const struct gossip_msg *m)
         swim_broadcast(s, n, m);
         n->incarnation = m->incarnation;
         swim_node_set_state(s, n, bytes_equal(m->from, n->name, n->hh.keylen) ? SWIM_LEFT : SWIM_DEAD);
-        swim_watch_known(s, n, false);
+        swim_fast_ping_node_changed(s, n, false);
         if (n != s->self)
                 swim_emit(s, SWIM_LEAVE, n, 0, NULL);
 }

@@ -6,15 +6,15 @@
 
 #include "speaker/memberlist/swim_internal.h"
 
-#define COMPOUND_HEAD 2 /* type byte and part count */
-#define COMPOUND_PART 2 /* size of each part's length field */
+#define COMPOUND_HEADER_LEN 2 /* type byte and part count */
+#define COMPOUND_LEN_SIZE 2 /* size of each part's length field */
 #define VSN_PMAX      1
 #define PMAX_CRC      5
 
-struct gossip_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct gossip_bytes node)
+struct memberlist_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct memberlist_bytes node)
 {
-        return (struct gossip_msg){
-                .type = GOSSIP_PING,
+        return (struct memberlist_msg){
+                .type = MEMBERLIST_MSG_PING,
                 .seq = seq,
                 .node = node,
                 .source_addr = { s->self->addr, s->self->n_addr },
@@ -23,9 +23,9 @@ struct gossip_msg swim_ping_msg(const struct swim *s, uint32_t seq, struct gossi
         };
 }
 
-struct gossip_msg swim_suspect_msg(const struct swim *s, struct gossip_bytes node, uint32_t incarnation)
+struct memberlist_msg swim_suspect_msg(const struct swim *s, struct memberlist_bytes node, uint32_t incarnation)
 {
-        return (struct gossip_msg){ .type = GOSSIP_SUSPECT,
+        return (struct memberlist_msg){ .type = MEMBERLIST_MSG_SUSPECT,
                 .incarnation = incarnation,
                 .node = node,
                 .from = swim_name_of(s->self) };
@@ -34,12 +34,12 @@ struct gossip_msg swim_suspect_msg(const struct swim *s, struct gossip_bytes nod
 /* Starts a compound message of @n parts in s->out. compound_add() fills in the part lengths. */
 static void compound_begin(struct swim *s, size_t n)
 {
-        static const uint8_t none[COMPOUND_PART * SWIM_PARTS_MAX];
+        static const uint8_t none[COMPOUND_LEN_SIZE * SWIM_COMPOUND_PARTS_MAX];
 
         buf_reset(&s->out);
-        buf_addc(&s->out, GOSSIP_COMPOUND);
+        buf_addc(&s->out, MEMBERLIST_MSG_COMPOUND);
         buf_addc(&s->out, (char)n);
-        buf_add(&s->out, none, COMPOUND_PART * n);
+        buf_add(&s->out, none, COMPOUND_LEN_SIZE * n);
 }
 
 static void compound_add(struct swim *s, size_t at, const void *bytes, size_t n)
@@ -47,11 +47,11 @@ static void compound_add(struct swim *s, size_t at, const void *bytes, size_t n)
         buf_add(&s->out, bytes, n);
         if (!buf_ok(&s->out))
                 return;
-        s->out.p[COMPOUND_HEAD + COMPOUND_PART * at] = (char)(n >> 8);
-        s->out.p[COMPOUND_HEAD + COMPOUND_PART * at + 1] = (char)n;
+        s->out.p[COMPOUND_HEADER_LEN + COMPOUND_LEN_SIZE * at] = (char)(n >> 8);
+        s->out.p[COMPOUND_HEADER_LEN + COMPOUND_LEN_SIZE * at + 1] = (char)n;
 }
 
-static void hand_over(struct swim *s, const struct swim_addr *to, const struct buf *b, bool crc)
+static void transmit(struct swim *s, const struct swim_addr *to, const struct buf *b, bool crc)
 {
         if (buf_ok(b) && b->len > 0)
                 s->conf.send(s->conf.ctx, to, (const uint8_t *)b->p, b->len, crc);
@@ -59,12 +59,12 @@ static void hand_over(struct swim *s, const struct swim_addr *to, const struct b
 
 /* Sends @first (which may be NULL), followed by as many queued broadcasts as fit into @budget bytes. Returns
  * false if there was nothing to send. */
-static bool send_told(
+static bool send_with_broadcasts(
         struct swim *s, const struct swim_addr *to, const struct buf *first, size_t budget, bool crc)
 {
-        struct swim_item *items[SWIM_PARTS_MAX];
+        struct swim_queue_item *items[SWIM_COMPOUND_PARTS_MAX];
         size_t head = first ? 1 : 0;
-        size_t n = swim_queue_take(&s->queue, budget, COMPOUND_PART, items, SWIM_PARTS_MAX - head);
+        size_t n = swim_queue_take(&s->queue, budget, COMPOUND_LEN_SIZE, items, SWIM_COMPOUND_PARTS_MAX - head);
 
         if (n + head == 0)
                 return false;
@@ -81,70 +81,70 @@ static bool send_told(
                 for (size_t i = 0; i < n; i++)
                         compound_add(s, head + i, items[i]->bytes, items[i]->n);
         }
-        hand_over(s, to, &s->out, crc);
-        swim_queue_sent(&s->queue, items, n, swim_queue_limit(s->tuning->retransmit_mult, s->n_nodes));
+        transmit(s, to, &s->out, crc);
+        swim_queue_mark_sent(&s->queue, items, n, swim_queue_retransmit_limit(s->tuning->retransmit_mult, s->n_nodes));
         return true;
 }
 
-static size_t budget_of(const struct swim *s, size_t used)
+static size_t remaining_budget(const struct swim *s, size_t used)
 {
-        used += COMPOUND_HEAD + s->conf.label_and_crypt_overhead;
+        used += COMPOUND_HEADER_LEN + s->conf.label_and_crypt_overhead;
         return s->tuning->udp_buffer > used ? s->tuning->udp_buffer - used : 0;
 }
 
-void swim_send(struct swim *s, const struct swim_addr *to, const struct gossip_msg *m, bool piggyback)
+void swim_send(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *m, bool piggyback)
 {
         buf_reset(&s->msg);
-        if (gossip_msg_put(&s->msg, m) < 0)
+        if (memberlist_msg_encode(&s->msg, m) < 0)
                 return;
         if (piggyback)
-                (void)send_told(s, to, &s->msg, budget_of(s, s->msg.len), false);
+                (void)send_with_broadcasts(s, to, &s->msg, remaining_budget(s, s->msg.len), false);
         else
-                hand_over(s, to, &s->msg, false);
+                transmit(s, to, &s->msg, false);
 }
 
-void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct gossip_msg *a,
-        const struct gossip_msg *b, bool crc)
+void swim_send_pair(struct swim *s, const struct swim_addr *to, const struct memberlist_msg *a,
+        const struct memberlist_msg *b, bool crc)
 {
-        const struct gossip_msg *both[] = { a, b };
+        const struct memberlist_msg *both[] = { a, b };
 
         compound_begin(s, ARRAY_LEN(both));
         for (size_t i = 0; i < ARRAY_LEN(both); i++) {
                 buf_reset(&s->msg);
-                if (gossip_msg_put(&s->msg, both[i]) < 0)
+                if (memberlist_msg_encode(&s->msg, both[i]) < 0)
                         return;
                 compound_add(s, i, s->msg.p, s->msg.len);
         }
-        hand_over(s, to, &s->out, crc);
+        transmit(s, to, &s->out, crc);
 }
 
 /* The gossip timer is stopped while the queue is empty. This restarts it at the next multiple of the gossip
  * interval, keeping the member's random phase. */
-static void gossip_wake(struct swim *s)
+static void schedule_gossip(struct swim *s)
 {
-        uint64_t every = s->tuning->gossip_interval, since;
+        uint64_t interval = s->tuning->gossip_interval, since;
 
-        if (s->gossip_timer.armed || every == 0)
+        if (s->gossip_timer.armed || interval == 0)
                 return;
         since = s->now_ms - s->gossip_phase_ms;
-        swim_arm(s, &s->gossip_timer, s->gossip_phase_ms + (since / every + 1) * every);
+        swim_timer_arm(s, &s->gossip_timer, s->gossip_phase_ms + (since / interval + 1) * interval);
 }
 
-void swim_broadcast(struct swim *s, struct swim_node *about, const struct gossip_msg *m)
+void swim_broadcast(struct swim *s, struct swim_node *about, const struct memberlist_msg *m)
 {
         buf_reset(&s->msg);
-        if (gossip_msg_put(&s->msg, m) < 0 ||
+        if (memberlist_msg_encode(&s->msg, m) < 0 ||
                 swim_queue_add(
-                        &s->queue, &about->item, about == s->self, (const uint8_t *)s->msg.p, s->msg.len) < 0)
+                        &s->queue, &about->broadcast, about == s->self, (const uint8_t *)s->msg.p, s->msg.len) < 0)
                 s->queue.dropped++;
-        gossip_wake(s);
+        schedule_gossip(s);
 }
 
-struct gossip_msg swim_self_msg(const struct swim *s)
+struct memberlist_msg swim_self_alive_msg(const struct swim *s)
 {
         const struct swim_node *n = s->self;
 
-        return (struct gossip_msg){ .type = GOSSIP_ALIVE,
+        return (struct memberlist_msg){ .type = MEMBERLIST_MSG_ALIVE,
                 .incarnation = n->incarnation,
                 .node = swim_name_of(n),
                 .addr = { n->addr, n->n_addr },
@@ -153,7 +153,7 @@ struct gossip_msg swim_self_msg(const struct swim *s)
                 .vsn = { n->vsn, sizeof(n->vsn) } };
 }
 
-static bool hears_gossip(const struct swim *s, const struct swim_node *n)
+static bool is_gossip_target(const struct swim *s, const struct swim_node *n)
 {
         return n->state == SWIM_ALIVE || n->state == SWIM_SUSPECT ||
                 (n->state == SWIM_DEAD && s->now_ms - n->changed_ms <= s->tuning->gossip_to_dead);
@@ -174,16 +174,16 @@ void swim_gossip(struct swim *s)
 
         if (s->queue.order.n == 0)
                 return;
-        n = swim_nodes_pick(s, MIN(s->tuning->gossip_nodes, ROUND_NODES_MAX), hears_gossip, NULL, to);
+        n = swim_nodes_pick(s, MIN(s->tuning->gossip_nodes, ROUND_NODES_MAX), is_gossip_target, NULL, to);
         for (size_t i = 0; i < n; i++) {
                 struct swim_addr at;
 
-                if (swim_addr_of(&at, (struct gossip_bytes){ to[i]->addr, to[i]->n_addr }, to[i]->port) &&
-                        !send_told(s, &at, NULL, budget_of(s, 0), to[i]->vsn[VSN_PMAX] >= PMAX_CRC))
+                if (swim_addr_of(&at, (struct memberlist_bytes){ to[i]->addr, to[i]->n_addr }, to[i]->port) &&
+                        !send_with_broadcasts(s, &at, NULL, remaining_budget(s, 0), to[i]->vsn[VSN_PMAX] >= PMAX_CRC))
                         break;
         }
         if (s->queue.order.n > 0)
-                gossip_wake(s);
+                schedule_gossip(s);
 }
 
 /* Returns the push/pull interval multiplier: 1 for up to 32 members, plus 1 for each doubling. */
@@ -201,9 +201,9 @@ void swim_push_pull_due(struct swim *s)
         struct swim_node *to;
         struct swim_addr at;
 
-        swim_arm(s, &s->push_pull_timer,
+        swim_timer_arm(s, &s->push_pull_timer,
                 s->now_ms + (uint64_t)s->tuning->push_pull_interval * swim_push_pull_scale(s->n_nodes));
         if (swim_nodes_pick(s, 1, swim_is_alive, NULL, &to) == 1 &&
-                swim_addr_of(&at, (struct gossip_bytes){ to->addr, to->n_addr }, to->port))
+                swim_addr_of(&at, (struct memberlist_bytes){ to->addr, to->n_addr }, to->port))
                 s->conf.push_pull(s->conf.ctx, &at, false);
 }

@@ -13,34 +13,34 @@ void swim_suspicion_init(
         double scale = fmax(1.0, log10(fmax(1.0, (double)members)));
         uint64_t min = (uint64_t)t->suspicion_mult * (uint64_t)(scale * 1000) * t->probe_interval / 1000;
         uint64_t max = min * t->suspicion_max_mult;
-        unsigned wanted = t->suspicion_mult > 2 ? t->suspicion_mult - 2 : 0;
+        unsigned expected = t->suspicion_mult > 2 ? t->suspicion_mult - 2 : 0;
 
         /* There are too few other members to provide that many confirmations. */
-        if (members < (size_t)wanted + 2)
-                wanted = 0;
+        if (members < (size_t)expected + 2)
+                expected = 0;
         *ret = (struct swim_suspicion){
                 .since_ms = now_ms,
                 .min_ms = (uint32_t)MIN(min, UINT32_MAX),
                 .max_ms = (uint32_t)MIN(max, UINT32_MAX),
-                .wanted = MIN(wanted, SUSPICION_CONFIRM_MAX),
+                .expected = MIN(expected, SWIM_SUSPICION_CONFIRM_MAX),
                 .from = { from },
         };
 }
 
-uint64_t swim_suspicion_ms(uint32_t min_ms, uint32_t max_ms, unsigned wanted, unsigned confirmed)
+uint64_t swim_suspicion_timeout_ms(uint32_t min_ms, uint32_t max_ms, unsigned expected, unsigned confirmed)
 {
         double frac, raw;
 
-        if (wanted < 1)
+        if (expected < 1)
                 return min_ms;
-        frac = log((double)confirmed + 1) / log((double)wanted + 1);
+        frac = log((double)confirmed + 1) / log((double)expected + 1);
         raw = floor((double)max_ms - frac * ((double)max_ms - (double)min_ms));
         return raw < (double)min_ms ? min_ms : (uint64_t)raw;
 }
 
 bool swim_suspicion_confirm(struct swim_suspicion *s, uint64_t from)
 {
-        if (s->confirmed >= s->wanted)
+        if (s->confirmed >= s->expected)
                 return false;
         for (unsigned i = 0; i <= s->confirmed; i++)
                 if (s->from[i] == from)
@@ -49,7 +49,7 @@ bool swim_suspicion_confirm(struct swim_suspicion *s, uint64_t from)
         return true;
 }
 
-uint64_t swim_suspicion_ends(const struct swim_suspicion *s)
+uint64_t swim_suspicion_deadline(const struct swim_suspicion *s)
 {
-        return s->since_ms + swim_suspicion_ms(s->min_ms, s->max_ms, s->wanted, s->confirmed);
+        return s->since_ms + swim_suspicion_timeout_ms(s->min_ms, s->max_ms, s->expected, s->confirmed);
 }

@@ -8,14 +8,14 @@
 #include "speaker/memberlist/tuning.h"
 
 /* Maximum confirmations tracked. memberlist's profiles expect 2 (LAN) and 4 (WAN). */
-#define SUSPICION_CONFIRM_MAX 16
+#define SWIM_SUSPICION_CONFIRM_MAX 16
 
 struct swim_suspicion {
         uint64_t since_ms;
         uint32_t min_ms, max_ms;
-        unsigned wanted, confirmed; /* Confirmations expected and received, not counting the first accuser. */
+        unsigned expected, confirmed; /* Confirmations expected and received, not counting the first accuser. */
         /* Name hashes of the accusers; from[0] is the first accuser. */
-        uint64_t from[SUSPICION_CONFIRM_MAX + 1];
+        uint64_t from[SWIM_SUSPICION_CONFIRM_MAX + 1];
 };
 
 /* @members is the number of known members, including the local member and dead members. */
@@ -24,6 +24,6 @@ void swim_suspicion_init(
 /* Records a confirmation by @from. Returns true if it was new and was counted. */
 bool swim_suspicion_confirm(struct swim_suspicion *s, uint64_t from);
 /* Returns the expiry time in milliseconds, which may be in the past. */
-uint64_t swim_suspicion_ends(const struct swim_suspicion *s);
+uint64_t swim_suspicion_deadline(const struct swim_suspicion *s);
 /* Returns the total suspicion timeout after @confirmed of @expected confirmations. */
-uint64_t swim_suspicion_ms(uint32_t min_ms, uint32_t max_ms, unsigned wanted, unsigned confirmed);
+uint64_t swim_suspicion_timeout_ms(uint32_t min_ms, uint32_t max_ms, unsigned expected, unsigned confirmed);

@@ -13,11 +13,11 @@
 #include "speaker/memberlist/crypto.h"
 #include "speaker/memberlist/transport_internal.h"
 
-#define EVENTS_AT_ONCE 256 /* events delivered before the loop polls the sockets again */
+#define EVENTS_PER_BATCH 256 /* events delivered before the loop polls the sockets again */
 #define EVENTS_MAX     4096 /* Queue limit. On overflow, the caller is told to re-read all members. */
 
-struct gossip_queued {
-        struct gossip_queued *next;
+struct memberlist_queued_event {
+        struct memberlist_queued_event *next;
         struct swim_event ev;
         struct swim_member member;
         char bytes[]; /* storage for the member name, the message and the metadata */
@@ -27,67 +27,67 @@ struct gossip_queued {
 
 static void queue_event(void *ctx, const struct swim_event *ev)
 {
-        struct gossip *g = ctx;
+        struct memberlist *ml = ctx;
         size_t n_name = ev->member ? strlen(ev->member->name) + 1 : 0;
-        size_t n_words = ev->words ? strlen(ev->words) + 1 : 0;
+        size_t n_message = ev->message ? strlen(ev->message) + 1 : 0;
         size_t n_meta = ev->member ? ev->member->n_meta : 0;
-        struct gossip_queued *q = NULL;
+        struct memberlist_queued_event *q = NULL;
 
-        if (g->n_events < EVENTS_MAX)
-                q = malloc(sizeof(*q) + n_name + n_words + n_meta);
+        if (ml->n_events < EVENTS_MAX)
+                q = malloc(sizeof(*q) + n_name + n_message + n_meta);
         if (!q) {
-                g->events_lost = true;
+                ml->events_lost = true;
                 return;
         }
         q->next = NULL;
         q->ev = *ev;
-        if (n_words > 0)
-                q->ev.words = memcpy(q->bytes + n_name, ev->words, n_words);
+        if (n_message > 0)
+                q->ev.message = memcpy(q->bytes + n_name, ev->message, n_message);
         if (ev->member) {
                 q->member = *ev->member;
                 q->member.name = memcpy(q->bytes, ev->member->name, n_name);
-                q->member.meta = (uint8_t *)q->bytes + n_name + n_words;
+                q->member.meta = (uint8_t *)q->bytes + n_name + n_message;
                 if (n_meta > 0)
-                        memcpy(q->bytes + n_name + n_words, ev->member->meta, n_meta);
+                        memcpy(q->bytes + n_name + n_message, ev->member->meta, n_meta);
                 q->ev.member = &q->member;
         }
-        *g->events_end = q;
-        g->events_end = &q->next;
-        g->n_events++;
+        *ml->events_end = q;
+        ml->events_end = &q->next;
+        ml->n_events++;
 }
 
-static struct gossip_queued *pop_event(struct gossip *g)
+static struct memberlist_queued_event *pop_event(struct memberlist *ml)
 {
-        struct gossip_queued *q = g->events;
+        struct memberlist_queued_event *q = ml->events;
 
         if (!q)
                 return NULL;
-        g->events = q->next;
-        g->n_events--;
-        if (!g->events)
-                g->events_end = &g->events;
+        ml->events = q->next;
+        ml->n_events--;
+        if (!ml->events)
+                ml->events_end = &ml->events;
         return q;
 }
 
-static void tell_events(struct gossip *g)
+static void dispatch_events(struct memberlist *ml)
 {
-        for (unsigned n = 0; n < EVENTS_AT_ONCE && !g->closing; n++) {
-                struct gossip_queued *q = pop_event(g);
+        for (unsigned n = 0; n < EVENTS_PER_BATCH && !ml->closing; n++) {
+                struct memberlist_queued_event *q = pop_event(ml);
 
                 if (!q)
                         break;
-                if (q->ev.type == SWIM_CONFLICT && q->ev.words)
-                        gossip_warn(g, GOSSIP_WARN_CONFLICT, "memberlist: two of the name %s: %s",
-                                q->ev.member->name, q->ev.words);
-                if (g->conf.event)
+                if (q->ev.type == SWIM_CONFLICT && q->ev.message)
+                        memberlist_warn(ml, MEMBERLIST_WARN_CONFLICT, "memberlist: two of the name %s: %s",
+                                q->ev.member->name, q->ev.message);
+                if (ml->conf.event)
                         /* The callback may close the member; q stays valid. */
-                        g->conf.event(g->conf.ctx, &q->ev);
+                        ml->conf.event(ml->conf.ctx, &q->ev);
                 free(q);
         }
-        if (g->events_lost && !g->closing) {
-                g->events_lost = false;
-                if (g->conf.event)
-                        g->conf.event(g->conf.ctx, &(struct swim_event){ .type = SWIM_UPDATE });
+        if (ml->events_lost && !ml->closing) {
+                ml->events_lost = false;
+                if (ml->conf.event)
+                        ml->conf.event(ml->conf.ctx, &(struct swim_event){ .type = SWIM_UPDATE });
         }
 }
 
@@ -95,57 +95,57 @@ static void tell_events(struct gossip *g)
 
 static void on_timer(uv_timer_t *t);
 
-static void arm(struct gossip *g)
+static void arm_timer(struct memberlist *ml)
 {
-        uint64_t now = uv_now(g->loop), due = swim_deadline(g->swim);
+        uint64_t now = uv_now(ml->loop), due = swim_deadline(ml->swim);
 
-        if (!g->leaving && !g->conf.quiet)
-                due = MIN(due, joins_deadline(&g->joins));
-        if (g->leaving && !g->told_left)
-                due = swim_left(g->swim) ? now : MIN(due, g->leave_due_ms);
-        if (g->stat.reg)
-                due = MIN(due, g->stat.next_ms);
-        if (g->accept_due_ms > 0)
-                due = MIN(due, g->accept_due_ms);
-        if (g->events || g->events_lost || g->stat.words[0])
+        if (!ml->leaving && !ml->conf.paused)
+                due = MIN(due, join_deadline(&ml->joins));
+        if (ml->leaving && !ml->leave_finished)
+                due = swim_leave_done(ml->swim) ? now : MIN(due, ml->leave_due_ms);
+        if (ml->metrics.reg)
+                due = MIN(due, ml->metrics.next_sync_ms);
+        if (ml->accept_due_ms > 0)
+                due = MIN(due, ml->accept_due_ms);
+        if (ml->events || ml->events_lost || ml->metrics.pending_warning[0])
                 due = now;
         if (due == UINT64_MAX)
-                (void)uv_timer_stop(&g->timer);
+                (void)uv_timer_stop(&ml->timer);
         else
-                timer_at(&g->timer, on_timer, due);
+                timer_at(&ml->timer, on_timer, due);
 }
 
 /* Completes a leave once the broadcast is done or the timeout has expired. */
-static void tell_left(struct gossip *g)
+static void finish_leave(struct memberlist *ml)
 {
-        void (*left)(void *ctx) = g->left;
+        void (*left)(void *ctx) = ml->on_left;
 
-        if (!g->leaving || g->told_left || (uv_now(g->loop) < g->leave_due_ms && !swim_left(g->swim)))
+        if (!ml->leaving || ml->leave_finished || (uv_now(ml->loop) < ml->leave_due_ms && !swim_leave_done(ml->swim)))
                 return;
-        g->told_left = true;
+        ml->leave_finished = true;
         log_info("left memberlist cluster", F_STR("component", "Memberlist"));
         if (left)
-                left(g->left_ctx);
+                left(ml->on_left_ctx);
 }
 
-void gossip_settle(struct gossip *g)
+void memberlist_finish_callback(struct memberlist *ml)
 {
-        if (!g->closing)
-                tell_events(g);
-        if (!g->closing)
-                gossip_stat_tell(g);
-        if (!g->closing)
-                tell_left(g);
-        if (!g->closing)
-                arm(g);
+        if (!ml->closing)
+                dispatch_events(ml);
+        if (!ml->closing)
+                memberlist_flush_warning(ml);
+        if (!ml->closing)
+                finish_leave(ml);
+        if (!ml->closing)
+                arm_timer(ml);
 }
 
-struct addresses {
+struct member_addresses {
         struct swim_addr *list;
         size_t n;
 };
 
-static int by_address(const void *pa, const void *pb)
+static int compare_by_address(const void *pa, const void *pb)
 {
         const struct swim_addr *a = pa, *b = pb;
         int r = ip_cmp(&a->ip, &b->ip);
@@ -155,173 +155,173 @@ static int by_address(const void *pa, const void *pb)
 
 static bool is_member(void *ctx, const struct swim_addr *at)
 {
-        struct addresses *a = ctx;
+        struct member_addresses *a = ctx;
 
-        return a->n > 0 && bsearch(at, a->list, a->n, sizeof(*at), by_address) != NULL;
+        return a->n > 0 && bsearch(at, a->list, a->n, sizeof(*at), compare_by_address) != NULL;
 }
 
 /* Dials the peers that are not members. If memory runs out, they are dialed one second later. */
-static void run_joins(struct gossip *g)
+static void run_joins(struct memberlist *ml)
 {
-        uint64_t now = uv_now(g->loop), timeout = MAX(g->conf.tuning.tcp_timeout / 5, 1u);
-        struct addresses a = { .n = 0 };
+        uint64_t now = uv_now(ml->loop), timeout = MAX(ml->conf.tuning.tcp_timeout / 5, 1u);
+        struct member_addresses a = { .n = 0 };
         struct swim_member m;
         struct swim_addr to;
 
-        if (now < joins_deadline(&g->joins) || g->leaving || g->conf.quiet)
+        if (now < join_deadline(&ml->joins) || ml->leaving || ml->conf.paused)
                 return;
-        a.list = calloc(swim_count(g->swim) + 1, sizeof(*a.list));
+        a.list = calloc(swim_member_count(ml->swim) + 1, sizeof(*a.list));
         if (!a.list) {
-                g->joins.look_ms = now + JOINS_LOOK_MS;
+                ml->joins.next_scan_ms = now + JOIN_SCAN_INTERVAL_MS;
                 return;
         }
-        for (size_t i = 0; swim_at(g->swim, i, &m); i++)
+        for (size_t i = 0; swim_member_at(ml->swim, i, &m); i++)
                 if (m.self || m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT)
-                        a.list[a.n++] = m.at;
-        qsort(a.list, a.n, sizeof(*a.list), by_address);
-        while (g->n_dialled < GOSSIP_CONNS_MAX && joins_next(&g->joins, is_member, &a, now, &to))
-                if (gossip_tcp_push_pull(g, &to, true, timeout) < 0)
-                        joins_done(&g->joins, &to, JOINS_SILENT, now);
-        if (g->n_dialled >= GOSSIP_CONNS_MAX)
+                        a.list[a.n++] = m.addr;
+        qsort(a.list, a.n, sizeof(*a.list), compare_by_address);
+        while (ml->n_outbound < MEMBERLIST_CONNS_MAX && join_next(&ml->joins, is_member, &a, now, &to))
+                if (memberlist_tcp_push_pull(ml, &to, true, timeout) < 0)
+                        join_done(&ml->joins, &to, JOIN_UNREACHABLE, now);
+        if (ml->n_outbound >= MEMBERLIST_CONNS_MAX)
                 /* Scan again soon, when some connections have finished. */
-                g->joins.look_ms = now + JOINS_LOOK_MS / 10;
+                ml->joins.next_scan_ms = now + JOIN_SCAN_INTERVAL_MS / 10;
         free(a.list);
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct gossip *g = t->data;
+        struct memberlist *ml = t->data;
 
-        if (g->closing)
+        if (ml->closing)
                 return;
-        if (uv_now(g->loop) >= swim_deadline(g->swim))
-                swim_tick(g->swim, uv_now(g->loop));
-        run_joins(g);
-        if (g->accept_due_ms > 0 && g->accept_due_ms <= uv_now(g->loop))
-                gossip_tcp_accept(g);
-        gossip_stat_sync(g);
-        gossip_settle(g);
+        if (uv_now(ml->loop) >= swim_deadline(ml->swim))
+                swim_tick(ml->swim, uv_now(ml->loop));
+        run_joins(ml);
+        if (ml->accept_due_ms > 0 && ml->accept_due_ms <= uv_now(ml->loop))
+                memberlist_tcp_accept(ml);
+        memberlist_metrics_sync(ml);
+        memberlist_finish_callback(ml);
 }
 
 /* ---- Callbacks from the SWIM state machine ---- */
 
 static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
 {
-        gossip_udp_send(ctx, to, bytes, n, crc);
+        memberlist_udp_send(ctx, to, bytes, n, crc);
 }
 
 static void on_push_pull(void *ctx, const struct swim_addr *to, bool join)
 {
-        struct gossip *g = ctx;
+        struct memberlist *ml = ctx;
 
-        if (!g->closing && gossip_tcp_push_pull(g, to, join, g->conf.tuning.tcp_timeout) < 0)
-                series_add(g->stat.unsent, 1);
+        if (!ml->closing && memberlist_tcp_push_pull(ml, to, join, ml->conf.tuning.tcp_timeout) < 0)
+                series_add(ml->metrics.unsent, 1);
 }
 
 static void on_stream_ping(
         void *ctx, const struct swim_addr *to, const char *node, uint32_t seq, uint32_t timeout_ms)
 {
-        struct gossip *g = ctx;
+        struct memberlist *ml = ctx;
 
-        if (!g->closing && gossip_tcp_ping(g, to, node, seq, timeout_ms) < 0)
-                series_add(g->stat.unsent, 1);
+        if (!ml->closing && memberlist_tcp_ping(ml, to, node, seq, timeout_ms) < 0)
+                series_add(ml->metrics.unsent, 1);
 }
 
 /* ---- Lifecycle ---- */
 
-static void destroy(struct gossip *g)
+static void destroy(struct memberlist *ml)
 {
-        struct gossip_queued *q;
+        struct memberlist_queued_event *q;
 
-        while ((q = pop_event(g)))
+        while ((q = pop_event(ml)))
                 free(q);
-        g->swim = swim_free(g->swim);
-        joins_fini(&g->joins);
-        buf_fini(&g->scratch);
-        buf_fini(&g->udp_out);
-        keyring_wipe(&g->conf.keys);
-        free(g->udp_in);
-        free(g->tcp_in);
-        free(g->name);
-        free(g->label);
-        free(g);
+        ml->swim = swim_free(ml->swim);
+        join_list_fini(&ml->joins);
+        buf_fini(&ml->scratch);
+        buf_fini(&ml->udp_out);
+        keyring_wipe(&ml->conf.keys);
+        free(ml->udp_in);
+        free(ml->tcp_in);
+        free(ml->name);
+        free(ml->label);
+        free(ml);
 }
 
-void gossip_on_handle_closed(struct gossip *g)
+void memberlist_on_handle_closed(struct memberlist *ml)
 {
-        void (*closed)(void *ctx) = g->closed;
-        void *ctx = g->closed_ctx;
+        void (*closed)(void *ctx) = ml->closed;
+        void *ctx = ml->closed_ctx;
 
-        if (--g->n_open > 0 || !g->closing)
+        if (--ml->n_open > 0 || !ml->closing)
                 return;
-        destroy(g);
+        destroy(ml);
         if (closed)
                 closed(ctx); /* Called last, because the callback may free ctx or stop the loop. */
 }
 
 static void on_closed(uv_handle_t *h)
 {
-        gossip_on_handle_closed(h->data);
+        memberlist_on_handle_closed(h->data);
 }
 
-void gossip_close(struct gossip *g, void (*closed)(void *ctx), void *ctx)
+void memberlist_close(struct memberlist *ml, void (*closed)(void *ctx), void *ctx)
 {
-        if (g->closing)
+        if (ml->closing)
                 return;
-        g->closing = true;
-        g->closed = closed;
-        g->closed_ctx = ctx;
-        uv_close((uv_handle_t *)&g->timer, on_closed);
-        if (g->udp.data)
-                uv_close((uv_handle_t *)&g->udp, on_closed);
-        if (g->server.data)
-                uv_close((uv_handle_t *)&g->server, on_closed);
-        gossip_tcp_close_all(g);
+        ml->closing = true;
+        ml->closed = closed;
+        ml->closed_ctx = ctx;
+        uv_close((uv_handle_t *)&ml->timer, on_closed);
+        if (ml->udp.data)
+                uv_close((uv_handle_t *)&ml->udp, on_closed);
+        if (ml->server.data)
+                uv_close((uv_handle_t *)&ml->server, on_closed);
+        memberlist_tcp_close_all(ml);
 }
 
-static void freep_gossip(struct gossip **g)
+static void destroyp(struct memberlist **ml)
 {
-        if (*g)
-                destroy(*g);
+        if (*ml)
+                destroy(*ml);
 }
 
-struct packet_conf gossip_layers(const struct gossip *g, const struct ip *to)
+struct packet_conf memberlist_packet_conf_for(const struct memberlist *ml, const struct ip *to)
 {
-        struct packet_conf c = g->layers;
+        struct packet_conf c = ml->packet_conf;
 
-        c.form = dialect_of(&g->dialect, to);
+        c.key_variant = key_hints_lookup(&ml->key_hints, to);
         return c;
 }
 
-static int new_core(struct gossip *g)
+static int create_swim(struct memberlist *ml)
 {
         uint64_t seed;
         struct swim_conf c = {
-                .name = g->name,
-                .at = { g->conf.at, g->conf.port },
-                .delegate = { g->conf.delegate[0], g->conf.delegate[1], g->conf.delegate[2] },
-                .tuning = &g->conf.tuning,
+                .name = ml->name,
+                .advertise = { ml->conf.advertise, ml->conf.port },
+                .delegate_vsn = { ml->conf.delegate_vsn[0], ml->conf.delegate_vsn[1], ml->conf.delegate_vsn[2] },
+                .tuning = &ml->conf.tuning,
                 /* Always reserve room for encryption, because a key may be set at any time. */
                 .label_and_crypt_overhead =
-                        ENVELOPE_OVERHEAD + (g->label[0] ? 2 + (unsigned)strlen(g->label) : 0),
+                        MEMBERLIST_CRYPTO_OVERHEAD + (ml->label[0] ? 2 + (unsigned)strlen(ml->label) : 0),
                 .send = on_send,
                 .push_pull = on_push_pull,
                 .stream_ping = on_stream_ping,
                 .event = queue_event,
-                .ctx = g,
+                .ctx = ml,
         };
 
         if (RAND_bytes((unsigned char *)&seed, sizeof(seed)) != 1)
                 return -EIO;
         c.seed = seed;
-        joins_init(&g->joins, ~seed);
-        return swim_new(&g->swim, &c, uv_now(g->loop));
+        join_list_init(&ml->joins, ~seed);
+        return swim_new(&ml->swim, &c, uv_now(ml->loop));
 }
 
-static int check(const struct gossip_conf *c, struct err *e)
+static int validate_conf(const struct memberlist_conf *c, struct err *e)
 {
         static const uint8_t zeros[16];
-        const struct ip *at = c->at.family == IP_NONE ? &c->bind : &c->at;
+        const struct ip *at = c->advertise.family == IP_NONE ? &c->bind : &c->advertise;
 
         if (!c->name || !c->name[0])
                 return err_set(e, -EINVAL, "memberlist: a name is needed");
@@ -333,72 +333,72 @@ static int check(const struct gossip_conf *c, struct err *e)
         return 0;
 }
 
-int gossip_new(struct gossip **ret, uv_loop_t *loop, const struct gossip_conf *conf, struct err *e)
+int memberlist_new(struct memberlist **ret, uv_loop_t *loop, const struct memberlist_conf *conf, struct err *e)
 {
-        CLEANUP(freep_gossip) struct gossip *g = NULL;
-        struct gossip *open;
-        int r = check(conf, e);
+        CLEANUP(destroyp) struct memberlist *ml = NULL;
+        struct memberlist *owned;
+        int r = validate_conf(conf, e);
 
         if (r < 0)
                 return r;
-        g = calloc(1, sizeof(*g));
-        if (!g)
+        ml = calloc(1, sizeof(*ml));
+        if (!ml)
                 return err_set(e, -ENOMEM, "memberlist: no memory");
-        g->loop = loop;
-        g->conf = *conf;
-        g->events_end = &g->events;
-        g->name = strdup(conf->name);
-        g->label = strdup(conf->label ? conf->label : "");
-        if (!g->name || !g->label)
+        ml->loop = loop;
+        ml->conf = *conf;
+        ml->events_end = &ml->events;
+        ml->name = strdup(conf->name);
+        ml->label = strdup(conf->label ? conf->label : "");
+        if (!ml->name || !ml->label)
                 return err_set(e, -ENOMEM, "memberlist: no memory");
-        g->conf.name = g->name;
-        g->conf.label = g->label;
-        if (g->conf.at.family == IP_NONE)
-                g->conf.at = g->conf.bind;
-        g->conf.port = conf->port ? conf->port : GOSSIP_PORT;
-        g->layers = (struct packet_conf){ g->label, &g->conf.keys, conf->tuning.verify_incoming,
+        ml->conf.name = ml->name;
+        ml->conf.label = ml->label;
+        if (ml->conf.advertise.family == IP_NONE)
+                ml->conf.advertise = ml->conf.bind;
+        ml->conf.port = conf->port ? conf->port : MEMBERLIST_PORT;
+        ml->packet_conf = (struct packet_conf){ ml->label, &ml->conf.keys, conf->tuning.verify_incoming,
                 conf->tuning.verify_outgoing, conf->tuning.compress, 0 };
-        r = new_core(g);
+        r = create_swim(ml);
         if (r < 0)
                 return err_set(e, r, "memberlist: %s", err_name(r));
-        gossip_stat_init(g);
+        memberlist_metrics_init(ml);
 
-        (void)uv_timer_init(loop, &g->timer); /* cannot fail */
-        g->timer.data = g;
-        g->n_open = 1;
-        open = TAKE(g);
-        r = gossip_udp_open(open);
+        (void)uv_timer_init(loop, &ml->timer); /* cannot fail */
+        ml->timer.data = ml;
+        ml->n_open = 1;
+        owned = TAKE(ml);
+        r = memberlist_udp_open(owned);
         if (r == 0)
-                r = gossip_tcp_open(open);
+                r = memberlist_tcp_open(owned);
         if (r < 0) {
                 char ip[IP_TEXT_MAX];
 
-                (void)err_set(e, r, "memberlist: %s port %u: %s", ip_format(&open->conf.bind, ip),
-                        open->conf.port, uv_strerror(r));
-                gossip_close(open, NULL, NULL);
+                (void)err_set(e, r, "memberlist: %s port %u: %s", ip_format(&owned->conf.bind, ip),
+                        owned->conf.port, uv_strerror(r));
+                memberlist_close(owned, NULL, NULL);
                 return r;
         }
-        arm(open);
+        arm_timer(owned);
 
-        *ret = open;
+        *ret = owned;
         return 0;
 }
 
 /* ---- Commands ---- */
 
-void gossip_begin(struct gossip *g)
+void memberlist_start(struct memberlist *ml)
 {
-        g->conf.quiet = false;
-        if (!g->closing)
-                arm(g);
+        ml->conf.paused = false;
+        if (!ml->closing)
+                arm_timer(ml);
 }
 
-int gossip_peers(struct gossip *g, const struct swim_addr *peers, size_t n)
+int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, size_t n)
 {
         CLEANUP(freep) struct swim_addr *list = NULL;
         int r;
 
-        if (n > GOSSIP_PEERS_MAX)
+        if (n > MEMBERLIST_PEERS_MAX)
                 return -E2BIG;
         list = calloc(n + 1, sizeof(*list));
         if (!list)
@@ -406,70 +406,70 @@ int gossip_peers(struct gossip *g, const struct swim_addr *peers, size_t n)
         for (size_t i = 0; i < n; i++) {
                 list[i] = peers[i];
                 if (list[i].port == 0)
-                        list[i].port = g->conf.port;
+                        list[i].port = ml->conf.port;
         }
-        r = joins_set(&g->joins, list, n, uv_now(g->loop));
-        if (r == 0 && !g->closing)
-                arm(g);
+        r = join_set_peers(&ml->joins, list, n, uv_now(ml->loop));
+        if (r == 0 && !ml->closing)
+                arm_timer(ml);
         return r;
 }
 
-bool gossip_joined(const struct gossip *g)
+bool memberlist_initial_join_done(const struct memberlist *ml)
 {
-        return joins_settled(&g->joins);
+        return join_first_pass_done(&ml->joins);
 }
 
-int gossip_set_meta(struct gossip *g, const uint8_t *meta, size_t n)
+int memberlist_set_meta(struct memberlist *ml, const uint8_t *meta, size_t n)
 {
-        int r = swim_set_meta(g->swim, meta, n, uv_now(g->loop));
+        int r = swim_set_meta(ml->swim, meta, n, uv_now(ml->loop));
 
-        if (!g->closing)
-                arm(g);
+        if (!ml->closing)
+                arm_timer(ml);
         return r;
 }
 
-void gossip_tell(struct gossip *g, const char *const *names, size_t n)
+void memberlist_send_alive_to(struct memberlist *ml, const char *const *names, size_t n)
 {
-        swim_tell(g->swim, names, n, uv_now(g->loop));
+        swim_send_alive_to(ml->swim, names, n, uv_now(ml->loop));
 }
 
-void gossip_sync(struct gossip *g, const char *name)
+void memberlist_push_pull_with(struct memberlist *ml, const char *name)
 {
-        swim_sync(g->swim, name, uv_now(g->loop));
+        swim_push_pull_with(ml->swim, name, uv_now(ml->loop));
 }
 
-int gossip_watch(struct gossip *g, const struct swim_watch *w)
+int memberlist_set_fast_ping(struct memberlist *ml, const struct swim_fast_ping_conf *conf)
 {
-        int r = swim_watch(g->swim, w, uv_now(g->loop));
+        int r = swim_fast_ping_set(ml->swim, conf, uv_now(ml->loop));
 
-        if (!g->closing)
-                arm(g);
+        if (!ml->closing)
+                arm_timer(ml);
         return r;
 }
 
-void gossip_keys(struct gossip *g, const struct keyring *keys)
+void memberlist_set_keys(struct memberlist *ml, const struct keyring *keys)
 {
         struct keyring copy = *keys;
 
-        keyring_wipe(&g->conf.keys);
-        g->conf.keys = copy;
+        keyring_wipe(&ml->conf.keys);
+        ml->conf.keys = copy;
         keyring_wipe(&copy);
 }
 
-void gossip_leave(struct gossip *g, uint32_t timeout_ms, void (*done)(void *ctx), void *ctx)
+void memberlist_leave(struct memberlist *ml, uint32_t timeout_ms, void (*done)(void *ctx), void *ctx)
 {
-        if (g->closing || g->leaving)
+        if (ml->closing || ml->leaving)
                 return;
         log_info("leaving memberlist cluster", F_STR("component", "Memberlist"));
-        g->leaving = true;
-        g->left = done;
-        g->left_ctx = ctx;
-        g->leave_due_ms = uv_now(g->loop) + timeout_ms;
-        swim_leave(g->swim, uv_now(g->loop));
-        arm(g);
+        ml->leaving = true;
+        ml->on_left = done;
+        ml->on_left_ctx = ctx;
+        ml->leave_due_ms = uv_now(ml->loop) + timeout_ms;
+        swim_leave(ml->swim, uv_now(ml->loop));
+        arm_timer(ml);
 }
 
-const struct swim *gossip_swim(const struct gossip *g)
+const struct swim *memberlist_swim(const struct memberlist *ml)
 {
-        return g->swim;
+        return ml->swim;
 }

@@ -16,24 +16,24 @@
 #include "speaker/memberlist/packet.h"
 #include "speaker/memberlist/swim.h"
 
-#define GOSSIP_PORT 7946
+#define MEMBERLIST_PORT 7946
 /* Limit on concurrent inbound connections, and separately on outbound connections. */
-#define GOSSIP_CONNS_MAX    128
-#define GOSSIP_CONNS_PER_IP 32 /* limit on inbound connections from one IP address */
-#define GOSSIP_HELD_MAX     (32u << 20) /* limit on the bytes buffered by all connections together */
-#define GOSSIP_PEERS_MAX    20000
+#define MEMBERLIST_CONNS_MAX    128
+#define MEMBERLIST_CONNS_PER_IP 32 /* limit on inbound connections from one IP address */
+#define MEMBERLIST_BUFFERED_MAX     (32u << 20) /* limit on the bytes buffered by all connections together */
+#define MEMBERLIST_PEERS_MAX    20000
 
-struct gossip;
+struct memberlist;
 
-struct gossip_conf { /* memberlist_new() copies this struct. */
+struct memberlist_conf { /* memberlist_new() copies this struct. */
         const char *name; /* member name, which is the Kubernetes Node name */
         struct ip bind; /* listen address; may be 0.0.0.0 */
         /* Address advertised to other members, of the same family as bind. IP_NONE: use bind. */
-        struct ip at;
+        struct ip advertise;
         uint16_t port; /* 0: MEMBERLIST_PORT */
         const char *label; /* NULL: no label */
-        uint8_t delegate[3]; /* see struct swim_conf; speakers use 0 */
-        bool quiet; /* Bind the ports, but neither respond nor dial until memberlist_start(). */
+        uint8_t delegate_vsn[3]; /* see struct swim_conf; speakers use 0 */
+        bool paused; /* Bind the ports, but neither respond nor dial until memberlist_start(). */
         struct tuning tuning;
         struct keyring keys;
         struct metrics *reg; /* metrics registry; may be NULL */
@@ -41,20 +41,20 @@ struct gossip_conf { /* memberlist_new() copies this struct. */
          * memory. The caller must then re-read all members. */
         void (*event)(void *ctx, const struct swim_event *ev); /* may be NULL */
         /* Called at most once per minute for each kind of warning. May be NULL. */
-        void (*warning)(void *ctx, const char *words);
+        void (*warning)(void *ctx, const char *message);
         void *ctx;
 };
 
 /* Creates the member and binds its sockets. Returns 0, or -EINVAL, -ENOMEM or a socket error, with a message
  * in @e. After a failure, run the loop once more before closing it. */
-int gossip_new(
-        struct gossip **ret, uv_loop_t *loop, const struct gossip_conf *conf, struct err *e) MUST_CHECK;
+int memberlist_new(
+        struct memberlist **ret, uv_loop_t *loop, const struct memberlist_conf *conf, struct err *e) MUST_CHECK;
 /* Starts a member that was created paused. Messages received before this call were discarded. A second call
  * does nothing. */
-void gossip_begin(struct gossip *g);
+void memberlist_start(struct memberlist *ml);
 /* Closes the member at once without leaving the cluster, so peers will declare it dead. For a graceful
  * shutdown, call memberlist_leave() first. A second call does nothing. @closed may be NULL. */
-void gossip_close(struct gossip *g, void (*closed)(void *ctx), void *ctx);
+void memberlist_close(struct memberlist *ml, void (*closed)(void *ctx), void *ctx);
 
 /* Replaces the list of addresses to join. These are the addresses of the speaker Pods and may include the
  * local one. Port 0 stands for the configured port.
@@ -62,19 +62,19 @@ void gossip_close(struct gossip *g, void (*closed)(void *ctx), void *ctx);
  * Addresses that no live member has are dialed at once and in parallel, each with a timeout of a fifth of
  * tcp_timeout. They are retried every 1 to 10 s until they are members. Returns 0, or -E2BIG or -ENOMEM and
  * keeps the previous list. */
-int gossip_peers(struct gossip *g, const struct swim_addr *peers, size_t n) MUST_CHECK;
+int memberlist_set_peers(struct memberlist *ml, const struct swim_addr *peers, size_t n) MUST_CHECK;
 /* True once a peer list was set and either every peer in it was tried or one push/pull succeeded. */
-bool gossip_joined(const struct gossip *g);
+bool memberlist_initial_join_done(const struct memberlist *ml);
 
-int gossip_set_meta(struct gossip *g, const uint8_t *meta, size_t n) MUST_CHECK;
-void gossip_tell(struct gossip *g, const char *const *names, size_t n); /* see swim_send_alive_to() */
-void gossip_sync(struct gossip *g, const char *name); /* see swim_push_pull_with() */
-int gossip_watch(struct gossip *g, const struct swim_watch *w) MUST_CHECK;
+int memberlist_set_meta(struct memberlist *ml, const uint8_t *meta, size_t n) MUST_CHECK;
+void memberlist_send_alive_to(struct memberlist *ml, const char *const *names, size_t n); /* see swim_send_alive_to() */
+void memberlist_push_pull_with(struct memberlist *ml, const char *name); /* see swim_push_pull_with() */
+int memberlist_set_fast_ping(struct memberlist *ml, const struct swim_fast_ping_conf *conf) MUST_CHECK;
 /* Replaces the keyring with a copy of @keys. */
-void gossip_keys(struct gossip *g, const struct keyring *keys);
+void memberlist_set_keys(struct memberlist *ml, const struct keyring *keys);
 /* Broadcasts that this member leaves. Calls @done when the broadcast is complete or after @timeout_ms, unless
  * the member is closed first. Pings are answered until memberlist_close(). Only the first call has an
  * effect. */
-void gossip_leave(struct gossip *g, uint32_t timeout_ms, void (*done)(void *ctx), void *ctx);
+void memberlist_leave(struct memberlist *ml, uint32_t timeout_ms, void (*done)(void *ctx), void *ctx);
 
-const struct swim *gossip_swim(const struct gossip *g); /* Returns the state machine, for queries. */
+const struct swim *memberlist_swim(const struct memberlist *ml); /* Returns the state machine, for queries. */

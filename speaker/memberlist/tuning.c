@@ -67,7 +67,7 @@ static int parse_duration(uint32_t *ret_ms, const char *text)
         if (!*p)
                 return -EINVAL;
         while (*p) {
-                double number = 0, place = 1;
+                double number = 0, scale = 1;
                 size_t digits = strspn(p, "0123456789"), fraction = 0, unit, i = 0;
 
                 for (size_t d = 0; d < digits; d++)
@@ -76,7 +76,7 @@ static int parse_duration(uint32_t *ret_ms, const char *text)
                 if (*p == '.') {
                         fraction = strspn(++p, "0123456789");
                         for (size_t d = 0; d < fraction; d++)
-                                number += (p[d] - '0') * (place /= 10);
+                                number += (p[d] - '0') * (scale /= 10);
                         p += fraction;
                 }
                 unit = strcspn(p, ".0123456789");
@@ -96,11 +96,11 @@ static int parse_duration(uint32_t *ret_ms, const char *text)
         return 0;
 }
 
-enum kind { TIME, COUNT, YES };
+enum tuning_value_type { VALUE_DURATION, VALUE_COUNT, VALUE_BOOLEAN };
 
-static const struct key {
+static const struct tuning_key {
         const char *name;
-        enum kind kind;
+        enum tuning_value_type kind;
         size_t offset; /* Offset in struct tuning. SIZE_MAX: the value is validated but not used. */
         uint32_t min, max;
 } keys[] = {
@@ -108,41 +108,41 @@ static const struct key {
         { \
                 name, kind, offsetof(struct tuning, member), __VA_ARGS__ \
         }
-        K("TCPTimeout", TIME, tcp_timeout, 1, DAY_MS),
-        K("IndirectChecks", COUNT, indirect_checks, 0, 100),
-        K("RetransmitMult", COUNT, retransmit_mult, 1, 100),
-        K("SuspicionMult", COUNT, suspicion_mult, 1, 100),
-        K("SuspicionMaxTimeoutMult", COUNT, suspicion_max_mult, 1, 100),
+        K("TCPTimeout", VALUE_DURATION, tcp_timeout, 1, DAY_MS),
+        K("IndirectChecks", VALUE_COUNT, indirect_checks, 0, 100),
+        K("RetransmitMult", VALUE_COUNT, retransmit_mult, 1, 100),
+        K("SuspicionMult", VALUE_COUNT, suspicion_mult, 1, 100),
+        K("SuspicionMaxTimeoutMult", VALUE_COUNT, suspicion_max_mult, 1, 100),
         /* 0 disables periodic push/pull, as in memberlist. */
-        K("PushPullInterval", TIME, push_pull_interval, 0, DAY_MS),
-        K("ProbeTimeout", TIME, probe_timeout, 1, DAY_MS),
-        K("ProbeInterval", TIME, probe_interval, 1, DAY_MS),
-        K("DisableTcpPings", YES, no_tcp_pings, 0, 1),
-        K("AwarenessMaxMultiplier", COUNT, awareness_max, 1, 100),
-        K("GossipNodes", COUNT, gossip_nodes, 1, 100),
-        K("GossipInterval", TIME, gossip_interval, 1, DAY_MS),
-        K("GossipToTheDeadTime", TIME, gossip_to_dead, 0, DAY_MS),
-        K("GossipVerifyIncoming", YES, verify_incoming, 0, 1),
-        K("GossipVerifyOutgoing", YES, verify_outgoing, 0, 1),
-        K("EnableCompression", YES, compress, 0, 1),
-        K("UDPBufferSize", COUNT, udp_buffer, 512, 65507),
+        K("PushPullInterval", VALUE_DURATION, push_pull_interval, 0, DAY_MS),
+        K("ProbeTimeout", VALUE_DURATION, probe_timeout, 1, DAY_MS),
+        K("ProbeInterval", VALUE_DURATION, probe_interval, 1, DAY_MS),
+        K("DisableTcpPings", VALUE_BOOLEAN, no_tcp_pings, 0, 1),
+        K("AwarenessMaxMultiplier", VALUE_COUNT, awareness_max, 1, 100),
+        K("GossipNodes", VALUE_COUNT, gossip_nodes, 1, 100),
+        K("GossipInterval", VALUE_DURATION, gossip_interval, 1, DAY_MS),
+        K("GossipToTheDeadTime", VALUE_DURATION, gossip_to_dead, 0, DAY_MS),
+        K("GossipVerifyIncoming", VALUE_BOOLEAN, verify_incoming, 0, 1),
+        K("GossipVerifyOutgoing", VALUE_BOOLEAN, verify_outgoing, 0, 1),
+        K("EnableCompression", VALUE_BOOLEAN, compress, 0, 1),
+        K("UDPBufferSize", VALUE_COUNT, udp_buffer, 512, 65507),
         /* Unused, because received messages are processed immediately instead of being queued. */
-        { "HandoffQueueDepth", COUNT, SIZE_MAX, 1, 1000000 },
-        { "QueueCheckInterval", TIME, SIZE_MAX, 0, DAY_MS },
+        { "HandoffQueueDepth", VALUE_COUNT, SIZE_MAX, 1, 1000000 },
+        { "QueueCheckInterval", VALUE_DURATION, SIZE_MAX, 0, DAY_MS },
 #undef K
 };
 
-static int read_key(struct tuning *t, const struct key *k, const cJSON *v, struct err *e)
+static int read_key(struct tuning *t, const struct tuning_key *k, const cJSON *v, struct err *e)
 {
         uint32_t n = 0;
 
-        if (k->kind == TIME) {
+        if (k->kind == VALUE_DURATION) {
                 if (!cJSON_IsString(v))
                         return err_set(e, -EINVAL, "%s: a duration such as \"500ms\" is expected", k->name);
                 if (parse_duration(&n, v->valuestring) < 0)
                         return err_set(e, -EINVAL, "%s: no duration of at most a day: \"%.40s\"", k->name,
                                 v->valuestring);
-        } else if (k->kind == COUNT) {
+        } else if (k->kind == VALUE_COUNT) {
                 if (!cJSON_IsNumber(v) || !(v->valuedouble >= 0 && v->valuedouble <= UINT32_MAX) ||
                         (uint32_t)v->valuedouble != v->valuedouble)
                         return err_set(e, -EINVAL, "%s: a whole number is expected", k->name);
@@ -154,10 +154,10 @@ static int read_key(struct tuning *t, const struct key *k, const cJSON *v, struc
         }
         if (n < k->min || n > k->max)
                 return err_set(e, -EINVAL, "%s: %u is not between %u and %u%s", k->name, n, k->min, k->max,
-                        k->kind == TIME ? " ms" : "");
+                        k->kind == VALUE_DURATION ? " ms" : "");
         if (k->offset == SIZE_MAX)
                 return 0;
-        if (k->kind == YES)
+        if (k->kind == VALUE_BOOLEAN)
                 memcpy((char *)t + k->offset, &(bool){ n == 1 }, sizeof(bool));
         else
                 memcpy((char *)t + k->offset, &n, sizeof(n));
@@ -165,7 +165,7 @@ static int read_key(struct tuning *t, const struct key *k, const cJSON *v, struc
 }
 
 /* Returns the line number of the syntax error in text that json_parse() rejected. */
-static unsigned bad_line(const char *json, size_t n)
+static unsigned syntax_error_line(const char *json, size_t n)
 {
         const char *end = json;
         unsigned line = 1;
@@ -190,7 +190,7 @@ int tuning_parse(struct tuning *ret, const char *json, size_t n, struct err *e)
         if (r == -ENOMEM)
                 return err_set(e, r, "out of memory");
         if (r == ERR_MALFORMED)
-                return err_set(e, -EINVAL, "line %u: no JSON", bad_line(json, n));
+                return err_set(e, -EINVAL, "line %u: no JSON", syntax_error_line(json, n));
         if (r < 0 || !cJSON_IsObject(root))
                 return err_set(e, -EINVAL, "a JSON object is expected");
         cJSON_ArrayForEach (v, root) {

@@ -17,17 +17,17 @@ static void require(bool what)
                 abort();
 }
 
-static void inside(struct gossip_bytes b)
+static void inside(struct memberlist_bytes b)
 {
         require(b.n == 0 || (b.p >= at && b.p + b.n <= end));
 }
 
-static bool same(struct gossip_bytes a, struct gossip_bytes b)
+static bool same(struct memberlist_bytes a, struct memberlist_bytes b)
 {
         return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
 }
 
-static void same_msg(const struct gossip_msg *a, const struct gossip_msg *b)
+static void same_msg(const struct memberlist_msg *a, const struct memberlist_msg *b)
 {
         require(a->type == b->type && a->seq == b->seq && a->incarnation == b->incarnation);
         require(a->port == b->port && a->source_port == b->source_port && a->nack == b->nack);
@@ -40,44 +40,44 @@ static void same_msg(const struct gossip_msg *a, const struct gossip_msg *b)
 static void check_msg(const uint8_t *bytes, size_t n)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT, twice = BUF_INIT;
-        struct gossip_msg m, back;
+        struct memberlist_msg m, back;
         size_t used;
-        int r = gossip_msg_get(&m, bytes, n);
+        int r = memberlist_msg_decode(&m, bytes, n);
 
-        if (gossip_msg_take(&back, bytes, n, &used) == 0)
+        if (memberlist_msg_decode_stream(&back, bytes, n, &used) == 0)
                 require(r == 0 && used <= n);
         require(r == 0 || r == -EBADMSG || r == -ENOTSUP);
         if (r < 0)
                 return;
         inside(m.node), inside(m.from), inside(m.addr), inside(m.meta), inside(m.vsn), inside(m.payload);
         inside(m.source_addr), inside(m.source_node), inside(m.error);
-        require(m.type != GOSSIP_ALIVE || m.vsn.n == GOSSIP_VSN_LEN);
-        require(gossip_msg_put(&out, &m) == 0);
-        require(gossip_msg_get(&back, (uint8_t *)out.p, out.len) == 0);
+        require(m.type != MEMBERLIST_MSG_ALIVE || m.vsn.n == MEMBERLIST_VSN_LEN);
+        require(memberlist_msg_encode(&out, &m) == 0);
+        require(memberlist_msg_decode(&back, (uint8_t *)out.p, out.len) == 0);
         same_msg(&m, &back);
-        require(gossip_msg_put(&twice, &back) == 0);
+        require(memberlist_msg_encode(&twice, &back) == 0);
         require(out.len == twice.len && memcmp(out.p, twice.p, out.len) == 0);
 }
 
 static void check_list(const uint8_t *bytes, size_t n)
 {
-        struct gossip_reader r = { bytes, n, 0 };
-        struct gossip_push_pull head;
-        struct gossip_entry e, back;
+        struct memberlist_reader r = { bytes, n, 0 };
+        struct memberlist_push_pull head;
+        struct memberlist_entry e, back;
 
-        if (gossip_push_pull_get(&head, &r) < 0)
+        if (memberlist_push_pull_decode(&head, &r) < 0)
                 return;
-        require(head.n_entries <= GOSSIP_NODES_MAX && head.user_len <= GOSSIP_STATE_MAX && r.at <= n);
-        for (size_t i = 0; i < head.n_entries && gossip_entry_get(&e, &r) == 0; i++) {
+        require(head.n_entries <= MEMBERLIST_NODES_MAX && head.user_len <= MEMBERLIST_PUSH_PULL_MAX && r.offset <= n);
+        for (size_t i = 0; i < head.n_entries && memberlist_entry_decode(&e, &r) == 0; i++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
-                struct gossip_reader again = { 0 };
+                struct memberlist_reader again = { 0 };
 
                 inside(e.name), inside(e.addr), inside(e.meta), inside(e.vsn);
-                require(r.at <= n && (e.vsn.n == 0 || e.vsn.n == GOSSIP_VSN_LEN));
-                require(gossip_entry_put(&out, &e) == 0);
+                require(r.offset <= n && (e.vsn.n == 0 || e.vsn.n == MEMBERLIST_VSN_LEN));
+                require(memberlist_entry_encode(&out, &e) == 0);
                 again.p = (uint8_t *)out.p;
                 again.n = out.len;
-                require(gossip_entry_get(&back, &again) == 0 && again.at == out.len);
+                require(memberlist_entry_decode(&back, &again) == 0 && again.offset == out.len);
                 require(same(e.name, back.name) && same(e.addr, back.addr) && same(e.meta, back.meta));
                 require(same(e.vsn, back.vsn) && e.port == back.port && e.state == back.state);
                 require(e.incarnation == back.incarnation);

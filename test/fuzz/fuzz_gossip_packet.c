@@ -18,11 +18,11 @@ static void require(bool what)
 
 static void on_message(void *ctx, const uint8_t *bytes, size_t n)
 {
-        struct gossip_msg m;
+        struct memberlist_msg m;
 
-        require(n > 0 && bytes[0] != GOSSIP_COMPOUND && bytes[0] != GOSSIP_COMPRESS);
+        require(n > 0 && bytes[0] != MEMBERLIST_MSG_COMPOUND && bytes[0] != MEMBERLIST_MSG_COMPRESS);
         *(size_t *)ctx += n;
-        require(gossip_msg_get(&m, bytes, n) <= 0); /* fuzz_gossip_msg.c checks messages in more detail. */
+        require(memberlist_msg_decode(&m, bytes, n) <= 0); /* fuzz_gossip_msg.c checks messages in more detail. */
 }
 
 static void take_apart(const uint8_t *bytes, size_t n)
@@ -30,16 +30,16 @@ static void take_apart(const uint8_t *bytes, size_t n)
         size_t seen = 0;
         unsigned bad = 0;
 
-        require(packet_each(bytes, n, on_message, &seen, &bad) == 0);
+        require(packet_for_each_message(bytes, n, on_message, &seen, &bad) == 0);
         require(seen <= n + PACKET_PLAIN_MAX);
 }
 
 static void open_it(const struct packet_conf *c, const uint8_t *bytes, size_t n)
 {
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
-        struct gossip_bytes plain = { 0 };
-        enum packet_drop why = PACKET_N_DROPS;
-        int r = packet_open(&plain, c, bytes, n, &scratch, &why);
+        struct memberlist_bytes plain = { 0 };
+        enum packet_drop_reason why = PACKET_N_DROPS;
+        int r = packet_decode(&plain, c, bytes, n, &scratch, &why);
 
         require(r == 0 ? why == PACKET_OK : r == -EBADMSG && why != PACKET_OK && why < PACKET_N_DROPS);
         if (r == 0)
@@ -59,7 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 return 0;
         memcpy(exact, data, size);
         open_it(&c, exact, size);
-        if (size > 0 && packet_seal(&out, &c, exact, size, false, nonce) == 0)
+        if (size > 0 && packet_encode(&out, &c, exact, size, false, nonce) == 0)
                 open_it(&c, (uint8_t *)out.p, out.len);
         c.verify_incoming = false;
         open_it(&c, exact, size);

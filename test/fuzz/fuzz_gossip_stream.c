@@ -20,13 +20,13 @@ static int arrive(const struct packet_conf *c, bool dialer, const uint8_t *bytes
         struct buf *ret)
 {
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
-        struct packet_stream s = { .dialer = dialer };
-        struct gossip_bytes plain = { 0 };
+        struct packet_stream s = { .outbound = dialer };
+        struct memberlist_bytes plain = { 0 };
         const char *words;
         int r = -EAGAIN;
 
         for (size_t len = MIN(step, n);; len = MIN(len + step, n)) {
-                r = packet_open_stream(&plain, c, &s, bytes, len, &scratch, &words);
+                r = packet_decode_stream(&plain, c, &s, bytes, len, &scratch, &words);
                 require(r == 0 || r == -EAGAIN || r == -EBADMSG);
                 require(r == -EBADMSG || !words);
                 if (r != -EAGAIN || len == n)

@@ -43,7 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
         if (swim_new(&s,
                     &(struct swim_conf){ .name = "node-a",
-                            .at = at,
+                            .advertise = at,
                             .tuning = &tuning_lan,
                             .seed = 1,
                             .max_members = 16,
@@ -52,7 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                             .stream_ping = on_stream_ping,
                             .event = on_event },
                     now_ms) < 0 ||
-                swim_watch(s, &(struct swim_watch){ watched, 1, 100, 100, 200 }, now_ms) < 0)
+                swim_fast_ping_set(s, &(struct swim_fast_ping_conf){ watched, 1, 100, 100, 200 }, now_ms) < 0)
                 return 0;
         while (size > 0) {
                 size_t n = data[0] & 0x80 ? size - 1 : MIN((size_t)data[0], size - 1);
@@ -61,8 +61,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 if (data[0] & 0x80)
                         r = swim_merge(s, data + 1, n, now_ms);
                 else
-                        swim_packet(s, &from, data + 1, n, now_ms);
-                if (r > 0 || swim_count(s) > 16)
+                        swim_handle_packet(s, &from, data + 1, n, now_ms);
+                if (r > 0 || swim_member_count(s) > 16)
                         abort();
                 data += n + 1;
                 size -= n + 1;

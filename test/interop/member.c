@@ -17,9 +17,9 @@
 struct program {
         uv_loop_t loop;
         uv_pipe_t in;
-        struct gossip *g;
+        struct memberlist *g;
         struct metrics *reg;
-        struct gossip_conf conf;
+        struct memberlist_conf conf;
         char name[256];
         struct swim_addr peers[256];
         size_t n_peers;
@@ -76,19 +76,19 @@ static void on_left(void *ctx)
 static void say_members(struct program *p, struct buf *b)
 {
         char ip[IP_TEXT_MAX];
-        struct swim_counts c;
+        struct swim_stats c;
         struct swim_member m;
         bool any = false;
 
-        swim_count_all(gossip_swim(p->g), &c);
+        swim_get_stats(memberlist_swim(p->g), &c);
         buf_addf(b, "\"health\":%zu,\"members\":[", c.health);
-        for (size_t i = 0; swim_at(gossip_swim(p->g), i, &m); i++) {
+        for (size_t i = 0; swim_member_at(memberlist_swim(p->g), i, &m); i++) {
                 if (m.status != SWIM_ALIVE && m.status != SWIM_SUSPECT)
                         continue;
                 buf_adds(b, any ? ",{\"name\":" : "{\"name\":");
                 buf_add_json(b, m.name);
                 buf_addf(b, ",\"addr\":\"%s\",\"port\":%u,\"state\":%d,\"incarnation\":%u,\"meta\":",
-                        ip_format(&m.at.ip, ip), m.at.port, (int)m.status, m.incarnation);
+                        ip_format(&m.addr.ip, ip), m.addr.port, (int)m.status, m.incarnation);
                 buf_add_json_n(b, (const char *)m.meta, m.n_meta);
                 buf_adds(b, ",\"vsn\":[");
                 for (size_t v = 0; v < sizeof(m.vsn); v++)
@@ -122,7 +122,7 @@ static int say_winner(struct program *p, const char *ip, struct buf *b)
         struct swim_member m;
 
         memset(all, 0xff, sizeof(all));
-        for (size_t i = 0; swim_at(gossip_swim(p->g), i, &m) && in.n_nodes < MEMBERS_MAX; i++)
+        for (size_t i = 0; swim_member_at(memberlist_swim(p->g), i, &m) && in.n_nodes < MEMBERS_MAX; i++)
                 if (m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT)
                         nodes[in.n_nodes++] = (struct elect_node){ .name = m.name, .has_speaker = true };
         if (elect_new(&e) < 0 || elect_run(&r, e, &in, places) < 0 || r.reason != ELECT_ANNOUNCED)
@@ -186,20 +186,20 @@ static int join(struct program *p, char *words)
         while ((one = strsep(&rest, " ")))
                 if (*one && p->n_peers < ARRAY_LEN(p->peers) && parse_addr(&p->peers[p->n_peers++], one) < 0)
                         return -EINVAL;
-        return gossip_peers(p->g, p->peers, p->n_peers);
+        return memberlist_set_peers(p->g, p->peers, p->n_peers);
 }
 
 /* Starts fast pings with the settings that the speaker uses for VIP owners. */
 static int watch(struct program *p, char *words)
 {
         const char *names[256];
-        struct swim_watch w = { .names = names, .every_ms = 100, .timeout_ms = 80, .max_per_s = 200 };
+        struct swim_fast_ping_conf w = { .names = names, .interval_ms = 100, .timeout_ms = 80, .max_per_s = 200 };
         char *rest = words, *one;
 
         while ((one = strsep(&rest, " ")))
                 if (*one && w.n < ARRAY_LEN(names))
                         names[w.n++] = one;
-        return gossip_watch(p->g, &w);
+        return memberlist_set_fast_ping(p->g, &w);
 }
 
 static int rotate(struct program *p, const char *text)
@@ -208,7 +208,7 @@ static int rotate(struct program *p, const char *text)
         int r = parse_keys(&ring, text);
 
         if (r == 0)
-                gossip_keys(p->g, &ring);
+                memberlist_set_keys(p->g, &ring);
         return r;
 }
 
@@ -223,14 +223,14 @@ static void obey(struct program *p, char *line)
         else
                 arg = line + strlen(line);
         if (strcmp(line, "leave") == 0) {
-                gossip_leave(p->g, 5000, on_left, p);
+                memberlist_leave(p->g, 5000, on_left, p);
                 return;
         }
         buf_addf(&b, "{\"answer\":\"%s\",", line);
         if (strcmp(line, "join") == 0)
                 r = join(p, arg);
         else if (strcmp(line, "meta") == 0)
-                r = gossip_set_meta(p->g, (const uint8_t *)arg, strlen(arg));
+                r = memberlist_set_meta(p->g, (const uint8_t *)arg, strlen(arg));
         else if (strcmp(line, "keys") == 0)
                 r = rotate(p, arg);
         else if (strcmp(line, "watch") == 0)
@@ -253,7 +253,7 @@ static void stop(struct program *p)
 {
         if (!uv_is_closing((uv_handle_t *)&p->in))
                 uv_close((uv_handle_t *)&p->in, NULL);
-        gossip_close(p->g, NULL, NULL);
+        memberlist_close(p->g, NULL, NULL);
 }
 
 static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
@@ -327,7 +327,7 @@ static int parse(struct program *p, int argc, char **argv, const char **ret_meta
                 else if (strncmp(argv[i], "--usual-timing", n) == 0 && strcmp(value, "true") == 0)
                         p->conf.tuning = tuning_lan;
                 else if (strncmp(argv[i], "--delegate", n) == 0 &&
-                        parse_delegate(p->conf.delegate, value) < 0)
+                        parse_delegate(p->conf.delegate_vsn, value) < 0)
                         return -EINVAL;
                 else if (strncmp(argv[i], "--key", n) == 0 && parse_keys(&p->conf.keys, value) < 0)
                         return -EINVAL;
@@ -350,12 +350,12 @@ int main(int argc, char **argv)
         if (parse(&p, argc, argv, &meta) < 0 || metrics_new(&p.reg) < 0 || uv_loop_init(&p.loop) < 0)
                 return 2;
         p.conf.reg = p.reg;
-        if (gossip_new(&p.g, &p.loop, &p.conf, &e) < 0) {
+        if (memberlist_new(&p.g, &p.loop, &p.conf, &e) < 0) {
                 (void)fprintf(stderr, "%s\n", e.text);
                 (void)uv_run(&p.loop, UV_RUN_DEFAULT);
                 return 1;
         }
-        if (*meta && gossip_set_meta(p.g, (const uint8_t *)meta, strlen(meta)) < 0)
+        if (*meta && memberlist_set_meta(p.g, (const uint8_t *)meta, strlen(meta)) < 0)
                 return 1;
         (void)uv_pipe_init(&p.loop, &p.in, 0);
         p.in.data = &p;

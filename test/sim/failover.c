@@ -116,7 +116,7 @@ static void publish(struct duties_member *m)
         must(own ? 0 : -1);
         failover_set_local_meta(m->duty, own, s->now_ms);
         must(swim_set_meta(s->nodes[m->k].swim, bytes, n, s->now_ms));
-        swim_tell(s->nodes[m->k].swim, heirs, n_heirs, s->now_ms);
+        swim_send_alive_to(s->nodes[m->k].swim, heirs, n_heirs, s->now_ms);
 }
 
 static void after(struct duties_member *m)
@@ -126,13 +126,13 @@ static void after(struct duties_member *m)
         size_t n;
 
         if (failover_get_fast_ping_peers(m->duty, names, s->conf.n, &n))
-                must(swim_watch(s->nodes[m->k].swim,
-                        &(struct swim_watch){ names, n, WATCH_MS, WATCH_TIMEOUT_MS, WATCH_PER_S },
+                must(swim_fast_ping_set(s->nodes[m->k].swim,
+                        &(struct swim_fast_ping_conf){ names, n, WATCH_MS, WATCH_TIMEOUT_MS, WATCH_PER_S },
                         s->now_ms));
         free(names);
         disputed = failover_take_conflicting_peer(m->duty);
         if (disputed)
-                swim_sync(s->nodes[m->k].swim, disputed, s->now_ms);
+                swim_push_pull_with(s->nodes[m->k].swim, disputed, s->now_ms);
         if (failover_get_flags(m->duty, &m->flags))
                 publish(m);
 }
@@ -170,8 +170,8 @@ static void on_event(void *layer, const struct swim_event *ev)
         case SWIM_JOIN:
         case SWIM_LEAVE:
         case SWIM_UPDATE: tell(m, ev->member); break;
-        case SWIM_WATCH_MISS: failover_on_ping_missed(m->duty, ev->member->name, ev->n_missed, now); break;
-        case SWIM_WATCH_BACK: failover_on_ping_answered(m->duty, ev->member->name, now); break;
+        case SWIM_FAST_PING_MISSED: failover_on_ping_missed(m->duty, ev->member->name, ev->n_missed, now); break;
+        case SWIM_FAST_PING_RECOVERED: failover_on_ping_answered(m->duty, ev->member->name, now); break;
         case SWIM_SUSPECTED:
         case SWIM_REFUTED:
         case SWIM_CONFLICT: return;
@@ -243,7 +243,7 @@ static struct desired *lines(struct duties_member *m)
                                 continue;
                         dead = name;
                         if (d->line[v][i] == m->k || d->s->mute ||
-                                (swim_find(d->s->nodes[m->k].swim, name, &about) &&
+                                (swim_find_member(d->s->nodes[m->k].swim, name, &about) &&
                                         status_of(about.status) == FAILOVER_PEER_ALIVE))
                                 places[n++].node = name;
                 }
@@ -412,7 +412,7 @@ bool duties_left(const struct duties *d, unsigned k)
 {
         const struct duties_member *m = d->of[k];
 
-        return m && m->leaving_ms && sim_up(d->s, k) && swim_left(d->s->nodes[k].swim) &&
+        return m && m->leaving_ms && sim_up(d->s, k) && swim_leave_done(d->s->nodes[k].swim) &&
                 (failover_is_idle(m->duty) || d->s->now_ms - m->leaving_ms >= LEAVE_MS);
 }
 

@@ -63,69 +63,69 @@ bool sim_fault(const char *name)
         ret __wrap_##name(__VA_ARGS__)
 
 /* A member never raises the incarnation in its alive message, so it cannot refute. */
-WRAP(struct gossip_msg, swim_self_msg, const struct swim *s)
+WRAP(struct memberlist_msg, swim_self_alive_msg, const struct swim *s)
 {
-        struct gossip_msg m = __real_swim_self_msg(s);
+        struct memberlist_msg m = __real_swim_self_alive_msg(s);
 
         if (planted == MUTE_REFUTATIONS)
                 m.incarnation = 1;
         return m;
 }
 
-WRAP(void, swim_ack, struct swim *s, uint32_t seq)
+WRAP(void, swim_handle_ack, struct swim *s, uint32_t seq)
 {
         if (planted != DEAF_TO_ACKS)
-                __real_swim_ack(s, seq);
+                __real_swim_handle_ack(s, seq);
 }
 
-WRAP(unsigned, swim_queue_limit, unsigned mult, size_t members)
+WRAP(unsigned, swim_queue_retransmit_limit, unsigned mult, size_t members)
 {
-        return __real_swim_queue_limit(planted == TELL_ONCE ? 0 : mult, members);
+        return __real_swim_queue_retransmit_limit(planted == TELL_ONCE ? 0 : mult, members);
 }
 
-WRAP(void, swim_watch_missed, struct swim *s, struct swim_ping *p)
+WRAP(void, swim_fast_ping_missed, struct swim *s, struct swim_ping *p)
 {
-        if (planted == NO_MISSES && p->kind == PING_WATCH)
-                swim_arm(s, &p->timer, s->now_ms + 1000);
+        if (planted == NO_MISSES && p->kind == SWIM_PING_FAST)
+                swim_timer_arm(s, &p->timer, s->now_ms + 1000);
         else
-                __real_swim_watch_missed(s, p);
+                __real_swim_fast_ping_missed(s, p);
 }
 
 /* Alive messages are accepted regardless of their incarnation. */
-WRAP(void, swim_alive, struct swim *s, const struct gossip_msg *m)
+WRAP(void, swim_handle_alive, struct swim *s, const struct memberlist_msg *m)
 {
         struct swim_node *n = swim_node_find(s, m->node.p, m->node.n);
 
         if (planted == OLD_NEWS && n && n != s->self && m->incarnation > 0)
                 n->incarnation = m->incarnation - 1;
-        __real_swim_alive(s, m);
+        __real_swim_handle_alive(s, m);
 }
 
-WRAP(void, swim_dead, struct swim *s, const struct gossip_msg *m)
+WRAP(void, swim_handle_dead, struct swim *s, const struct memberlist_msg *m)
 {
-        struct gossip_msg changed = *m;
+        struct memberlist_msg changed = *m;
 
         if (planted == LEFT_IS_DEAD && !s->leaving)
                 changed.from = swim_name_of(s->self);
-        __real_swim_dead(s, &changed);
+        __real_swim_handle_dead(s, &changed);
 }
 
 /* A suspect member is declared dead immediately. */
-WRAP(void, swim_suspect, struct swim *s, const struct gossip_msg *m)
+WRAP(void, swim_handle_suspect, struct swim *s, const struct memberlist_msg *m)
 {
         if (planted == NO_SUSPICION)
-                __real_swim_dead(s, m);
+                __real_swim_handle_dead(s, m);
         else
-                __real_swim_suspect(s, m);
+                __real_swim_handle_suspect(s, m);
 }
 
 /* Dead members get no fast pings. */
-WRAP(void, swim_watch_due, struct swim *s, struct swim_watched *w)
+WRAP(void, swim_fast_ping_due, struct swim *s, struct swim_fast_ping_target *w)
 {
-        if (planted == NO_HEALING && (!w->of || swim_is_gone(w->of)))
-                swim_arm(s, &w->timer, s->now_ms + 200);
+        if (planted == NO_HEALING && (!w->node || swim_is_dead_or_left(w->node)))
+                swim_timer_arm(s, &w->timer, s->now_ms + 200);
         else
-                __real_swim_watch_due(s, w);
+                __real_swim_fast_ping_due(s, w);
 }
 
 /* ---- Bugs in the failover code ---- */

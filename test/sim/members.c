@@ -100,11 +100,11 @@ static void note_watch(struct sim *s, struct sim_node *n, const struct swim_even
         for (unsigned i = 0; i < n->n_watches; i++) {
                 if (n->watches[i] != x)
                         continue;
-                if (ev->type == SWIM_WATCH_MISS && ev->n_missed == 1)
+                if (ev->type == SWIM_FAST_PING_MISSED && ev->n_missed == 1)
                         n->missed_ms[i] = s->now_ms;
-                else if (ev->type == SWIM_WATCH_MISS && ev->n_missed == 3)
+                else if (ev->type == SWIM_FAST_PING_MISSED && ev->n_missed == 3)
                         n->third_ms[i] = s->now_ms;
-                else if (ev->type == SWIM_WATCH_BACK || ev->type == SWIM_JOIN)
+                else if (ev->type == SWIM_FAST_PING_RECOVERED || ev->type == SWIM_JOIN)
                         n->missed_ms[i] = n->third_ms[i] = 0;
         }
 }
@@ -141,7 +141,7 @@ static bool is_member(void *ctx, const struct swim_addr *at)
         const struct seeker *by = ctx;
         struct swim_member m;
 
-        return swim_find(by->n->swim, by->s->nodes[number_at(at)].name, &m) &&
+        return swim_find_member(by->n->swim, by->s->nodes[number_at(at)].name, &m) &&
                 (m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT);
 }
 
@@ -152,27 +152,27 @@ static void dialled(struct sim *s, struct sim_node *n, unsigned k, bool ok)
         if (n->dialled_ms[k] == 0)
                 return;
         n->dialled_ms[k] = 0;
-        joins_done(&n->joins, &at, ok ? JOINS_OK : JOINS_SILENT, s->now_ms);
+        join_done(&n->joins, &at, ok ? JOIN_OK : JOIN_UNREACHABLE, s->now_ms);
 }
 
 static void seek_peers(struct sim *s, struct sim_node *n)
 {
         struct seeker by = { s, n };
-        struct swim_counts c;
+        struct swim_stats c;
         struct swim_addr at;
 
-        swim_count_all(n->swim, &c);
-        n->peer_ms = s->now_ms + JOINS_LOOK_MS;
+        swim_get_stats(n->swim, &c);
+        n->peer_ms = s->now_ms + JOIN_SCAN_INTERVAL_MS;
         if (c.alive == s->conf.n)
                 return;
         for (unsigned k = 0; k < s->conf.n; k++)
                 if (s->now_ms - n->dialled_ms[k] >= SIM_DIAL_MS)
                         dialled(s, n, k, false);
-        while (joins_next(&n->joins, is_member, &by, s->now_ms, &at)) {
+        while (join_next(&n->joins, is_member, &by, s->now_ms, &at)) {
                 n->dialled_ms[number_at(&at)] = s->now_ms;
                 send_state(s, SIM_STATE, n->k, number_at(&at), true);
         }
-        n->peer_ms = joins_deadline(&n->joins);
+        n->peer_ms = join_deadline(&n->joins);
 }
 
 static void set_peers(struct sim *s, struct sim_node *n)
@@ -183,14 +183,14 @@ static void set_peers(struct sim *s, struct sim_node *n)
         for (unsigned k = 0; k < s->conf.n; k++)
                 if (k != n->k)
                         all[count++] = addr_of(k);
-        joins_fini(&n->joins);
-        joins_init(&n->joins, rng_next(&s->rng));
-        if (joins_set(&n->joins, all, count, s->now_ms) < 0)
+        join_list_fini(&n->joins);
+        join_list_init(&n->joins, rng_next(&s->rng));
+        if (join_set_peers(&n->joins, all, count, s->now_ms) < 0)
                 sim_alloc(SIZE_MAX, 1);
         free(all);
         free(n->dialled_ms);
         n->dialled_ms = sim_alloc(s->conf.n, sizeof(*n->dialled_ms));
-        n->peer_ms = s->now_ms + rng_below(&s->rng, JOINS_LOOK_MS);
+        n->peer_ms = s->now_ms + rng_below(&s->rng, JOIN_SCAN_INTERVAL_MS);
 }
 
 /* ---- Packet delivery and timers ---- */
@@ -200,7 +200,7 @@ void sim_deliver(struct sim *s, struct sim_node *n, struct sim_packet *p)
         struct swim_addr from = addr_of(p->from);
 
         switch (p->kind) {
-        case SIM_DATAGRAM: swim_packet(n->swim, &from, p->bytes, p->n, s->now_ms); break;
+        case SIM_DATAGRAM: swim_handle_packet(n->swim, &from, p->bytes, p->n, s->now_ms); break;
         case SIM_STATE:
                 /* Reply with the state from before the merge. */
                 send_state(s, SIM_REPLY, p->to, p->from, false);
@@ -239,7 +239,7 @@ static void begin(struct sim *s, struct sim_node *n)
         struct owner *o = sim_alloc(1, sizeof(*o));
         struct swim_conf conf = {
                 .name = n->name,
-                .at = addr_of(n->k),
+                .advertise = addr_of(n->k),
                 .tuning = &s->tuning,
                 .seed = rng_next(&s->rng),
                 .send = on_send,
@@ -334,7 +334,7 @@ void sim_watch(struct sim *s, unsigned k, const unsigned *targets, unsigned n)
         }
         at->n_watches = n;
         if (at->swim &&
-                swim_watch(at->swim, &(struct swim_watch){ names, n, SIM_EVERY, SIM_TIMEOUT, 200 },
+                swim_fast_ping_set(at->swim, &(struct swim_fast_ping_conf){ names, n, SIM_EVERY, SIM_TIMEOUT, 200 },
                         s->now_ms) < 0)
                 sim_alloc(SIZE_MAX, 1);
         rewake(s, at);
@@ -348,31 +348,31 @@ static void form(struct sim *s)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct tuning usual = s->tuning;
-        static const uint8_t vsn[GOSSIP_VSN_LEN] = { 1, 5, 2, 0, 0, 0 };
+        static const uint8_t vsn[MEMBERLIST_VSN_LEN] = { 1, 5, 2, 0, 0, 0 };
 
         s->tuning.gossip_nodes = 32;
         s->tuning.udp_buffer = 65000;
         s->tuning.retransmit_mult = 0;
         s->mute = true;
-        if (gossip_push_pull_put(&out, true, s->conf.n) < 0)
+        if (memberlist_push_pull_encode(&out, true, s->conf.n) < 0)
                 sim_alloc(SIZE_MAX, 1);
         for (unsigned k = 0; k < s->conf.n; k++) {
                 struct swim_addr at = addr_of(k);
-                struct gossip_entry e = {
+                struct memberlist_entry e = {
                         .name = { (const uint8_t *)s->nodes[k].name, strlen(s->nodes[k].name) },
                         .addr = { at.ip.b, 4 },
                         .port = at.port,
                         .vsn = { vsn, sizeof(vsn) },
-                        .state = GOSSIP_STATE_ALIVE,
+                        .state = MEMBERLIST_STATE_ALIVE,
                 };
                 struct swim_member own;
 
                 begin(s, &s->nodes[k]);
-                if (!swim_find(s->nodes[k].swim, s->nodes[k].name, &own))
+                if (!swim_find_member(s->nodes[k].swim, s->nodes[k].name, &own))
                         abort();
                 e.incarnation = own.incarnation;
-                e.meta = (struct gossip_bytes){ own.meta, own.n_meta };
-                if (gossip_entry_put(&out, &e) < 0)
+                e.meta = (struct memberlist_bytes){ own.meta, own.n_meta };
+                if (memberlist_entry_encode(&out, &e) < 0)
                         sim_alloc(SIZE_MAX, 1);
         }
         for (unsigned k = 0; k < s->conf.n; k++) {
@@ -422,7 +422,7 @@ struct sim *sim_free(struct sim *s)
 {
         for (unsigned k = 0; k < s->conf.n; k++) {
                 sim_crash(s, k);
-                joins_fini(&s->nodes[k].joins);
+                join_list_fini(&s->nodes[k].joins);
                 free(s->nodes[k].dialled_ms);
                 free(s->nodes[k].owner);
         }

@@ -83,7 +83,7 @@ static uint32_t highest(struct sim *s, unsigned x)
 {
         struct swim_member m;
 
-        if (s->nodes[x].swim && swim_find(s->nodes[x].swim, s->nodes[x].name, &m))
+        if (s->nodes[x].swim && swim_find_member(s->nodes[x].swim, s->nodes[x].name, &m))
                 s->nodes[x].incarnation = MAX(s->nodes[x].incarnation, m.incarnation);
         return s->nodes[x].incarnation;
 }
@@ -93,7 +93,7 @@ static bool takes_part(const struct sim *s, unsigned k)
 {
         struct swim_member self;
 
-        return sim_up(s, k) && swim_find(s->nodes[k].swim, s->nodes[k].name, &self) &&
+        return sim_up(s, k) && swim_find_member(s->nodes[k].swim, s->nodes[k].name, &self) &&
                 self.status != SWIM_LEFT;
 }
 
@@ -173,7 +173,7 @@ static enum swim_status status_of(const struct sim *s, unsigned y, unsigned x, b
 {
         struct swim_member m = { .status = SWIM_DEAD };
 
-        *known = swim_find(s->nodes[y].swim, s->nodes[x].name, &m);
+        *known = swim_find_member(s->nodes[y].swim, s->nodes[x].name, &m);
         return m.status;
 }
 
@@ -318,14 +318,14 @@ static void accuse(struct round *r, unsigned x)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct sim *s = r->s;
-        struct gossip_bytes name = { (const uint8_t *)s->nodes[x].name, strlen(s->nodes[x].name) };
+        struct memberlist_bytes name = { (const uint8_t *)s->nodes[x].name, strlen(s->nodes[x].name) };
         /* a forged leave message or a replayed suspicion */
-        const struct gossip_msg m = { .type = rng_below(&r->rng, 2) ? GOSSIP_SUSPECT : GOSSIP_DEAD,
+        const struct memberlist_msg m = { .type = rng_below(&r->rng, 2) ? MEMBERLIST_MSG_SUSPECT : MEMBERLIST_MSG_DEAD,
                 .incarnation = highest(s, x),
                 .node = name,
                 .from = name };
 
-        if (gossip_msg_put(&out, &m) == 0)
+        if (memberlist_msg_encode(&out, &m) == 0)
                 sim_datagram(s, x, (unsigned)rng_below(&r->rng, s->conf.n), out.p, out.len);
         s->nodes[x].disturbed_ms = r->calm_ms = s->now_ms;
 }
@@ -526,7 +526,7 @@ static uint64_t quiet_ms(const struct sim *s)
         struct swim_suspicion longest;
 
         swim_suspicion_init(&longest, &s->tuning, s->conf.n, 0, 0);
-        return swim_suspicion_ends(&longest) + MIN(2 * s->conf.n, 20u) * s->tuning.probe_interval + 20000;
+        return swim_suspicion_deadline(&longest) + MIN(2 * s->conf.n, 20u) * s->tuning.probe_interval + 20000;
 }
 
 /* Checks member @y's final view of the others. @participating marks the members that should be alive. @seen
@@ -537,7 +537,7 @@ static void check_view(struct round *r, unsigned y, const bool *there, bool *see
         struct swim_member m;
 
         memset(seen, 0, r->s->conf.n * sizeof(*seen));
-        for (size_t i = 0; swim_at(swim, i, &m); i++) {
+        for (size_t i = 0; swim_member_at(swim, i, &m); i++) {
                 unsigned x = sim_number(m.name);
                 bool lives = m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT;
 
@@ -560,10 +560,10 @@ static bool views_are_fresh(const struct sim *s, const bool *there)
         for (unsigned x = 0; x < s->conf.n; x++) {
                 struct swim_member self, m;
 
-                if (!there[x] || !swim_find(s->nodes[x].swim, s->nodes[x].name, &self))
+                if (!there[x] || !swim_find_member(s->nodes[x].swim, s->nodes[x].name, &self))
                         continue;
                 for (unsigned y = 0; y < s->conf.n; y++)
-                        if (there[y] && swim_find(s->nodes[y].swim, s->nodes[x].name, &m) &&
+                        if (there[y] && swim_find_member(s->nodes[y].swim, s->nodes[x].name, &m) &&
                                 m.incarnation != self.incarnation)
                                 return false;
         }

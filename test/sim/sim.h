@@ -46,7 +46,7 @@ struct sim_node {
         char name[16];
         uint64_t disturbed_ms; /* time of this node's last start, stop, pause, resume or isolation */
         uint64_t silent_ms; /* when the node last crashed or was paused */
-        struct joins joins; /* lists all other nodes as peers */
+        struct join_list joins; /* lists all other nodes as peers */
         uint64_t *dialled_ms; /* per peer: start time of the join in progress; 0: none */
         uint64_t peer_ms; /* when to check next for peers to join */
         uint32_t incarnation; /* the highest incarnation that the node ever had */

@@ -61,7 +61,7 @@ static bool holds(const struct sim *s, unsigned y, unsigned x, bool gone)
 {
         struct swim_member m;
 
-        if (!swim_find(s->nodes[y].swim, s->nodes[x].name, &m))
+        if (!swim_find_member(s->nodes[y].swim, s->nodes[x].name, &m))
                 return gone;
         return (m.status == SWIM_DEAD || m.status == SWIM_LEFT) == gone;
 }
@@ -263,10 +263,10 @@ void sim_false_alarms(unsigned hours, unsigned pairs, unsigned loss, uint64_t se
                 sim_run(d.s, d.s->now_ms + (uint64_t)hours * 3600000);
                 taken += d.taken;
                 for (unsigned k = 0; k < 8; k++) {
-                        struct swim_counts c;
+                        struct swim_stats c;
 
-                        swim_count_all(d.s->nodes[k].swim, &c);
-                        misses += c.watch_misses;
+                        swim_get_stats(d.s->nodes[k].swim, &c);
+                        misses += c.fast_ping_misses;
                 }
                 duties_fini(&d);
         }

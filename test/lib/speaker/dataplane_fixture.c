@@ -67,7 +67,7 @@ void bench_start(struct bench *b, const struct dataplane_conf *conf)
 
 void bench_start_in_ring(struct bench *b)
 {
-        const struct gossip_conf ring = {
+        const struct memberlist_conf ring = {
                 .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan
         };
         const struct dataplane_conf conf = { .node = "n1", .gossip = &ring };

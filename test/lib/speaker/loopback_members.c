@@ -62,11 +62,11 @@ static void on_warning(void *ctx, const char *words)
 int loopring_try_open(struct loopring *r, unsigned i)
 {
         struct loopring_member *m = &r->m[i];
-        struct gossip_conf c = { .name = m->name,
+        struct memberlist_conf c = { .name = m->name,
                 .bind = loopring_addr(i).ip,
                 .port = LOOPRING_PORT,
                 .label = r->label,
-                .quiet = r->quiet,
+                .paused = r->quiet,
                 .tuning = r->tuning,
                 .keys = r->keys,
                 .event = on_event,
@@ -79,7 +79,7 @@ int loopring_try_open(struct loopring *r, unsigned i)
         if (!m->reg)
                 ck_assert_int_eq(metrics_new(&m->reg), 0);
         c.reg = m->reg;
-        return gossip_new(&m->g, &r->loop, &c, NULL);
+        return memberlist_new(&m->g, &r->loop, &c, NULL);
 }
 
 void loopring_open(struct loopring *r, unsigned i)
@@ -95,7 +95,7 @@ static void on_closed(void *ctx)
 void loopring_close(struct loopring *r, unsigned i)
 {
         if (r->m[i].g)
-                gossip_close(r->m[i].g, on_closed, &r->m[i]);
+                memberlist_close(r->m[i].g, on_closed, &r->m[i]);
         r->m[i].g = NULL;
 }
 
@@ -105,7 +105,7 @@ void loopring_peers(struct loopring *r, unsigned i, unsigned first, unsigned n)
 
         for (unsigned k = 0; k < n; k++)
                 list[k] = loopring_addr(first + k);
-        ck_assert_int_eq(gossip_peers(r->m[i].g, list, n), 0);
+        ck_assert_int_eq(memberlist_set_peers(r->m[i].g, list, n), 0);
 }
 
 struct wanted {
@@ -159,7 +159,7 @@ int loopring_status(struct loopring *r, unsigned i, unsigned who)
         char name[16];
 
         (void)snprintf(name, sizeof(name), "m%u", who);
-        return swim_find(gossip_swim(r->m[i].g), name, &m) ? (int)m.status : -1;
+        return swim_find_member(memberlist_swim(r->m[i].g), name, &m) ? (int)m.status : -1;
 }
 
 struct status_arg {

@@ -11,14 +11,14 @@
 #define LOOPRING_PORT 7946
 
 struct loopring_member {
-        struct gossip *g; /* NULL if the member is closed or was never opened. */
+        struct memberlist *g; /* NULL if the member is closed or was never opened. */
         struct loopring *ring;
         char name[16];
         struct swim_addr at;
         struct metrics *reg;
         /* Number of events without a member, which tell the receiver to re-read the member list. */
         unsigned n_lost;
-        unsigned n_events[SWIM_WATCH_BACK + 1], n_warnings, n_left, n_closed;
+        unsigned n_events[SWIM_FAST_PING_RECOVERED + 1], n_warnings, n_left, n_closed;
         char last_warning[256];
         unsigned close_at_event; /* The member closes itself during its n-th event; 0 means never. */
 };
@@ -29,13 +29,13 @@ struct loopring {
         struct loopring_member m[LOOPRING_MAX];
         struct keyring keys; /* Keys for members that are opened later. */
         const char *label;
-        bool quiet; /* The value of gossip_conf.quiet for members that are opened later. */
+        bool quiet; /* The value of memberlist_conf.quiet for members that are opened later. */
 };
 
 void loopring_init(struct loopring *r);
 void loopring_fini(struct loopring *r); /* Closes all open members. Fails the test if any handle remains. */
 struct swim_addr loopring_addr(unsigned i);
-/* Opens member @i and returns the result of gossip_new(). */
+/* Opens member @i and returns the result of memberlist_new(). */
 int loopring_try_open(struct loopring *r, unsigned i);
 void loopring_open(struct loopring *r, unsigned i); /* Opens member @i, which is named "m<i>". */
 void loopring_close(struct loopring *r, unsigned i);

@@ -28,9 +28,9 @@ struct swim_addr box_at(unsigned k)
         };
 }
 
-struct gossip_bytes box_bytes(const char *text)
+struct memberlist_bytes box_bytes(const char *text)
 {
-        return (struct gossip_bytes){ (const uint8_t *)text, strlen(text) };
+        return (struct memberlist_bytes){ (const uint8_t *)text, strlen(text) };
 }
 
 struct keep {
@@ -47,7 +47,7 @@ static void keep_message(void *ctx, const uint8_t *bytes, size_t n)
 
         if (b->n_msgs == BOX_KEEP)
                 return;
-        ck_assert_int_eq(gossip_msg_get(&m->m, bytes, n), 0);
+        ck_assert_int_eq(memberlist_msg_decode(&m->m, bytes, n), 0);
         m->to = *k->to;
         m->at_ms = b->now_ms;
         m->datagram = b->n_datagrams;
@@ -69,7 +69,7 @@ static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes,
                 buf_reset(copy);
                 buf_add(copy, bytes, n);
                 ck_assert(buf_ok(copy));
-                ck_assert_int_eq(packet_each((const uint8_t *)copy->p, copy->len, keep_message,
+                ck_assert_int_eq(packet_for_each_message((const uint8_t *)copy->p, copy->len, keep_message,
                                          &(struct keep){ b, to, crc }, &bad),
                         0);
                 ck_assert_uint_eq(bad, 0);
@@ -112,7 +112,7 @@ static void on_event(void *ctx, const struct swim_event *ev)
         e->n_missed = ev->n_missed;
         e->at_ms = b->now_ms;
         (void)snprintf(e->name, sizeof(e->name), "%s", ev->member->name);
-        (void)snprintf(e->words, sizeof(e->words), "%s", ev->words ? ev->words : "");
+        (void)snprintf(e->words, sizeof(e->words), "%s", ev->message ? ev->message : "");
         b->n_events++;
 }
 
@@ -120,7 +120,7 @@ struct swim_conf box_conf(struct swimbox *b, const char *name, size_t max_member
 {
         return (struct swim_conf){
                 .name = name,
-                .at = box_at(0),
+                .advertise = box_at(0),
                 .tuning = &b->tuning,
                 .seed = 1,
                 .max_members = max_members,
@@ -172,18 +172,18 @@ void box_run(struct swimbox *b, uint64_t ms)
         b->now_ms = end;
 }
 
-void box_give(struct swimbox *b, unsigned from, const struct gossip_msg *m)
+void box_give(struct swimbox *b, unsigned from, const struct memberlist_msg *m)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct swim_addr at = box_at(from);
         bool paused = fault_pause();
 
-        ck_assert_int_eq(gossip_msg_put(&out, m), 0);
+        ck_assert_int_eq(memberlist_msg_encode(&out, m), 0);
         fault_resume(paused);
-        swim_packet(b->s, &at, (const uint8_t *)out.p, out.len, b->now_ms);
+        swim_handle_packet(b->s, &at, (const uint8_t *)out.p, out.len, b->now_ms);
 }
 
-struct gossip_msg box_alive_msg(unsigned k, uint32_t incarnation)
+struct memberlist_msg box_alive_msg(unsigned k, uint32_t incarnation)
 {
         static const uint8_t vsn[] = { 1, 5, 2, 0, 0, 0 };
         static _Thread_local struct swim_addr at[16];
@@ -191,8 +191,8 @@ struct gossip_msg box_alive_msg(unsigned k, uint32_t incarnation)
         struct swim_addr *a = &at[next++ % ARRAY_LEN(at)];
 
         *a = box_at(k);
-        return (struct gossip_msg){
-                .type = GOSSIP_ALIVE,
+        return (struct memberlist_msg){
+                .type = MEMBERLIST_MSG_ALIVE,
                 .incarnation = incarnation,
                 .node = box_bytes(box_name(k)),
                 .addr = { a->ip.b, 4 },
@@ -203,16 +203,16 @@ struct gossip_msg box_alive_msg(unsigned k, uint32_t incarnation)
 
 void box_alive(struct swimbox *b, unsigned k, uint32_t incarnation)
 {
-        struct gossip_msg m = box_alive_msg(k, incarnation);
+        struct memberlist_msg m = box_alive_msg(k, incarnation);
 
         box_give(b, k, &m);
 }
 
 static void give_accusation(
-        struct swimbox *b, enum gossip_type type, unsigned k, uint32_t incarnation, unsigned from)
+        struct swimbox *b, enum memberlist_msg_type type, unsigned k, uint32_t incarnation, unsigned from)
 {
         box_give(b, from,
-                &(struct gossip_msg){ .type = type,
+                &(struct memberlist_msg){ .type = type,
                         .incarnation = incarnation,
                         .node = box_bytes(box_name(k)),
                         .from = box_bytes(box_name(from)) });
@@ -220,23 +220,23 @@ static void give_accusation(
 
 void box_suspect(struct swimbox *b, unsigned k, uint32_t incarnation, unsigned from)
 {
-        give_accusation(b, GOSSIP_SUSPECT, k, incarnation, from);
+        give_accusation(b, MEMBERLIST_MSG_SUSPECT, k, incarnation, from);
 }
 
 void box_dead(struct swimbox *b, unsigned k, uint32_t incarnation, unsigned from)
 {
-        give_accusation(b, GOSSIP_DEAD, k, incarnation, from);
+        give_accusation(b, MEMBERLIST_MSG_DEAD, k, incarnation, from);
 }
 
 void box_ack(struct swimbox *b, unsigned from, uint32_t seq)
 {
-        box_give(b, from, &(struct gossip_msg){ .type = GOSSIP_ACK, .seq = seq });
+        box_give(b, from, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_ACK, .seq = seq });
 }
 
 void box_ack_all(struct swimbox *b)
 {
         for (size_t k = 0; k < b->n_msgs; k++)
-                if (b->msgs[k].m.type == GOSSIP_PING) {
+                if (b->msgs[k].m.type == MEMBERLIST_MSG_PING) {
                         const uint8_t *at = b->msgs[k].to.ip.b;
 
                         box_ack(b, (unsigned)(at[1] << 16 | at[2] << 8 | at[3]), b->msgs[k].m.seq);
@@ -252,7 +252,7 @@ void box_ring(struct swimbox *b, unsigned n)
 }
 
 const struct box_msg *box_sent(
-        const struct swimbox *b, size_t i, enum gossip_type type, const char *node, int to)
+        const struct swimbox *b, size_t i, enum memberlist_msg_type type, const char *node, int to)
 {
         struct swim_addr at = box_at((unsigned)to);
 
@@ -269,7 +269,7 @@ const struct box_msg *box_sent(
         return NULL;
 }
 
-size_t box_n_sent(const struct swimbox *b, enum gossip_type type, const char *node, int to)
+size_t box_n_sent(const struct swimbox *b, enum memberlist_msg_type type, const char *node, int to)
 {
         size_t n = 0;
 
@@ -300,6 +300,6 @@ struct swim_member box_member(const struct swimbox *b, unsigned k)
 {
         struct swim_member m = { 0 };
 
-        (void)swim_find(b->s, box_name(k), &m);
+        (void)swim_find_member(b->s, box_name(k), &m);
         return m;
 }

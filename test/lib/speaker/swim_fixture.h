@@ -9,7 +9,7 @@
 #define BOX_KEEP 4096
 
 struct box_msg { /* One message from a sent datagram. */
-        struct gossip_msg m;
+        struct memberlist_msg m;
         struct swim_addr to;
         uint64_t at_ms;
         size_t datagram; /* Index of the datagram, starting at 0. */
@@ -54,7 +54,7 @@ struct swim_conf box_conf(struct swimbox *b, const char *name, size_t max_member
 const char *box_name(unsigned k); /* Returns the name of member @k in one of 16 rotating static buffers. */
 struct swim_addr box_at(unsigned k);
 /* Delivers a datagram that contains the single message @m. */
-void box_give(struct swimbox *b, unsigned from, const struct gossip_msg *m);
+void box_give(struct swimbox *b, unsigned from, const struct memberlist_msg *m);
 void box_alive(struct swimbox *b, unsigned k, uint32_t incarnation);
 void box_suspect(struct swimbox *b, unsigned k, uint32_t incarnation, unsigned from);
 void box_dead(struct swimbox *b, unsigned k, uint32_t incarnation, unsigned from);
@@ -63,14 +63,14 @@ void box_ack(struct swimbox *b, unsigned from, uint32_t seq);
 void box_ack_all(struct swimbox *b);
 /* Makes members 1 to n-1 alive with incarnation 1, then calls swim_fixture_clear(). */
 void box_ring(struct swimbox *b, unsigned n);
-struct gossip_bytes box_bytes(const char *text);
-struct gossip_msg box_alive_msg(unsigned k, uint32_t incarnation);
+struct memberlist_bytes box_bytes(const char *text);
+struct memberlist_msg box_alive_msg(unsigned k, uint32_t incarnation);
 
 /* Returns the i-th sent message of @type that is about @node (NULL for any) and addressed to member @to (-1
  * for any). Returns NULL if there is no such message. */
 const struct box_msg *box_sent(
-        const struct swimbox *b, size_t i, enum gossip_type type, const char *node, int to);
-size_t box_n_sent(const struct swimbox *b, enum gossip_type type, const char *node, int to);
+        const struct swimbox *b, size_t i, enum memberlist_msg_type type, const char *node, int to);
+size_t box_n_sent(const struct swimbox *b, enum memberlist_msg_type type, const char *node, int to);
 size_t box_n_events(const struct swimbox *b, enum swim_event_type type, const char *name);
 const struct box_event *box_event(
         const struct swimbox *b, size_t i, enum swim_event_type type, const char *name);

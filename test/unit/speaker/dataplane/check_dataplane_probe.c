@@ -295,9 +295,9 @@ static struct desired *in_line(void)
 START_TEST(the_machine_has_slept)
 {
         const struct ip peer = { IP_V4, { 127, 0, 0, 2 } };
-        struct gossip_conf ring = { .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan };
+        struct memberlist_conf ring = { .name = "n1", .bind = { IP_V4, { 127, 0, 0, 1 } }, .tuning = tuning_lan };
         const struct dataplane_conf conf = { .node = "n1", .gossip = &ring };
-        struct gossip *other;
+        struct memberlist *other;
         struct bench b;
         int b0;
 
@@ -308,7 +308,7 @@ START_TEST(the_machine_has_slept)
         bench_start(&b, &conf);
         ring.name = "n2";
         ring.bind = peer;
-        ck_assert_int_eq(gossip_new(&other, &b.loop, &ring, NULL), 0);
+        ck_assert_int_eq(memberlist_new(&other, &b.loop, &ring, NULL), 0);
         ck_assert_int_eq(dataplane_set_peers(b.wire, &peer, 1), 0);
         dataplane_publish(b.wire, in_line());
         bench_until(&b, two_members, NULL, "the other member is known");
@@ -317,7 +317,7 @@ START_TEST(the_machine_has_slept)
         clock_slept(60000);
         bench_until(&b, resumed, NULL, "the LAN is asked before it goes on");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
-        gossip_close(other, NULL, NULL);
+        memberlist_close(other, NULL, NULL);
         bench_stop(&b);
 }
 END_TEST

@@ -26,138 +26,138 @@ static bool in_set(void *ctx, const struct swim_addr *a)
         return strchr(members, a->ip.b[3]) != NULL;
 }
 
-static void set(struct joins *j, const char *peers, uint64_t now)
+static void set(struct join_list *j, const char *peers, uint64_t now)
 {
         struct swim_addr list[64];
         size_t n = strlen(peers);
 
         for (size_t i = 0; i < n; i++)
                 list[i] = at((unsigned char)peers[i]);
-        ck_assert_int_eq(joins_set(j, list, n, now), 0);
+        ck_assert_int_eq(join_set_peers(j, list, n, now), 0);
 }
 
 /* Checks that exactly the peers in @want are dialed at @now, given the live @members. Each peer is one
  * letter. Peers in @ok succeed; the others connect but fail the exchange. */
-static void expect(struct joins *j, uint64_t now, const char *members, const char *ok, const char *want)
+static void expect(struct join_list *j, uint64_t now, const char *members, const char *ok, const char *want)
 {
         char got[64] = "", set_of[64];
         struct swim_addr to;
         size_t n = 0;
 
         (void)snprintf(set_of, sizeof(set_of), "%s", members);
-        while (joins_next(j, in_set, set_of, now, &to))
+        while (join_next(j, in_set, set_of, now, &to))
                 got[n++] = (char)to.ip.b[3];
         ck_assert_msg(strcmp(got, want) == 0, "at %d: \"%s\", expected \"%s\"", (int)now, got, want);
         for (size_t i = 0; i < n; i++) {
                 to = at((unsigned char)got[i]);
-                joins_done(j, &to, strchr(ok, got[i]) ? JOINS_OK : JOINS_IN_VAIN, now);
+                join_done(j, &to, strchr(ok, got[i]) ? JOIN_OK : JOIN_EXCHANGE_FAILED, now);
         }
 }
 
 START_TEST(dials_who_is_out)
 {
-        struct joins j;
+        struct join_list j;
 
-        joins_init(&j, 1);
-        ck_assert(joins_deadline(&j) == UINT64_MAX && !joins_settled(&j));
+        join_list_init(&j, 1);
+        ck_assert(join_deadline(&j) == UINT64_MAX && !join_first_pass_done(&j));
         set(&j, "dbcab", 1000);
-        ck_assert(joins_deadline(&j) == 1000 && !joins_settled(&j));
+        ck_assert(join_deadline(&j) == 1000 && !join_first_pass_done(&j));
         expect(&j, 1000, "b", "", "acd");
-        ck_assert(joins_settled(&j) && joins_out(&j) == 3);
+        ck_assert(join_first_pass_done(&j) && join_count_missing(&j) == 3);
         expect(&j, 1000, "b", "", "");
-        ck_assert_uint_eq(joins_deadline(&j), 2000);
+        ck_assert_uint_eq(join_deadline(&j), 2000);
         expect(&j, 1999, "b", "", "");
         expect(&j, 3000, "b", "d", "acd"); /* the first backoff is about one second */
-        ck_assert_uint_eq(joins_out(&j), 2);
+        ck_assert_uint_eq(join_count_missing(&j), 2);
         expect(&j, 4100, "bd", "", ""); /* the second backoff is about two seconds */
         expect(&j, 5600, "bd", "", "ac");
         expect(&j, 6700, "d", "", "b"); /* b is no longer a member and is dialed at once */
-        joins_fini(&j);
+        join_list_fini(&j);
 }
 END_TEST
 
 static const struct {
         const char *name;
         unsigned peers;
-        enum joins_end end;
+        enum join_result end;
         unsigned least, most; /* bounds on the dials per peer in ten minutes */
 } paces[] = {
-        { "has another key", 3, JOINS_IN_VAIN, 50, 80 },
-        { "is gone", 3, JOINS_SILENT, 250, 620 },
-        { "is gone, of many", 100, JOINS_SILENT, 90, 130 },
-        { "is gone, of very many", 1000, JOINS_SILENT, 50, 70 },
-        { "says yes, and stays out", 3, JOINS_OK, 50, 80 },
+        { "has another key", 3, JOIN_EXCHANGE_FAILED, 50, 80 },
+        { "is gone", 3, JOIN_UNREACHABLE, 250, 620 },
+        { "is gone, of many", 100, JOIN_UNREACHABLE, 90, 130 },
+        { "is gone, of very many", 1000, JOIN_UNREACHABLE, 50, 70 },
+        { "says yes, and stays out", 3, JOIN_OK, 50, 80 },
 };
 
 START_TEST(it_goes_on_for_ever)
 {
         struct swim_addr list[1000], to;
         unsigned n = 0, peers = paces[_i].peers;
-        struct joins j;
+        struct join_list j;
 
-        joins_init(&j, 2);
+        join_list_init(&j, 2);
         for (unsigned i = 0; i < peers; i++)
                 list[i] = at(i + 1);
-        ck_assert_int_eq(joins_set(&j, list, peers, 0), 0);
+        ck_assert_int_eq(join_set_peers(&j, list, peers, 0), 0);
         for (uint64_t now = 0; now < 600000; now += 100)
-                while (joins_next(&j, in_set, (char[]){ "" }, now, &to)) {
-                        joins_done(&j, &to, paces[_i].end, now);
+                while (join_next(&j, in_set, (char[]){ "" }, now, &to)) {
+                        join_done(&j, &to, paces[_i].end, now);
                         n++;
                 }
         n /= peers;
         ck_assert_msg(
                 n >= paces[_i].least && n <= paces[_i].most, "%s: %u in ten minutes", paces[_i].name, n);
-        joins_fini(&j);
+        join_list_fini(&j);
 }
 END_TEST
 
 START_TEST(lists_change)
 {
-        struct joins j;
+        struct join_list j;
         struct swim_addr to;
 
-        joins_init(&j, 3);
+        join_list_init(&j, 3);
         set(&j, "ab", 0);
         expect(&j, 0, "", "", "ab");
         set(&j, "bc", 10); /* b has just failed and keeps its backoff */
         expect(&j, 10, "", "", "c");
         set(&j, "", 20);
-        ck_assert(joins_deadline(&j) == UINT64_MAX);
+        ck_assert(join_deadline(&j) == UINT64_MAX);
         expect(&j, 2000, "", "", "");
         set(&j, "x", 3000);
-        ck_assert(joins_next(&j, in_set, (char[]){ "" }, 3000, &to));
+        ck_assert(join_next(&j, in_set, (char[]){ "" }, 3000, &to));
         set(&j, "x", 3000); /* x is being dialed and is not dialed twice */
         expect(&j, 3000, "", "", "");
         set(&j, "y", 3000);
-        joins_done(&j, &to, JOINS_OK, 3001); /* x is no longer listed, but its success still counts */
-        ck_assert(joins_settled(&j) && j.n_busy == 0);
-        joins_fini(&j);
+        join_done(&j, &to, JOIN_OK, 3001); /* x is no longer listed, but its success still counts */
+        ck_assert(join_first_pass_done(&j) && j.n_dialing == 0);
+        join_list_fini(&j);
 }
 END_TEST
 
 START_TEST(an_empty_list_is_settled)
 {
-        struct joins j;
+        struct join_list j;
 
-        joins_init(&j, 4);
+        join_list_init(&j, 4);
         set(&j, "", 0);
-        ck_assert(joins_settled(&j));
-        joins_fini(&j);
+        ck_assert(join_first_pass_done(&j));
+        join_list_fini(&j);
 }
 END_TEST
 
 START_TEST(no_memory)
 {
-        struct joins j;
+        struct join_list j;
         struct swim_addr one = at(1);
 
-        joins_init(&j, 5);
+        join_list_init(&j, 5);
         set(&j, "a", 0);
         fault_arm(0);
-        ck_assert_int_eq(joins_set(&j, &one, 1, 0), -ENOMEM);
+        ck_assert_int_eq(join_set_peers(&j, &one, 1, 0), -ENOMEM);
         ck_assert(fault_disarm());
-        ck_assert(j.n == 1 && j.given);
-        joins_fini(&j);
+        ck_assert(j.n == 1 && j.has_list);
+        join_list_fini(&j);
 }
 END_TEST
 
@@ -202,22 +202,22 @@ START_TEST(reads_the_secret)
         static char large[70000];
 
         make_dir();
-        ck_assert_int_eq(ringfiles_key(&k, "", &e), 0);
+        ck_assert_int_eq(config_files_load_key(&k, "", &e), 0);
         ck_assert_uint_eq(k.n, 0);
-        ck_assert_int_eq(ringfiles_key(&k, dir, &e), -ENOENT);
+        ck_assert_int_eq(config_files_load_key(&k, dir, &e), -ENOENT);
         ck_assert_msg(strstr(e.text, "/secretkey: No such file"), "%s", e.text);
         put("secretkey", "", 0);
-        ck_assert_int_eq(ringfiles_key(&k, dir, &e), 0);
+        ck_assert_int_eq(config_files_load_key(&k, dir, &e), 0);
         ck_assert_uint_eq(k.n, 0);
         put("secretkey", "abc\n", 4);
-        ck_assert_int_eq(ringfiles_key(&k, dir, &e), 0);
+        ck_assert_int_eq(config_files_load_key(&k, dir, &e), 0);
         hex_expect("abc", k.keys[0].bytes, 32,
                 "6162630ae3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b");
         put("secretkey", "xyz", 3); /* after a change, the old key is still accepted */
-        ck_assert_int_eq(ringfiles_key(&k, dir, &e), 0);
+        ck_assert_int_eq(config_files_load_key(&k, dir, &e), 0);
         ck_assert(k.n == 2 && k.keys[0].bytes[0] == 'x' && k.keys[1].bytes[0] == 'a');
         put("secretkey", large, sizeof(large));
-        ck_assert_int_eq(ringfiles_key(&k, dir, &e), -E2BIG);
+        ck_assert_int_eq(config_files_load_key(&k, dir, &e), -E2BIG);
         remove_dir();
 }
 END_TEST
@@ -228,17 +228,17 @@ START_TEST(reads_the_tuning)
         struct err e = { "" };
 
         make_dir();
-        ck_assert_int_eq(ringfiles_tuning(&t, false, path_of("config.json"), &e), 0);
+        ck_assert_int_eq(config_files_load_tuning(&t, false, path_of("config.json"), &e), 0);
         ck_assert_uint_eq(t.probe_interval, 1000);
-        ck_assert_int_eq(ringfiles_tuning(&t, true, path_of("config.json"), &e), 0);
+        ck_assert_int_eq(config_files_load_tuning(&t, true, path_of("config.json"), &e), 0);
         ck_assert_uint_eq(t.probe_interval, 5000);
         put("config.json", "{\"GossipNodes\":5}", 17);
-        ck_assert_int_eq(ringfiles_tuning(&t, true, path_of("config.json"), &e), 1);
+        ck_assert_int_eq(config_files_load_tuning(&t, true, path_of("config.json"), &e), 1);
         ck_assert(t.probe_interval == 1000 && t.gossip_nodes == 5);
         put("config.json", "{\"GossipNodes\":0}", 17);
-        ck_assert_int_eq(ringfiles_tuning(&t, false, path_of("config.json"), &e), -EINVAL);
+        ck_assert_int_eq(config_files_load_tuning(&t, false, path_of("config.json"), &e), -EINVAL);
         ck_assert_msg(strstr(e.text, "config.json: GossipNodes"), "%s", e.text);
-        ck_assert_int_eq(ringfiles_tuning(&t, false, dir, &e), -EISDIR);
+        ck_assert_int_eq(config_files_load_tuning(&t, false, dir, &e), -EISDIR);
         remove_dir();
 }
 END_TEST

@@ -43,10 +43,10 @@ START_TEST(derives)
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 ck_assert_int_eq(
                         keyring_derive(&key, (const uint8_t *)rows[i].secret, strlen(rows[i].secret)), 0);
-                ck_assert(key.has_newer);
+                ck_assert(key.has_sha256);
                 ck_assert_uint_eq(key.n, 32);
                 hex_expect(rows[i].secret, key.bytes, key.n, rows[i].before);
-                hex_expect(rows[i].secret, key.newer, sizeof(key.newer), rows[i].now);
+                hex_expect(rows[i].secret, key.sha256, sizeof(key.sha256), rows[i].now);
         }
         key.n = 99;
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"", 0), -EINVAL);
@@ -69,7 +69,7 @@ START_TEST(metallb_datagram)
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"AAECAwQFBgcICQoLDA0ODw", 22), 0);
         ck_assert_int_eq(keyring_use(&ring, &key), 0);
         plain = hex_bytes("0383a446726f6da26e31ab496e6361726e6174696f6e01a44e6f6465a26e32", &n);
-        ck_assert_int_eq(packet_seal(&out, &c, plain, n, false, a0), 0);
+        ck_assert_int_eq(packet_encode(&out, &c, plain, n, false, a0), 0);
         hex_expect("suspect", out.p, out.len,
                 "01a0a1a2a3a4a5a6a7a8a9aaab49f8af3d679be4cc8ff21b38e0e751cab25db47acbb18ce78c926b7ca73a5d5f15c7e6c44d3a2b51"
                 "4e0788333985ed");
@@ -152,17 +152,17 @@ START_TEST(keyring_change)
         struct keyring ring = { .n = 0 };
         struct keyring_key k = key_of('a');
 
-        ck_assert_int_eq(keyring_offer(&ring, &k), 1);
+        ck_assert_int_eq(keyring_stage(&ring, &k), 1);
         ring_is(&ring, "a");
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
                 k = key_of(steps[i].offered);
-                ck_assert_int_eq(keyring_offer(&ring, &k), steps[i].want);
+                ck_assert_int_eq(keyring_stage(&ring, &k), steps[i].want);
                 ring_is(&ring, steps[i].after);
                 ck_assert_int_eq(keyring_use(&ring, &k), 0);
                 ring_is(&ring, steps[i].used);
         }
         k.n = 17;
-        ck_assert_int_eq(keyring_offer(&ring, &k), -EINVAL);
+        ck_assert_int_eq(keyring_stage(&ring, &k), -EINVAL);
         ring_is(&ring, "bc");
 }
 END_TEST
@@ -180,13 +180,13 @@ START_TEST(rotation)
                         struct packet_conf a = conf_of(&rings[from], "", false),
                                            b = conf_of(&rings[to], "", false);
                         CLEANUP(buf_fini) struct buf out = BUF_INIT, scratch = BUF_INIT;
-                        struct gossip_bytes plain;
-                        enum packet_drop why;
+                        struct memberlist_bytes plain;
+                        enum packet_drop_reason why;
                         int r;
 
                         ck_assert_int_eq(
-                                packet_seal(&out, &a, (const uint8_t *)"\x08hi", 3, false, nonce), 0);
-                        r = packet_open(&plain, &b, (uint8_t *)out.p, out.len, &scratch, &why);
+                                packet_encode(&out, &a, (const uint8_t *)"\x08hi", 3, false, nonce), 0);
+                        r = packet_decode(&plain, &b, (uint8_t *)out.p, out.len, &scratch, &why);
                         ck_assert_int_eq(r, from == 2 && to == 0 ? -EBADMSG : 0);
                 }
 }
@@ -200,23 +200,23 @@ START_TEST(the_next_key)
         struct keyring_key old = key_of('o'), new = key_of('n');
         struct packet_conf a = conf_of(&ours, "", false), b = conf_of(&theirs, "", false);
 
-        ck_assert_int_eq(keyring_offer(&ours, &old), 1);
-        ck_assert_int_eq(keyring_offer(&ours, &new), 1);
+        ck_assert_int_eq(keyring_stage(&ours, &old), 1);
+        ck_assert_int_eq(keyring_stage(&ours, &new), 1);
         ck_assert_int_eq(keyring_use(&theirs, &new), 0);
         for (int used = 0; used < 2; used++) {
                 CLEANUP(buf_fini) struct buf in = BUF_INIT, out = BUF_INIT, scratch = BUF_INIT;
-                struct gossip_bytes plain;
-                enum packet_drop why;
+                struct memberlist_bytes plain;
+                enum packet_drop_reason why;
 
-                a.form = KEYRING_NEXT;
-                ck_assert_int_eq(packet_seal(&out, &a, (const uint8_t *)"\x08hi", 3, false, nonce), 0);
-                ck_assert_int_eq(packet_open(&plain, &b, (uint8_t *)out.p, out.len, &scratch, &why), 0);
-                ck_assert_int_eq(packet_seal(&in, &b, (const uint8_t *)"\x08hi", 3, false, nonce), 0);
-                ck_assert_int_eq(packet_open(&plain, &a, (uint8_t *)in.p, in.len, &scratch, &why),
-                        used ? 0 : KEYRING_NEXT);
+                a.key_variant = KEYRING_VARIANT_NEXT;
+                ck_assert_int_eq(packet_encode(&out, &a, (const uint8_t *)"\x08hi", 3, false, nonce), 0);
+                ck_assert_int_eq(packet_decode(&plain, &b, (uint8_t *)out.p, out.len, &scratch, &why), 0);
+                ck_assert_int_eq(packet_encode(&in, &b, (const uint8_t *)"\x08hi", 3, false, nonce), 0);
+                ck_assert_int_eq(packet_decode(&plain, &a, (uint8_t *)in.p, in.len, &scratch, &why),
+                        used ? 0 : KEYRING_VARIANT_NEXT);
                 ck_assert_int_eq(keyring_use(&ours, &new), 0);
         }
-        ck_assert_int_eq(keyring_offer(&ours, &old), 1);
+        ck_assert_int_eq(keyring_stage(&ours, &old), 1);
         keyring_remove(&ours, &old);
         ck_assert(!ours.has_next);
 }
@@ -234,29 +234,29 @@ START_TEST(both_forms)
         theirs[0].keys[0] = (struct keyring_key){ .n = 32 };
         memcpy(theirs[0].keys[0].bytes, key.bytes, 32);
         theirs[1].keys[0] = (struct keyring_key){ .n = 32 };
-        memcpy(theirs[1].keys[0].bytes, key.newer, 32);
+        memcpy(theirs[1].keys[0].bytes, key.sha256, 32);
         for (int newer = 0; newer < 2; newer++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT, stream = BUF_INIT, scratch = BUF_INIT;
                 struct packet_conf c = conf_of(&ours, "", true);
-                struct packet_stream s = { .dialer = true };
-                struct gossip_bytes plain;
-                enum packet_drop why;
+                struct packet_stream s = { .outbound = true };
+                struct memberlist_bytes plain;
+                enum packet_drop_reason why;
                 const char *words;
 
-                c.form = newer ? KEYRING_NEWER : 0;
-                ck_assert_int_eq(packet_seal(&out, &c, (const uint8_t *)"\x08hi", 3, true, nonce), 0);
+                c.key_variant = newer ? KEYRING_VARIANT_SHA256 : 0;
+                ck_assert_int_eq(packet_encode(&out, &c, (const uint8_t *)"\x08hi", 3, true, nonce), 0);
                 ck_assert_int_eq(
-                        packet_seal_stream(&stream, &c, true, (const uint8_t *)"\x08hi", 3, nonce), 0);
-                ck_assert_int_eq(packet_open(&plain, &c, (uint8_t *)out.p, out.len, &scratch, &why), newer);
+                        packet_encode_stream(&stream, &c, true, (const uint8_t *)"\x08hi", 3, nonce), 0);
+                ck_assert_int_eq(packet_decode(&plain, &c, (uint8_t *)out.p, out.len, &scratch, &why), newer);
                 ck_assert_int_eq(
-                        packet_open_stream(&plain, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &words),
+                        packet_decode_stream(&plain, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &words),
                         newer);
                 ck_assert_uint_eq(plain.n, 3);
                 for (int i = 0; i < 2; i++) {
                         struct packet_conf their = conf_of(&theirs[i], "", true);
 
                         ck_assert_int_eq(
-                                packet_open(&plain, &their, (uint8_t *)out.p, out.len, &scratch, &why),
+                                packet_decode(&plain, &their, (uint8_t *)out.p, out.len, &scratch, &why),
                                 i == newer ? 0 : -EBADMSG);
                 }
         }
@@ -265,35 +265,35 @@ END_TEST
 
 START_TEST(who_speaks_how)
 {
-        static struct dialect d;
+        static struct key_hints d;
         struct ip ip = { IP_V4, { 10, 0, 0, 1 } };
         unsigned known = 0;
 
         for (unsigned i = 0; i < 1000; i++) {
                 ip.b[2] = (uint8_t)(i >> 8);
                 ip.b[3] = (uint8_t)i;
-                ck_assert(!dialect_of(&d, &ip));
-                dialect_heard(&d, &ip, 0);
-                ck_assert(!dialect_of(&d, &ip));
-                dialect_heard(&d, &ip, KEYRING_NEXT);
-                dialect_heard(&d, &ip, KEYRING_NEWER);
-                ck_assert_uint_eq(dialect_of(&d, &ip), KEYRING_NEWER);
+                ck_assert(!key_hints_lookup(&d, &ip));
+                key_hints_record(&d, &ip, 0);
+                ck_assert(!key_hints_lookup(&d, &ip));
+                key_hints_record(&d, &ip, KEYRING_VARIANT_NEXT);
+                key_hints_record(&d, &ip, KEYRING_VARIANT_SHA256);
+                ck_assert_uint_eq(key_hints_lookup(&d, &ip), KEYRING_VARIANT_SHA256);
         }
         for (unsigned i = 0; i < 1000; i++) {
                 ip.b[2] = (uint8_t)(i >> 8);
                 ip.b[3] = (uint8_t)i;
-                known += dialect_of(&d, &ip) != 0;
-                dialect_heard(&d, &ip, 0);
-                ck_assert(!dialect_of(&d, &ip));
+                known += key_hints_lookup(&d, &ip) != 0;
+                key_hints_record(&d, &ip, 0);
+                ck_assert(!key_hints_lookup(&d, &ip));
         }
         ck_assert_uint_ge(known, 990);
         for (unsigned i = 0; i < 100000; i++) {
                 /* When the table overflows, the latest entry is still found. */
                 memcpy(ip.b, &i, sizeof(i));
-                dialect_heard(&d, &ip, KEYRING_NEWER);
-                ck_assert(dialect_of(&d, &ip));
+                key_hints_record(&d, &ip, KEYRING_VARIANT_SHA256);
+                ck_assert(key_hints_lookup(&d, &ip));
         }
-        ck_assert(!dialect_of(&d, &(struct ip){ .family = IP_NONE }));
+        ck_assert(!key_hints_lookup(&d, &(struct ip){ .family = IP_NONE }));
 }
 END_TEST
 

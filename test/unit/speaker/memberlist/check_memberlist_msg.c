@@ -22,11 +22,11 @@
 
 static const struct {
         const char *name;
-        struct gossip_msg m;
+        struct memberlist_msg m;
         const char *hex;
 } vectors[] = {
         { "P1 ping",
-                { .type = GOSSIP_PING,
+                { .type = MEMBERLIST_MSG_PING,
                         .seq = 1,
                         .node = B("node-b"),
                         .source_addr = IP1,
@@ -34,12 +34,12 @@ static const struct {
                         .source_node = B("node-a") },
                 "0085a44e6f6465a66e6f64652d62a55365714e6f01aa536f7572636541646472a40a000001aa536f757263654e6f6465a66e"
                 "6f64652d61aa536f75726365506f7274cd1f0a" },
-        { "P2 ping without source", { .type = GOSSIP_PING, .seq = 300, .node = B("node-b") },
+        { "P2 ping without source", { .type = MEMBERLIST_MSG_PING, .seq = 300, .node = B("node-b") },
                 "0082a44e6f6465a66e6f64652d62a55365714e6fcd012c" },
-        { "P3 ping 70000", { .type = GOSSIP_PING, .seq = 70000, .node = B("node-b") },
+        { "P3 ping 70000", { .type = MEMBERLIST_MSG_PING, .seq = 70000, .node = B("node-b") },
                 "0082a44e6f6465a66e6f64652d62a55365714e6fce00011170" },
         { "I1 indirect ping",
-                { .type = GOSSIP_INDIRECT_PING,
+                { .type = MEMBERLIST_MSG_INDIRECT_PING,
                         .seq = 7,
                         .addr = B("\x0a\x00\x00\x03"),
                         .port = 7946,
@@ -51,30 +51,30 @@ static const struct {
                 "0188a44e61636bc3a44e6f6465a66e6f64652d63a4506f7274cd1f0aa55365714e6f07aa536f7572636541646472a40a0000"
                 "01aa536f757263654e6f6465a66e6f64652d61aa536f75726365506f7274cd1f0aa6546172676574a40a000003" },
         { "I2 no nack, no source",
-                { .type = GOSSIP_INDIRECT_PING,
+                { .type = MEMBERLIST_MSG_INDIRECT_PING,
                         .seq = 7,
                         .addr = B("\x0a\x00\x00\x03"),
                         .port = 7946,
                         .node = B("node-c") },
                 "0185a44e61636bc2a44e6f6465a66e6f64652d63a4506f7274cd1f0aa55365714e6f07a6546172676574a40a000003" },
-        { "K1 ack, nil payload", { .type = GOSSIP_ACK, .seq = 1 }, "0282a75061796c6f6164c0a55365714e6f01" },
-        { "K2 ack, empty payload", { .type = GOSSIP_ACK, .seq = 1, .payload = B("") },
+        { "K1 ack, nil payload", { .type = MEMBERLIST_MSG_ACK, .seq = 1 }, "0282a75061796c6f6164c0a55365714e6f01" },
+        { "K2 ack, empty payload", { .type = MEMBERLIST_MSG_ACK, .seq = 1, .payload = B("") },
                 "0282a75061796c6f6164a0a55365714e6f01" },
-        { "K3 ack with payload", { .type = GOSSIP_ACK, .seq = 1, .payload = B("\xde\xad\xbe\xef") },
+        { "K3 ack with payload", { .type = MEMBERLIST_MSG_ACK, .seq = 1, .payload = B("\xde\xad\xbe\xef") },
                 "0282a75061796c6f6164a4deadbeefa55365714e6f01" },
-        { "N1 nack", { .type = GOSSIP_NACK, .seq = 7 }, "0b81a55365714e6f07" },
+        { "N1 nack", { .type = MEMBERLIST_MSG_NACK, .seq = 7 }, "0b81a55365714e6f07" },
         { "S1 suspect",
-                { .type = GOSSIP_SUSPECT, .incarnation = 3, .node = B("node-b"), .from = B("node-a") },
+                { .type = MEMBERLIST_MSG_SUSPECT, .incarnation = 3, .node = B("node-b"), .from = B("node-a") },
                 "0383a446726f6da66e6f64652d61ab496e6361726e6174696f6e03a44e6f6465a66e6f64652d62" },
-        { "D1 dead", { .type = GOSSIP_DEAD, .incarnation = 3, .node = B("node-b"), .from = B("node-a") },
+        { "D1 dead", { .type = MEMBERLIST_MSG_DEAD, .incarnation = 3, .node = B("node-b"), .from = B("node-a") },
                 "0583a446726f6da66e6f64652d61ab496e6361726e6174696f6e03a44e6f6465a66e6f64652d62" },
-        { "D2 leave", { .type = GOSSIP_DEAD, .incarnation = 3, .node = B("node-a"), .from = B("node-a") },
+        { "D2 leave", { .type = MEMBERLIST_MSG_DEAD, .incarnation = 3, .node = B("node-a"), .from = B("node-a") },
                 "0583a446726f6da66e6f64652d61ab496e6361726e6174696f6e03a44e6f6465a66e6f64652d61" },
         { "suspect of a MetalLB ring",
-                { .type = GOSSIP_SUSPECT, .incarnation = 1, .node = B("n2"), .from = B("n1") },
+                { .type = MEMBERLIST_MSG_SUSPECT, .incarnation = 1, .node = B("n2"), .from = B("n1") },
                 "0383a446726f6da26e31ab496e6361726e6174696f6e01a44e6f6465a26e32" },
         { "A1 alive",
-                { .type = GOSSIP_ALIVE,
+                { .type = MEMBERLIST_MSG_ALIVE,
                         .incarnation = 1,
                         .node = B("node-a"),
                         .addr = IP1,
@@ -83,7 +83,7 @@ static const struct {
                 "0486a441646472a40a000001ab496e6361726e6174696f6e01a44d657461c0a44e6f6465a66e6f64652d61a4506f7274cd1f"
                 "0aa356736ea6010502000000" },
         { "A2 with meta",
-                { .type = GOSSIP_ALIVE,
+                { .type = MEMBERLIST_MSG_ALIVE,
                         .incarnation = 1,
                         .node = B("node-a"),
                         .addr = IP1,
@@ -93,7 +93,7 @@ static const struct {
                 "0486a441646472a40a000001ab496e6361726e6174696f6e01a44d657461a47261636ba44e6f6465a66e6f64652d61a4506f"
                 "7274cd1f0aa356736ea6010502000000" },
         { "A3 with more meta",
-                { .type = GOSSIP_ALIVE,
+                { .type = MEMBERLIST_MSG_ALIVE,
                         .incarnation = 200,
                         .node = B("node-a"),
                         .addr = IP1,
@@ -104,7 +104,7 @@ static const struct {
                 "6d6d6d6d6d6d6d6d6d6d6d6d6d6d6d6d6d6d6d6d6d6d6d6da44e6f6465a66e6f64652d61a4506f7274cd1f0aa356736ea601"
                 "0502000000" },
         { "A4 mapped address",
-                { .type = GOSSIP_ALIVE,
+                { .type = MEMBERLIST_MSG_ALIVE,
                         .incarnation = 1,
                         .node = B("node-a"),
                         .addr = V4IN6,
@@ -113,7 +113,7 @@ static const struct {
                 "0486a441646472b000000000000000000000ffff0a000001ab496e6361726e6174696f6e01a44d657461c0a44e6f6465a66e"
                 "6f64652d61a4506f7274cd1f0aa356736ea6010502000000" },
         { "A5 IPv6",
-                { .type = GOSSIP_ALIVE,
+                { .type = MEMBERLIST_MSG_ALIVE,
                         .incarnation = 1,
                         .node = B("node-a"),
                         .addr = FD00,
@@ -121,21 +121,21 @@ static const struct {
                         .vsn = VSN },
                 "0486a441646472b0fd000000000000000000000000000001ab496e6361726e6174696f6e01a44d657461c0a44e6f6465a66e"
                 "6f64652d61a4506f7274cd1f0aa356736ea6010502000000" },
-        { "E1 error", { .type = GOSSIP_ERR, .error = B("boom") }, "0d81a54572726f72a4626f6f6d" },
+        { "E1 error", { .type = MEMBERLIST_MSG_ERR, .error = B("boom") }, "0d81a54572726f72a4626f6f6d" },
         { "E2 longer error",
-                { .type = GOSSIP_ERR,
+                { .type = MEMBERLIST_MSG_ERR,
                         .error = B("Encryption is configured but remote state is not encrypted") },
                 "0d81a54572726f72da003a456e6372797074696f6e20697320636f6e66696775726564206275742072656d6f746520737461"
                 "7465206973206e6f7420656e63727970746564" },
-        { "U1 user message", { .type = GOSSIP_USER, .payload = B("hello") }, "0868656c6c6f" },
+        { "U1 user message", { .type = MEMBERLIST_MSG_USER, .payload = B("hello") }, "0868656c6c6f" },
 };
 
-static bool same(struct gossip_bytes a, struct gossip_bytes b)
+static bool same(struct memberlist_bytes a, struct memberlist_bytes b)
 {
         return a.n == b.n && (a.p == NULL) == (b.p == NULL) && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
 }
 
-static void expect_msg(const char *name, const struct gossip_msg *got, const struct gossip_msg *want)
+static void expect_msg(const char *name, const struct memberlist_msg *got, const struct memberlist_msg *want)
 {
         ck_assert_msg(got->type == want->type, "%s: type", name);
         ck_assert_msg(got->seq == want->seq && got->incarnation == want->incarnation, "%s: counters", name);
@@ -154,7 +154,7 @@ START_TEST(writes)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
-        ck_assert_int_eq(gossip_msg_put(&out, &vectors[_i].m), 0);
+        ck_assert_int_eq(memberlist_msg_encode(&out, &vectors[_i].m), 0);
         hex_expect(vectors[_i].name, out.p, out.len, vectors[_i].hex);
 }
 END_TEST
@@ -162,11 +162,11 @@ END_TEST
 START_TEST(reads)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
-        struct gossip_msg m;
+        struct memberlist_msg m;
         size_t n;
 
         bytes = hex_bytes(vectors[_i].hex, &n);
-        ck_assert_int_eq(gossip_msg_get(&m, bytes, n), 0);
+        ck_assert_int_eq(memberlist_msg_decode(&m, bytes, n), 0);
         expect_msg(vectors[_i].name, &m, &vectors[_i].m);
 }
 END_TEST
@@ -175,22 +175,22 @@ END_TEST
 START_TEST(cut_anywhere)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
-        struct gossip_msg m = { .type = 99 };
+        struct memberlist_msg m = { .type = 99 };
         size_t n, used = 0;
 
         bytes = hex_bytes(vectors[_i].hex, &n);
-        if (bytes[0] == GOSSIP_USER)
+        if (bytes[0] == MEMBERLIST_MSG_USER)
                 return;
         for (size_t len = 0; len < n; len++) {
                 CLEANUP(freep) uint8_t *part = malloc(len ? len : 1);
 
                 ck_assert_ptr_nonnull(part);
                 memcpy(part, bytes, len);
-                ck_assert_msg(gossip_msg_get(&m, part, len) == -EBADMSG, "%s: %zu", vectors[_i].name, len);
-                ck_assert_int_eq(gossip_msg_take(&m, part, len, &used), -EAGAIN);
+                ck_assert_msg(memberlist_msg_decode(&m, part, len) == -EBADMSG, "%s: %zu", vectors[_i].name, len);
+                ck_assert_int_eq(memberlist_msg_decode_stream(&m, part, len, &used), -EAGAIN);
                 ck_assert_int_eq(m.type, 99);
         }
-        ck_assert_int_eq(gossip_msg_take(&m, bytes, n, &used), 0);
+        ck_assert_int_eq(memberlist_msg_decode_stream(&m, bytes, n, &used), 0);
         ck_assert_uint_eq(used, n);
 }
 END_TEST
@@ -200,19 +200,19 @@ END_TEST
 static const struct {
         const char *name, *hex;
         int want;
-        struct gossip_msg m;
+        struct memberlist_msg m;
 } odd_cases[] = {
-        { "nil is all zero", "02c0", 0, { .type = GOSSIP_ACK } },
-        { "so is an empty map", "0280", 0, { .type = GOSSIP_ACK } },
-        { "bytes after it", "0b81a55365714e6f07 ffff", 0, { .type = GOSSIP_NACK, .seq = 7 } },
-        { "map16", "0bde0001a55365714e6f07", 0, { .type = GOSSIP_NACK, .seq = 7 } },
-        { "map32", "0bdf00000001a55365714e6f07", 0, { .type = GOSSIP_NACK, .seq = 7 } },
-        { "a number as uint8", "0b81a55365714e6fcc07", 0, { .type = GOSSIP_NACK, .seq = 7 } },
-        { "uint64", "0b81a55365714e6fcf0000000000000007", 0, { .type = GOSSIP_NACK, .seq = 7 } },
-        { "int8", "0b81a55365714e6fd007", 0, { .type = GOSSIP_NACK, .seq = 7 } },
-        { "int16", "0b81a55365714e6fd10107", 0, { .type = GOSSIP_NACK, .seq = 0x107 } },
-        { "int32", "0b81a55365714e6fd200000107", 0, { .type = GOSSIP_NACK, .seq = 0x107 } },
-        { "int64", "0b81a55365714e6fd300000000ffffffff", 0, { .type = GOSSIP_NACK, .seq = 0xffffffff } },
+        { "nil is all zero", "02c0", 0, { .type = MEMBERLIST_MSG_ACK } },
+        { "so is an empty map", "0280", 0, { .type = MEMBERLIST_MSG_ACK } },
+        { "bytes after it", "0b81a55365714e6f07 ffff", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
+        { "map16", "0bde0001a55365714e6f07", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
+        { "map32", "0bdf00000001a55365714e6f07", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
+        { "a number as uint8", "0b81a55365714e6fcc07", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
+        { "uint64", "0b81a55365714e6fcf0000000000000007", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
+        { "int8", "0b81a55365714e6fd007", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
+        { "int16", "0b81a55365714e6fd10107", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 0x107 } },
+        { "int32", "0b81a55365714e6fd200000107", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 0x107 } },
+        { "int64", "0b81a55365714e6fd300000000ffffffff", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 0xffffffff } },
         { "negative", "0b81a55365714e6fff", -EBADMSG, { 0 } },
         { "negative int64", "0b81a55365714e6fd3ffffffffffffffff", -EBADMSG, { 0 } },
         { "beyond 32 bits", "0b81a55365714e6fcf0000000100000000", -EBADMSG, { 0 } },
@@ -222,34 +222,34 @@ static const struct {
         { "true for a number", "0b81a55365714e6fc3", -EBADMSG, { 0 } },
         { "text for a number", "0b81a55365714e6fa137", -EBADMSG, { 0 } },
         { "a map for a number", "0b81a55365714e6f80", -EBADMSG, { 0 } },
-        { "nil for a number", "0b81a55365714e6fc0", 0, { .type = GOSSIP_NACK } },
-        { "key as str8", "0b81d9055365714e6f07", 0, { .type = GOSSIP_NACK, .seq = 7 } },
-        { "key as bin8", "0b81c4055365714e6f07", 0, { .type = GOSSIP_NACK, .seq = 7 } },
-        { "key in another case", "0b81a55365716e6f07", 0, { .type = GOSSIP_NACK } },
-        { "a key that continues", "0b81a65365714e6f7807", 0, { .type = GOSSIP_NACK } },
+        { "nil for a number", "0b81a55365714e6fc0", 0, { .type = MEMBERLIST_MSG_NACK } },
+        { "key as str8", "0b81d9055365714e6f07", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
+        { "key as bin8", "0b81c4055365714e6f07", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
+        { "key in another case", "0b81a55365716e6f07", 0, { .type = MEMBERLIST_MSG_NACK } },
+        { "a key that continues", "0b81a65365714e6f7807", 0, { .type = MEMBERLIST_MSG_NACK } },
         { "key nil", "0b81c007", -EBADMSG, { 0 } },
         { "key number", "0b810107", -EBADMSG, { 0 } },
-        { "twice: the last", "0b82a55365714e6f07a55365714e6f08", 0, { .type = GOSSIP_NACK, .seq = 8 } },
+        { "twice: the last", "0b82a55365714e6f07a55365714e6f08", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 8 } },
         { "unknown keys with nested values",
                 "0b83a178 82a161 93010203 a162 c0 a179 d60a01020304 a55365714e6f07", 0,
-                { .type = GOSSIP_NACK, .seq = 7 } },
+                { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
         { "the key inside another value does not count", "0b82a55365714e6f07a178 81a55365714e6f08", 0,
-                { .type = GOSSIP_NACK, .seq = 7 } },
+                { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
         { "str8, bin8, bin16, bin32 as bytes",
                 "0486a441646472c4040a000001ab496e6361726e6174696f6e01a44d657461c6000000047261636ba44e6f6465d9066e6f64"
                 "652d61a4506f7274cd1f0aa356736ec50006010502000000",
                 0,
-                { .type = GOSSIP_ALIVE,
+                { .type = MEMBERLIST_MSG_ALIVE,
                         .incarnation = 1,
                         .node = B("node-a"),
                         .addr = IP1,
                         .port = 7946,
                         .meta = B("rack"),
                         .vsn = VSN } },
-        { "an array in declaration order", "0b9107", 0, { .type = GOSSIP_NACK, .seq = 7 } },
-        { "a longer array", "0b930708c0", 0, { .type = GOSSIP_NACK, .seq = 7 } },
+        { "an array in declaration order", "0b9107", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
+        { "a longer array", "0b930708c0", 0, { .type = MEMBERLIST_MSG_NACK, .seq = 7 } },
         { "an array of alive", "049601a66e6f64652d61a40a000001cd1f0ac0a6010502000000", 0,
-                { .type = GOSSIP_ALIVE,
+                { .type = MEMBERLIST_MSG_ALIVE,
                         .incarnation = 1,
                         .node = B("node-a"),
                         .addr = IP1,
@@ -258,8 +258,8 @@ static const struct {
         { "a nested array is one element", "02929107a0", -EBADMSG, { 0 } },
         { "port 70000", "0481a4506f7274ce00011170", -EBADMSG, { 0 } },
         { "port -1", "0481a4506f7274ff", -EBADMSG, { 0 } },
-        { "nack 1", "0181a44e61636b01", 0, { .type = GOSSIP_INDIRECT_PING, .nack = true } },
-        { "nack 0", "0181a44e61636b00", 0, { .type = GOSSIP_INDIRECT_PING } },
+        { "nack 1", "0181a44e61636b01", 0, { .type = MEMBERLIST_MSG_INDIRECT_PING, .nack = true } },
+        { "nack 0", "0181a44e61636b00", 0, { .type = MEMBERLIST_MSG_INDIRECT_PING } },
         { "nack 2", "0181a44e61636b02", -EBADMSG, { 0 } },
         { "nack as text", "0181a44e61636ba131", -EBADMSG, { 0 } },
         { "bytes as an array of numbers", "0481a4416464729401020304", -EBADMSG, { 0 } },
@@ -293,12 +293,12 @@ static const struct {
 START_TEST(reads_what_go_reads)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
-        struct gossip_msg m = { .type = 99 };
+        struct memberlist_msg m = { .type = 99 };
         size_t n;
         int r;
 
         bytes = hex_bytes(odd_cases[_i].hex, &n);
-        r = gossip_msg_get(&m, bytes, n);
+        r = memberlist_msg_decode(&m, bytes, n);
         ck_assert_msg(r == odd_cases[_i].want, "%s: got %d", odd_cases[_i].name, r);
         if (r == 0)
                 expect_msg(odd_cases[_i].name, &m, &odd_cases[_i].m);
@@ -310,19 +310,19 @@ END_TEST
 START_TEST(nested_without_end)
 {
         uint8_t bytes[5000];
-        struct gossip_msg m;
+        struct memberlist_msg m;
 
         memset(bytes, 0x91, sizeof(bytes)); /* endlessly nested arrays */
-        bytes[0] = GOSSIP_ACK;
-        ck_assert_int_eq(gossip_msg_get(&m, bytes, sizeof(bytes)), -EBADMSG);
+        bytes[0] = MEMBERLIST_MSG_ACK;
+        ck_assert_int_eq(memberlist_msg_decode(&m, bytes, sizeof(bytes)), -EBADMSG);
         memset(bytes, 0x01, sizeof(bytes)); /* an array with more values than the limit */
         memcpy(bytes, "\x02\xdc\x13\x00", 4);
-        ck_assert_int_eq(gossip_msg_get(&m, bytes, sizeof(bytes)), -EBADMSG);
+        ck_assert_int_eq(memberlist_msg_decode(&m, bytes, sizeof(bytes)), -EBADMSG);
         memcpy(bytes, "\x02\xdc\x03\x00", 4);
         /* within the limit, but the payload is the integer 1 */
-        ck_assert_int_eq(gossip_msg_get(&m, bytes, sizeof(bytes)), -EBADMSG);
+        ck_assert_int_eq(memberlist_msg_decode(&m, bytes, sizeof(bytes)), -EBADMSG);
         bytes[5] = 0xc0;
-        ck_assert_int_eq(gossip_msg_get(&m, bytes, sizeof(bytes)), 0);
+        ck_assert_int_eq(memberlist_msg_decode(&m, bytes, sizeof(bytes)), 0);
 }
 END_TEST
 
@@ -336,18 +336,18 @@ END_TEST
         "87a441646472a40a000002ab496e6361726e6174696f6e03a44d657461a47261636ba44e616d65a66e6f64652d62a4506f7274cd1f0a" \
         "a5537461746503a356736ea6010502000000"
 
-static const struct gossip_entry entry_a = {
+static const struct memberlist_entry entry_a = {
         .name = B("node-a"), .addr = IP1, .vsn = VSN, .port = 7946, .incarnation = 1
 };
-static const struct gossip_entry entry_b = { .name = B("node-b"),
+static const struct memberlist_entry entry_b = { .name = B("node-b"),
         .addr = B("\x0a\x00\x00\x02"),
         .meta = B("rack"),
         .vsn = VSN,
         .port = 7946,
         .incarnation = 3,
-        .state = GOSSIP_STATE_LEFT };
+        .state = MEMBERLIST_STATE_LEFT };
 
-static void expect_entry(const struct gossip_entry *got, const struct gossip_entry *want)
+static void expect_entry(const struct memberlist_entry *got, const struct memberlist_entry *want)
 {
         ck_assert(same(got->name, want->name) && same(got->addr, want->addr) && same(got->meta, want->meta));
         ck_assert(same(got->vsn, want->vsn) && got->port == want->port);
@@ -358,24 +358,24 @@ START_TEST(push_pull_both_ways)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct gossip_push_pull head;
-        struct gossip_reader r;
-        struct gossip_entry e;
+        struct memberlist_push_pull head;
+        struct memberlist_reader r;
+        struct memberlist_entry e;
         size_t n;
 
         bytes = hex_bytes(PP_HEAD PP_A PP_B "55534552", &n);
-        r = (struct gossip_reader){ bytes, n, 0 };
-        ck_assert_int_eq(gossip_push_pull_get(&head, &r), 0);
+        r = (struct memberlist_reader){ bytes, n, 0 };
+        ck_assert_int_eq(memberlist_push_pull_decode(&head, &r), 0);
         ck_assert(head.join && head.n_entries == 2 && head.user_len == 4);
-        ck_assert_int_eq(gossip_entry_get(&e, &r), 0);
+        ck_assert_int_eq(memberlist_entry_decode(&e, &r), 0);
         expect_entry(&e, &entry_a);
-        ck_assert_int_eq(gossip_entry_get(&e, &r), 0);
+        ck_assert_int_eq(memberlist_entry_decode(&e, &r), 0);
         expect_entry(&e, &entry_b);
-        ck_assert_uint_eq(r.n - r.at, 4);
+        ck_assert_uint_eq(r.n - r.offset, 4);
 
-        ck_assert_int_eq(gossip_push_pull_put(&out, true, 2), 0);
-        ck_assert_int_eq(gossip_entry_put(&out, &entry_a), 0);
-        ck_assert_int_eq(gossip_entry_put(&out, &entry_b), 0);
+        ck_assert_int_eq(memberlist_push_pull_encode(&out, true, 2), 0);
+        ck_assert_int_eq(memberlist_entry_encode(&out, &entry_a), 0);
+        ck_assert_int_eq(memberlist_entry_encode(&out, &entry_b), 0);
         out.p[out.len] = '\0';
         hex_expect("push/pull", out.p, out.len,
                 "0683a44a6f696ec3a54e6f64657302ac5573657253746174654c656e00" PP_A PP_B);
@@ -413,23 +413,23 @@ START_TEST(push_pull_heads)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct gossip_push_pull head = { .n_entries = 99 };
-        struct gossip_reader r = { 0 };
+        struct memberlist_push_pull head = { .n_entries = 99 };
+        struct memberlist_reader r = { 0 };
         int rc;
 
         bytes = hex_bytes(head_cases[_i].hex, &r.n);
         r.p = bytes;
-        rc = gossip_push_pull_get(&head, &r);
+        rc = memberlist_push_pull_decode(&head, &r);
         ck_assert_msg(rc == head_cases[_i].want, "%s: got %d", head_cases[_i].name, rc);
         if (rc < 0) {
-                ck_assert(head.n_entries == 99 && r.at == 0);
+                ck_assert(head.n_entries == 99 && r.offset == 0);
                 return;
         }
         ck_assert(head.n_entries == head_cases[_i].n && head.user_len == head_cases[_i].user);
-        ck_assert(head.join == head_cases[_i].join && r.at == r.n);
+        ck_assert(head.join == head_cases[_i].join && r.offset == r.n);
         if (!head_cases[_i].ours)
                 return;
-        ck_assert_int_eq(gossip_push_pull_put(&out, head.join, head.n_entries), 0);
+        ck_assert_int_eq(memberlist_push_pull_encode(&out, head.join, head.n_entries), 0);
         hex_expect(head_cases[_i].name, out.p + 1, out.len - 1, head_cases[_i].hex);
 }
 END_TEST
@@ -442,23 +442,23 @@ START_TEST(odd_entries)
                 int state;
                 size_t vsn;
         } rows[] = {
-                { "82a5537461746502a356736ea6010502000000", GOSSIP_STATE_DEAD, 6 },
+                { "82a5537461746502a356736ea6010502000000", MEMBERLIST_STATE_DEAD, 6 },
                 { "82a5537461746504a356736ea6010502000000", -1, 6 },
                 { "82a55374617465ffa356736ea6010502000000", -1, 6 },
                 { "82a55374617465d30000000100000000a356736ea6010502000000", -1, 6 },
-                { "82a5537461746501a356736ea50105020000", GOSSIP_STATE_SUSPECT, 0 },
-                { "82a5537461746501a356736ea701050200000000", GOSSIP_STATE_SUSPECT, 0 },
-                { "80", GOSSIP_STATE_ALIVE, 0 },
+                { "82a5537461746501a356736ea50105020000", MEMBERLIST_STATE_SUSPECT, 0 },
+                { "82a5537461746501a356736ea701050200000000", MEMBERLIST_STATE_SUSPECT, 0 },
+                { "80", MEMBERLIST_STATE_ALIVE, 0 },
         };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 CLEANUP(freep) uint8_t *bytes = NULL;
-                struct gossip_reader r = { 0 };
-                struct gossip_entry e;
+                struct memberlist_reader r = { 0 };
+                struct memberlist_entry e;
 
                 bytes = hex_bytes(rows[i].hex, &r.n);
                 r.p = bytes;
-                ck_assert_int_eq(gossip_entry_get(&e, &r), 0);
+                ck_assert_int_eq(memberlist_entry_decode(&e, &r), 0);
                 ck_assert_msg(e.state == rows[i].state && e.vsn.n == rows[i].vsn, "row %zu", i);
         }
 }
@@ -467,15 +467,15 @@ END_TEST
 START_TEST(entries_cut_anywhere)
 {
         CLEANUP(freep) uint8_t *bytes = NULL;
-        struct gossip_entry e;
+        struct memberlist_entry e;
         size_t n;
 
         bytes = hex_bytes(PP_B, &n);
         for (size_t len = 0; len < n; len++) {
-                struct gossip_reader r = { bytes, len, 0 };
+                struct memberlist_reader r = { bytes, len, 0 };
 
-                ck_assert_int_eq(gossip_entry_get(&e, &r), -EAGAIN);
-                ck_assert_uint_eq(r.at, 0);
+                ck_assert_int_eq(memberlist_entry_decode(&e, &r), -EAGAIN);
+                ck_assert_uint_eq(r.offset, 0);
         }
 }
 END_TEST
@@ -498,12 +498,12 @@ START_TEST(user_heads)
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 CLEANUP(freep) uint8_t *bytes = NULL;
-                struct gossip_reader r = { 0 };
+                struct memberlist_reader r = { 0 };
                 size_t len = 0;
 
                 bytes = hex_bytes(rows[i].hex, &r.n);
                 r.p = bytes;
-                ck_assert_int_eq(gossip_user_get(&len, &r), rows[i].want);
+                ck_assert_int_eq(memberlist_user_header_decode(&len, &r), rows[i].want);
                 ck_assert_uint_eq(len, rows[i].len);
         }
 }
@@ -513,16 +513,16 @@ START_TEST(compress_frames)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
-        struct gossip_bytes lzw = { (const uint8_t *)"\x00\xd1\x94", 3 }, back = { 0 };
+        struct memberlist_bytes lzw = { (const uint8_t *)"\x00\xd1\x94", 3 }, back = { 0 };
         size_t n;
 
-        ck_assert_int_eq(gossip_compress_put(&out, lzw), 0);
+        ck_assert_int_eq(memberlist_compress_encode(&out, lzw), 0);
         hex_expect("compress", out.p, out.len, "0982a4416c676f00a3427566a300d194");
-        ck_assert_int_eq(gossip_compress_get(&back, (const uint8_t *)out.p + 1, out.len - 1, &n), 0);
+        ck_assert_int_eq(memberlist_compress_decode(&back, (const uint8_t *)out.p + 1, out.len - 1, &n), 0);
         ck_assert(same(back, lzw));
-        ck_assert_int_eq(gossip_compress_get(&back, (const uint8_t *)out.p + 1, out.len - 2, &n), -EAGAIN);
+        ck_assert_int_eq(memberlist_compress_decode(&back, (const uint8_t *)out.p + 1, out.len - 2, &n), -EAGAIN);
         bytes = hex_bytes("82a4416c676f01a3427566a300d194", &n);
-        ck_assert_int_eq(gossip_compress_get(&back, bytes, n, &n), -EBADMSG);
+        ck_assert_int_eq(memberlist_compress_decode(&back, bytes, n, &n), -EBADMSG);
 }
 END_TEST
 
@@ -551,7 +551,7 @@ START_TEST(signed_widths)
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
-                fields_put_int(&out, rows[i].v);
+                memberlist_pack_int(&out, rows[i].v);
                 hex_expect(rows[i].hex, out.p, out.len, rows[i].hex);
         }
 }
@@ -565,7 +565,7 @@ START_TEST(no_memory)
                         int r;
 
                         fault_arm(n);
-                        r = gossip_msg_put(&out, &vectors[i].m);
+                        r = memberlist_msg_encode(&out, &vectors[i].m);
                         if (!fault_disarm())
                                 break;
                         ck_assert_int_eq(r, -ENOMEM);
@@ -575,11 +575,11 @@ START_TEST(no_memory)
                 int r;
 
                 fault_arm(n);
-                r = gossip_push_pull_put(&out, true, 1);
+                r = memberlist_push_pull_encode(&out, true, 1);
                 if (r == 0)
-                        r = gossip_entry_put(&out, &entry_b);
+                        r = memberlist_entry_encode(&out, &entry_b);
                 if (r == 0)
-                        r = gossip_compress_put(&out, entry_b.meta);
+                        r = memberlist_compress_encode(&out, entry_b.meta);
                 if (!fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);

@@ -129,13 +129,13 @@ static void expect_open(const char *name, const struct packet_conf *c, const cha
 {
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
-        struct gossip_bytes plain;
-        enum packet_drop why;
+        struct memberlist_bytes plain;
+        enum packet_drop_reason why;
         size_t n;
 
         bytes = hex_bytes(hex, &n);
-        ck_assert_msg(packet_open(&plain, c, bytes, n, &scratch, &why) == 0, "%s: dropped: %s", name,
-                packet_drop_name(why));
+        ck_assert_msg(packet_decode(&plain, c, bytes, n, &scratch, &why) == 0, "%s: dropped: %s", name,
+                packet_drop_reason_name(why));
         hex_expect(name, plain.p, plain.n, want);
 }
 
@@ -150,7 +150,7 @@ START_TEST(envelope_vectors)
         if (!envelopes[_i].v1)
                 return;
         plain = hex_bytes(A1, &n);
-        ck_assert_int_eq(packet_seal(&out, &c, plain, n, false, nonce), 0);
+        ck_assert_int_eq(packet_encode(&out, &c, plain, n, false, nonce), 0);
         hex_expect(envelopes[_i].name, out.p, out.len, envelopes[_i].hex);
         ck_assert_uint_eq(out.len, n + packet_overhead(&c));
 }
@@ -162,12 +162,12 @@ START_TEST(envelope_is_tight)
         struct packet_conf c = conf_of(envelopes[_i].keys, envelopes[_i].label, false);
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
-        struct gossip_bytes plain = { NULL, 99 };
-        enum packet_drop why;
+        struct memberlist_bytes plain = { NULL, 99 };
+        enum packet_drop_reason why;
         size_t n, version;
 
         bytes = hex_bytes(envelopes[_i].hex, &n);
-        version = packet_overhead(&c) - ENVELOPE_OVERHEAD; /* offset of the version byte */
+        version = packet_overhead(&c) - MEMBERLIST_CRYPTO_OVERHEAD; /* offset of the version byte */
         for (size_t i = 0; i < n; i++)
                 for (uint8_t bit = 1; bit; bit = (uint8_t)(bit << 1)) {
                         if (i == version && !envelopes[_i].v1)
@@ -175,7 +175,7 @@ START_TEST(envelope_is_tight)
                                  * decrypts with its padding. */
                                 continue;
                         bytes[i] ^= bit;
-                        ck_assert_int_eq(packet_open(&plain, &c, bytes, n, &scratch, &why), -EBADMSG);
+                        ck_assert_int_eq(packet_decode(&plain, &c, bytes, n, &scratch, &why), -EBADMSG);
                         ck_assert(why == PACKET_UNDECRYPTABLE || why == PACKET_BAD_LABEL);
                         bytes[i] ^= bit;
                 }
@@ -184,7 +184,7 @@ START_TEST(envelope_is_tight)
 
                 ck_assert_ptr_nonnull(part);
                 memcpy(part, bytes, len);
-                ck_assert_int_eq(packet_open(&plain, &c, part, len, &scratch, &why), -EBADMSG);
+                ck_assert_int_eq(packet_decode(&plain, &c, part, len, &scratch, &why), -EBADMSG);
         }
         ck_assert_uint_eq(plain.n, 99);
 }
@@ -216,7 +216,7 @@ START_TEST(layered_vectors)
                 size_t n;
 
                 plain = hex_bytes(rows[i].plain, &n);
-                ck_assert_int_eq(packet_seal(&out, &c, plain, n, rows[i].crc, nonce), 0);
+                ck_assert_int_eq(packet_encode(&out, &c, plain, n, rows[i].crc, nonce), 0);
                 hex_expect(rows[i].name, out.p, out.len, rows[i].hex);
         }
 }
@@ -228,7 +228,7 @@ static const struct {
         const char *label;
         bool lax; /* verify_incoming is off */
         const char *hex;
-        enum packet_drop want;
+        enum packet_drop_reason want;
         const char *plain;
 } open_rows[] = {
         { "plain", NULL, "", false, A1, PACKET_OK, A1 },
@@ -267,15 +267,15 @@ START_TEST(opens)
         struct packet_conf c = conf_of(open_rows[_i].keys, open_rows[_i].label, false);
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
-        struct gossip_bytes plain = { NULL, 99 };
-        enum packet_drop why = PACKET_N_DROPS;
+        struct memberlist_bytes plain = { NULL, 99 };
+        enum packet_drop_reason why = PACKET_N_DROPS;
         size_t n;
         int r;
 
         c.verify_incoming = !open_rows[_i].lax;
         bytes = hex_bytes(open_rows[_i].hex, &n);
-        r = packet_open(&plain, &c, bytes, n, &scratch, &why);
-        ck_assert_msg(why == open_rows[_i].want, "%s: %s", open_rows[_i].name, packet_drop_name(why));
+        r = packet_decode(&plain, &c, bytes, n, &scratch, &why);
+        ck_assert_msg(why == open_rows[_i].want, "%s: %s", open_rows[_i].name, packet_drop_reason_name(why));
         ck_assert_int_eq(r, why == PACKET_OK ? 0 : -EBADMSG);
         if (open_rows[_i].plain)
                 hex_expect(open_rows[_i].name, plain.p, plain.n, open_rows[_i].plain);
@@ -298,7 +298,7 @@ START_TEST(old_envelope_padding)
                 { "0b81a55365714e6f0707070707070711", -EBADMSG, 0 },
                 { "0b81a55365714e6f07070707070707ff", -EBADMSG, 0 },
         };
-        struct envelope_aad aad = { .n_head = 0 };
+        struct memberlist_aad aad = { .n_head = 0 };
 
         for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT, back = BUF_INIT;
@@ -306,11 +306,11 @@ START_TEST(old_envelope_padding)
                 size_t n;
 
                 plain = hex_bytes(rows[i].plain, &n);
-                ck_assert_int_eq(envelope_seal(&out, &k16.keys[0], false, &aad, nonce, plain, n), 0);
+                ck_assert_int_eq(memberlist_encrypt(&out, &k16.keys[0], false, &aad, nonce, plain, n), 0);
                 out.p[0] = 0; /* the tag does not cover the version byte */
-                ck_assert_int_eq(envelope_open(&back, &k16, &aad, (uint8_t *)out.p, out.len), rows[i].want);
+                ck_assert_int_eq(memberlist_decrypt(&back, &k16, &aad, (uint8_t *)out.p, out.len), rows[i].want);
                 ck_assert_uint_eq(back.len, rows[i].n);
-                ck_assert_int_eq(envelope_open(&back, &k16, &aad, (uint8_t *)out.p, 44), -EBADMSG);
+                ck_assert_int_eq(memberlist_decrypt(&back, &k16, &aad, (uint8_t *)out.p, 44), -EBADMSG);
         }
 }
 END_TEST
@@ -320,8 +320,8 @@ START_TEST(nothing_is_not_sent)
         struct packet_conf c = conf_of(&k16, "", true);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
-        ck_assert_int_eq(packet_seal(&out, &c, nonce, 0, true, nonce), -EINVAL);
-        ck_assert_int_eq(packet_seal_stream(&out, &c, true, nonce, 0, nonce), -EINVAL);
+        ck_assert_int_eq(packet_encode(&out, &c, nonce, 0, true, nonce), -EINVAL);
+        ck_assert_int_eq(packet_encode_stream(&out, &c, true, nonce, 0, nonce), -EINVAL);
         ck_assert_uint_eq(out.len, 0);
 }
 END_TEST
@@ -332,8 +332,8 @@ START_TEST(outgoing_may_be_plain)
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
         c.verify_outgoing = false;
-        ck_assert_int_eq(packet_seal(&out, &c, (const uint8_t *)"\x08hi", 3, false, nonce), 0);
-        ck_assert_int_eq(packet_seal_stream(&out, &c, true, (const uint8_t *)"\x08hi", 3, nonce), 0);
+        ck_assert_int_eq(packet_encode(&out, &c, (const uint8_t *)"\x08hi", 3, false, nonce), 0);
+        ck_assert_int_eq(packet_encode_stream(&out, &c, true, (const uint8_t *)"\x08hi", 3, nonce), 0);
         hex_expect("plain", out.p, out.len, "086869086869");
         ck_assert_uint_eq(packet_overhead(&c), 0);
 }
@@ -389,7 +389,7 @@ START_TEST(takes_apart)
         size_t n;
 
         bytes = hex_bytes(each_rows[_i].hex, &n);
-        ck_assert_int_eq(packet_each(bytes, n, note, &seen, &bad), 0);
+        ck_assert_int_eq(packet_for_each_message(bytes, n, note, &seen, &bad), 0);
         ck_assert_str_eq(buf_str(&seen), each_rows[_i].seen);
         ck_assert_msg(bad == each_rows[_i].bad, "%s: %u bad", each_rows[_i].name, bad);
 }
@@ -406,7 +406,7 @@ static void add_compressed(struct buf *out, const void *plain, size_t n)
         CLEANUP(buf_fini) struct buf lzw = BUF_INIT;
 
         ck_assert_int_eq(lzw_encode(&lzw, plain, n), 0);
-        ck_assert_int_eq(gossip_compress_put(out, (struct gossip_bytes){ (uint8_t *)lzw.p, lzw.len }), 0);
+        ck_assert_int_eq(memberlist_compress_encode(out, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len }), 0);
 }
 
 /* A datagram may decompress to PACKET_PLAIN_MAX bytes over all its parts together. One byte more is
@@ -419,26 +419,26 @@ START_TEST(bombs)
         unsigned bad = 0;
 
         ck_assert_ptr_nonnull(zeros);
-        zeros[0] = GOSSIP_USER;
+        zeros[0] = MEMBERLIST_MSG_USER;
         add_compressed(&one, zeros, PACKET_PLAIN_MAX);
-        ck_assert_uint_lt(one.len, GOSSIP_PACKET_MAX);
-        ck_assert_int_eq(packet_each((uint8_t *)one.p, one.len, count, &seen, &bad), 0);
+        ck_assert_uint_lt(one.len, MEMBERLIST_PACKET_MAX);
+        ck_assert_int_eq(packet_for_each_message((uint8_t *)one.p, one.len, count, &seen, &bad), 0);
         ck_assert(seen == PACKET_PLAIN_MAX && bad == 0);
 
         buf_reset(&one);
         add_compressed(&one, zeros, PACKET_PLAIN_MAX + 1);
-        ck_assert_int_eq(packet_each((uint8_t *)one.p, one.len, count, &seen, &bad), 0);
+        ck_assert_int_eq(packet_for_each_message((uint8_t *)one.p, one.len, count, &seen, &bad), 0);
         ck_assert(seen == PACKET_PLAIN_MAX && bad == 1);
 
         buf_reset(&one);
         add_compressed(&one, zeros, PACKET_PLAIN_MAX / 2);
-        buf_add(&two, (const uint8_t[]){ GOSSIP_COMPOUND, 3 }, 2);
+        buf_add(&two, (const uint8_t[]){ MEMBERLIST_MSG_COMPOUND, 3 }, 2);
         for (int i = 0; i < 3; i++)
                 buf_add(&two, (const uint8_t[]){ (uint8_t)(one.len >> 8), (uint8_t)one.len }, 2);
         for (int i = 0; i < 3; i++)
                 buf_add(&two, one.p, one.len);
         seen = bad = 0;
-        ck_assert_int_eq(packet_each((uint8_t *)two.p, two.len, count, &seen, &bad), 0);
+        ck_assert_int_eq(packet_for_each_message((uint8_t *)two.p, two.len, count, &seen, &bad), 0);
         ck_assert(seen == PACKET_PLAIN_MAX && bad == 1);
 }
 END_TEST
@@ -480,7 +480,7 @@ START_TEST(stream_vectors)
         size_t n;
 
         plain = hex_bytes(streams[_i].plain, &n);
-        ck_assert_int_eq(packet_seal_stream(&out, &c, streams[_i].dialer, plain, n, nonce), 0);
+        ck_assert_int_eq(packet_encode_stream(&out, &c, streams[_i].dialer, plain, n, nonce), 0);
         hex_expect(streams[_i].name, out.p, out.len, streams[_i].hex);
 }
 END_TEST
@@ -490,10 +490,10 @@ END_TEST
 START_TEST(stream_arrives)
 {
         struct packet_conf c = conf_of(streams[_i].keys, streams[_i].label, streams[_i].compress);
-        struct packet_stream s = { .dialer = !streams[_i].dialer };
+        struct packet_stream s = { .outbound = !streams[_i].dialer };
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL, *more = NULL;
-        struct gossip_bytes plain = { NULL, 99 };
+        struct memberlist_bytes plain = { NULL, 99 };
         const char *words;
         size_t n;
 
@@ -503,19 +503,19 @@ START_TEST(stream_arrives)
 
                 ck_assert_ptr_nonnull(part);
                 memcpy(part, bytes, len);
-                ck_assert_msg(packet_open_stream(&plain, &c, &s, part, len, &scratch, &words) == -EAGAIN,
+                ck_assert_msg(packet_decode_stream(&plain, &c, &s, part, len, &scratch, &words) == -EAGAIN,
                         "%s: %zu of %zu", streams[_i].name, len, n);
                 ck_assert(plain.n == 99 && !words);
         }
-        ck_assert_int_eq(packet_open_stream(&plain, &c, &s, bytes, n, &scratch, &words), 0);
+        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, bytes, n, &scratch, &words), 0);
         hex_expect(streams[_i].name, plain.p, plain.n, streams[_i].plain);
 
         more = malloc(n + 3);
         ck_assert_ptr_nonnull(more);
         memcpy(more, bytes, n);
         memcpy(more + n, "abc", 3);
-        s = (struct packet_stream){ .dialer = !streams[_i].dialer };
-        ck_assert_int_eq(packet_open_stream(&plain, &c, &s, more, n + 3, &scratch, &words), 0);
+        s = (struct packet_stream){ .outbound = !streams[_i].dialer };
+        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, more, n + 3, &scratch, &words), 0);
         hex_expect(streams[_i].name, plain.p, plain.n, streams[_i].plain);
 }
 END_TEST
@@ -563,17 +563,17 @@ static const struct {
 START_TEST(stream_refusals)
 {
         struct packet_conf c = conf_of(stream_rows[_i].keys, stream_rows[_i].label, false);
-        struct packet_stream s = { .dialer = stream_rows[_i].dialer };
+        struct packet_stream s = { .outbound = stream_rows[_i].dialer };
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *bytes = NULL;
-        struct gossip_bytes plain;
+        struct memberlist_bytes plain;
         const char *words = "";
         size_t n;
         int r;
 
         c.verify_incoming = !stream_rows[_i].lax;
         bytes = hex_bytes(stream_rows[_i].hex, &n);
-        r = packet_open_stream(&plain, &c, &s, bytes, n, &scratch, &words);
+        r = packet_decode_stream(&plain, &c, &s, bytes, n, &scratch, &words);
         ck_assert_msg(r == stream_rows[_i].want, "%s: got %d", stream_rows[_i].name, r);
         if (stream_rows[_i].words)
                 ck_assert_pstr_eq(words, stream_rows[_i].words);
@@ -588,22 +588,22 @@ START_TEST(stream_in_pieces)
         struct packet_conf c = conf_of(NULL, "", false);
         struct packet_stream s = { 0 };
         CLEANUP(buf_fini) struct buf all = BUF_INIT, scratch = BUF_INIT;
-        struct gossip_entry e = { .name = { (const uint8_t *)"n", 1 },
+        struct memberlist_entry e = { .name = { (const uint8_t *)"n", 1 },
                 .vsn = { (const uint8_t *)"\1\5\2\0\0", 6 } };
-        struct gossip_bytes plain;
+        struct memberlist_bytes plain;
         const char *words;
         size_t n = 20000, len = 0;
 
-        ck_assert_int_eq(gossip_push_pull_put(&all, false, n), 0);
+        ck_assert_int_eq(memberlist_push_pull_encode(&all, false, n), 0);
         for (size_t i = 0; i < n; i++)
-                ck_assert_int_eq(gossip_entry_put(&all, &e), 0);
+                ck_assert_int_eq(memberlist_entry_encode(&all, &e), 0);
         while (len < all.len) {
                 ck_assert_int_eq(
-                        packet_open_stream(&plain, &c, &s, (uint8_t *)all.p, len, &scratch, &words), -EAGAIN);
-                ck_assert(len < 100 || s.at + 100 > len);
+                        packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, len, &scratch, &words), -EAGAIN);
+                ck_assert(len < 100 || s.offset + 100 > len);
                 len += 100;
         }
-        ck_assert_int_eq(packet_open_stream(&plain, &c, &s, (uint8_t *)all.p, all.len, &scratch, &words), 0);
+        ck_assert_int_eq(packet_decode_stream(&plain, &c, &s, (uint8_t *)all.p, all.len, &scratch, &words), 0);
         ck_assert_uint_eq(plain.n, all.len);
 }
 END_TEST
@@ -612,21 +612,21 @@ START_TEST(stream_bomb)
 {
         struct packet_conf c = conf_of(NULL, "", false);
         struct packet_stream s = { 0 };
-        CLEANUP(freep) uint8_t *zeros = calloc(1, GOSSIP_STATE_MAX + 1);
+        CLEANUP(freep) uint8_t *zeros = calloc(1, MEMBERLIST_PUSH_PULL_MAX + 1);
         CLEANUP(buf_fini) struct buf bomb = BUF_INIT, scratch = BUF_INIT;
-        struct gossip_bytes plain;
+        struct memberlist_bytes plain;
         const char *words;
 
         ck_assert_ptr_nonnull(zeros);
-        add_compressed(&bomb, zeros, GOSSIP_STATE_MAX + 1);
+        add_compressed(&bomb, zeros, MEMBERLIST_PUSH_PULL_MAX + 1);
         ck_assert_uint_lt(bomb.len, 200000);
         ck_assert_int_eq(
-                packet_open_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &words), -EBADMSG);
+                packet_decode_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &words), -EBADMSG);
         buf_reset(&bomb);
-        add_compressed(&bomb, zeros, GOSSIP_STATE_MAX);
+        add_compressed(&bomb, zeros, MEMBERLIST_PUSH_PULL_MAX);
         ck_assert_int_eq(
-                packet_open_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &words), 0);
-        ck_assert_uint_eq(plain.n, GOSSIP_STATE_MAX);
+                packet_decode_stream(&plain, &c, &s, (uint8_t *)bomb.p, bomb.len, &scratch, &words), 0);
+        ck_assert_uint_eq(plain.n, MEMBERLIST_PUSH_PULL_MAX);
 }
 END_TEST
 
@@ -635,25 +635,25 @@ START_TEST(any_size_both_ways)
         struct rng rng = { (uint64_t)_i };
         size_t n = 1 + rng_below(&rng, 5000);
         struct packet_conf c = conf_of(_i % 2 ? &k16 : NULL, _i % 3 ? "" : "label", _i % 4 > 1);
-        struct packet_stream s = { .dialer = _i % 5 == 0 };
+        struct packet_stream s = { .outbound = _i % 5 == 0 };
         CLEANUP(buf_fini) struct buf out = BUF_INIT, stream = BUF_INIT, scratch = BUF_INIT;
         CLEANUP(freep) uint8_t *plain = malloc(n);
-        struct gossip_bytes back;
-        enum packet_drop why;
+        struct memberlist_bytes back;
+        enum packet_drop_reason why;
         const char *words;
 
         ck_assert_ptr_nonnull(plain);
         for (size_t i = 0; i < n; i++)
                 plain[i] = (uint8_t)rng_below(&rng, 100);
-        plain[0] = GOSSIP_USER;
-        ck_assert_int_eq(packet_seal(&out, &c, plain, n, _i % 7 == 0, nonce), 0);
-        ck_assert_int_eq(packet_open(&back, &c, (uint8_t *)out.p, out.len, &scratch, &why), 0);
-        ck_assert(back.p[0] == GOSSIP_COMPRESS || (back.n == n && memcmp(back.p, plain, n) == 0));
+        plain[0] = MEMBERLIST_MSG_USER;
+        ck_assert_int_eq(packet_encode(&out, &c, plain, n, _i % 7 == 0, nonce), 0);
+        ck_assert_int_eq(packet_decode(&back, &c, (uint8_t *)out.p, out.len, &scratch, &why), 0);
+        ck_assert(back.p[0] == MEMBERLIST_MSG_COMPRESS || (back.n == n && memcmp(back.p, plain, n) == 0));
         if (!c.compress && !c.keys)
                 return; /* The end of random plaintext cannot be determined on a stream. */
-        ck_assert_int_eq(packet_seal_stream(&stream, &c, !s.dialer, plain, n, nonce), 0);
+        ck_assert_int_eq(packet_encode_stream(&stream, &c, !s.outbound, plain, n, nonce), 0);
         ck_assert_int_eq(
-                packet_open_stream(&back, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &words), 0);
+                packet_decode_stream(&back, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &words), 0);
         ck_assert(back.n == n && memcmp(back.p, plain, n) == 0);
 }
 END_TEST
@@ -663,22 +663,22 @@ static int everything(void)
         struct packet_conf c = conf_of(&k16, "x", true);
         struct packet_stream s = { 0 };
         CLEANUP(buf_fini) struct buf out = BUF_INIT, stream = BUF_INIT, scratch = BUF_INIT;
-        uint8_t plain[300] = { GOSSIP_USER };
-        struct gossip_bytes back;
-        enum packet_drop why;
+        uint8_t plain[300] = { MEMBERLIST_MSG_USER };
+        struct memberlist_bytes back;
+        enum packet_drop_reason why;
         const char *words;
         unsigned bad = 0;
         size_t seen = 0;
-        int r = packet_seal(&out, &c, plain, sizeof(plain), true, nonce);
+        int r = packet_encode(&out, &c, plain, sizeof(plain), true, nonce);
 
         if (r == 0)
-                r = packet_open(&back, &c, (uint8_t *)out.p, out.len, &scratch, &why);
+                r = packet_decode(&back, &c, (uint8_t *)out.p, out.len, &scratch, &why);
         if (r == 0)
-                r = packet_each(back.p, back.n, count, &seen, &bad);
+                r = packet_for_each_message(back.p, back.n, count, &seen, &bad);
         if (r == 0)
-                r = packet_seal_stream(&stream, &c, true, plain, sizeof(plain), nonce);
+                r = packet_encode_stream(&stream, &c, true, plain, sizeof(plain), nonce);
         if (r == 0)
-                r = packet_open_stream(&back, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &words);
+                r = packet_decode_stream(&back, &c, &s, (uint8_t *)stream.p, stream.len, &scratch, &words);
         return r;
 }
 

@@ -53,17 +53,17 @@ START_TEST(joins_and_leaves)
         r.tuning.compress = ways[_i].compress;
         for (unsigned i = 0; i < 3; i++)
                 loopring_open(&r, i);
-        ck_assert(!gossip_joined(r.m[1].g));
-        ck_assert_int_eq(gossip_set_meta(r.m[0].g, (const uint8_t *)"zero", 4), 0);
+        ck_assert(!memberlist_initial_join_done(r.m[1].g));
+        ck_assert_int_eq(memberlist_set_meta(r.m[0].g, (const uint8_t *)"zero", 4), 0);
         loopring_peers(&r, 1, 0, 3);
         loopring_peers(&r, 2, 0, 1);
         for (unsigned i = 0; i < 3; i++)
                 for (unsigned who = 0; who < 3; who++)
                         loopring_until_status(&r, i, who, SWIM_ALIVE);
-        ck_assert(gossip_joined(r.m[1].g) && gossip_joined(r.m[2].g) && !gossip_joined(r.m[0].g));
+        ck_assert(memberlist_initial_join_done(r.m[1].g) && memberlist_initial_join_done(r.m[2].g) && !memberlist_initial_join_done(r.m[0].g));
         ck_assert_uint_eq(r.m[0].n_events[SWIM_JOIN], 2);
 
-        gossip_leave(r.m[2].g, 5000, NULL, NULL);
+        memberlist_leave(r.m[2].g, 5000, NULL, NULL);
         loopring_until_status(&r, 0, 2, SWIM_LEFT);
         loopring_until_status(&r, 1, 2, SWIM_LEFT);
         loopring_close(&r, 1); /* close without leaving */
@@ -95,9 +95,9 @@ START_TEST(quiet_until_it_begins)
         loopring_run(&r, 1500);
         ck_assert_int_eq(loopring_status(&r, 0, 1), SWIM_DEAD);
         ck_assert_int_eq(loopring_status(&r, 1, 0), -1);
-        ck_assert(!gossip_joined(r.m[1].g));
-        gossip_begin(r.m[1].g);
-        gossip_begin(r.m[1].g);
+        ck_assert(!memberlist_initial_join_done(r.m[1].g));
+        memberlist_start(r.m[1].g);
+        memberlist_start(r.m[1].g);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
         loopring_until_status(&r, 1, 0, SWIM_ALIVE);
         loopring_fini(&r);
@@ -108,7 +108,7 @@ START_TEST(meta_goes_round)
 {
         struct loopring r;
         struct swim_member m;
-        uint8_t meta[GOSSIP_META_MAX];
+        uint8_t meta[MEMBERLIST_META_MAX];
 
         loopring_init(&r);
         memset(meta, 'x', sizeof(meta));
@@ -116,11 +116,11 @@ START_TEST(meta_goes_round)
         loopring_open(&r, 1);
         loopring_peers(&r, 1, 0, 1);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
-        ck_assert_int_eq(gossip_set_meta(r.m[1].g, meta, sizeof(meta)), 0);
-        ck_assert_int_eq(gossip_set_meta(r.m[1].g, meta, sizeof(meta) + 1), -E2BIG);
+        ck_assert_int_eq(memberlist_set_meta(r.m[1].g, meta, sizeof(meta)), 0);
+        ck_assert_int_eq(memberlist_set_meta(r.m[1].g, meta, sizeof(meta) + 1), -E2BIG);
         while (r.m[0].n_events[SWIM_UPDATE] == 0)
                 loopring_run(&r, 20);
-        ck_assert(swim_find(gossip_swim(r.m[0].g), "m1", &m));
+        ck_assert(swim_find_member(memberlist_swim(r.m[0].g), "m1", &m));
         ck_assert(m.n_meta == sizeof(meta) && memcmp(m.meta, meta, sizeof(meta)) == 0);
         loopring_fini(&r);
 }
@@ -147,9 +147,9 @@ START_TEST(leaving_ends)
         loopring_open(&r, 2); /* has no peers, so its leave completes at once */
         loopring_peers(&r, 1, 0, 1);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
-        gossip_leave(r.m[1].g, 10000, on_left, &r.m[1]);
-        gossip_leave(r.m[1].g, 10000, on_left, &r.m[1]);
-        gossip_leave(r.m[2].g, 10000, on_left, &r.m[2]);
+        memberlist_leave(r.m[1].g, 10000, on_left, &r.m[1]);
+        memberlist_leave(r.m[1].g, 10000, on_left, &r.m[1]);
+        memberlist_leave(r.m[2].g, 10000, on_left, &r.m[2]);
         ck_assert_uint_eq(r.m[1].n_left + r.m[2].n_left, 0); /* the callback never runs inside the call */
         loopring_until(&r, left, &one, "m1 to have left");
         loopring_until(&r, left, &two, "m2 to have left");
@@ -168,7 +168,7 @@ START_TEST(peers_come_and_come_back)
         loopring_open(&r, 0);
         loopring_peers(&r, 0, 0, 3);
         loopring_run(&r, 100);
-        ck_assert(gossip_joined(r.m[0].g)); /* all peers were tried */
+        ck_assert(memberlist_initial_join_done(r.m[0].g)); /* all peers were tried */
         loopring_open(&r, 1);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
         loopring_close(&r, 1);
@@ -220,7 +220,7 @@ START_TEST(strangers_stay_out)
         ck_assert_int_eq(loopring_status(&r, 1, 0), -1);
         ck_assert_int_ge(
                 (int)loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"stream\"}"), 1);
-        ck_assert(gossip_joined(r.m[1].g)); /* the only peer was tried */
+        ck_assert(memberlist_initial_join_done(r.m[1].g)); /* the only peer was tried */
         loopring_fini(&r);
 }
 END_TEST
@@ -230,17 +230,17 @@ END_TEST
 START_TEST(outsiders_are_named_once_a_minute)
 {
         struct loopring r;
-        struct gossip *g;
+        struct memberlist *g;
 
         loopring_init(&r);
         loopring_open(&r, 0);
         g = r.m[0].g;
         for (unsigned i = 0; i < 20; i++) {
-                gossip_warn(g, GOSSIP_WARN_PEER, "10.0.0.%u sends nonsense", i);
-                gossip_warn(g, GOSSIP_WARN_PEER, "10.0.0.%u refuses", i);
+                memberlist_warn(g, MEMBERLIST_WARN_PEER, "10.0.0.%u sends nonsense", i);
+                memberlist_warn(g, MEMBERLIST_WARN_PEER, "10.0.0.%u refuses", i);
                 /* Dropped in the first iteration, but that must not suppress it for a minute. */
-                gossip_warn(g, GOSSIP_WARN_VERSION, "another version");
-                gossip_stat_tell(g);
+                memberlist_warn(g, MEMBERLIST_WARN_VERSION, "another version");
+                memberlist_flush_warning(g);
                 ck_assert_str_eq(r.m[0].last_warning, i == 0 ? "10.0.0.0 sends nonsense" : "another version");
         }
         ck_assert_uint_eq(r.m[0].n_warnings, 2);
@@ -265,7 +265,7 @@ START_TEST(key_changes_under_way)
                 if (step == 1)
                         ck_assert_int_eq(keyring_use(&both, &new.keys[0]), 0);
                 for (unsigned i = 0; i < 3; i++) {
-                        gossip_keys(r.m[i].g, step < 2 ? &both : &new);
+                        memberlist_set_keys(r.m[i].g, step < 2 ? &both : &new);
                         loopring_run(&r, 300); /* three probe intervals and many gossip rounds */
                 }
         }
@@ -294,11 +294,11 @@ START_TEST(starts_while_the_key_changes)
 
         loopring_init(&r);
         r.keys = both;
-        ck_assert_int_eq(keyring_offer(&both, &new.keys[0]), 1);
+        ck_assert_int_eq(keyring_stage(&both, &new.keys[0]), 1);
         for (unsigned i = 0; i < 3; i++) {
                 loopring_open(&r, i);
                 loopring_peers(&r, i, 0, i);
-                gossip_keys(r.m[i].g, &both);
+                memberlist_set_keys(r.m[i].g, &both);
         }
         loopring_until_status(&r, 1, 2, SWIM_ALIVE);
         r.keys = new;
@@ -308,7 +308,7 @@ START_TEST(starts_while_the_key_changes)
                 loopring_until_status(&r, 3, i, SWIM_ALIVE);
                 loopring_until_status(&r, i, 3, SWIM_ALIVE);
         }
-        ck_assert(gossip_joined(r.m[_i ? 3 : 0].g));
+        ck_assert(memberlist_initial_join_done(r.m[_i ? 3 : 0].g));
         loopring_run(&r, 300);
         lost = loopring_metric(&r, 3, "metallb_memberlist_dropped_total{reason=\"decryption\"}");
         loopring_run(&r, 1000);
@@ -316,10 +316,10 @@ START_TEST(starts_while_the_key_changes)
         ck_assert(loopring_metric(&r, 3, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == lost);
         ck_assert_int_eq(keyring_use(&both, &new.keys[0]), 0);
         for (unsigned i = 0; i < 3; i++)
-                gossip_keys(r.m[i].g, &both);
+                memberlist_set_keys(r.m[i].g, &both);
         loopring_run(&r, 300);
         /* Drop the old key on one member, to check that no peer still encrypts with it. */
-        gossip_keys(r.m[0].g, &new);
+        memberlist_set_keys(r.m[0].g, &new);
         loopring_run(&r, 1000);
         ck_assert(loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"decryption\"}") == 0);
         loopring_fini(&r);
@@ -340,7 +340,7 @@ START_TEST(peers_of_both_eras)
         ck_assert_int_eq(keyring_derive(&key, (const uint8_t *)"secret", 6), 0);
         ck_assert_int_eq(keyring_use(&ours, &key), 0);
         theirs.keys[0].n = 32;
-        memcpy(theirs.keys[0].bytes, newer ? key.newer : key.bytes, 32);
+        memcpy(theirs.keys[0].bytes, newer ? key.sha256 : key.bytes, 32);
         loopring_init(&r);
         r.keys = ours;
         loopring_open(&r, 0);
@@ -356,7 +356,7 @@ START_TEST(peers_of_both_eras)
         for (unsigned i = 0; i < 4; i++)
                 for (unsigned who = 0; who < 4; who++)
                         loopring_until_status(&r, i, who, SWIM_ALIVE);
-        ck_assert(gossip_joined(r.m[we_dial ? 1 : 3].g));
+        ck_assert(memberlist_initial_join_done(r.m[we_dial ? 1 : 3].g));
         loopring_run(&r, 300);
         lost = loopring_metric(&r, 2, "metallb_memberlist_dropped_total{reason=\"decryption\"}");
         loopring_run(&r, 1000); /* ten probe intervals and fifty gossip rounds */
@@ -412,7 +412,7 @@ START_TEST(a_thousand_connections)
                         loopring_run(&r, 10);
         }
         loopring_run(&r, 200);
-        ck_assert_uint_eq(r.m[0].g->n_accepted, GOSSIP_CONNS_PER_IP);
+        ck_assert_uint_eq(r.m[0].g->n_inbound, MEMBERLIST_CONNS_PER_IP);
         loopring_open(&r, 1); /* dials from a different address */
         loopring_peers(&r, 1, 0, 1);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
@@ -420,9 +420,9 @@ START_TEST(a_thousand_connections)
                 n_open += recv(fds[i], &c, 1, MSG_DONTWAIT) < 0 && errno == EAGAIN;
                 (void)close(fds[i]);
         }
-        ck_assert_int_eq(n_open, GOSSIP_CONNS_PER_IP);
+        ck_assert_int_eq(n_open, MEMBERLIST_CONNS_PER_IP);
         ck_assert(loopring_metric(&r, 0, "metallb_memberlist_dropped_total{reason=\"stream\"}") >=
-                1000 - GOSSIP_CONNS_PER_IP);
+                1000 - MEMBERLIST_CONNS_PER_IP);
         free(fds);
         loopring_fini(&r);
 }
@@ -439,8 +439,8 @@ START_TEST(silence_ends_a_connection)
         fd = dial_member(&r, 0);
         ck_assert_int_eq(send(fd, "\x06\x83", 2, 0), 2);
         loopring_until(&r, has_end, &fd, "the deadline");
-        ck_assert_uint_eq(r.m[0].g->n_accepted, 0);
-        ck_assert_uint_eq(r.m[0].g->held, 0);
+        ck_assert_uint_eq(r.m[0].g->n_inbound, 0);
+        ck_assert_uint_eq(r.m[0].g->buffered, 0);
         (void)close(fd);
         loopring_fini(&r);
 }
@@ -472,14 +472,14 @@ START_TEST(streams_hold_a_bounded_sum)
                         sent[i] += n > 0 ? (size_t)n : 0;
                 }
                 loopring_run(&r, 1);
-                ck_assert_uint_le(r.m[0].g->held, GOSSIP_HELD_MAX);
+                ck_assert_uint_le(r.m[0].g->buffered, MEMBERLIST_BUFFERED_MAX);
         }
         ck_assert(cut);
         for (int i = 0; i < 4; i++)
                 (void)close(fds[i]);
-        while (r.m[0].g->n_accepted > 0)
+        while (r.m[0].g->n_inbound > 0)
                 loopring_run(&r, 10);
-        ck_assert_uint_eq(r.m[0].g->held, 0);
+        ck_assert_uint_eq(r.m[0].g->buffered, 0);
         free(zeros);
         loopring_fini(&r);
 }
@@ -505,7 +505,7 @@ START_TEST(rubbish)
         ck_assert_ptr_nonnull(zeros);
         ck_assert_int_eq(lzw_encode(&lzw, zeros, 1 << 24), 0);
         ck_assert_uint_lt(lzw.len, 65000);
-        ck_assert_int_eq(gossip_compress_put(&bomb, (struct gossip_bytes){ (uint8_t *)lzw.p, lzw.len }), 0);
+        ck_assert_int_eq(memberlist_compress_encode(&bomb, (struct memberlist_bytes){ (uint8_t *)lzw.p, lzw.len }), 0);
         memcpy(&sa.sin_addr, r.m[0].at.ip.b, 4);
         for (int i = 0; i < 20; i++) {
                 (void)sendto(udp, bomb.p, bomb.len, 0, (struct sockaddr *)&sa, sizeof(sa));
@@ -534,7 +534,7 @@ END_TEST
 
 static bool is_crowded(struct loopring *r, const void *arg)
 {
-        return swim_count(gossip_swim(r->m[0].g)) >= *(const size_t *)arg;
+        return swim_member_count(memberlist_swim(r->m[0].g)) >= *(const size_t *)arg;
 }
 
 /* A peer reports 30,000 fake members. The table fills up to its limit, the caller is told that events were
@@ -554,20 +554,20 @@ START_TEST(crowds_of_fakes)
         loopring_open(&r, 1);
         loopring_peers(&r, 1, 0, 1);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
-        ck_assert_int_eq(gossip_push_pull_put(&list, false, 30000), 0);
+        ck_assert_int_eq(memberlist_push_pull_encode(&list, false, 30000), 0);
         for (unsigned i = 0; i < 30000; i++) {
                 const uint8_t addr[4] = { 127, 255, (uint8_t)(i >> 8), (uint8_t)i };
                 char name[16];
                 int n = snprintf(name, sizeof(name), "fake%u", i);
-                struct gossip_entry e = { .name = { (uint8_t *)name, (size_t)n },
+                struct memberlist_entry e = { .name = { (uint8_t *)name, (size_t)n },
                         .addr = { addr, 4 },
                         .port = 9,
                         .vsn = { (const uint8_t *)"\1\5\2\0\0", 6 },
                         .incarnation = 1 };
 
-                ck_assert_int_eq(gossip_entry_put(&list, &e), 0);
+                ck_assert_int_eq(memberlist_entry_encode(&list, &e), 0);
         }
-        ck_assert_int_eq(packet_seal_stream(&wire, &plain, true, (uint8_t *)list.p, list.len, nonce), 0);
+        ck_assert_int_eq(packet_encode_stream(&wire, &plain, true, (uint8_t *)list.p, list.len, nonce), 0);
         fd = dial_member(&r, 0);
         while (sent < wire.len) {
                 ssize_t n = send(fd, wire.p + sent, wire.len - sent, MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -577,7 +577,7 @@ START_TEST(crowds_of_fakes)
         }
         loopring_until(&r, is_crowded, &full, "a crowd");
         loopring_run(&r, 1000);
-        ck_assert_uint_eq(swim_count(gossip_swim(r.m[0].g)), full);
+        ck_assert_uint_eq(swim_member_count(memberlist_swim(r.m[0].g)), full);
         ck_assert_uint_ge(r.m[0].n_lost, 1);
         ck_assert_int_eq(loopring_status(&r, 0, 1), SWIM_ALIVE);
         (void)close(fd);
@@ -590,26 +590,26 @@ END_TEST
 START_TEST(refuses_bad_orders)
 {
         struct loopring r;
-        struct gossip *g = NULL;
+        struct memberlist *g = NULL;
         struct err e = { "" };
         char label[300];
-        struct gossip_conf c = { .name = "", .bind = loopring_addr(0).ip, .tuning = tuning_lan };
+        struct memberlist_conf c = { .name = "", .bind = loopring_addr(0).ip, .tuning = tuning_lan };
 
         loopring_init(&r);
-        ck_assert_int_eq(gossip_new(&g, &r.loop, &c, &e), -EINVAL);
+        ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), -EINVAL);
         c.name = "n";
         c.bind = (struct ip){ IP_V4, { 0 } };
-        ck_assert_int_eq(gossip_new(&g, &r.loop, &c, &e), -EINVAL);
+        ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), -EINVAL);
         c.bind = loopring_addr(0).ip;
         memset(label, 'l', sizeof(label));
         label[256] = '\0';
         c.label = label;
-        ck_assert_int_eq(gossip_new(&g, &r.loop, &c, &e), -EINVAL);
+        ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), -EINVAL);
         c.label = NULL;
         ck_assert_ptr_null(g);
         loopring_open(&r, 0);
         ck_assert_int_eq(loopring_try_open(&r, 0), -EADDRINUSE);
-        ck_assert_int_eq(gossip_peers(r.m[0].g, &r.m[0].at, GOSSIP_PEERS_MAX + 1), -E2BIG);
+        ck_assert_int_eq(memberlist_set_peers(r.m[0].g, &r.m[0].at, MEMBERLIST_PEERS_MAX + 1), -E2BIG);
         loopring_fini(&r);
 }
 END_TEST
@@ -629,7 +629,7 @@ START_TEST(closes_at_any_step)
         for (int step = 0; step < _i; step++)
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
         if (_i % 3 == 1)
-                gossip_leave(r.m[0].g, 1000, on_left, &r.m[0]);
+                memberlist_leave(r.m[0].g, 1000, on_left, &r.m[0]);
         loopring_close(&r, 0);
         loopring_run(&r, 20);
         ck_assert_uint_eq(r.m[0].n_closed, 1);
@@ -717,19 +717,19 @@ START_TEST(binds_to_an_address_to_come)
 {
         struct loopring r;
         char said[256] = "";
-        struct gossip_conf c = { .name = "n", .bind = { IP_V4, { 192, 0, 2, 1 } }, .tuning = tuning_lan };
-        struct gossip *g = NULL;
+        struct memberlist_conf c = { .name = "n", .bind = { IP_V4, { 192, 0, 2, 1 } }, .tuning = tuning_lan };
+        struct memberlist *g = NULL;
         struct err e = { "" };
 
         c.port = (uint16_t)(20000 + getpid() % 20000);
         c.ctx = said;
         c.warning = keep_words;
         loopring_init(&r);
-        ck_assert_int_eq(gossip_new(&g, &r.loop, &c, &e), 0);
+        ck_assert_int_eq(memberlist_new(&g, &r.loop, &c, &e), 0);
         (void)uv_run(&r.loop, UV_RUN_ONCE);
         ck_assert_str_eq(said,
                 "this node does not have the ring's address, 192.0.2.1: no other speaker hears it until it does");
-        gossip_close(g, NULL, NULL);
+        memberlist_close(g, NULL, NULL);
         (void)uv_run(&r.loop, UV_RUN_DEFAULT);
         loopring_fini(&r);
 }
@@ -739,19 +739,19 @@ END_TEST
 START_TEST(listens_on_all_addresses)
 {
         struct loopring r;
-        struct gossip_conf c = { .name = "m0", .bind = { IP_V4, { 0 } }, .at = loopring_addr(0).ip };
+        struct memberlist_conf c = { .name = "m0", .bind = { IP_V4, { 0 } }, .advertise = loopring_addr(0).ip };
         struct swim_addr at = loopring_addr(0);
         struct swim_member m;
 
         at.port = c.port = (uint16_t)(20000 + getpid() % 20000);
         loopring_init(&r);
         c.tuning = r.tuning;
-        ck_assert_int_eq(gossip_new(&r.m[0].g, &r.loop, &c, NULL), 0);
+        ck_assert_int_eq(memberlist_new(&r.m[0].g, &r.loop, &c, NULL), 0);
         loopring_open(&r, 1);
-        ck_assert_int_eq(gossip_peers(r.m[1].g, &at, 1), 0);
+        ck_assert_int_eq(memberlist_set_peers(r.m[1].g, &at, 1), 0);
         loopring_until_status(&r, 1, 0, SWIM_ALIVE);
         loopring_until_status(&r, 0, 1, SWIM_ALIVE);
-        ck_assert(swim_find(gossip_swim(r.m[1].g), "m0", &m) && ip_equal(&m.at.ip, &at.ip));
+        ck_assert(swim_find_member(memberlist_swim(r.m[1].g), "m0", &m) && ip_equal(&m.addr.ip, &at.ip));
         loopring_fini(&r);
 }
 END_TEST

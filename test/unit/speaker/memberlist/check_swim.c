@@ -17,7 +17,7 @@
 static const struct rule {
         const char *name;
         int had; /* enum swim_status; -1: unknown */
-        enum gossip_type type;
+        enum memberlist_msg_type type;
         uint32_t incarnation;
         bool from_itself; /* the dead message comes from n1 itself, meaning that it left */
         int status; /* expected status; -1: unknown */
@@ -25,37 +25,37 @@ static const struct rule {
         int event;
         bool told; /* the message is expected to be gossiped on */
 } rules[] = {
-        { "alive, unknown", -1, GOSSIP_ALIVE, 1, false, SWIM_ALIVE, 1, SWIM_JOIN, true },
-        { "alive, unknown, incarnation 0", -1, GOSSIP_ALIVE, 0, false, -1, 0, NO_EVENT, false },
-        { "alive again, older", SWIM_ALIVE, GOSSIP_ALIVE, 4, false, SWIM_ALIVE, 5, NO_EVENT, false },
-        { "alive again, same", SWIM_ALIVE, GOSSIP_ALIVE, 5, false, SWIM_ALIVE, 5, NO_EVENT, false },
-        { "alive again, newer", SWIM_ALIVE, GOSSIP_ALIVE, 6, false, SWIM_ALIVE, 6, NO_EVENT, true },
-        { "suspect says alive, same", SWIM_SUSPECT, GOSSIP_ALIVE, 5, false, SWIM_SUSPECT, 5, NO_EVENT,
+        { "alive, unknown", -1, MEMBERLIST_MSG_ALIVE, 1, false, SWIM_ALIVE, 1, SWIM_JOIN, true },
+        { "alive, unknown, incarnation 0", -1, MEMBERLIST_MSG_ALIVE, 0, false, -1, 0, NO_EVENT, false },
+        { "alive again, older", SWIM_ALIVE, MEMBERLIST_MSG_ALIVE, 4, false, SWIM_ALIVE, 5, NO_EVENT, false },
+        { "alive again, same", SWIM_ALIVE, MEMBERLIST_MSG_ALIVE, 5, false, SWIM_ALIVE, 5, NO_EVENT, false },
+        { "alive again, newer", SWIM_ALIVE, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, NO_EVENT, true },
+        { "suspect says alive, same", SWIM_SUSPECT, MEMBERLIST_MSG_ALIVE, 5, false, SWIM_SUSPECT, 5, NO_EVENT,
                 false },
-        { "suspect says alive, newer", SWIM_SUSPECT, GOSSIP_ALIVE, 6, false, SWIM_ALIVE, 6, NO_EVENT, true },
-        { "dead says alive, same", SWIM_DEAD, GOSSIP_ALIVE, 5, false, SWIM_DEAD, 5, NO_EVENT, false },
-        { "dead says alive, newer", SWIM_DEAD, GOSSIP_ALIVE, 6, false, SWIM_ALIVE, 6, SWIM_JOIN, true },
-        { "gone says alive, same", SWIM_LEFT, GOSSIP_ALIVE, 5, false, SWIM_LEFT, 5, NO_EVENT, false },
-        { "gone says alive, newer", SWIM_LEFT, GOSSIP_ALIVE, 6, false, SWIM_ALIVE, 6, SWIM_JOIN, true },
-        { "suspect, unknown", -1, GOSSIP_SUSPECT, 1, false, -1, 0, NO_EVENT, false },
-        { "suspect, older", SWIM_ALIVE, GOSSIP_SUSPECT, 4, false, SWIM_ALIVE, 5, NO_EVENT, false },
-        { "suspect, same", SWIM_ALIVE, GOSSIP_SUSPECT, 5, false, SWIM_SUSPECT, 5, SWIM_SUSPECTED, true },
-        { "suspect, newer", SWIM_ALIVE, GOSSIP_SUSPECT, 9, false, SWIM_SUSPECT, 9, SWIM_SUSPECTED, true },
-        { "suspect, suspected", SWIM_SUSPECT, GOSSIP_SUSPECT, 5, false, SWIM_SUSPECT, 5, NO_EVENT, true },
-        { "suspect, suspected, older", SWIM_SUSPECT, GOSSIP_SUSPECT, 4, false, SWIM_SUSPECT, 5, NO_EVENT,
+        { "suspect says alive, newer", SWIM_SUSPECT, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, NO_EVENT, true },
+        { "dead says alive, same", SWIM_DEAD, MEMBERLIST_MSG_ALIVE, 5, false, SWIM_DEAD, 5, NO_EVENT, false },
+        { "dead says alive, newer", SWIM_DEAD, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, SWIM_JOIN, true },
+        { "gone says alive, same", SWIM_LEFT, MEMBERLIST_MSG_ALIVE, 5, false, SWIM_LEFT, 5, NO_EVENT, false },
+        { "gone says alive, newer", SWIM_LEFT, MEMBERLIST_MSG_ALIVE, 6, false, SWIM_ALIVE, 6, SWIM_JOIN, true },
+        { "suspect, unknown", -1, MEMBERLIST_MSG_SUSPECT, 1, false, -1, 0, NO_EVENT, false },
+        { "suspect, older", SWIM_ALIVE, MEMBERLIST_MSG_SUSPECT, 4, false, SWIM_ALIVE, 5, NO_EVENT, false },
+        { "suspect, same", SWIM_ALIVE, MEMBERLIST_MSG_SUSPECT, 5, false, SWIM_SUSPECT, 5, SWIM_SUSPECTED, true },
+        { "suspect, newer", SWIM_ALIVE, MEMBERLIST_MSG_SUSPECT, 9, false, SWIM_SUSPECT, 9, SWIM_SUSPECTED, true },
+        { "suspect, suspected", SWIM_SUSPECT, MEMBERLIST_MSG_SUSPECT, 5, false, SWIM_SUSPECT, 5, NO_EVENT, true },
+        { "suspect, suspected, older", SWIM_SUSPECT, MEMBERLIST_MSG_SUSPECT, 4, false, SWIM_SUSPECT, 5, NO_EVENT,
                 false },
-        { "suspect, dead", SWIM_DEAD, GOSSIP_SUSPECT, 6, false, SWIM_DEAD, 5, NO_EVENT, false },
-        { "suspect, gone", SWIM_LEFT, GOSSIP_SUSPECT, 6, false, SWIM_LEFT, 5, NO_EVENT, false },
-        { "dead, unknown", -1, GOSSIP_DEAD, 1, false, -1, 0, NO_EVENT, false },
-        { "dead, older", SWIM_ALIVE, GOSSIP_DEAD, 4, false, SWIM_ALIVE, 5, NO_EVENT, false },
-        { "dead, same", SWIM_ALIVE, GOSSIP_DEAD, 5, false, SWIM_DEAD, 5, SWIM_LEAVE, true },
-        { "dead, newer", SWIM_ALIVE, GOSSIP_DEAD, 7, false, SWIM_DEAD, 7, SWIM_LEAVE, true },
-        { "dead, suspected", SWIM_SUSPECT, GOSSIP_DEAD, 5, false, SWIM_DEAD, 5, SWIM_LEAVE, true },
-        { "dead, dead", SWIM_DEAD, GOSSIP_DEAD, 6, false, SWIM_DEAD, 5, NO_EVENT, false },
-        { "left, alive", SWIM_ALIVE, GOSSIP_DEAD, 5, true, SWIM_LEFT, 5, SWIM_LEAVE, true },
-        { "left, older", SWIM_ALIVE, GOSSIP_DEAD, 4, true, SWIM_ALIVE, 5, NO_EVENT, false },
-        { "left, suspected", SWIM_SUSPECT, GOSSIP_DEAD, 5, true, SWIM_LEFT, 5, SWIM_LEAVE, true },
-        { "left, dead stays dead", SWIM_DEAD, GOSSIP_DEAD, 6, true, SWIM_DEAD, 5, NO_EVENT, false },
+        { "suspect, dead", SWIM_DEAD, MEMBERLIST_MSG_SUSPECT, 6, false, SWIM_DEAD, 5, NO_EVENT, false },
+        { "suspect, gone", SWIM_LEFT, MEMBERLIST_MSG_SUSPECT, 6, false, SWIM_LEFT, 5, NO_EVENT, false },
+        { "dead, unknown", -1, MEMBERLIST_MSG_DEAD, 1, false, -1, 0, NO_EVENT, false },
+        { "dead, older", SWIM_ALIVE, MEMBERLIST_MSG_DEAD, 4, false, SWIM_ALIVE, 5, NO_EVENT, false },
+        { "dead, same", SWIM_ALIVE, MEMBERLIST_MSG_DEAD, 5, false, SWIM_DEAD, 5, SWIM_LEAVE, true },
+        { "dead, newer", SWIM_ALIVE, MEMBERLIST_MSG_DEAD, 7, false, SWIM_DEAD, 7, SWIM_LEAVE, true },
+        { "dead, suspected", SWIM_SUSPECT, MEMBERLIST_MSG_DEAD, 5, false, SWIM_DEAD, 5, SWIM_LEAVE, true },
+        { "dead, dead", SWIM_DEAD, MEMBERLIST_MSG_DEAD, 6, false, SWIM_DEAD, 5, NO_EVENT, false },
+        { "left, alive", SWIM_ALIVE, MEMBERLIST_MSG_DEAD, 5, true, SWIM_LEFT, 5, SWIM_LEAVE, true },
+        { "left, older", SWIM_ALIVE, MEMBERLIST_MSG_DEAD, 4, true, SWIM_ALIVE, 5, NO_EVENT, false },
+        { "left, suspected", SWIM_SUSPECT, MEMBERLIST_MSG_DEAD, 5, true, SWIM_LEFT, 5, SWIM_LEAVE, true },
+        { "left, dead stays dead", SWIM_DEAD, MEMBERLIST_MSG_DEAD, 6, true, SWIM_DEAD, 5, NO_EVENT, false },
 };
 
 static struct swimbox *ring_of_five(int had)
@@ -71,7 +71,7 @@ static struct swimbox *ring_of_five(int had)
         else if (had == SWIM_DEAD || had == SWIM_LEFT)
                 box_dead(b, 1, 5, had == SWIM_LEFT ? 1 : 3);
         box_run(b, 20); /* Run until the pending broadcasts have been sent. */
-        while (b->n_datagrams == 0 || box_n_sent(b, GOSSIP_ALIVE, "n4", -1) < 4)
+        while (b->n_datagrams == 0 || box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n4", -1) < 4)
                 box_run(b, 200);
         box_run(b, 400);
         box_clear(b);
@@ -82,7 +82,7 @@ START_TEST(rule)
 {
         const struct rule *t = &rules[_i];
         CLEANUP(box_freep) struct swimbox *b = ring_of_five(t->had);
-        struct gossip_msg m = box_alive_msg(1, t->incarnation);
+        struct memberlist_msg m = box_alive_msg(1, t->incarnation);
         struct swim_member now;
 
         m.type = t->type;
@@ -107,35 +107,35 @@ END_TEST
 /* A claim about the local member is refuted with a higher incarnation. */
 static const struct self_rule {
         const char *name;
-        enum gossip_type type;
+        enum memberlist_msg_type type;
         uint32_t incarnation;
         bool other_meta;
         uint32_t now;
 } self_rules[] = {
-        { "suspect", GOSSIP_SUSPECT, 1, false, 2 },
-        { "suspect, far ahead", GOSSIP_SUSPECT, 50, false, 51 },
-        { "suspect, older", GOSSIP_SUSPECT, 0, false, 1 },
-        { "dead", GOSSIP_DEAD, 1, false, 2 },
-        { "dead, far ahead", GOSSIP_DEAD, 7, false, 8 },
-        { "the echo of our own", GOSSIP_ALIVE, 1, false, 1 },
-        { "alive of a life before", GOSSIP_ALIVE, 9, false, 10 },
-        { "alive, same incarnation, other meta", GOSSIP_ALIVE, 1, true, 2 },
-        { "alive, older, other meta", GOSSIP_ALIVE, 0, true, 1 },
+        { "suspect", MEMBERLIST_MSG_SUSPECT, 1, false, 2 },
+        { "suspect, far ahead", MEMBERLIST_MSG_SUSPECT, 50, false, 51 },
+        { "suspect, older", MEMBERLIST_MSG_SUSPECT, 0, false, 1 },
+        { "dead", MEMBERLIST_MSG_DEAD, 1, false, 2 },
+        { "dead, far ahead", MEMBERLIST_MSG_DEAD, 7, false, 8 },
+        { "the echo of our own", MEMBERLIST_MSG_ALIVE, 1, false, 1 },
+        { "alive of a life before", MEMBERLIST_MSG_ALIVE, 9, false, 10 },
+        { "alive, same incarnation, other meta", MEMBERLIST_MSG_ALIVE, 1, true, 2 },
+        { "alive, older, other meta", MEMBERLIST_MSG_ALIVE, 0, true, 1 },
 };
 
 START_TEST(about_us)
 {
         const struct self_rule *t = &self_rules[_i];
         CLEANUP(box_freep) struct swimbox *b = ring_of_five(-1);
-        struct gossip_msg m = box_alive_msg(0, t->incarnation);
-        struct swim_counts counts;
+        struct memberlist_msg m = box_alive_msg(0, t->incarnation);
+        struct swim_stats counts;
 
         m.type = t->type;
         m.from = box_bytes("n2");
         if (t->other_meta)
                 m.meta = box_bytes("x");
         box_give(b, 2, &m);
-        swim_count_all(b->s, &counts);
+        swim_get_stats(b->s, &counts);
         ck_assert_uint_eq(box_member(b, 0).incarnation, t->now);
         ck_assert_int_eq(box_member(b, 0).status, SWIM_ALIVE);
         ck_assert_uint_eq(box_member(b, 0).n_meta, 0);
@@ -143,12 +143,12 @@ START_TEST(about_us)
         ck_assert_uint_eq(counts.refutations, t->now > 1);
         ck_assert_uint_eq(counts.health, t->now > 1);
         /* The accuser gets an alive message at once, even if its accusation was outdated. */
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n0", 2), t->type != GOSSIP_ALIVE);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 2), t->type != MEMBERLIST_MSG_ALIVE);
         box_clear(b);
         box_run(b, 450);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n0", -1) > 0, t->now > 1);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1) > 0, t->now > 1);
         if (t->now > 1)
-                ck_assert_uint_eq(box_sent(b, 0, GOSSIP_ALIVE, "n0", -1)->m.incarnation, t->now);
+                ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1)->m.incarnation, t->now);
 }
 END_TEST
 
@@ -176,9 +176,9 @@ START_TEST(suspicion_ends_in_death)
         ck_assert_uint_ge(dead->at_ms - began, 4000);
         ck_assert_uint_le(dead->at_ms - began, 4050);
         box_run(b, 500);
-        ck_assert_uint_gt(box_n_sent(b, GOSSIP_SUSPECT, "n1", -1), 0);
-        ck_assert_uint_gt(box_n_sent(b, GOSSIP_DEAD, "n1", -1), 0);
-        ck_assert_int_eq(memcmp(box_sent(b, 0, GOSSIP_DEAD, "n1", -1)->m.from.p, "n0", 2), 0);
+        ck_assert_uint_gt(box_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", -1), 0);
+        ck_assert_uint_gt(box_n_sent(b, MEMBERLIST_MSG_DEAD, "n1", -1), 0);
+        ck_assert_int_eq(memcmp(box_sent(b, 0, MEMBERLIST_MSG_DEAD, "n1", -1)->m.from.p, "n0", 2), 0);
 }
 END_TEST
 
@@ -225,31 +225,31 @@ START_TEST(sane_members_only)
         const struct sanity *t = &sanities[_i];
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
         uint8_t bytes[600];
-        struct gossip_msg m = box_alive_msg(1, 1);
+        struct memberlist_msg m = box_alive_msg(1, 1);
 
         memset(bytes, 'z', sizeof(bytes));
-        m.node = (struct gossip_bytes){ bytes, t->n_name };
-        m.addr = (struct gossip_bytes){ bytes, t->n_addr };
-        m.meta = (struct gossip_bytes){ bytes, t->n_meta };
-        m.vsn = (struct gossip_bytes){ t->vsn, 6 };
+        m.node = (struct memberlist_bytes){ bytes, t->n_name };
+        m.addr = (struct memberlist_bytes){ bytes, t->n_addr };
+        m.meta = (struct memberlist_bytes){ bytes, t->n_meta };
+        m.vsn = (struct memberlist_bytes){ t->vsn, 6 };
         box_give(b, 1, &m);
-        ck_assert_msg(swim_count(b->s) == (t->known ? 2 : 1), "%s", t->name);
+        ck_assert_msg(swim_member_count(b->s) == (t->known ? 2 : 1), "%s", t->name);
 }
 END_TEST
 
 START_TEST(names_are_bytes)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct gossip_msg m = box_alive_msg(1, 1);
+        struct memberlist_msg m = box_alive_msg(1, 1);
 
         /* As a C string, this name would equal "a". */
-        m.node = (struct gossip_bytes){ (const uint8_t *)"a\0b", 3 };
+        m.node = (struct memberlist_bytes){ (const uint8_t *)"a\0b", 3 };
         box_give(b, 1, &m);
-        ck_assert_uint_eq(swim_count(b->s), 1);
+        ck_assert_uint_eq(swim_member_count(b->s), 1);
         m = box_alive_msg(1, 1);
         m.port = 0; /* port 0 means the local port */
         box_give(b, 1, &m);
-        ck_assert_uint_eq(box_member(b, 1).at.port, 7946);
+        ck_assert_uint_eq(box_member(b, 1).addr.port, 7946);
 }
 END_TEST
 
@@ -273,18 +273,18 @@ START_TEST(another_address)
         const struct takeover *t = &takeovers[_i];
         CLEANUP(box_freep) struct swimbox *b = ring_of_five(t->had);
         /* After a leave, the incarnation may be lower. */
-        struct gossip_msg m = box_alive_msg(1, t->taken ? 3 : 9);
+        struct memberlist_msg m = box_alive_msg(1, t->taken ? 3 : 9);
         struct swim_addr other = box_at(77), was = box_at(1);
         uint8_t mapped[16] = { [10] = 0xff, [11] = 0xff };
         struct swim_member now;
 
         memcpy(mapped + 12, was.ip.b, 4);
-        m.addr = t->mapped ? (struct gossip_bytes){ mapped, 16 } : (struct gossip_bytes){ other.ip.b, 4 };
+        m.addr = t->mapped ? (struct memberlist_bytes){ mapped, 16 } : (struct memberlist_bytes){ other.ip.b, 4 };
         box_give(b, 2, &m);
         ck_assert_uint_eq(box_n_events(b, SWIM_CONFLICT, "n1"), !t->taken);
         ck_assert_uint_eq(box_n_events(b, SWIM_JOIN, "n1"), t->taken);
         now = box_member(b, 1);
-        ck_assert(ip_equal(&now.at.ip, t->taken ? &other.ip : &was.ip));
+        ck_assert(ip_equal(&now.addr.ip, t->taken ? &other.ip : &was.ip));
         ck_assert_uint_eq(now.incarnation, t->taken ? 3 : 5);
         if (t->taken)
                 return;
@@ -300,10 +300,10 @@ END_TEST
 START_TEST(our_name_is_claimed)
 {
         CLEANUP(box_freep) struct swimbox *b = ring_of_five(-1);
-        struct gossip_msg m = box_alive_msg(0, 9);
+        struct memberlist_msg m = box_alive_msg(0, 9);
         struct swim_addr other = box_at(77);
 
-        m.addr = (struct gossip_bytes){ other.ip.b, 4 };
+        m.addr = (struct memberlist_bytes){ other.ip.b, 4 };
         box_give(b, 2, &m);
         ck_assert_uint_eq(box_n_events(b, SWIM_CONFLICT, "n0"), 1);
         ck_assert_uint_eq(box_member(b, 0).incarnation, 1);
@@ -313,22 +313,22 @@ END_TEST
 START_TEST(dead_ones_are_forgotten)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct gossip_msg m = box_alive_msg(1, 1);
+        struct memberlist_msg m = box_alive_msg(1, 1);
         struct swim_addr other = box_at(77);
         struct swim_member now;
 
         box_ring(b, 3);
         box_dead(b, 1, 1, 2);
         box_dead(b, 2, 1, 2);
-        ck_assert_uint_eq(swim_count(b->s), 3);
+        ck_assert_uint_eq(swim_member_count(b->s), 3);
         box_run(b, 29000);
-        ck_assert_uint_eq(swim_count(b->s), 3);
+        ck_assert_uint_eq(swim_member_count(b->s), 3);
         box_run(b, 5000); /* Reaping happens when the probe list wraps around after 30 s. */
-        ck_assert_uint_eq(swim_count(b->s), 1);
-        m.addr = (struct gossip_bytes){ other.ip.b, 4 };
+        ck_assert_uint_eq(swim_member_count(b->s), 1);
+        m.addr = (struct memberlist_bytes){ other.ip.b, 4 };
         box_give(b, 2, &m);
         now = box_member(b, 1);
-        ck_assert(ip_equal(&now.at.ip, &other.ip));
+        ck_assert(ip_equal(&now.addr.ip, &other.ip));
 }
 END_TEST
 
@@ -337,7 +337,7 @@ END_TEST
 START_TEST(meta_of_others)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct gossip_msg m = box_alive_msg(1, 1);
+        struct memberlist_msg m = box_alive_msg(1, 1);
 
         m.meta = box_bytes("rack");
         box_give(b, 1, &m);
@@ -351,7 +351,7 @@ START_TEST(meta_of_others)
         ck_assert_uint_eq(box_n_events(b, SWIM_UPDATE, "n1"), 1);
         ck_assert_int_eq(memcmp(box_member(b, 1).meta, "other", 5), 0);
         m.incarnation = 3;
-        m.meta = (struct gossip_bytes){ NULL, 0 };
+        m.meta = (struct memberlist_bytes){ NULL, 0 };
         box_give(b, 1, &m);
         ck_assert_uint_eq(box_n_events(b, SWIM_UPDATE, "n1"), 2);
         ck_assert_uint_eq(box_member(b, 1).n_meta, 0);
@@ -370,7 +370,7 @@ START_TEST(meta_of_ours)
         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
         ck_assert_uint_eq(box_member(b, 0).incarnation, 2);
         box_run(b, 300);
-        m = box_sent(b, 0, GOSSIP_ALIVE, "n0", -1);
+        m = box_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", -1);
         ck_assert_ptr_nonnull(m);
         ck_assert_uint_eq(m->m.incarnation, 2);
         ck_assert_uint_eq(m->m.meta.n, 4);
@@ -395,7 +395,7 @@ START_TEST(a_small_ring_is_told_at_once)
                         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
                 ck_assert_uint_eq(b->n_datagrams, cases[i].told);
                 for (unsigned k = 1; k <= cases[i].told; k++)
-                        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n0", (int)k), 1);
+                        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", (int)k), 1);
         }
 }
 END_TEST
@@ -410,14 +410,14 @@ START_TEST(some_are_told_at_once)
         box_run(b, 3000);
         ck_assert_int_eq(swim_set_meta(b->s, (const uint8_t *)"ours", 4, b->now_ms), 0);
         box_clear(b);
-        swim_tell(b->s, names, ARRAY_LEN(names), b->now_ms);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n0", 1), 1);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n0", 2), 1);
+        swim_send_alive_to(b->s, names, ARRAY_LEN(names), b->now_ms);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 1), 1);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", 2), 1);
         ck_assert_uint_eq(b->n_datagrams, 2);
-        ck_assert_uint_eq(box_sent(b, 0, GOSSIP_ALIVE, "n0", 2)->m.meta.n, 4);
+        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", 2)->m.meta.n, 4);
         box_clear(b);
         swim_leave(b->s, b->now_ms); /* After a leave, no alive message is sent. */
-        swim_tell(b->s, names, ARRAY_LEN(names), b->now_ms);
+        swim_send_alive_to(b->s, names, ARRAY_LEN(names), b->now_ms);
         ck_assert_uint_eq(b->n_datagrams, 0);
 }
 END_TEST
@@ -430,16 +430,16 @@ START_TEST(leave)
         const struct box_msg *m;
 
         box_ring(b, 2);
-        ck_assert(!swim_left(b->s));
+        ck_assert(!swim_leave_done(b->s));
         swim_leave(b->s, b->now_ms);
         swim_leave(b->s, b->now_ms);
-        ck_assert(!swim_left(b->s));
+        ck_assert(!swim_leave_done(b->s));
         ck_assert_int_eq(box_member(b, 0).status, SWIM_LEFT);
         /* The leave is sent four times, in gossip rounds every 200 ms and piggybacked on pings. */
         box_run(b, 1000);
-        ck_assert(swim_left(b->s));
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_DEAD, "n0", -1), 4);
-        m = box_sent(b, 0, GOSSIP_DEAD, "n0", -1);
+        ck_assert(swim_leave_done(b->s));
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_DEAD, "n0", -1), 4);
+        m = box_sent(b, 0, MEMBERLIST_MSG_DEAD, "n0", -1);
         ck_assert_int_eq(memcmp(m->m.from.p, "n0", 2), 0);
         box_clear(b);
         box_alive(b, 0, 9); /* nothing is refuted after a leave */
@@ -447,9 +447,9 @@ START_TEST(leave)
         box_dead(b, 0, 9, 1);
         ck_assert_int_eq(box_member(b, 0).status, SWIM_LEFT);
         ck_assert_uint_eq(b->n_events, 0);
-        box_give(b, 1, &(struct gossip_msg){ .type = GOSSIP_PING, .seq = 77, .node = box_bytes("n0") });
+        box_give(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_PING, .seq = 77, .node = box_bytes("n0") });
         /* Pings are still answered until the process exits. */
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 1), 1);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 1);
 }
 END_TEST
 
@@ -458,28 +458,28 @@ START_TEST(leave_alone)
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
 
         swim_leave(b->s, b->now_ms);
-        ck_assert(swim_left(b->s)); /* there is no member to notify */
+        ck_assert(swim_leave_done(b->s)); /* there is no member to notify */
         ck_assert_uint_eq(b->n_events, 0);
 }
 END_TEST
 
 /* ---- Push/pull ---- */
 
-static int merge(struct swimbox *b, const struct gossip_entry *e, size_t n)
+static int merge(struct swimbox *b, const struct memberlist_entry *e, size_t n)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
-        ck_assert_int_eq(gossip_push_pull_put(&out, false, n), 0);
+        ck_assert_int_eq(memberlist_push_pull_encode(&out, false, n), 0);
         for (size_t i = 0; i < n; i++)
-                ck_assert_int_eq(gossip_entry_put(&out, &e[i]), 0);
+                ck_assert_int_eq(memberlist_entry_encode(&out, &e[i]), 0);
         return swim_merge(b->s, (const uint8_t *)out.p, out.len, b->now_ms);
 }
 
-static struct gossip_entry entry(unsigned k, uint32_t incarnation, int state)
+static struct memberlist_entry entry(unsigned k, uint32_t incarnation, int state)
 {
-        struct gossip_msg m = box_alive_msg(k, incarnation);
+        struct memberlist_msg m = box_alive_msg(k, incarnation);
 
-        return (struct gossip_entry){ .name = m.node,
+        return (struct memberlist_entry){ .name = m.node,
                 .addr = m.addr,
                 .vsn = m.vsn,
                 .port = m.port,
@@ -493,15 +493,15 @@ static const struct merge_rule {
         uint32_t incarnation;
         int status;
 } merge_rules[] = {
-        { "alive, unknown", -1, GOSSIP_STATE_ALIVE, 3, SWIM_ALIVE },
-        { "suspect, unknown", -1, GOSSIP_STATE_SUSPECT, 3, -1 },
-        { "dead, unknown", -1, GOSSIP_STATE_DEAD, 3, -1 },
-        { "left, unknown", -1, GOSSIP_STATE_LEFT, 3, -1 },
-        { "dead is a suspicion", SWIM_ALIVE, GOSSIP_STATE_DEAD, 5, SWIM_SUSPECT },
-        { "suspect", SWIM_ALIVE, GOSSIP_STATE_SUSPECT, 5, SWIM_SUSPECT },
-        { "left is left", SWIM_ALIVE, GOSSIP_STATE_LEFT, 5, SWIM_LEFT },
-        { "left, older", SWIM_ALIVE, GOSSIP_STATE_LEFT, 4, SWIM_ALIVE },
-        { "alive after death", SWIM_DEAD, GOSSIP_STATE_ALIVE, 6, SWIM_ALIVE },
+        { "alive, unknown", -1, MEMBERLIST_STATE_ALIVE, 3, SWIM_ALIVE },
+        { "suspect, unknown", -1, MEMBERLIST_STATE_SUSPECT, 3, -1 },
+        { "dead, unknown", -1, MEMBERLIST_STATE_DEAD, 3, -1 },
+        { "left, unknown", -1, MEMBERLIST_STATE_LEFT, 3, -1 },
+        { "dead is a suspicion", SWIM_ALIVE, MEMBERLIST_STATE_DEAD, 5, SWIM_SUSPECT },
+        { "suspect", SWIM_ALIVE, MEMBERLIST_STATE_SUSPECT, 5, SWIM_SUSPECT },
+        { "left is left", SWIM_ALIVE, MEMBERLIST_STATE_LEFT, 5, SWIM_LEFT },
+        { "left, older", SWIM_ALIVE, MEMBERLIST_STATE_LEFT, 4, SWIM_ALIVE },
+        { "alive after death", SWIM_DEAD, MEMBERLIST_STATE_ALIVE, 6, SWIM_ALIVE },
         { "some other state", SWIM_ALIVE, 7, 9, SWIM_ALIVE },
 };
 
@@ -509,7 +509,7 @@ START_TEST(merge_entry)
 {
         const struct merge_rule *t = &merge_rules[_i];
         CLEANUP(box_freep) struct swimbox *b = ring_of_five(t->had);
-        struct gossip_entry e = entry(1, t->incarnation, t->state);
+        struct memberlist_entry e = entry(1, t->incarnation, t->state);
         struct swim_member now;
 
         ck_assert_int_eq(merge(b, &e, 1), 0);
@@ -517,7 +517,7 @@ START_TEST(merge_entry)
         ck_assert_msg((now.name ? (int)now.status : -1) == t->status, "%s", t->name);
         if (t->status == SWIM_SUSPECT) { /* The local member is named as the accuser. */
                 box_run(b, 450);
-                ck_assert_int_eq(memcmp(box_sent(b, 0, GOSSIP_SUSPECT, "n1", -1)->m.from.p, "n0", 2), 0);
+                ck_assert_int_eq(memcmp(box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", -1)->m.from.p, "n0", 2), 0);
         }
 }
 END_TEST
@@ -526,7 +526,7 @@ END_TEST
 START_TEST(merge_of_us)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct gossip_entry e[] = { entry(0, 7, GOSSIP_STATE_LEFT), entry(1, 1, GOSSIP_STATE_ALIVE) };
+        struct memberlist_entry e[] = { entry(0, 7, MEMBERLIST_STATE_LEFT), entry(1, 1, MEMBERLIST_STATE_ALIVE) };
 
         ck_assert_int_eq(merge(b, e, 2), 0);
         ck_assert_uint_eq(box_member(b, 0).incarnation, 8);
@@ -539,23 +539,23 @@ static const struct versions {
         uint8_t vsn[6];
         int state, want;
 } versions[] = {
-        { "ours", { 1, 5, 2, 0, 0, 0 }, GOSSIP_STATE_ALIVE, 0 },
-        { "newer, but speaks 2", { 2, 9, 2, 0, 0, 0 }, GOSSIP_STATE_ALIVE, 0 },
-        { "too new", { 3, 9, 3, 0, 0, 0 }, GOSSIP_STATE_ALIVE, -EPROTO },
-        { "too old", { 1, 1, 1, 0, 0, 0 }, GOSSIP_STATE_ALIVE, -EPROTO },
-        { "delegates do not meet", { 1, 5, 2, 2, 5, 4 }, GOSSIP_STATE_ALIVE, -EPROTO },
-        { "dead, and too new", { 3, 9, 6, 0, 0, 0 }, GOSSIP_STATE_DEAD, -EPROTO },
-        { "dead, narrow but fitting", { 3, 9, 2, 0, 0, 0 }, GOSSIP_STATE_DEAD, 0 },
-        { "none at all is passed over", { 0, 0, 0, 0, 0, 0 }, GOSSIP_STATE_ALIVE, 0 },
+        { "ours", { 1, 5, 2, 0, 0, 0 }, MEMBERLIST_STATE_ALIVE, 0 },
+        { "newer, but speaks 2", { 2, 9, 2, 0, 0, 0 }, MEMBERLIST_STATE_ALIVE, 0 },
+        { "too new", { 3, 9, 3, 0, 0, 0 }, MEMBERLIST_STATE_ALIVE, -EPROTO },
+        { "too old", { 1, 1, 1, 0, 0, 0 }, MEMBERLIST_STATE_ALIVE, -EPROTO },
+        { "delegates do not meet", { 1, 5, 2, 2, 5, 4 }, MEMBERLIST_STATE_ALIVE, -EPROTO },
+        { "dead, and too new", { 3, 9, 6, 0, 0, 0 }, MEMBERLIST_STATE_DEAD, -EPROTO },
+        { "dead, narrow but fitting", { 3, 9, 2, 0, 0, 0 }, MEMBERLIST_STATE_DEAD, 0 },
+        { "none at all is passed over", { 0, 0, 0, 0, 0, 0 }, MEMBERLIST_STATE_ALIVE, 0 },
 };
 
 START_TEST(versions_meet)
 {
         const struct versions *t = &versions[_i];
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct gossip_entry e[] = { entry(1, 1, GOSSIP_STATE_ALIVE), entry(2, 1, t->state) };
+        struct memberlist_entry e[] = { entry(1, 1, MEMBERLIST_STATE_ALIVE), entry(2, 1, t->state) };
 
-        e[1].vsn = (struct gossip_bytes){ t->vsn, 6 };
+        e[1].vsn = (struct memberlist_bytes){ t->vsn, 6 };
         ck_assert_msg(merge(b, e, 2) == t->want, "%s", t->name);
         /* either all entries are merged or none */
         ck_assert_uint_eq(box_member(b, 1).name != NULL, t->want == 0);
@@ -568,27 +568,27 @@ START_TEST(local_state)
 {
         CLEANUP(box_freep) struct swimbox *a = ring_of_five(SWIM_LEFT), *b = box_new(NULL, 0);
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
-        struct gossip_push_pull head;
-        struct gossip_reader r;
+        struct memberlist_push_pull head;
+        struct memberlist_reader r;
         unsigned seen = 0;
 
         ck_assert_int_eq(swim_set_meta(a->s, (const uint8_t *)"ours", 4, a->now_ms), 0);
         ck_assert_int_eq(swim_local_state(a->s, true, &out), 0);
-        r = (struct gossip_reader){ (const uint8_t *)out.p, out.len, 1 };
-        ck_assert_int_eq(gossip_push_pull_get(&head, &r), 0);
+        r = (struct memberlist_reader){ (const uint8_t *)out.p, out.len, 1 };
+        ck_assert_int_eq(memberlist_push_pull_decode(&head, &r), 0);
         ck_assert(head.join);
         ck_assert_uint_eq(head.n_entries, 5);
         for (size_t i = 0; i < head.n_entries; i++) {
-                struct gossip_entry e;
+                struct memberlist_entry e;
 
-                ck_assert_int_eq(gossip_entry_get(&e, &r), 0);
+                ck_assert_int_eq(memberlist_entry_decode(&e, &r), 0);
                 seen |= 1u << (e.name.p[1] - '0');
-                ck_assert_int_eq(e.state, e.name.p[1] == '1' ? GOSSIP_STATE_LEFT : GOSSIP_STATE_ALIVE);
+                ck_assert_int_eq(e.state, e.name.p[1] == '1' ? MEMBERLIST_STATE_LEFT : MEMBERLIST_STATE_ALIVE);
                 ck_assert_uint_eq(e.meta.n, e.name.p[1] == '0' ? 4 : 0);
         }
         ck_assert_uint_eq(seen, 31);
         ck_assert_int_eq(swim_merge(b->s, (const uint8_t *)out.p, out.len, b->now_ms), 0);
-        ck_assert_uint_eq(swim_count(b->s), 4); /* the member that left is not added */
+        ck_assert_uint_eq(swim_member_count(b->s), 4); /* the member that left is not added */
         for (size_t n = 0; n < out.len; n++) /* truncated at every length */
                 ck_assert_int_eq(swim_merge(b->s, (const uint8_t *)out.p, n, b->now_ms), -EBADMSG);
 }
@@ -658,15 +658,15 @@ END_TEST
 START_TEST(table_is_full)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 50);
-        struct swim_counts c;
+        struct swim_stats c;
 
         for (unsigned k = 1; k < 50; k++)
                 box_alive(b, k, 1);
         for (unsigned k = 100; k < 10100; k++) /* no live member is evicted */
                 box_alive(b, k, 1);
-        swim_count_all(b->s, &c);
+        swim_get_stats(b->s, &c);
         ck_assert_uint_eq(c.members, 50);
-        ck_assert_uint_eq(c.refused_members, 10000);
+        ck_assert_uint_eq(c.rejected_members, 10000);
         for (unsigned k = 1; k < 50; k++)
                 ck_assert_int_eq(box_member(b, k).status, SWIM_ALIVE);
         box_dead(b, 7, 1, 3);
@@ -683,19 +683,19 @@ END_TEST
 START_TEST(fakes_do_not_drown_us)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct swim_counts c;
+        struct swim_stats c;
 
         box_ring(b, 5);
         for (unsigned k = 100; k < 10100; k++)
                 box_alive(b, k, 1);
-        swim_count_all(b->s, &c);
+        swim_get_stats(b->s, &c);
         ck_assert_uint_le(c.broadcasts, 4096);
         ck_assert_uint_ge(c.dropped_broadcasts, 5000);
         box_clear(b);
         box_suspect(b, 0, 1, 2);
         box_run(b, 200);
         /* The refutation is in every packet of the gossip round. */
-        ck_assert_uint_ge(box_n_sent(b, GOSSIP_ALIVE, "n0", -1), 3);
+        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1), 3);
 }
 END_TEST
 
@@ -708,13 +708,13 @@ START_TEST(foreign_bytes)
         } bad[] = { { "", 0 }, { "\x00", 1 }, { "\x04\x81", 2 }, { "\x63", 1 }, { "\x07\x02\x00\x01", 4 },
                 { "\x06\x83", 2 }, { "\xf4\x01x", 3 }, { "\x0d\x80", 2 }, { "\x08", 1 }, { "\x02\x80", 2 } };
         struct swim_addr from = box_at(1);
-        struct swim_counts c;
+        struct swim_stats c;
 
         for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-                swim_packet(b->s, &from, (const uint8_t *)bad[i].bytes, bad[i].n, b->now_ms);
-        swim_count_all(b->s, &c);
+                swim_handle_packet(b->s, &from, (const uint8_t *)bad[i].bytes, bad[i].n, b->now_ms);
+        swim_get_stats(b->s, &c);
         ck_assert_uint_ge(c.bad_messages, 5);
-        ck_assert_uint_eq(swim_count(b->s), 1);
+        ck_assert_uint_eq(swim_member_count(b->s), 1);
         ck_assert_uint_eq(b->n_datagrams, 0);
 }
 END_TEST
@@ -734,9 +734,9 @@ START_TEST(constructor)
         ck_assert_int_eq(swim_new(&s, &c, 0), -EINVAL);
         c = ok, c.name = name;
         ck_assert_int_eq(swim_new(&s, &c, 0), -EINVAL);
-        c = ok, c.at.port = 0;
+        c = ok, c.advertise.port = 0;
         ck_assert_int_eq(swim_new(&s, &c, 0), -EINVAL);
-        c = ok, c.at.ip.family = IP_NONE;
+        c = ok, c.advertise.ip.family = IP_NONE;
         ck_assert_int_eq(swim_new(&s, &c, 0), -EINVAL);
         c = ok, c.tuning = NULL;
         ck_assert_int_eq(swim_new(&s, &c, 0), -EINVAL);
@@ -761,7 +761,7 @@ END_TEST
 static void live_a_little(struct swimbox *b, int *r)
 {
         static const char *const names[] = { "n1", "n2", "n3" };
-        struct gossip_msg m = box_alive_msg(2, 3);
+        struct memberlist_msg m = box_alive_msg(2, 3);
 
         *r = 0;
         for (unsigned k = 1; k < 4; k++)
@@ -769,10 +769,10 @@ static void live_a_little(struct swimbox *b, int *r)
         m.meta = box_bytes("meta");
         box_give(b, 1, &m);
         box_suspect(b, 1, 1, 2);
-        *r |= swim_watch(b->s, &(struct swim_watch){ names, 3, 100, 80, 200 }, b->now_ms);
+        *r |= swim_fast_ping_set(b->s, &(struct swim_fast_ping_conf){ names, 3, 100, 80, 200 }, b->now_ms);
         box_run(b, 700);
         box_give(b, 1,
-                &(struct gossip_msg){ .type = GOSSIP_INDIRECT_PING,
+                &(struct memberlist_msg){ .type = MEMBERLIST_MSG_INDIRECT_PING,
                         .seq = 5,
                         .node = box_bytes("n3"),
                         .addr = { m.addr.p, 4 },

@@ -15,9 +15,9 @@ static const char *const one[] = { "n1" };
 
 static int watch(struct swimbox *b, const char *const *names, size_t n)
 {
-        return swim_watch(b->s,
-                &(struct swim_watch){
-                        .names = names, .n = n, .every_ms = EVERY, .timeout_ms = TIMEOUT, .max_per_s = 200 },
+        return swim_fast_ping_set(b->s,
+                &(struct swim_fast_ping_conf){
+                        .names = names, .n = n, .interval_ms = EVERY, .timeout_ms = TIMEOUT, .max_per_s = 200 },
                 b->now_ms);
 }
 
@@ -42,7 +42,7 @@ static const struct box_msg *wait_ping(struct swimbox *b)
         const struct box_msg *m;
 
         box_clear(b);
-        while (!(m = box_sent(b, 0, GOSSIP_PING, "n1", 1)))
+        while (!(m = box_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)))
                 box_run(b, 1);
         return m;
 }
@@ -61,14 +61,14 @@ static void answered(struct swimbox *b, uint64_t ms, uint64_t rtt)
 START_TEST(pings_at_its_pace)
 {
         CLEANUP(box_freep) struct swimbox *b = watching(4);
-        struct swim_counts c;
+        struct swim_stats c;
 
         answered(b, 2000, 1);
-        swim_count_all(b->s, &c);
-        ck_assert_uint_ge(c.watch_pings, 19);
-        ck_assert_uint_le(c.watch_pings, 21);
-        ck_assert_uint_eq(c.watch_misses, 0);
-        ck_assert_uint_eq(c.watched, 1);
+        swim_get_stats(b->s, &c);
+        ck_assert_uint_ge(c.fast_pings, 19);
+        ck_assert_uint_le(c.fast_pings, 21);
+        ck_assert_uint_eq(c.fast_ping_misses, 0);
+        ck_assert_uint_eq(c.fast_ping_targets, 1);
         ck_assert_uint_eq(c.probes, 0);
         ck_assert_uint_eq(b->n_events, 0);
 }
@@ -86,22 +86,22 @@ START_TEST(first_miss)
         box_run(b, TIMEOUT - 1);
         ck_assert_uint_eq(b->n_events, 0);
         box_run(b, 1);
-        e = box_event(b, 0, SWIM_WATCH_MISS, "n1");
+        e = box_event(b, 0, SWIM_FAST_PING_MISSED, "n1");
         ck_assert_ptr_nonnull(e);
         ck_assert_uint_eq(e->n_missed, 1);
         ck_assert_uint_eq(e->at_ms, sent + TIMEOUT);
         /* indirect pings are sent at once */
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_INDIRECT_PING, "n1", -1), 3);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_INDIRECT_PING, "n1", 1), 0);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1), 3);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, "n1", 1), 0);
         /* The missed ping, the next fast ping and an immediate probe. */
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n1", 1), 3);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 3);
         box_run(b, TIMEOUT);
-        ck_assert_uint_eq(box_event(b, 1, SWIM_WATCH_MISS, "n1")->n_missed, 2);
-        ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_BACK, NULL), 0);
+        ck_assert_uint_eq(box_event(b, 1, SWIM_FAST_PING_MISSED, "n1")->n_missed, 2);
+        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_RECOVERED, NULL), 0);
         box_ack(b, 1, (uint32_t)seq); /* a late ack still shows that the target is alive */
-        ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_BACK, "n1"), 1);
+        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_RECOVERED, "n1"), 1);
         answered(b, 300, 1);
-        ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_MISS, NULL), 0);
+        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
 }
 END_TEST
 
@@ -116,12 +116,12 @@ START_TEST(first_misses_are_quick)
         (void)wait_ping(b);
         sent = b->now_ms;
         box_run(b, 1000);
-        ck_assert_uint_eq(box_event(b, 2, SWIM_WATCH_MISS, "n1")->n_missed, 3);
+        ck_assert_uint_eq(box_event(b, 2, SWIM_FAST_PING_MISSED, "n1")->n_missed, 3);
         ck_assert_uint_eq(
-                box_event(b, 2, SWIM_WATCH_MISS, "n1")->at_ms, sent + 2 * TIMEOUT + TIMEOUT * 3 / 4);
+                box_event(b, 2, SWIM_FAST_PING_MISSED, "n1")->at_ms, sent + 2 * TIMEOUT + TIMEOUT * 3 / 4);
         box_clear(b);
         box_run(b, 10 * EVERY);
-        n = box_n_events(b, SWIM_WATCH_MISS, "n1");
+        n = box_n_events(b, SWIM_FAST_PING_MISSED, "n1");
         ck_assert_uint_ge(n, 9);
         ck_assert_uint_le(n, 11);
 }
@@ -132,28 +132,28 @@ START_TEST(silence_to_the_end)
         struct tuning t = tuning_lan;
         CLEANUP(box_freep) struct swimbox *b = box_new(&t, 0);
         uint64_t began;
-        struct swim_counts c;
+        struct swim_stats c;
 
         box_ring(b, 3);
         ck_assert_int_eq(watch(b, one, 1), 0);
         began = b->now_ms;
         while (box_member(b, 1).status != SWIM_DEAD) {
                 box_run(b, 10);
-                if (box_sent(b, 0, GOSSIP_PING, "n2", 2))
-                        box_ack(b, 2, box_sent(b, 0, GOSSIP_PING, "n2", 2)->m.seq);
+                if (box_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2))
+                        box_ack(b, 2, box_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2)->m.seq);
                 b->n_msgs = b->n_datagrams = 0;
         }
         /* The first miss triggers a probe and then the suspicion, without waiting for the periodic probe. */
         ck_assert_uint_le(b->now_ms - began, EVERY + TIMEOUT + 1000 + 4000 + 50);
-        ck_assert_uint_ge(box_n_events(b, SWIM_WATCH_MISS, "n1"), 45);
-        swim_count_all(b->s, &c);
+        ck_assert_uint_ge(box_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 45);
+        swim_get_stats(b->s, &c);
         box_clear(b);
         box_run(b, 5000); /* A dead target is pinged at most every 200 ms and causes no more events. */
-        ck_assert_uint_ge(box_n_sent(b, GOSSIP_PING, "n1", 1), 24);
-        ck_assert_uint_le(box_n_sent(b, GOSSIP_PING, "n1", 1), 26);
+        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 24);
+        ck_assert_uint_le(box_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1), 26);
         /* from a probe that was already in flight */
-        ck_assert_uint_le(box_n_sent(b, GOSSIP_INDIRECT_PING, "n1", -1), 1);
-        ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_MISS, "n1"), 0);
+        ck_assert_uint_le(box_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1), 1);
+        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 0);
 }
 END_TEST
 
@@ -169,25 +169,25 @@ START_TEST(reached_through_others)
                         const struct box_msg *ask;
 
                         box_run(b, 5);
-                        ask = box_sent(b, 0, GOSSIP_INDIRECT_PING, "n1", -1);
+                        ask = box_sent(b, 0, MEMBERLIST_MSG_INDIRECT_PING, "n1", -1);
                         if (ask) {
                                 box_ack(b, ask->to.ip.b[3], ask->m.seq);
                                 b->n_msgs = b->n_datagrams = 0;
                         }
                 }
                 if (round == 2) {
-                        misses = box_n_events(b, SWIM_WATCH_MISS, "n1");
-                        backs = box_n_events(b, SWIM_WATCH_BACK, "n1");
+                        misses = box_n_events(b, SWIM_FAST_PING_MISSED, "n1");
+                        backs = box_n_events(b, SWIM_FAST_PING_RECOVERED, "n1");
                         ck_assert_uint_le(misses, 1);
                         ck_assert_uint_le(backs, 1);
                 } else if (round > 2) {
-                        ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_MISS, "n1"), 0);
+                        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 0);
                 }
                 ck_assert_uint_eq(box_n_events(b, SWIM_SUSPECTED, "n1"), 0);
         }
         answered(b, 500, 1); /* The direct path works again, so indirect pings stop. */
         (void)wait_ping(b);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_INDIRECT_PING, NULL, -1), 0);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 0);
 }
 END_TEST
 
@@ -202,7 +202,7 @@ START_TEST(far_members)
                 box_run(b, 90);
                 box_ack(b, 1, seqs[0]);
                 if (round > 20)
-                        ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_MISS, NULL), 0);
+                        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
         }
 }
 END_TEST
@@ -241,7 +241,7 @@ START_TEST(suspects_are_told)
         box_suspect(b, 1, 1, 2);
         box_run(b, 5000);
         (void)wait_ping(b);
-        ck_assert_ptr_nonnull(box_sent(b, 0, GOSSIP_SUSPECT, "n1", 1));
+        ck_assert_ptr_nonnull(box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1));
 }
 END_TEST
 
@@ -261,8 +261,8 @@ START_TEST(the_dead_answers)
         ck_assert(ip_equal(&b->push_pulls[0].ip, &(struct ip){ IP_V4, { 10, 0, 0, 1 } }));
         box_run(b, 1);
         /* The next ping also follows at once, together with a suspect message. */
-        ping = box_sent(b, 0, GOSSIP_PING, "n1", 1);
-        accused = box_sent(b, 0, GOSSIP_SUSPECT, "n1", 1);
+        ping = box_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1);
+        accused = box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1);
         ck_assert_ptr_nonnull(ping);
         ck_assert_ptr_nonnull(accused);
         ck_assert_uint_eq(ping->datagram, accused->datagram);
@@ -286,7 +286,7 @@ START_TEST(healing_is_bounded)
         for (int i = 0; i < 1000; i++) {
                 box_clear(b);
                 box_run(b, 10);
-                pings += box_n_sent(b, GOSSIP_PING, "n1", 1);
+                pings += box_n_sent(b, MEMBERLIST_MSG_PING, "n1", 1);
                 box_ack_all(b);
                 push_pulls += b->n_push_pulls;
         }
@@ -310,7 +310,7 @@ START_TEST(forgotten_but_watched)
         box_ack(b, 1, wait_ping(b)->m.seq);
         ck_assert_uint_eq(b->n_push_pulls, 1);
         box_run(b, 1);
-        ck_assert_uint_eq(box_sent(b, 0, GOSSIP_SUSPECT, "n1", 1)->m.incarnation, 4);
+        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)->m.incarnation, 4);
         box_alive(b, 1, 5);
         ck_assert_uint_eq(box_n_events(b, SWIM_JOIN, "n1"), 1);
         answered(b, 300, 1);
@@ -332,9 +332,9 @@ START_TEST(who_is_back_is_watched_closely)
         begun = b->now_ms;
         (void)wait_ping(b);
         ck_assert_uint_le(b->now_ms - begun, EVERY);
-        box_ack(b, 1, box_sent(b, 0, GOSSIP_PING, "n1", 1)->m.seq);
+        box_ack(b, 1, box_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)->m.seq);
         answered(b, 300, 1);
-        ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_MISS, NULL), 0);
+        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, NULL), 0);
 }
 END_TEST
 
@@ -354,7 +354,7 @@ START_TEST(forgotten_then_watched)
         box_clear(b);
         if (left) {
                 box_run(b, 3000);
-                ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n1", -1), 0);
+                ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n1", -1), 0);
                 return;
         }
         box_ack(b, 1, wait_ping(b)->m.seq);
@@ -374,7 +374,7 @@ START_TEST(who_left_is_left_alone)
         box_run(b, 3000);
         box_clear(b);
         box_run(b, 3000);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, NULL, -1), 0);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 0);
         ck_assert_uint_eq(b->n_events, 0);
         box_alive(b, 1, 2);
         answered(b, 300, 1);
@@ -394,7 +394,7 @@ START_TEST(not_known_yet)
         ck_assert_uint_eq(b->n_datagrams, 0); /* Neither an unknown member nor the local member is pinged. */
         box_alive(b, 7, 1);
         box_run(b, 1000);
-        ck_assert_uint_ge(box_n_sent(b, GOSSIP_PING, "n7", 7), 9);
+        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_PING, "n7", 7), 9);
 }
 END_TEST
 
@@ -402,27 +402,27 @@ START_TEST(list_is_replaced)
 {
         static const char *const two[] = { "n2", "n1" };
         CLEANUP(box_freep) struct swimbox *b = watching(4);
-        struct swim_counts c;
+        struct swim_stats c;
 
         answered(b, 200, 1);
         (void)wait_ping(b); /* this ping is in flight while the list changes */
         ck_assert_int_eq(watch(b, two, 2), 0);
         box_run(b, TIMEOUT);
         /* n1 stayed in the list and kept its in-flight ping. */
-        ck_assert_uint_eq(box_n_events(b, SWIM_WATCH_MISS, "n1"), 1);
+        ck_assert_uint_eq(box_n_events(b, SWIM_FAST_PING_MISSED, "n1"), 1);
         ck_assert_int_eq(watch(b, two, 1), 0);
         box_run(b, 2000); /* let the earlier in-flight pings expire */
         box_clear(b);
         box_run(b, 2000);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n1", -1), 0);
-        ck_assert_uint_ge(box_n_sent(b, GOSSIP_PING, "n2", -1), 19);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n1", -1), 0);
+        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 19);
         ck_assert_int_eq(watch(b, NULL, 0), 0);
         box_clear(b);
         box_run(b, 1000);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n2", -1), 0);
-        swim_count_all(b->s, &c);
-        ck_assert_uint_eq(c.watched, 0);
-        ck_assert_int_eq(swim_watch(b->s, &(struct swim_watch){ two, 2, 0, 60, 0 }, b->now_ms), -EINVAL);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
+        swim_get_stats(b->s, &c);
+        ck_assert_uint_eq(c.fast_ping_targets, 0);
+        ck_assert_int_eq(swim_fast_ping_set(b->s, &(struct swim_fast_ping_conf){ two, 2, 0, 60, 0 }, b->now_ms), -EINVAL);
 }
 END_TEST
 
@@ -442,7 +442,7 @@ START_TEST(list_without_memory)
                 }
                 ck_assert_int_eq(r, -ENOMEM);
                 answered(b, 300, 1); /* the previous list is still in effect */
-                ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n2", -1), 0);
+                ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 0);
         }
 }
 END_TEST
@@ -471,7 +471,7 @@ START_TEST(pace_is_bounded)
         const char *all[99];
         struct tuning t = tuning_lan;
         CLEANUP(box_freep) struct swimbox *b = NULL;
-        struct swim_counts c;
+        struct swim_stats c;
 
         t.probe_interval = 10000000;
         b = box_new(&t, 0);
@@ -485,9 +485,9 @@ START_TEST(pace_is_bounded)
                 box_run(b, 10);
                 box_ack_all(b);
         }
-        swim_count_all(b->s, &c);
-        ck_assert_uint_ge(c.watch_pings, 1950);
-        ck_assert_uint_le(c.watch_pings, 2050);
+        swim_get_stats(b->s, &c);
+        ck_assert_uint_ge(c.fast_pings, 1950);
+        ck_assert_uint_le(c.fast_pings, 2050);
         box_clear(b);
         /* All targets are silent, which points to the local link, so there must be no packet storm. */
         box_run(b, 1000);

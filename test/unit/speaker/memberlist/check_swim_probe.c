@@ -11,28 +11,28 @@ static struct box_msg next_ping(struct swimbox *b)
         const struct box_msg *m;
 
         box_clear(b);
-        while (!(m = box_sent(b, 0, GOSSIP_PING, NULL, -1)))
+        while (!(m = box_sent(b, 0, MEMBERLIST_MSG_PING, NULL, -1)))
                 box_run(b, 1);
         return *m;
 }
 
 static void settle(struct swimbox *b) /* Runs until the broadcast queue is empty. */
 {
-        struct swim_counts c;
+        struct swim_stats c;
 
         do {
                 box_run(b, 100);
                 box_ack_all(b);
-                swim_count_all(b->s, &c);
+                swim_get_stats(b->s, &c);
         } while (c.broadcasts > 0);
         box_clear(b);
 }
 
 static size_t health(const struct swimbox *b)
 {
-        struct swim_counts c;
+        struct swim_stats c;
 
-        swim_count_all(b->s, &c);
+        swim_get_stats(b->s, &c);
         return c.health;
 }
 
@@ -40,25 +40,25 @@ START_TEST(answers_pings)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
         struct swim_addr source = box_at(7);
-        struct gossip_msg ping = { .type = GOSSIP_PING, .seq = 5, .node = box_bytes("n0") };
+        struct memberlist_msg ping = { .type = MEMBERLIST_MSG_PING, .seq = 5, .node = box_bytes("n0") };
 
         box_ring(b, 3);
         settle(b);
         box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_sent(b, 0, GOSSIP_ACK, NULL, 1)->m.seq, 5);
+        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->m.seq, 5);
         ck_assert_uint_eq(b->n_msgs, 1);
         box_clear(b);
         ping.node = box_bytes(""); /* old memberlist versions send no node name */
         box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 1), 1);
-        ping.source_addr = (struct gossip_bytes){ source.ip.b, 4 };
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 1);
+        ping.source_addr = (struct memberlist_bytes){ source.ip.b, 4 };
         ping.source_port = 999;
         box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 7), 1);
-        ck_assert_uint_eq(box_sent(b, 0, GOSSIP_ACK, NULL, 7)->to.port, 999);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 7), 1);
+        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 7)->to.port, 999);
         ping.source_port = 0; /* a source address without a port is ignored */
         box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 1), 2);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 2);
         box_clear(b);
         ping.node = box_bytes("n1"); /* a ping for an earlier member at this address */
         box_give(b, 1, &ping);
@@ -71,24 +71,24 @@ END_TEST
 START_TEST(tells_the_gone)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct gossip_msg ping = {
-                .type = GOSSIP_PING, .seq = 5, .node = box_bytes("n0"), .source_node = box_bytes("n1")
+        struct memberlist_msg ping = {
+                .type = MEMBERLIST_MSG_PING, .seq = 5, .node = box_bytes("n0"), .source_node = box_bytes("n1")
         };
 
         box_ring(b, 4);
         settle(b);
         box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_SUSPECT, NULL, -1), 0);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_SUSPECT, NULL, -1), 0);
         box_dead(b, 1, 3, _i ? 1 : 2); /* n1 is dead in one iteration and has left in the other */
         box_clear(b);
         box_give(b, 1, &ping);
         box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_SUSPECT, "n1", 1), 1);
-        ck_assert_uint_eq(box_sent(b, 0, GOSSIP_SUSPECT, "n1", 1)->m.incarnation, 3);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", 1), 1);
+        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)->m.incarnation, 3);
         b->now_ms += 1000;
         box_give(b, 1, &ping);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_SUSPECT, "n1", 1), 2);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 1), 3);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_SUSPECT, "n1", 1), 2);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 1), 3);
 }
 END_TEST
 
@@ -131,9 +131,9 @@ START_TEST(a_late_ack_is_good_enough)
         m = next_ping(b);
         k = m.to.ip.b[3];
         box_run(b, 500);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_INDIRECT_PING, NULL, -1), 3);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1), 3);
         for (size_t i = 0; i < 3; i++) {
-                const struct box_msg *ask = box_sent(b, i, GOSSIP_INDIRECT_PING, NULL, -1);
+                const struct box_msg *ask = box_sent(b, i, MEMBERLIST_MSG_INDIRECT_PING, NULL, -1);
 
                 ck_assert_uint_eq(ask->m.seq, m.m.seq);
                 ck_assert(ask->m.nack);
@@ -190,7 +190,7 @@ START_TEST(verdict)
         box_run(b, 600);
         ck_assert_uint_eq(b->n_streams, !t->no_tcp);
         for (unsigned i = 0; i < t->nacks; i++)
-                box_give(b, 1, &(struct gossip_msg){ .type = GOSSIP_NACK, .seq = m.m.seq });
+                box_give(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_NACK, .seq = m.m.seq });
         if (t->stream)
                 swim_stream_acked(b->s, m.m.seq, b->now_ms);
         ck_assert_uint_eq(b->n_events, 0);
@@ -228,9 +228,9 @@ START_TEST(health_stretches_probes)
                 box_run(b, 1);
         ck_assert_uint_eq(b->now_ms - began, 3000);
         ck_assert_uint_eq(b->streams[0].timeout_ms, 2500);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, NULL, -1), 2); /* the next probe started at once */
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2); /* the next probe started at once */
         box_run(b, 900);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, NULL, -1), 2);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
         (void)m; /* this ping is never acked */
 }
 END_TEST
@@ -245,8 +245,8 @@ START_TEST(a_suspect_is_told)
         settle(b);
         box_suspect(b, 1, 1, 9);
         (void)next_ping(b);
-        ping = box_sent(b, 0, GOSSIP_PING, "n1", 1);
-        suspect = box_sent(b, 0, GOSSIP_SUSPECT, "n1", 1);
+        ping = box_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1);
+        suspect = box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1);
         ck_assert_ptr_nonnull(suspect);
         ck_assert_uint_eq(ping->datagram, suspect->datagram);
         ck_assert(ping < suspect);
@@ -273,8 +273,8 @@ START_TEST(our_suspects_are_asked_again)
                 const struct box_msg *ask;
 
                 box_clear(b);
-                while (!(ask = box_sent(b, 0, GOSSIP_SUSPECT, "n1", 1)) ||
-                        !box_sent(b, 0, GOSSIP_PING, "n1", 1)) {
+                while (!(ask = box_sent(b, 0, MEMBERLIST_MSG_SUSPECT, "n1", 1)) ||
+                        !box_sent(b, 0, MEMBERLIST_MSG_PING, "n1", 1)) {
                         box_ack_all(b);
                         box_run(b, 10);
                         ck_assert_uint_le(b->now_ms - began, 24000);
@@ -295,12 +295,12 @@ END_TEST
 
 /* ---- Pings relayed for other members ---- */
 
-static struct gossip_msg ask_for(unsigned k, bool nack)
+static struct memberlist_msg ask_for(unsigned k, bool nack)
 {
         static struct swim_addr at;
 
         at = box_at(k);
-        return (struct gossip_msg){ .type = GOSSIP_INDIRECT_PING,
+        return (struct memberlist_msg){ .type = MEMBERLIST_MSG_INDIRECT_PING,
                 .seq = 4711,
                 .node = box_bytes(box_name(k)),
                 .addr = { at.ip.b, 4 },
@@ -311,61 +311,61 @@ static struct gossip_msg ask_for(unsigned k, bool nack)
 START_TEST(relays)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct gossip_msg ask = ask_for(2, true);
+        struct memberlist_msg ask = ask_for(2, true);
         const struct box_msg *ping;
         struct swim_addr source = box_at(9);
 
         box_ring(b, 3);
         settle(b);
         box_give(b, 1, &ask);
-        ping = box_sent(b, 0, GOSSIP_PING, "n2", 2);
+        ping = box_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2);
         ck_assert_ptr_nonnull(ping);
         ck_assert_uint_ne(ping->m.seq, 4711);
         box_ack(b, 2, ping->m.seq);
-        ck_assert_uint_eq(box_sent(b, 0, GOSSIP_ACK, NULL, 1)->m.seq, 4711);
+        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->m.seq, 4711);
         box_run(b, 600);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_NACK, NULL, -1), 0);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
 
         /* Without an ack, a nack goes to the requester's stated source address after the probe timeout. */
         box_clear(b);
-        ask.source_addr = (struct gossip_bytes){ source.ip.b, 4 };
+        ask.source_addr = (struct memberlist_bytes){ source.ip.b, 4 };
         ask.source_port = 7946;
         box_give(b, 1, &ask);
-        ping = box_sent(b, 0, GOSSIP_PING, "n2", 2);
+        ping = box_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2);
         box_run(b, 499);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_NACK, NULL, -1), 0);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
         box_run(b, 1);
-        ck_assert_uint_eq(box_sent(b, 0, GOSSIP_NACK, NULL, 9)->m.seq, 4711);
+        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_NACK, NULL, 9)->m.seq, 4711);
         box_ack(b, 2, ping->m.seq); /* too late */
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ACK, NULL, 9), 0);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ACK, NULL, 9), 0);
 
         box_clear(b); /* No nack is sent unless requested. Port 0 means the local port. */
         ask.nack = false;
         ask.port = 0;
         box_give(b, 1, &ask);
-        ck_assert_uint_eq(box_sent(b, 0, GOSSIP_PING, "n2", 2)->to.port, 7946);
+        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_PING, "n2", 2)->to.port, 7946);
         box_run(b, 600);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_NACK, NULL, -1), 0);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_NACK, NULL, -1), 0);
 }
 END_TEST
 
 START_TEST(relays_are_bounded)
 {
         CLEANUP(box_freep) struct swimbox *b = box_new(NULL, 0);
-        struct gossip_msg ask = ask_for(2, false);
+        struct memberlist_msg ask = ask_for(2, false);
 
         box_ring(b, 2);
         settle(b);
         for (unsigned i = 0; i < 3000; i++)
                 box_give(b, 1, &ask);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n2", -1), 1024);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1024);
         box_run(b, 501);
         box_clear(b);
         box_give(b, 1, &ask);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n2", -1), 1);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1);
         ask.addr.n = 3;
         box_give(b, 1, &ask);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_PING, "n2", -1), 1);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_PING, "n2", -1), 1);
 }
 END_TEST
 
@@ -376,7 +376,7 @@ START_TEST(unknown_numbers)
         box_ring(b, 3);
         for (uint32_t seq = 0; seq < 5000; seq++) {
                 box_ack(b, 1, seq);
-                box_give(b, 1, &(struct gossip_msg){ .type = GOSSIP_NACK, .seq = seq });
+                box_give(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_NACK, .seq = seq });
                 swim_stream_acked(b->s, seq, b->now_ms);
         }
         ck_assert_uint_eq(b->n_msgs, 0);
@@ -409,15 +409,15 @@ START_TEST(round_of_gossip)
         ck_assert_uint_le(longest(b), 1400);
         ck_assert_uint_ge(longest(b), 1300); /* the packets are nearly full */
         for (size_t i = 0; i < b->n_msgs; i++)
-                if (b->msgs[i].m.type != GOSSIP_PING && b->msgs[i].crc)
+                if (b->msgs[i].m.type != MEMBERLIST_MSG_PING && b->msgs[i].crc)
                         to[b->msgs[i].to.ip.b[3]] = true;
         ck_assert(to[0] == false);
         box_run(b, 20000);
-        ck_assert_uint_ge(box_n_sent(b, GOSSIP_ALIVE, "n7", -1), 4);
-        ck_assert_uint_le(box_n_sent(b, GOSSIP_ALIVE, "n7", -1), 8); /* 4 * ceil(log10(61)) */
+        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 4);
+        ck_assert_uint_le(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n7", -1), 8); /* 4 * ceil(log10(61)) */
         /* the dead message replaced the alive message */
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n5", -1), 0);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_DEAD, "n5", -1), 8);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n5", -1), 0);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_DEAD, "n5", -1), 8);
 }
 END_TEST
 
@@ -446,10 +446,10 @@ START_TEST(acks_carry_news)
         settle(b);
         box_suspect(b, 0, 1, 1);
         box_clear(b);
-        box_give(b, 1, &(struct gossip_msg){ .type = GOSSIP_PING, .seq = 5, .node = box_bytes("n0") });
+        box_give(b, 1, &(struct memberlist_msg){ .type = MEMBERLIST_MSG_PING, .seq = 5, .node = box_bytes("n0") });
         ck_assert_uint_eq(b->n_datagrams, 1);
-        ck_assert_uint_eq(box_sent(b, 0, GOSSIP_ACK, NULL, 1)->datagram, 0);
-        ck_assert_uint_eq(box_sent(b, 0, GOSSIP_ALIVE, "n0", 1)->datagram, 0);
+        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ACK, NULL, 1)->datagram, 0);
+        ck_assert_uint_eq(box_sent(b, 0, MEMBERLIST_MSG_ALIVE, "n0", 1)->datagram, 0);
 }
 END_TEST
 
@@ -461,13 +461,13 @@ START_TEST(the_dead_hear_for_a_while)
         settle(b);
         box_dead(b, 1, 1, 9);
         box_run(b, 300);
-        ck_assert_uint_ge(box_n_sent(b, GOSSIP_DEAD, "n1", 1), 1);
+        ck_assert_uint_ge(box_n_sent(b, MEMBERLIST_MSG_DEAD, "n1", 1), 1);
         box_run(b, 30100);
         box_clear(b);
         box_suspect(b, 0, 1, 9);
         box_clear(b);
         box_run(b, 600);
-        ck_assert_uint_eq(box_n_sent(b, GOSSIP_ALIVE, "n0", -1), 0);
+        ck_assert_uint_eq(box_n_sent(b, MEMBERLIST_MSG_ALIVE, "n0", -1), 0);
 }
 END_TEST
 
@@ -549,7 +549,7 @@ START_TEST(stall)
         box_ack(b, m.to.ip.b[3], m.m.seq); /* then the loop reads the received ack */
         box_run(b, 200);
         ck_assert_uint_eq(b->n_events, 0);
-        ck_assert_uint_le(box_n_sent(b, GOSSIP_PING, NULL, -1), 2);
+        ck_assert_uint_le(box_n_sent(b, MEMBERLIST_MSG_PING, NULL, -1), 2);
 
         /* A suspicion that expired during the stall also waits for its refutation. */
         box_suspect(b, 1, 1, 2);

@@ -29,13 +29,13 @@ static const struct {
 START_TEST(limit_grows)
 {
         ck_assert_uint_eq(
-                swim_queue_limit(limit_cases[_i].mult, limit_cases[_i].members), limit_cases[_i].want);
+                swim_queue_retransmit_limit(limit_cases[_i].mult, limit_cases[_i].members), limit_cases[_i].want);
 }
 END_TEST
 
 #define SLOTS 16
 static struct swim_queue q;
-static struct swim_item *slots[SLOTS];
+static struct swim_queue_item *slots[SLOTS];
 
 static void fresh(void)
 {
@@ -54,7 +54,7 @@ static void put(unsigned slot, size_t len, bool urgent)
 /* Fills one packet of @budget bytes and checks its items. @want has one letter per slot, in order. */
 static void expect(size_t budget, unsigned limit, const char *want)
 {
-        struct swim_item *got[255];
+        struct swim_queue_item *got[255];
         char text[256] = "";
         size_t n = swim_queue_take(&q, budget, 2, got, 255), used = 0;
 
@@ -63,7 +63,7 @@ static void expect(size_t budget, unsigned limit, const char *want)
                 used += got[i]->n + 2;
         }
         ck_assert_uint_le(used, budget);
-        swim_queue_sent(&q, got, n, limit);
+        swim_queue_mark_sent(&q, got, n, limit);
         ck_assert_str_eq(text, want);
 }
 
@@ -231,9 +231,9 @@ START_TEST(suspicion_of_a_ring)
         swim_suspicion_init(&s, &tuning_lan, init_cases[_i].members, 1, 500);
         ck_assert_uint_eq(s.min_ms, init_cases[_i].min_ms);
         ck_assert_uint_eq(s.max_ms, init_cases[_i].max_ms);
-        ck_assert_uint_eq(s.wanted, init_cases[_i].wanted);
+        ck_assert_uint_eq(s.expected, init_cases[_i].wanted);
         ck_assert_uint_eq(
-                swim_suspicion_ends(&s), 500 + (s.wanted ? init_cases[_i].max_ms : init_cases[_i].min_ms));
+                swim_suspicion_deadline(&s), 500 + (s.expected ? init_cases[_i].max_ms : init_cases[_i].min_ms));
 }
 END_TEST
 
@@ -256,7 +256,7 @@ static const struct {
 
 START_TEST(suspicion_shrinks)
 {
-        ck_assert_uint_eq(swim_suspicion_ms(ms_cases[_i].min_ms, ms_cases[_i].max_ms, ms_cases[_i].wanted,
+        ck_assert_uint_eq(swim_suspicion_timeout_ms(ms_cases[_i].min_ms, ms_cases[_i].max_ms, ms_cases[_i].wanted,
                                   ms_cases[_i].confirmed),
                 ms_cases[_i].want_ms);
 }
@@ -270,9 +270,9 @@ START_TEST(suspicion_counts_each_once)
         ck_assert(!swim_suspicion_confirm(&s, 7)); /* the first accuser cannot confirm */
         ck_assert(swim_suspicion_confirm(&s, 8));
         ck_assert(!swim_suspicion_confirm(&s, 8));
-        ck_assert_uint_eq(swim_suspicion_ends(&s), 11381);
+        ck_assert_uint_eq(swim_suspicion_deadline(&s), 11381);
         ck_assert(swim_suspicion_confirm(&s, 9));
-        ck_assert_uint_eq(swim_suspicion_ends(&s), 4000);
+        ck_assert_uint_eq(swim_suspicion_deadline(&s), 4000);
         ck_assert(!swim_suspicion_confirm(&s, 10)); /* there are enough confirmations already */
         swim_suspicion_init(&s, &tuning_lan, 3, 7, 0);
         ck_assert(!swim_suspicion_confirm(&s, 8)); /* a cluster of three expects no confirmations */
