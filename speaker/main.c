@@ -435,7 +435,7 @@ static int run(struct speaker *s)
                 log_error("cannot start", F_ERR(r));
                 return 1;
         }
-        s->lacks_net_raw = responder_is_forbidden();
+        s->lacks_net_raw = packet_socket_is_forbidden();
         if (s->lacks_net_raw)
                 log_error(NO_NET_RAW_MESSAGE, F_STR("op", "startup"));
         r = open_all(s, &e);

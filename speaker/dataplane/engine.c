@@ -62,7 +62,7 @@ void engine_send_announcements(struct engine *e)
         }
         for (unsigned n = 0; n < ANNOUNCE_BATCH && announce_pop(e->announce, now, &item); n++)
                 if (!engine_send_announcement(e, &item))
-                        announce_again(e->announce, &item, now);
+                        announce_retry(e->announce, &item, now);
         due = announce_deadline(e->announce);
         if (due == UINT64_MAX)
                 (void)uv_timer_stop(&e->announce_timer);
@@ -106,7 +106,7 @@ static void on_housekeeping_timer(uv_timer_t *t)
         for (size_t i = 0; i < e->n_ifaces; i++)
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
                         if (e->ifaces[i]->family[f].socket)
-                                series_add(e->metrics.lost, responder_lost(e->ifaces[i]->family[f].socket));
+                                series_add(e->metrics.lost, packet_socket_take_drops(e->ifaces[i]->family[f].socket));
         if (e->groups_failed > 0) {
                 e->groups_dirty = true;
                 engine_sync_groups(e);
@@ -175,8 +175,8 @@ static struct engine *engine_free(struct engine *e)
         (void)failover_free(e->failover);
         (void)selftest_free(e->selftest);
         (void)segment_free(e->segment);
-        (void)limit_free(e->limit);
-        (void)groups_free(e->groups);
+        (void)ratelimit_free(e->limit);
+        (void)mcast_free(e->groups);
         free(e->vips);
         free(e->reported_links);
         free(e->last_warning);
@@ -191,8 +191,8 @@ static int create_components(struct engine *e)
                 .refresh_ms = e->conf.refresh_ms,
                 .rate_s = e->conf.max_frames_s,
                 .rng = &e->rng,
-                .wants = engine_should_announce,
-                .home = engine_primary_ifindex,
+                .may_announce = engine_should_announce,
+                .primary_iface = engine_primary_ifindex,
                 .ctx = e,
         };
         uint64_t salt;
@@ -207,11 +207,11 @@ static int create_components(struct engine *e)
         if (r >= 0)
                 r = engine_selftest_new(e);
         if (r >= 0)
-                r = limit_new(&e->limit, e->conf.max_sender_s, salt);
+                r = ratelimit_new(&e->limit, e->conf.max_sender_s, salt);
         if (r >= 0)
                 r = segment_new(&e->segment);
         if (r >= 0)
-                r = groups_new(&e->groups, e->loop, engine_on_groups_result, e);
+                r = mcast_new(&e->groups, e->loop, engine_on_groups_result, e);
         if (r >= 0)
                 r = desired_new(&e->desired, 0);
         if (r >= 0)
@@ -247,7 +247,7 @@ int engine_new(struct engine **ret, uv_loop_t *loop, const struct engine_conf *c
         if (r < 0)
                 return err_set(err, r, "layer 2 cannot start: %s", err_name(r));
         engine_rebuild_filters(e);
-        r = links_new(&e->links, loop, on_links_changed, e, err);
+        r = netlink_monitor_new(&e->links, loop, on_links_changed, e, err);
         if (r < 0)
                 return r;
         (void)uv_timer_init(loop, &e->announce_timer); /* These initializations cannot fail. */
@@ -310,8 +310,8 @@ void engine_close(struct engine *e, void (*closed)(void *ctx), void *ctx)
         engine_close_sockets(e);
         if (e->membership)
                 membership_close(TAKE(e->membership), engine_on_child_closed, e);
-        links_close(e->links, engine_on_child_closed, e);
-        groups_close(TAKE(e->groups), engine_on_child_closed, e);
+        netlink_monitor_close(e->links, engine_on_child_closed, e);
+        mcast_close(TAKE(e->groups), engine_on_child_closed, e);
         for (size_t i = 0; i < ARRAY_LEN(handles); i++) {
                 handles[i]->data = e;
                 uv_close(handles[i], on_handle_closed);

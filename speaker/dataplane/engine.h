@@ -51,7 +51,7 @@ struct engine_conf { /* Copied by engine_new(). */
 struct engine_link_list {
         size_t n;
         /* n plus the number of bond members appended to v, which are listed only for their MAC addresses; see
-         * linktab_lends_mac(). */
+         * linktab_bond_may_use_mac(). */
         size_t n_all;
         struct link_state_iface *v;
 };

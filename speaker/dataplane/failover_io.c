@@ -41,7 +41,7 @@ static size_t build_ndp(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, 
         const struct ip *from, const uint8_t *mac)
 {
         struct ndp_msg m = { .type = NDP_SOLICIT, .has_lladdr = from != NULL };
-        struct ip group = ndp_group(ip);
+        struct ip group = ndp_solicited_node_group(ip);
 
         /* Multicast MAC address, as in RFC 2464 section 7. */
         memcpy(m.eth_dst,
@@ -68,19 +68,19 @@ static const struct ip *link_local(const struct engine_iface *p)
 
 static unsigned probe_on_iface(struct engine_iface *p, const struct ip *ip, const uint8_t *mac, bool use_dad)
 {
-        struct responder *r = p->family[engine_family_index(ip)].socket;
+        struct packet_socket *r = p->family[engine_family_index(ip)].socket;
         uint8_t frame[MAX(ARP_FRAME_LEN, NDP_FRAME_LEN)];
         const struct ip *from;
         unsigned sent;
 
         if (ip->family == IP_V4) {
                 build_arp(frame, ip, p, mac);
-                return responder_send(r, frame, ARP_FRAME_LEN) == 0;
+                return packet_socket_send(r, frame, ARP_FRAME_LEN) == 0;
         }
         from = link_local(p);
-        sent = (use_dad || !from) && responder_send(r, frame, build_ndp(frame, ip, p, NULL, mac)) == 0;
+        sent = (use_dad || !from) && packet_socket_send(r, frame, build_ndp(frame, ip, p, NULL, mac)) == 0;
         if (from)
-                sent += responder_send(r, frame, build_ndp(frame, ip, p, from, mac)) == 0;
+                sent += packet_socket_send(r, frame, build_ndp(frame, ip, p, from, mac)) == 0;
         return sent;
 }
 
@@ -89,11 +89,11 @@ static unsigned probe_on_iface(struct engine_iface *p, const struct ip *ip, cons
  * that LAN may still answer on another LAN, such as a management network. */
 static bool is_client_facing(const struct engine *e, const struct desired_vip *v, const struct engine_iface *p)
 {
-        if (link_subnet_has(p->link, &v->ip))
+        if (linktab_link_subnet_contains(p->link, &v->ip))
                 return true;
         for (size_t i = 0; i < e->n_ifaces; i++)
                 if (e->ifaces[i] != p && engine_vip_allows_iface(v, e->ifaces[i]) && e->ifaces[i]->running &&
-                        link_subnet_has(e->ifaces[i]->link, &v->ip))
+                        linktab_link_subnet_contains(e->ifaces[i]->link, &v->ip))
                         return false;
         return true;
 }
@@ -336,17 +336,17 @@ void engine_failover_on_ifaces(struct engine *e)
                 engine_failover_tick_soon(e);
 }
 
-void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const struct heard *h)
+void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const struct frame_info *h)
 {
         struct engine *e = p->engine;
 
         if (!is_client_facing(e, &e->desired->vips[vip], p)) {
-                dataplane_metrics_drop(&e->metrics, h->claim.family == IP_V6, DATAPLANE_DROP_IRRELEVANT);
+                dataplane_metrics_drop(&e->metrics, h->claimed.family == IP_V6, DATAPLANE_DROP_IRRELEVANT);
                 return;
         }
         engine_selftest_on_reply(p, vip, h);
         if (failover_is_foreign_host(e->failover, vip, h->sender_mac, uv_now(e->loop))) {
-                dataplane_metrics_drop(&e->metrics, h->claim.family == IP_V6, DATAPLANE_DROP_CONFLICT);
+                dataplane_metrics_drop(&e->metrics, h->claimed.family == IP_V6, DATAPLANE_DROP_CONFLICT);
                 series_add(e->vips[vip].metrics.conflicts, 1);
         }
         e->rx_iface = p;
@@ -355,11 +355,11 @@ void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const s
         engine_failover_tick_soon(e);
 }
 
-void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct heard *h)
+void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct frame_info *h)
 {
         struct engine *e = p->engine;
 
-        if (linktab_by_mac(links_table(e->links), h->sender_mac) || !is_client_facing(e, &e->desired->vips[vip], p))
+        if (linktab_by_mac(netlink_monitor_table(e->links), h->sender_mac) || !is_client_facing(e, &e->desired->vips[vip], p))
                 return;
         e->rx_iface = p;
         failover_on_request(e->failover, vip, h->sender_mac, h->sender.family == IP_NONE, p->mac, uv_now(e->loop));

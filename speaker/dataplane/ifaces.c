@@ -62,7 +62,7 @@ void engine_attach_filters(struct engine *e)
                         return;
                 }
                 s->filter_gen = e->filter_gen[f];
-                responder_filter(s->socket, &e->filter[f]);
+                packet_socket_set_filter(s->socket, &e->filter[f]);
         }
 }
 
@@ -77,11 +77,11 @@ void engine_sync_schedule(struct engine *e)
                         bool on = engine_can_send(s);
 
                         if (on && (!s->scheduled || p->reannounce)) {
-                                s->scheduled = announce_port(e->announce, engine_families[f], p->index) == 0;
+                                s->scheduled = announce_add_iface(e->announce, engine_families[f], p->index) == 0;
                                 if (!s->scheduled)
                                         engine_retry_later(e);
                         } else if (!on && s->scheduled) {
-                                announce_port_gone(e->announce, engine_families[f], p->index);
+                                announce_remove_iface(e->announce, engine_families[f], p->index);
                                 s->scheduled = false;
                         }
                 }
@@ -126,7 +126,7 @@ void engine_segments_changed(struct engine *e)
         engine_send_announcements_soon(e);
 }
 
-static void copy_identity(struct link_state_iface *w, const struct link *l)
+static void copy_identity(struct link_state_iface *w, const struct linktab_link *l)
 {
         memcpy(w->name, l->name, sizeof(w->name));
         memcpy(w->mac, l->mac, sizeof(w->mac));
@@ -141,7 +141,7 @@ static enum link_state link_state_of(const struct engine_iface_family *s)
 }
 
 /* Copies the distinct subnets of the link's addresses to @to, and returns their number. */
-static size_t copy_subnets(struct ip_prefix *to, const struct link *l)
+static size_t copy_subnets(struct ip_prefix *to, const struct linktab_link *l)
 {
         size_t n = 0;
 
@@ -156,7 +156,7 @@ static size_t copy_subnets(struct ip_prefix *to, const struct link *l)
         return n;
 }
 
-static bool has_own_subnet(const struct link *l)
+static bool has_own_subnet(const struct linktab_link *l)
 {
         size_t i = 0;
 
@@ -181,7 +181,7 @@ static void fill_link_state(struct link_state_iface *w, const struct engine_ifac
  * listed last. They are then the first to be omitted when the node metadata cannot hold every link. */
 struct engine_link_list *engine_get_links(const struct engine *e)
 {
-        const struct linktab *tab = links_table(e->links);
+        const struct linktab *tab = netlink_monitor_table(e->links);
         size_t subnets = 0, n = e->n_ifaces, size;
         struct engine_link_list *list;
         struct ip_prefix *next;
@@ -189,7 +189,7 @@ struct engine_link_list *engine_get_links(const struct engine *e)
         for (size_t i = 0; i < e->n_ifaces; i++)
                 subnets += e->ifaces[i]->link->n_addrs;
         for (size_t i = 0; tab && i < linktab_count(tab); i++)
-                n += linktab_lends_mac(tab, linktab_at(tab, i));
+                n += linktab_bond_may_use_mac(tab, linktab_at(tab, i));
         size = sizeof(*list) + n * sizeof(struct link_state_iface);
         list = calloc(1, size + subnets * sizeof(struct ip_prefix));
         if (!list)
@@ -202,7 +202,7 @@ struct engine_link_list *engine_get_links(const struct engine *e)
                                 fill_link_state(&list->v[list->n++], e->ifaces[i], &next);
         list->n_all = list->n;
         for (size_t i = 0; tab && i < linktab_count(tab); i++)
-                if (linktab_lends_mac(tab, linktab_at(tab, i)))
+                if (linktab_bond_may_use_mac(tab, linktab_at(tab, i)))
                         copy_identity(&list->v[list->n_all++], linktab_at(tab, i));
         return list;
 }
@@ -214,7 +214,7 @@ static bool link_lists_equal(const struct engine_link_list *a, const struct engi
         for (size_t i = 0; i < a->n_all; i++) {
                 const struct link_state_iface *x = &a->v[i], *y = &b->v[i];
 
-                if (strcmp(x->name, y->name) != 0 || !mac_equal(x->mac, y->mac) || x->index != y->index ||
+                if (strcmp(x->name, y->name) != 0 || !eth_mac_equal(x->mac, y->mac) || x->index != y->index ||
                         x->up != y->up || x->in_vrf != y->in_vrf || x->arp != y->arp || x->ndp != y->ndp ||
                         x->n_subnets != y->n_subnets)
                         return false;
@@ -278,12 +278,12 @@ static void set_socket_wanted(struct engine_iface_family *s, unsigned f, bool wa
 {
         struct engine_iface *p = s->iface;
         struct engine *e = p->engine;
-        struct responder_conf conf = {
-                .gate = &e->gate,
+        struct packet_socket_conf conf = {
+                .batcher = &e->gate,
                 .name = p->name,
                 .ifindex = p->index,
                 .family = engine_families[f],
-                .ring_bytes = ring_buffer_bytes(e),
+                .buffer_bytes = ring_buffer_bytes(e),
                 .filter = &e->filter[f],
                 .on_frame = on_frame,
                 .on_state = on_socket_state,
@@ -291,7 +291,7 @@ static void set_socket_wanted(struct engine_iface_family *s, unsigned f, bool wa
         };
 
         if (want && !s->socket) {
-                if (responder_new(&s->socket, e->loop, &conf) < 0) {
+                if (packet_socket_new(&s->socket, e->loop, &conf) < 0) {
                         engine_retry_later(e);
                         return;
                 }
@@ -299,7 +299,7 @@ static void set_socket_wanted(struct engine_iface_family *s, unsigned f, bool wa
                 e->groups_dirty |= f == ENGINE_V6;
                 e->n_open++;
         } else if (!want && s->socket) {
-                responder_close(TAKE(s->socket), engine_on_child_closed, e);
+                packet_socket_close(TAKE(s->socket), engine_on_child_closed, e);
                 s->failed = false;
         }
 }
@@ -318,7 +318,7 @@ static void iface_remove(struct engine *e, size_t at)
 
         for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++) {
                 if (p->family[f].scheduled)
-                        announce_port_gone(e->announce, engine_families[f], p->index);
+                        announce_remove_iface(e->announce, engine_families[f], p->index);
                 set_socket_wanted(&p->family[f], f, false);
         }
         if (segment_reset(e->segment, p->index))
@@ -330,7 +330,7 @@ static void iface_remove(struct engine *e, size_t at)
         memmove(e->ifaces + at, e->ifaces + at + 1, (e->n_ifaces - at) * sizeof(struct engine_iface *));
 }
 
-static int iface_new(struct engine *e, const struct link *l, struct engine_iface **ret)
+static int iface_new(struct engine *e, const struct linktab_link *l, struct engine_iface **ret)
 {
         size_t at = e->n_ifaces;
         struct engine_iface *p;
@@ -360,10 +360,10 @@ static int iface_new(struct engine *e, const struct link *l, struct engine_iface
         return 0;
 }
 
-static void iface_update(struct engine *e, struct engine_iface *p, const struct link *l)
+static void iface_update(struct engine *e, struct engine_iface *p, const struct linktab_link *l)
 {
-        bool renamed = strcmp(p->name, l->name) != 0, mac_changed = !mac_equal(p->mac, l->mac);
-        bool running = link_is_running(l);
+        bool renamed = strcmp(p->name, l->name) != 0, mac_changed = !eth_mac_equal(p->mac, l->mac);
+        bool running = linktab_link_is_running(l);
 
         p->link = l;
         p->in_vrf = l->in_vrf;
@@ -373,13 +373,13 @@ static void iface_update(struct engine *e, struct engine_iface *p, const struct 
                 memcpy(p->name, l->name, sizeof(p->name));
                 for (unsigned f = 0; f < ENGINE_N_FAMILIES; f++)
                         if (p->family[f].socket)
-                                responder_rename(p->family[f].socket, p->name);
+                                packet_socket_rename(p->family[f].socket, p->name);
         }
         memcpy(p->mac, l->mac, sizeof(p->mac));
         if ((mac_changed || running != p->running) && segment_reset(e->segment, p->index))
                 reannounce_on_shared(e);
-        p->reannounce |= renamed || mac_changed || p->reannounce_gen != l->stirred;
-        p->reannounce_gen = l->stirred;
+        p->reannounce |= renamed || mac_changed || p->reannounce_gen != l->notify_seq;
+        p->reannounce_gen = l->notify_seq;
         if ((running && !p->running) || (l->mtu >= MTU_MIN && p->mtu < MTU_MIN)) {
                 p->groups_gen++;
                 e->groups_dirty = true;
@@ -387,8 +387,8 @@ static void iface_update(struct engine *e, struct engine_iface *p, const struct 
         e->groups_dirty |= renamed;
         p->running = running;
         p->mtu = l->mtu;
-        if (l->parent != 0)
-                (void)segment_stacked(e->segment, p->index, l->parent);
+        if (l->l2_parent != 0)
+                (void)segment_record_stacked(e->segment, p->index, l->l2_parent);
         dataplane_metrics_link(&e->metrics, p->name, true, running);
 }
 
@@ -414,7 +414,7 @@ void engine_on_groups_result(void *ctx, size_t n_failed, int code)
 
 void engine_sync_groups(struct engine *e)
 {
-        struct membership *v;
+        struct mcast_membership *v;
         size_t room = 0, n = 0;
 
         if (!e->groups_dirty)
@@ -434,16 +434,16 @@ void engine_sync_groups(struct engine *e)
 
                         if (vip->ip.family == IP_V6 && (e->vips[k].answering || e->vips[k].in_top_two) &&
                                 engine_vip_allows_iface(vip, p))
-                                v[n++] = (struct membership){ p->index, p->groups_gen, ndp_group(&vip->ip) };
+                                v[n++] = (struct mcast_membership){ p->index, p->groups_gen, ndp_solicited_node_group(&vip->ip) };
                 }
         }
         e->groups_dirty = false;
-        groups_sync(e->groups, v, n);
+        mcast_sync(e->groups, v, n);
 }
 
 /* True if the interface matches the exclusion list. The result is cached, because pattern matching is slow
  * and a busy node has hundreds of interfaces that come and go. */
-static bool is_excluded(struct engine *e, const struct link *l)
+static bool is_excluded(struct engine *e, const struct linktab_link *l)
 {
         struct engine_exclude_cache_entry *k = &e->exclude_cache[l->index % ARRAY_LEN(e->exclude_cache)];
 
@@ -455,9 +455,9 @@ static bool is_excluded(struct engine *e, const struct link *l)
         return k->excluded;
 }
 
-static bool is_usable(struct engine *e, const struct link *l)
+static bool is_usable(struct engine *e, const struct linktab_link *l)
 {
-        return link_speaks(l) && link_is_up(l) && (l->master == 0 || l->in_vrf) && !is_excluded(e, l);
+        return linktab_link_can_announce(l) && linktab_link_is_up(l) && (l->master == 0 || l->in_vrf) && !is_excluded(e, l);
 }
 
 /* Creates an entry for each usable link in @tab, and removes all other entries. */
@@ -466,7 +466,7 @@ static void match_ifaces(struct engine *e, const struct linktab *tab)
         for (size_t i = 0; i < e->n_ifaces; i++)
                 e->ifaces[i]->seen = false;
         for (size_t i = 0; i < linktab_count(tab); i++) {
-                const struct link *l = linktab_at(tab, i);
+                const struct linktab_link *l = linktab_at(tab, i);
                 struct engine_iface *p;
 
                 if (!is_usable(e, l))
@@ -493,13 +493,13 @@ static void warn_if_idle(struct engine *e)
 
 void engine_sync_ifaces(struct engine *e)
 {
-        const struct linktab *tab = links_table(e->links);
+        const struct linktab *tab = netlink_monitor_table(e->links);
 
         if (!tab) /* The first netlink dump is incomplete. Its completion calls this function again. */
                 return;
         e->sync_again = false;
         match_ifaces(e, tab);
-        segment_unstack(e->segment);
+        segment_clear_stacked(e->segment);
         for (size_t i = 0; i < e->n_ifaces; i++)
                 iface_update(e, e->ifaces[i], linktab_find(tab, e->ifaces[i]->index));
         update_shared_flags(e);

@@ -28,7 +28,7 @@ struct engine_iface;
 struct engine_iface_family { /* The state of one interface for one address family. */
         struct engine_iface *iface;
         /* The packet socket; NULL if no VIP of this family is allowed on the interface. */
-        struct responder *socket;
+        struct packet_socket *socket;
         bool scheduled; /* The interface is in the announcement schedule. */
         bool failed; /* The required packet socket currently cannot be opened. */
         unsigned filter_gen; /* Generation of the filter that is attached to the socket. */
@@ -36,9 +36,9 @@ struct engine_iface_family { /* The state of one interface for one address famil
 
 struct engine_iface {
         struct engine *engine;
-        const struct link *link; /* The interface's entry in the current link table. */
+        const struct linktab_link *link; /* The interface's entry in the current link table. */
         unsigned index;
-        char name[LINK_NAME_MAX];
+        char name[LINKTAB_NAME_MAX];
         uint8_t mac[6];
         bool in_vrf, running;
         /* Last seen value of the link's counter (see struct link). A change means that the LAN may have
@@ -65,7 +65,7 @@ struct engine_vip { /* The engine's state for the VIP at the same index in desir
 
 struct engine_exclude_cache_entry { /* Cached result of matching one interface against the exclusion list. */
         unsigned index; /* Interface index; 0 if the entry is free. */
-        char name[LINK_NAME_MAX];
+        char name[LINKTAB_NAME_MAX];
         bool excluded;
 };
 
@@ -75,8 +75,8 @@ struct engine {
         uv_loop_t *loop;
         struct desired *desired; /* Never NULL. */
         struct engine_vip *vips;
-        struct limit *limit;
-        struct links *links;
+        struct ratelimit *limit;
+        struct netlink_monitor *links;
         struct engine_iface **ifaces; /* Sorted by interface index. The engine owns each element. */
         size_t n_ifaces, cap_ifaces;
         struct segment *segment;
@@ -101,15 +101,15 @@ struct engine {
         /* Queue of sets that could not be applied yet for lack of memory; NULL if empty. */
         struct desired *pending;
         struct exclude *exclude;
-        struct responder_gate gate;
-        struct groups *groups;
+        struct packet_socket_batcher gate;
+        struct mcast *groups;
         bool groups_dirty; /* The wanted multicast memberships have changed, or some joins have failed. */
         size_t groups_failed;
         uint64_t groups_failed_ms; /* Time since which multicast joins have been failing. */
-        struct filter_ranges vip_ranges[ENGINE_N_FAMILIES], request_ranges[ENGINE_N_FAMILIES];
+        struct bpf_ranges vip_ranges[ENGINE_N_FAMILIES], request_ranges[ENGINE_N_FAMILIES];
         bool ranges_changed; /* The address ranges may have changed since the filters were compiled. */
         bool ranges_stale; /* The ranges contain addresses that are no longer in the desired set. */
-        struct filter filter[ENGINE_N_FAMILIES];
+        struct bpf_socket_filter filter[ENGINE_N_FAMILIES];
         unsigned filter_gen[ENGINE_N_FAMILIES];
         size_t filter_cursor; /* Index of the socket at which the next batch of filter updates starts. */
         /* There are too many sockets to update in one batch, so the filters pass requests for every VIP in
@@ -144,7 +144,7 @@ struct engine {
 
 static inline bool engine_can_send(const struct engine_iface_family *s)
 {
-        return s->socket && responder_is_open(s->socket) && s->iface->running;
+        return s->socket && packet_socket_is_open(s->socket) && s->iface->running;
 }
 
 extern const enum ip_family engine_families[ENGINE_N_FAMILIES];
@@ -192,8 +192,8 @@ void engine_failover_on_applied(struct engine *e); /* Called after sets have tak
 void engine_failover_tick_soon(struct engine *e); /* Schedules failover_tick() after an input to the state machine. */
 void engine_failover_on_ifaces(struct engine *e); /* Called when the list of usable interfaces may have changed. */
 /* These two functions handle a received frame that claims, or requests, a VIP in the desired set. */
-void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const struct heard *h);
-void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct heard *h);
+void engine_failover_on_announcement(struct engine_iface *p, size_t vip, const struct frame_info *h);
+void engine_failover_on_request(struct engine_iface *p, size_t vip, const struct frame_info *h);
 /* Returns a time in milliseconds that keeps advancing while the machine is suspended. */
 uint64_t engine_boottime_ms(void);
 /* Checks whether the loop was stalled for so long that other nodes may have taken over. If so, the VIPs are
@@ -210,7 +210,7 @@ void engine_advertise_links(struct engine *e); /* Passes the current result of e
 /* ---- selftest_io.c: checks that the LAN answers correctly for other nodes' VIPs ---- */
 int engine_selftest_new(struct engine *e) MUST_CHECK;
 void engine_selftest_on_applied(struct engine *e); /* Called after sets have taken effect. */
-void engine_selftest_on_reply(struct engine_iface *p, size_t vip, const struct heard *h);
+void engine_selftest_on_reply(struct engine_iface *p, size_t vip, const struct frame_info *h);
 
 /* ---- responder.c: replies and announcements ---- */
 const struct desired_vip *engine_find_vip(const struct engine *e, const struct ip *ip, struct engine_vip **ret);

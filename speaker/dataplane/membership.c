@@ -386,7 +386,7 @@ static void learn_legacy_macs(struct membership *r)
         for (size_t i = 0; v && swim_member_at(s, i, &m); i++)
                 if (is_legacy(&m))
                         v[all.n++] = (struct legacy_peer){ .ip = m.addr.ip, .name = m.name };
-        if (all.n > 0 && ringneigh_read(on_neighbour, &all) == 0)
+        if (all.n > 0 && neigh_read(on_neighbour, &all) == 0)
                 for (size_t i = 0; i < all.n; i++)
                         if (failover_set_peer_macs(r->conf.failover, v[i].name, (const uint8_t(*)[6])v[i].macs, v[i].n) < 0 ||
                                 v[i].n == 0)

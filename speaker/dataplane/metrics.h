@@ -6,14 +6,14 @@
 #include "common/runtime/metrics.h"
 #include "speaker/net/frame.h"
 
-/* The reason why a received frame was not answered. The first values equal those of enum heard_verdict. */
+/* The reason why a received frame was not answered. The first values equal those of enum frame_result. */
 enum dataplane_drop_reason {
-        DATAPLANE_DROP_MALFORMED = HEARD_MALFORMED,
-        DATAPLANE_DROP_BAD_SENDER = HEARD_BAD_SENDER,
-        DATAPLANE_DROP_NOT_FOR_US = HEARD_NOT_FOR_US,
-        DATAPLANE_DROP_IRRELEVANT = HEARD_NOTHING,
+        DATAPLANE_DROP_MALFORMED = FRAME_MALFORMED,
+        DATAPLANE_DROP_BAD_SENDER = FRAME_BAD_SENDER,
+        DATAPLANE_DROP_NOT_FOR_US = FRAME_OTHER_HOST,
+        DATAPLANE_DROP_IRRELEVANT = FRAME_IRRELEVANT,
         /* This node does not own the address. The kernel filter is coarser than the desired set. */
-        DATAPLANE_DROP_UNOWNED = HEARD_VERDICTS,
+        DATAPLANE_DROP_UNOWNED = FRAME_N_RESULTS,
         DATAPLANE_DROP_INTERFACE, /* The L2Advertisement does not allow this interface. */
         DATAPLANE_DROP_KERNEL, /* The address is configured on the interface itself, so the kernel replies. */
         DATAPLANE_DROP_SEGMENT, /* Another local interface on the same LAN replies. */

@@ -31,7 +31,7 @@ bool engine_vip_allows_iface(const struct desired_vip *v, const struct engine_if
 /* Orders interfaces for replying. The interface with the lowest rank replies. */
 static uint64_t iface_rank(const struct engine_iface *p, const struct ip *ip)
 {
-        return (link_subnet_has(p->link, ip) ? 0 : (uint64_t)1 << 32) + p->index;
+        return (linktab_link_subnet_contains(p->link, ip) ? 0 : (uint64_t)1 << 32) + p->index;
 }
 
 static bool can_announce_on(const struct desired_vip *v, const struct engine_iface *p)
@@ -63,7 +63,7 @@ static const struct engine_iface *sender_of(const struct engine_iface *p, const 
         for (size_t i = 0; i < e->n_ifaces; i++) {
                 const struct engine_iface *q = e->ifaces[i];
 
-                if (!mac_equal(q->mac, mac))
+                if (!eth_mac_equal(q->mac, mac))
                         continue;
                 any = q;
                 n_any++;
@@ -77,30 +77,30 @@ static const struct engine_iface *sender_of(const struct engine_iface *p, const 
 
 /* Handles a frame that this node itself sent. If the sending interface can be identified, that interface and
  * @p are on the same LAN. */
-static void learn_shared_lan(struct engine_iface *p, const struct heard *h)
+static void learn_shared_lan(struct engine_iface *p, const struct frame_info *h)
 {
         struct engine *e = p->engine;
         const struct engine_iface *from;
 
-        if (!mac_equal(h->sender_mac, h->eth_src))
+        if (!eth_mac_equal(h->sender_mac, h->eth_src))
                 return;
         from = sender_of(p, h->eth_src);
-        if (from && segment_heard(e->segment, from->index, p->index))
+        if (from && segment_record_received(e->segment, from->index, p->index))
                 engine_segments_changed(e);
 }
 
 /* Handles a frame in which the sender claims an IP address. Returns true if the address is a VIP that
  * concerns this interface; such a frame gets no reply. */
-static bool handle_claim(struct engine_iface *p, unsigned family, const struct heard *h)
+static bool handle_claim(struct engine_iface *p, unsigned family, const struct frame_info *h)
 {
         struct engine *e = p->engine;
         const struct desired_vip *v;
         struct engine_vip *vip;
 
-        v = h->claim.family != IP_NONE ? engine_find_vip(e, &h->claim, &vip) : NULL;
+        v = h->claimed.family != IP_NONE ? engine_find_vip(e, &h->claimed, &vip) : NULL;
         if (!v)
                 return false;
-        if (linktab_by_mac(links_table(e->links), h->sender_mac)) {
+        if (linktab_by_mac(netlink_monitor_table(e->links), h->sender_mac)) {
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_OWN_FRAME);
                 learn_shared_lan(p, h); /* Learn the topology even on interfaces where the VIP is not allowed. */
                 return true;
@@ -112,10 +112,10 @@ static bool handle_claim(struct engine_iface *p, unsigned family, const struct h
 }
 
 /* Returns 0 if the request should be answered, otherwise the reason for dropping the request. */
-static unsigned drop_reason(struct engine_iface *p, const struct heard *h, struct engine_vip **ret)
+static unsigned drop_reason(struct engine_iface *p, const struct frame_info *h, struct engine_vip **ret)
 {
         struct engine *e = p->engine;
-        const struct desired_vip *v = engine_find_vip(e, &h->ask, ret);
+        const struct desired_vip *v = engine_find_vip(e, &h->target, ret);
 
         if (!v)
                 return DATAPLANE_DROP_UNOWNED;
@@ -127,15 +127,15 @@ static unsigned drop_reason(struct engine_iface *p, const struct heard *h, struc
         }
         if (failover_get_state(e->failover, (size_t)(v - e->desired->vips)) == FAILOVER_YIELDING)
                 engine_failover_on_request(p, (size_t)(v - e->desired->vips), h);
-        if (p->has_vip && link_has_ip(p->link, &h->ask))
+        if (p->has_vip && linktab_link_has_ip(p->link, &h->target))
                 return DATAPLANE_DROP_KERNEL;
         if (!engine_is_preferred_iface(e, v, p))
                 return DATAPLANE_DROP_SEGMENT;
-        return limit_ok(e->limit, h->eth_src, uv_now(e->loop)) ? 0 : DATAPLANE_DROP_RATE;
+        return ratelimit_allow(e->limit, h->eth_src, uv_now(e->loop)) ? 0 : DATAPLANE_DROP_RATE;
 }
 
 /* Logs a reply with the same text as MetalLB, because users search for that text. */
-static void log_reply(const struct engine_iface *p, unsigned family, const struct heard *h)
+static void log_reply(const struct engine_iface *p, unsigned family, const struct frame_info *h)
 {
         char ip[IP_TEXT_MAX], sender[IP_TEXT_MAX] = "", to[MAC_TEXT_MAX], local_mac[MAC_TEXT_MAX];
 
@@ -145,7 +145,7 @@ static void log_reply(const struct engine_iface *p, unsigned family, const struc
                 (void)ip_format(&h->sender, sender);
         (void)mac_format(h->sender_mac, to);
         (void)mac_format(p->mac, local_mac);
-        (void)ip_format(&h->ask, ip);
+        (void)ip_format(&h->target, ip);
         if (family == ENGINE_V4)
                 log_debug("got ARP request for service IP, sending response", F_STR("interface", p->name),
                         F_STR("ip", ip), F_STR("senderIP", sender), F_STR("senderMAC", to),
@@ -178,9 +178,9 @@ void engine_handle_frame(struct engine_iface *p, unsigned family, const uint8_t 
 {
         struct engine *e = p->engine;
         uint8_t out[FRAME_MAX];
-        enum heard_verdict result;
+        enum frame_result result;
         struct engine_vip *vip = NULL;
-        struct heard h;
+        struct frame_info h;
         uint64_t now;
         unsigned why;
 
@@ -189,20 +189,20 @@ void engine_handle_frame(struct engine_iface *p, unsigned family, const uint8_t 
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, DATAPLANE_DROP_STALE);
                 return;
         }
-        result = family == ENGINE_V4 ? arp_hear(&h, frame, len, p->mac) : ndp_hear(&h, frame, len, p->mac);
-        if (result != HEARD_OK) {
+        result = family == ENGINE_V4 ? arp_classify(&h, frame, len, p->mac) : ndp_classify(&h, frame, len, p->mac);
+        if (result != FRAME_OK) {
                 dataplane_metrics_drop(&e->metrics, family == ENGINE_V6, (enum dataplane_drop_reason)result);
                 return;
         }
-        if (handle_claim(p, family, &h) || h.ask.family == IP_NONE)
+        if (handle_claim(p, family, &h) || h.target.family == IP_NONE)
                 return;
         why = drop_reason(p, &h, &vip);
         if (why == 0) {
                 if (family == ENGINE_V4)
-                        arp_answer(out, &h, p->mac);
+                        arp_build_reply(out, &h, p->mac);
                 else
-                        ndp_answer(out, &h, p->mac);
-                if (responder_send(p->family[family].socket, out, family == ENGINE_V4 ? ARP_FRAME_LEN : NDP_FRAME_LEN) <
+                        ndp_build_reply(out, &h, p->mac);
+                if (packet_socket_send(p->family[family].socket, out, family == ENGINE_V4 ? ARP_FRAME_LEN : NDP_FRAME_LEN) <
                         0)
                         why = DATAPLANE_DROP_SEND;
         }
@@ -267,18 +267,18 @@ bool engine_send_announcement(struct engine *e, const struct announce_item *item
                 return false;
         /* engine_should_announce() has just found both the VIP and the interface. */
         (void)engine_find_vip(e, &item->ip, &vip);
-        for (unsigned form = ANNOUNCE_ASK; form <= ANNOUNCE_TELL && r != -ENOBUFS && r != -EAGAIN;
+        for (unsigned form = ANNOUNCE_AS_REQUEST; form <= ANNOUNCE_AS_REPLY && r != -ENOBUFS && r != -EAGAIN;
                 form <<= 1) {
                 if (!(item->forms & form))
                         continue;
                 if (v6)
-                        ndp_announce(out, &item->ip, p->mac);
+                        ndp_build_announcement(out, &item->ip, p->mac);
                 else
-                        arp_announce(out, &item->ip, p->mac, form == ANNOUNCE_ASK ? ARP_REQUEST : ARP_REPLY);
-                r = responder_send(p->family[v6].socket, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
+                        arp_build_announcement(out, &item->ip, p->mac, form == ANNOUNCE_AS_REQUEST ? ARP_REQUEST : ARP_REPLY);
+                r = packet_socket_send(p->family[v6].socket, out, v6 ? NDP_FRAME_LEN : ARP_FRAME_LEN);
                 series_add(vip->metrics.gratuitous, r == 0);
         }
-        if (r == 0 && p->shared && segment_sent(e->segment, p->index, uv_now(e->loop), can_receive, &p->family[v6]))
+        if (r == 0 && p->shared && segment_record_sent(e->segment, p->index, uv_now(e->loop), can_receive, &p->family[v6]))
                 engine_segments_changed(e);
         return r != -ENOBUFS && r != -EAGAIN;
 }

@@ -15,22 +15,22 @@ void engine_add_to_ranges(struct engine *e, size_t vip)
         struct engine_vip *v = &e->vips[vip];
 
         e->ranges_changed = true;
-        filter_add(&e->vip_ranges[engine_family_index(ip)], ip);
+        bpf_ranges_add(&e->vip_ranges[engine_family_index(ip)], ip);
         if (v->requests_pass || !(v->answering || v->is_top_candidate || e->pass_all_requests))
                 return;
         v->requests_pass = true;
         e->n_requests_pass++;
-        filter_add(&e->request_ranges[engine_family_index(ip)], ip);
+        bpf_ranges_add(&e->request_ranges[engine_family_index(ip)], ip);
 }
 
 void engine_compile_filters(struct engine *e)
 {
-        struct filter f;
+        struct bpf_socket_filter f;
 
         e->ranges_changed = false;
         for (unsigned family = 0; family < ENGINE_N_FAMILIES; family++) {
                 memset(&f, 0, sizeof(f));
-                filter_build(&f, engine_families[family], &e->vip_ranges[family], &e->request_ranges[family]);
+                bpf_build_filter(&f, engine_families[family], &e->vip_ranges[family], &e->request_ranges[family]);
                 if (memcmp(&f, &e->filter[family], sizeof(f)) == 0)
                         continue;
                 e->filter[family] = f;

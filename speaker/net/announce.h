@@ -33,8 +33,8 @@
 
 #define ANNOUNCE_ROUNDS  5
 #define ANNOUNCE_GAP_MS  1100
-#define ANNOUNCE_HASTE   10
-#define ANNOUNCE_SAVED_S 20
+#define ANNOUNCE_FIRST_ROUND_FACTOR   10
+#define ANNOUNCE_BUCKET_S 20
 
 struct announce;
 
@@ -45,9 +45,9 @@ struct announce_conf {
         /* Called before every announcement of a pair. Returns false to skip the pair, for example if the VIP
          * is not allowed on the interface, another interface on the same segment announces it, or there is no
          * socket. */
-        bool (*wants)(void *ctx, const struct ip *ip, unsigned ifindex);
+        bool (*may_announce)(void *ctx, const struct ip *ip, unsigned ifindex);
         /* Returns the ifindex on which the clients' requests for @ip arrive, or 0 if there is none. */
-        unsigned (*home)(void *ctx, const struct ip *ip);
+        unsigned (*primary_iface)(void *ctx, const struct ip *ip);
         void *ctx;
 };
 
@@ -65,22 +65,22 @@ void announce_remove(struct announce *a, const struct ip *ip); /* an unknown VIP
 void announce_restart(struct announce *a, const struct ip *ip);
 /* Adds an interface and starts its burst, or restarts the burst of a known interface. Returns 0 or
  * -ENOMEM. */
-int announce_port(struct announce *a, enum ip_family family, unsigned ifindex) MUST_CHECK;
+int announce_add_iface(struct announce *a, enum ip_family family, unsigned ifindex) MUST_CHECK;
 /* An unknown interface is ignored. */
-void announce_port_gone(struct announce *a, enum ip_family family, unsigned ifindex);
+void announce_remove_iface(struct announce *a, enum ip_family family, unsigned ifindex);
 
 enum announce_form {
         /* An IPv4 VIP is announced both as an ARP request and as an ARP reply. IPv6 has a single form,
          * ANNOUNCE_AS_REQUEST. */
-        ANNOUNCE_ASK = 1,
-        ANNOUNCE_TELL = 2
+        ANNOUNCE_AS_REQUEST = 1,
+        ANNOUNCE_AS_REPLY = 2
 };
 
 struct announce_item {
         struct ip ip;
         unsigned ifindex;
         unsigned forms; /* enum announce_form flags, at least one; send one frame for each */
-        bool first; /* the item belongs to the first round of a burst */
+        bool first_round; /* the item belongs to the first round of a burst */
 };
 
 /* Returns true if *ret must be announced now, or false if nothing is due until announce_deadline(). The work
@@ -89,6 +89,6 @@ bool announce_pop(struct announce *a, uint64_t now_ms, struct announce_item *ret
 /* Reports that the item just returned by announce_pop() could not be sent because a queue was full. The item
  * is retried shortly, while other jobs continue. If the interface stays blocked for half a second, the VIP
  * moves on to its other interfaces. */
-void announce_again(struct announce *a, const struct announce_item *item, uint64_t now_ms);
+void announce_retry(struct announce *a, const struct announce_item *item, uint64_t now_ms);
 /* Returns when announce_pop() should be called next, in monotonic milliseconds, or UINT64_MAX for never. */
 uint64_t announce_deadline(struct announce *a);

@@ -9,12 +9,12 @@ static const uint8_t preamble[6] = { 0x00, 0x01, 0x08, 0x00, 6, 4 };
 
 int arp_parse(struct arp_msg *ret, const uint8_t *frame, size_t len)
 {
-        if (len < ARP_LEN || get_be16(frame + 12) != ETH_ARP ||
-                memcmp(frame + ETH_HEADER, preamble, sizeof(preamble)) != 0)
+        if (len < ARP_LEN || eth_get_be16(frame + 12) != ETH_TYPE_ARP ||
+                memcmp(frame + ETH_HEADER_LEN, preamble, sizeof(preamble)) != 0)
                 return ERR_MALFORMED;
         memcpy(ret->eth_dst, frame, 6);
         memcpy(ret->eth_src, frame + 6, 6);
-        ret->op = get_be16(frame + 20);
+        ret->op = eth_get_be16(frame + 20);
         memcpy(ret->sha, frame + 22, 6);
         memcpy(ret->spa, frame + 28, 4);
         memcpy(ret->tha, frame + 32, 6);
@@ -24,9 +24,9 @@ int arp_parse(struct arp_msg *ret, const uint8_t *frame, size_t len)
 
 void arp_build(uint8_t out[static ARP_FRAME_LEN], const struct arp_msg *m)
 {
-        eth_build(out, m->eth_dst, m->eth_src, ETH_ARP);
-        memcpy(out + ETH_HEADER, preamble, sizeof(preamble));
-        put_be16(out + 20, m->op);
+        eth_build_header(out, m->eth_dst, m->eth_src, ETH_TYPE_ARP);
+        memcpy(out + ETH_HEADER_LEN, preamble, sizeof(preamble));
+        eth_put_be16(out + 20, m->op);
         memcpy(out + 22, m->sha, 6);
         memcpy(out + 28, m->spa, 4);
         memcpy(out + 32, m->tha, 6);
@@ -42,49 +42,49 @@ static struct ip from_bytes(const uint8_t b[static 4])
         return ip;
 }
 
-enum heard_verdict arp_hear(struct heard *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6])
+enum frame_result arp_classify(struct frame_info *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6])
 {
-        struct heard h = { .ask.family = IP_NONE };
+        struct frame_info info = { .target.family = IP_NONE };
         struct arp_msg m;
         struct ip from;
         bool probe;
 
         if (arp_parse(&m, frame, len) < 0)
-                return HEARD_MALFORMED;
+                return FRAME_MALFORMED;
         from = from_bytes(m.spa);
-        probe = get_be32(m.spa) == 0;
+        probe = eth_get_be32(m.spa) == 0;
         if (m.spa[0] == 127 || ip_is_multicast(&from))
-                return HEARD_MALFORMED;
-        if (!mac_is_host(m.sha) || mac_equal(m.sha, mac))
-                return HEARD_BAD_SENDER;
-        if (!mac_is_broadcast(m.eth_dst) && !mac_equal(m.eth_dst, mac))
-                return HEARD_NOT_FOR_US;
+                return FRAME_MALFORMED;
+        if (!eth_mac_is_unicast(m.sha) || eth_mac_equal(m.sha, mac))
+                return FRAME_BAD_SENDER;
+        if (!eth_mac_is_broadcast(m.eth_dst) && !eth_mac_equal(m.eth_dst, mac))
+                return FRAME_OTHER_HOST;
         if (!probe)
-                h.claim = h.sender = from;
+                info.claimed = info.sender = from;
         if (m.op == ARP_REQUEST)
-                h.ask = from_bytes(m.tpa);
+                info.target = from_bytes(m.tpa);
         if (m.op != ARP_REQUEST && (probe || m.op != ARP_REPLY))
-                return HEARD_NOTHING;
-        memcpy(h.sender_mac, m.sha, 6);
-        memcpy(h.eth_src, m.eth_src, 6);
-        *ret = h;
-        return HEARD_OK;
+                return FRAME_IRRELEVANT;
+        memcpy(info.sender_mac, m.sha, 6);
+        memcpy(info.eth_src, m.eth_src, 6);
+        *ret = info;
+        return FRAME_OK;
 }
 
-void arp_answer(uint8_t out[static ARP_FRAME_LEN], const struct heard *h, const uint8_t mac[static 6])
+void arp_build_reply(uint8_t out[static ARP_FRAME_LEN], const struct frame_info *info, const uint8_t mac[static 6])
 {
         struct arp_msg m = { .op = ARP_REPLY };
 
-        memcpy(m.eth_dst, h->sender_mac, 6);
+        memcpy(m.eth_dst, info->sender_mac, 6);
         memcpy(m.eth_src, mac, 6);
         memcpy(m.sha, mac, 6);
-        memcpy(m.spa, h->ask.b, 4);
-        memcpy(m.tha, h->sender_mac, 6);
-        memcpy(m.tpa, h->sender.b, 4); /* 0.0.0.0 when replying to a probe */
+        memcpy(m.spa, info->target.b, 4);
+        memcpy(m.tha, info->sender_mac, 6);
+        memcpy(m.tpa, info->sender.b, 4); /* 0.0.0.0 when replying to a probe */
         arp_build(out, &m);
 }
 
-void arp_announce(
+void arp_build_announcement(
         uint8_t out[static ARP_FRAME_LEN], const struct ip *ip, const uint8_t mac[static 6], uint16_t op)
 {
         struct arp_msg m = { .op = op };

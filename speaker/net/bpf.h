@@ -22,32 +22,32 @@
 
 /* The kernel charges a program against net.core.optmem_max. That is 20 KB on older kernels, or about 600
  * instructions. */
-#define FILTER_MAX 560
+#define BPF_FILTER_INSNS_MAX 560
 
-struct filter {
+struct bpf_socket_filter {
         unsigned n;
-        struct sock_filter v[FILTER_MAX];
+        struct sock_filter v[BPF_FILTER_INSNS_MAX];
 };
 
-#define FILTER_RANGES 54 /* A program has two searches, each with at most 5 instructions per range. */
+#define BPF_RANGES_MAX 54 /* A program has two searches, each with at most 5 instructions per range. */
 
-struct filter_range {
+struct bpf_range {
         uint32_t first, last;
 };
 
 /* A set of addresses of one family, as ranges of their last 32 bits. Empty if n is 0. */
-struct filter_ranges {
-        struct filter_range v[FILTER_RANGES + 1];
+struct bpf_ranges {
+        struct bpf_range v[BPF_RANGES_MAX + 1];
         size_t n;
 };
 
 /* Adds @ip, which must be of the set's family. Adding in ascending order is fastest. */
-void filter_add(struct filter_ranges *r, const struct ip *ip);
+void bpf_ranges_add(struct bpf_ranges *r, const struct ip *ip);
 
 /* Builds the filter. @active is the subset of @vips that this node answers for. With empty sets the filter
  * accepts nothing. */
-void filter_build(struct filter *ret, enum ip_family family, const struct filter_ranges *ours,
-        const struct filter_ranges *asked);
+void bpf_build_filter(struct bpf_socket_filter *ret, enum ip_family family, const struct bpf_ranges *vips,
+        const struct bpf_ranges *active);
 /* Builds a short filter for a kernel that rejects the full one. It accepts all ARP frames, or all neighbor
  * solicitations and advertisements. */
-void filter_all(struct filter *ret, enum ip_family family);
+void bpf_build_fallback(struct bpf_socket_filter *ret, enum ip_family family);

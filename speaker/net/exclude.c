@@ -20,7 +20,7 @@
 
 /* Matcher limits. Only lookarounds and similar constructs make the DFA matcher recurse, and only recursion
  * uses heap memory. */
-#define CALLS_MAX 10000
+#define MATCH_LIMIT 10000
 #define DEPTH_MAX 100
 #define HEAP_KIB  256
 
@@ -52,9 +52,9 @@ static void insert(char *text, size_t *len, size_t at, const char *what, size_t 
 
 /* Searches backwards from @at for one of @chars. Some PCRE2 versions report an error offset after the
  * offending character. */
-static size_t back_to(const char *marks, const char *text, size_t at)
+static size_t rewind_to(const char *chars, const char *text, size_t at)
 {
-        while (at > 0 && (text[at] == '\0' || !strchr(marks, text[at])))
+        while (at > 0 && (text[at] == '\0' || !strchr(chars, text[at])))
                 at--;
         return at;
 }
@@ -62,14 +62,14 @@ static size_t back_to(const char *marks, const char *text, size_t at)
 /* Rewrites a construct that Go accepts but PCRE2 rejects: a repeated anchor (^*), or a bracket expression
  * such as [\w-.] or [:ab:]. Adding a group or a backslash makes PCRE2 read it as Go does. Returns false for
  * any other error. */
-static bool insist(char *text, size_t *len, size_t at, int error)
+static bool rewrite_for_pcre2(char *text, size_t *len, size_t at, int error)
 {
         size_t anchor;
 
         if (*len > TEXT_MAX - 4)
                 return false;
         if (error == PCRE2_ERROR_QUANTIFIER_INVALID) {
-                at = back_to("*+?{", text, at);
+                at = rewind_to("*+?{", text, at);
                 anchor = at > 0 && strchr("^$", text[at - 1])                            ? 1
                         : at > 1 && text[at - 2] == '\\' && strchr("AzbB", text[at - 1]) ? 2
                                                                                          : 0;
@@ -80,10 +80,10 @@ static bool insist(char *text, size_t *len, size_t at, int error)
                 return true;
         }
         if (error == PCRE2_ERROR_CLASS_INVALID_RANGE)
-                at = back_to("-", text, at);
+                at = rewind_to("-", text, at);
         else if (error == PCRE2_ERROR_POSIX_CLASS_NOT_IN_CLASS ||
                 error == PCRE2_ERROR_POSIX_NO_SUPPORT_COLLATING)
-                at = back_to("[", text, at) + 1;
+                at = rewind_to("[", text, at) + 1;
         else
                 return false;
         if (at == 0 || text[at - 1] == '\\' || text[at] == '\0' || !strchr("-:.=", text[at]))
@@ -94,9 +94,9 @@ static bool insist(char *text, size_t *len, size_t at, int error)
 
 static int compile(pcre2_code **ret, const char *pattern, struct err *e)
 {
-        char text[TEXT_MAX + 1], why[128];
+        char text[TEXT_MAX + 1], message[128];
         size_t len = strlen(pattern), at;
-        uint32_t back = 0;
+        uint32_t max_backref = 0;
         int r;
 
         if (len > EXCLUDE_PATTERN_MAX)
@@ -104,15 +104,15 @@ static int compile(pcre2_code **ret, const char *pattern, struct err *e)
         memcpy(text, pattern, len + 1);
         do
                 *ret = pcre2_compile((PCRE2_SPTR)text, len, OPTIONS, &r, &at, NULL);
-        while (!*ret && insist(text, &len, at, r));
+        while (!*ret && rewrite_for_pcre2(text, &len, at, r));
         if (!*ret && r == PCRE2_ERROR_HEAP_FAILED)
                 return -ENOMEM;
         if (!*ret) {
-                (void)pcre2_get_error_message(r, (PCRE2_UCHAR *)why, sizeof(why));
-                return err_set(e, ERR_MALFORMED, "pattern \"%.100s\": %s", pattern, why);
+                (void)pcre2_get_error_message(r, (PCRE2_UCHAR *)message, sizeof(message));
+                return err_set(e, ERR_MALFORMED, "pattern \"%.100s\": %s", pattern, message);
         }
-        (void)pcre2_pattern_info(*ret, PCRE2_INFO_BACKREFMAX, &back);
-        if (back == 0)
+        (void)pcre2_pattern_info(*ret, PCRE2_INFO_BACKREFMAX, &max_backref);
+        if (max_backref == 0)
                 return 0;
         pcre2_code_free(*ret);
         return err_set(e, ERR_MALFORMED, "pattern \"%.100s\": back-references are not supported", pattern);
@@ -141,19 +141,19 @@ static int from_tree(struct exclude **ret, const cJSON *tree, struct err *e)
         x->limits = pcre2_match_context_create(NULL);
         if (!x->data || !x->limits)
                 return -ENOMEM;
-        (void)pcre2_set_match_limit(x->limits, CALLS_MAX);
+        (void)pcre2_set_match_limit(x->limits, MATCH_LIMIT);
         (void)pcre2_set_depth_limit(x->limits, DEPTH_MAX);
         (void)pcre2_set_heap_limit(x->limits, HEAP_KIB);
         cJSON_ArrayForEach (item, list) {
                 CLEANUP(freep) char *plain = NULL;
                 /* An unquoted number or boolean is treated as a string too. */
-                bool bare = cJSON_IsNumber(item) || cJSON_IsBool(item);
+                bool unquoted = cJSON_IsNumber(item) || cJSON_IsBool(item);
 
-                if (!bare && !cJSON_IsString(item))
+                if (!unquoted && !cJSON_IsString(item))
                         return err_set(e, ERR_MALFORMED, KEY "[%zu] is no text", x->n);
-                if (bare && !(plain = cJSON_PrintUnformatted(item)))
+                if (unquoted && !(plain = cJSON_PrintUnformatted(item)))
                         return -ENOMEM;
-                r = compile(&x->v[x->n], bare ? plain : item->valuestring, e);
+                r = compile(&x->v[x->n], unquoted ? plain : item->valuestring, e);
                 if (r < 0)
                         return err_wrap(e, r, KEY "[%zu]", x->n);
                 x->n++;
@@ -173,7 +173,7 @@ int exclude_parse(struct exclude **ret, const char *yaml, size_t len, struct err
 bool exclude_matches(const struct exclude *x, const char *name)
 {
         char text[64]; /* Linux interface names have at most 15 bytes */
-        int space[4096]; /* Large enough for the states of any pattern without repeated groups. */
+        int workspace[4096]; /* Large enough for the states of any pattern without repeated groups. */
         size_t len, n;
 
         if (!x)
@@ -191,7 +191,7 @@ bool exclude_matches(const struct exclude *x, const char *name)
         }
         for (size_t i = 0; i < x->n; i++)
                 if (pcre2_dfa_match(x->v[i], (PCRE2_SPTR)text, len, 0, PCRE2_DFA_SHORTEST, x->data, x->limits,
-                            space, ARRAY_LEN(space)) != PCRE2_ERROR_NOMATCH)
+                            workspace, ARRAY_LEN(workspace)) != PCRE2_ERROR_NOMATCH)
                         return true;
         return false;
 }

@@ -8,18 +8,18 @@
  * interface. */
 #include "common/base/ip.h"
 
-enum heard_verdict {
-        HEARD_OK,
-        HEARD_MALFORMED, /* The frame violates the format or a MUST rule of its RFC. */
-        HEARD_BAD_SENDER, /* The sender's MAC is zero, multicast, or the receiving interface's own. */
-        HEARD_NOT_FOR_US, /* The frame is addressed to another host. */
-        HEARD_NOTHING, /* The frame is well-formed, but neither requests nor claims an address. */
-        HEARD_VERDICTS
+enum frame_result {
+        FRAME_OK,
+        FRAME_MALFORMED, /* The frame violates the format or a MUST rule of its RFC. */
+        FRAME_BAD_SENDER, /* The sender's MAC is zero, multicast, or the receiving interface's own. */
+        FRAME_OTHER_HOST, /* The frame is addressed to another host. */
+        FRAME_IRRELEVANT, /* The frame is well-formed, but neither requests nor claims an address. */
+        FRAME_N_RESULTS
 };
 
-struct heard {
-        struct ip ask; /* the requested address; family IP_NONE: not a request */
-        struct ip claim; /* the address that the sender claims; IP_NONE: none */
+struct frame_info {
+        struct ip target; /* the requested address; family IP_NONE: not a request */
+        struct ip claimed; /* the address that the sender claims; IP_NONE: none */
         /* Destination IP of a reply. IP_NONE: the frame is a probe, and the sender has no address yet. */
         struct ip sender;
         uint8_t sender_mac[6]; /* Destination MAC of a reply, and the MAC that a claim maps the address to. */

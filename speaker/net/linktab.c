@@ -14,27 +14,27 @@
 #include "speaker/net/eth.h"
 
 struct linktab {
-        struct link **v; /* owned entries, sorted by ifindex */
+        struct linktab_link **v; /* owned entries, sorted by ifindex */
         size_t n, cap;
 };
 
-bool link_speaks(const struct link *l)
+bool linktab_link_can_announce(const struct linktab_link *l)
 {
-        return l->type == ARPHRD_ETHER && mac_is_host(l->mac) && (l->flags & IFF_BROADCAST) &&
+        return l->type == ARPHRD_ETHER && eth_mac_is_unicast(l->mac) && (l->flags & IFF_BROADCAST) &&
                 !(l->flags & (IFF_LOOPBACK | IFF_NOARP));
 }
 
-bool link_is_up(const struct link *l)
+bool linktab_link_is_up(const struct linktab_link *l)
 {
         return l->flags & IFF_UP;
 }
 
-bool link_is_running(const struct link *l)
+bool linktab_link_is_running(const struct linktab_link *l)
 {
         return (l->flags & IFF_UP) && (l->flags & IFF_RUNNING);
 }
 
-bool link_has_ip(const struct link *l, const struct ip *ip)
+bool linktab_link_has_ip(const struct linktab_link *l, const struct ip *ip)
 {
         for (size_t i = 0; i < l->n_addrs; i++)
                 if (ip_equal(&l->addrs[i].ip, ip))
@@ -42,7 +42,7 @@ bool link_has_ip(const struct link *l, const struct ip *ip)
         return false;
 }
 
-bool link_subnet_has(const struct link *l, const struct ip *ip)
+bool linktab_link_subnet_contains(const struct linktab_link *l, const struct ip *ip)
 {
         for (size_t i = 0; i < l->n_addrs; i++)
                 if (ip_prefix_has(&l->addrs[i].subnet, ip))
@@ -50,14 +50,14 @@ bool link_subnet_has(const struct link *l, const struct ip *ip)
         return false;
 }
 
-static struct link *link_free(struct link *l)
+static struct linktab_link *link_free(struct linktab_link *l)
 {
         if (l)
                 free(l->addrs);
         free(l);
         return NULL;
 }
-DEFINE_CLEANUP(struct link, link_free);
+DEFINE_CLEANUP(struct linktab_link, link_free);
 
 int linktab_new(struct linktab **ret)
 {
@@ -85,7 +85,7 @@ size_t linktab_count(const struct linktab *t)
         return t->n;
 }
 
-const struct link *linktab_at(const struct linktab *t, size_t i)
+const struct linktab_link *linktab_at(const struct linktab *t, size_t i)
 {
         return t->v[i];
 }
@@ -106,60 +106,60 @@ static size_t position(const struct linktab *t, unsigned index)
         return lo;
 }
 
-static struct link *find(const struct linktab *t, unsigned index)
+static struct linktab_link *find(const struct linktab *t, unsigned index)
 {
         size_t at = position(t, index);
 
         return at < t->n && t->v[at]->index == index ? t->v[at] : NULL;
 }
 
-const struct link *linktab_find(const struct linktab *t, unsigned index)
+const struct linktab_link *linktab_find(const struct linktab *t, unsigned index)
 {
         return find(t, index);
 }
 
-const struct link *linktab_by_mac(const struct linktab *t, const uint8_t mac[static 6])
+const struct linktab_link *linktab_by_mac(const struct linktab *t, const uint8_t mac[static 6])
 {
         for (size_t i = 0; i < t->n; i++)
-                if (mac_equal(t->v[i]->mac, mac))
+                if (eth_mac_equal(t->v[i]->mac, mac))
                         return t->v[i];
         return NULL;
 }
 
-bool linktab_lends_mac(const struct linktab *t, const struct link *l)
+bool linktab_bond_may_use_mac(const struct linktab *t, const struct linktab_link *l)
 {
-        const struct link *bond = l->in_bond ? find(t, l->master) : NULL;
+        const struct linktab_link *bond = l->in_bond ? find(t, l->master) : NULL;
 
-        return bond && !mac_equal(bond->mac, l->mac);
+        return bond && !eth_mac_equal(bond->mac, l->mac);
 }
 
-static int insert(struct linktab *t, struct link *l)
+static int insert(struct linktab *t, struct linktab_link *l)
 {
         size_t at = position(t, l->index);
 
         if (t->n == t->cap) {
                 size_t cap = t->cap ? t->cap * 2 : 16;
-                struct link **v = realloc(t->v, cap * sizeof(struct link *));
+                struct linktab_link **v = realloc(t->v, cap * sizeof(struct linktab_link *));
 
                 if (!v)
                         return -ENOMEM;
                 t->v = v;
                 t->cap = cap;
         }
-        memmove(t->v + at + 1, t->v + at, (t->n - at) * sizeof(struct link *));
+        memmove(t->v + at + 1, t->v + at, (t->n - at) * sizeof(struct linktab_link *));
         t->v[at] = l;
         t->n++;
         return 0;
 }
 
-static void take_out(struct linktab *t, size_t at)
+static void remove_at(struct linktab *t, size_t at)
 {
         (void)link_free(t->v[at]);
         t->n--;
-        memmove(t->v + at, t->v + at + 1, (t->n - at) * sizeof(struct link *));
+        memmove(t->v + at, t->v + at + 1, (t->n - at) * sizeof(struct linktab_link *));
 }
 
-struct attr {
+struct linktab_attr {
         unsigned type;
         const uint8_t *p;
         size_t len;
@@ -167,7 +167,7 @@ struct attr {
 
 /* Parses the next attribute and advances *@p and *@left. Returns false at the end of the input or at a
  * truncated attribute. */
-static bool attr_next(struct attr *ret, const uint8_t **p, size_t *left)
+static bool attr_next(struct linktab_attr *ret, const uint8_t **p, size_t *left)
 {
         struct rtattr head;
         size_t step;
@@ -186,14 +186,14 @@ static bool attr_next(struct attr *ret, const uint8_t **p, size_t *left)
         return true;
 }
 
-static bool attr_is(const struct attr *a, const char *text)
+static bool attr_is(const struct linktab_attr *a, const char *text)
 {
         size_t len = strlen(text);
 
         return a->len >= len && memcmp(a->p, text, len) == 0 && (a->len == len || a->p[len] == '\0');
 }
 
-static unsigned attr_u32(const struct attr *a)
+static unsigned attr_u32(const struct linktab_attr *a)
 {
         uint32_t v = 0;
 
@@ -202,14 +202,14 @@ static unsigned attr_u32(const struct attr *a)
         return v;
 }
 
-static bool is_stirring(const struct attr *event)
+static bool is_notify_event(const struct linktab_attr *event)
 {
         unsigned v = attr_u32(event);
 
         return v == IFLA_EVENT_NOTIFY_PEERS || v == IFLA_EVENT_BONDING_FAILOVER;
 }
 
-struct kinds {
+struct linktab_kind_info {
         bool is_stacked; /* The interface is stacked on another one: VLAN, macvlan, macvtap or ipvlan. */
         /* The interface is on the same LAN as the underlying one: all of those kinds except VLAN. */
         bool shares_lan;
@@ -217,12 +217,12 @@ struct kinds {
         unsigned vlan;
 };
 
-static unsigned vlan_parse(const struct attr *data)
+static unsigned vlan_parse(const struct linktab_attr *data)
 {
         const uint8_t *p = data->p;
         size_t left = data->len;
         uint16_t id = 0;
-        struct attr a;
+        struct linktab_attr a;
 
         while (attr_next(&a, &p, &left))
                 if (a.type == IFLA_VLAN_ID && a.len == sizeof(id))
@@ -230,12 +230,12 @@ static unsigned vlan_parse(const struct attr *data)
         return id;
 }
 
-static void kinds_parse(struct kinds *ret, const struct attr *info)
+static void kinds_parse(struct linktab_kind_info *ret, const struct linktab_attr *info)
 {
         const uint8_t *p = info->p;
         size_t left = info->len;
         bool is_vlan = false;
-        struct attr a;
+        struct linktab_attr a;
 
         while (attr_next(&a, &p, &left)) {
                 if (a.type == IFLA_INFO_KIND) {
@@ -255,13 +255,13 @@ static void kinds_parse(struct kinds *ret, const struct attr *info)
 
 /* Parses a link message into @l, which fills everything but the addresses. Returns false if the message must
  * be ignored. */
-static bool link_parse(struct link *l, const uint8_t *p, size_t left)
+static bool link_parse(struct linktab_link *l, const uint8_t *p, size_t left)
 {
-        struct kinds kinds = { .shares_lan = false };
+        struct linktab_kind_info kinds = { .shares_lan = false };
         struct ifinfomsg head;
-        bool elsewhere = false;
-        unsigned below = 0;
-        struct attr a;
+        bool other_netns = false;
+        unsigned lower = 0;
+        struct linktab_attr a;
 
         if (left < sizeof(head))
                 return false;
@@ -287,10 +287,10 @@ static bool link_parse(struct link *l, const uint8_t *p, size_t left)
                         break;
                 case IFLA_MTU: l->mtu = attr_u32(&a); break;
                 case IFLA_MASTER: l->master = attr_u32(&a); break;
-                case IFLA_CARRIER_UP_COUNT: l->ups = attr_u32(&a); break;
-                case IFLA_EVENT: l->stirred = is_stirring(&a); break;
-                case IFLA_LINK: below = attr_u32(&a); break;
-                case IFLA_LINK_NETNSID: elsewhere = true; break;
+                case IFLA_CARRIER_UP_COUNT: l->carrier_ups = attr_u32(&a); break;
+                case IFLA_EVENT: l->notify_seq = is_notify_event(&a); break;
+                case IFLA_LINK: lower = attr_u32(&a); break;
+                case IFLA_LINK_NETNSID: other_netns = true; break;
                 case IFLA_LINKINFO: kinds_parse(&kinds, &a); break;
                 /* A wireless event lacks the MAC and the other attributes. */
                 case IFLA_WIRELESS: return false;
@@ -298,23 +298,23 @@ static bool link_parse(struct link *l, const uint8_t *p, size_t left)
                 }
         }
         /* For a veth, IFLA_LINK is the peer, not an underlying interface. */
-        l->below = kinds.is_stacked && !elsewhere ? below : 0;
-        l->parent = kinds.shares_lan ? l->below : 0;
+        l->lower = kinds.is_stacked && !other_netns ? lower : 0;
+        l->l2_parent = kinds.shares_lan ? l->lower : 0;
         l->in_vrf = l->master != 0 && kinds.vrf_slave;
         l->in_bond = l->master != 0 && kinds.bond_slave;
         l->vlan = kinds.vlan;
         return l->name[0] != '\0';
 }
 
-static bool same(const struct link *a, const struct link *b)
+static bool links_equal(const struct linktab_link *a, const struct linktab_link *b)
 {
-        return a->stirred == b->stirred && strcmp(a->name, b->name) == 0 && mac_equal(a->mac, b->mac) &&
+        return a->notify_seq == b->notify_seq && strcmp(a->name, b->name) == 0 && eth_mac_equal(a->mac, b->mac) &&
                 a->flags == b->flags && a->type == b->type && a->mtu == b->mtu && a->master == b->master &&
-                a->in_vrf == b->in_vrf && a->in_bond == b->in_bond && a->below == b->below &&
-                a->parent == b->parent && a->vlan == b->vlan;
+                a->in_vrf == b->in_vrf && a->in_bond == b->in_bond && a->lower == b->lower &&
+                a->l2_parent == b->l2_parent && a->vlan == b->vlan;
 }
 
-static void forget_addrs(struct link *l)
+static void clear_addrs(struct linktab_link *l)
 {
         free(l->addrs);
         l->addrs = NULL;
@@ -325,89 +325,89 @@ static void forget_addrs(struct link *l)
  * MAC to the old port. The kernel reports the event for the member and the interfaces stacked on it, but not
  * for the bridge or the interfaces stacked on the bridge. This marks the bridge for
  * linktab_propagate_notify(). */
-static void shake_master(struct linktab *t, const struct link *port)
+static void mark_master_pending(struct linktab *t, const struct linktab_link *member)
 {
-        struct link *master = port->stirred ? find(t, port->master) : NULL;
+        struct linktab_link *master = member->notify_seq ? find(t, member->master) : NULL;
 
         if (master)
-                master->shaken = true;
+                master->notify_pending = true;
 }
 
-void linktab_settle(struct linktab *t)
+void linktab_propagate_notify(struct linktab *t)
 {
         bool more;
 
         do { /* One pass per level of stacking, and the kernel allows eight levels. */
                 more = false;
                 for (size_t i = 0; i < t->n; i++) {
-                        struct link *l = t->v[i], *below = l->below ? find(t, l->below) : NULL, *master;
+                        struct linktab_link *l = t->v[i], *lower = l->lower ? find(t, l->lower) : NULL, *master;
 
-                        if (!l->shaken && below && below->shaken)
-                                more = l->shaken = true;
-                        master = l->shaken ? find(t, l->master) : NULL;
-                        if (master && !master->shaken)
-                                more = master->shaken = true;
+                        if (!l->notify_pending && lower && lower->notify_pending)
+                                more = l->notify_pending = true;
+                        master = l->notify_pending ? find(t, l->master) : NULL;
+                        if (master && !master->notify_pending)
+                                more = master->notify_pending = true;
                 }
         } while (more);
         for (size_t i = 0; i < t->n; i++) {
-                t->v[i]->stirred += t->v[i]->shaken;
-                t->v[i]->shaken = false;
+                t->v[i]->notify_seq += t->v[i]->notify_pending;
+                t->v[i]->notify_pending = false;
         }
 }
 
-static int new_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_news *news)
+static int new_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
 {
-        CLEANUP(link_freep) struct link *fresh = calloc(1, sizeof(*fresh));
-        struct link *old;
+        CLEANUP(link_freep) struct linktab_link *updated = calloc(1, sizeof(*updated));
+        struct linktab_link *old;
 
-        if (!fresh)
+        if (!updated)
                 return -ENOMEM;
-        if (!link_parse(fresh, p, len))
+        if (!link_parse(updated, p, len))
                 return 0;
-        shake_master(t, fresh);
-        old = find(t, fresh->index);
+        mark_master_pending(t, updated);
+        old = find(t, updated->index);
         if (!old) {
-                if (insert(t, fresh) < 0)
+                if (insert(t, updated) < 0)
                         return -ENOMEM;
-                (void)TAKE(fresh);
-                news->changed = true;
+                (void)TAKE(updated);
+                result->changed = true;
                 return 0;
         }
-        fresh->stirred += old->stirred + (fresh->ups != old->ups);
-        if (same(old, fresh)) {
+        updated->notify_seq += old->notify_seq + (updated->carrier_ups != old->carrier_ups);
+        if (links_equal(old, updated)) {
                 old->stale = false;
                 return 0;
         }
-        fresh->shaken = old->shaken;
-        fresh->addrs = TAKE(old->addrs);
-        fresh->n_addrs = old->n_addrs;
-        if (!link_speaks(fresh))
-                forget_addrs(fresh);
+        updated->notify_pending = old->notify_pending;
+        updated->addrs = TAKE(old->addrs);
+        updated->n_addrs = old->n_addrs;
+        if (!linktab_link_can_announce(updated))
+                clear_addrs(updated);
         /* The addresses of this interface were not stored until now. */
-        else if (!link_speaks(old))
-                news->again = true;
+        else if (!linktab_link_can_announce(old))
+                result->needs_dump = true;
         free(old->addrs);
-        *old = *fresh;
-        fresh->addrs = NULL;
-        news->changed = true;
+        *old = *updated;
+        updated->addrs = NULL;
+        result->changed = true;
         return 0;
 }
 
-static void del_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_news *news)
+static void del_link(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
 {
-        struct link gone = { .index = 0 };
+        struct linktab_link deleted = { .index = 0 };
         size_t at;
 
-        if (!link_parse(&gone, p, len))
+        if (!link_parse(&deleted, p, len))
                 return;
-        at = position(t, gone.index);
-        if (at < t->n && t->v[at]->index == gone.index) {
-                take_out(t, at);
-                news->changed = true;
+        at = position(t, deleted.index);
+        if (at < t->n && t->v[at]->index == deleted.index) {
+                remove_at(t, at);
+                result->changed = true;
         }
 }
 
-static bool ip_from_attr(struct ip *ret, unsigned family, const struct attr *a)
+static bool ip_from_attr(struct ip *ret, unsigned family, const struct linktab_attr *a)
 {
         size_t want = family == IP_V4 ? 4 : 16;
 
@@ -429,12 +429,12 @@ static struct ip_prefix prefix_of(const struct ip *ip, unsigned len)
 
 /* Parses an address message. AF_INET and AF_INET6 are written as numbers, because a pure file must not
  * include <sys/socket.h>. */
-static bool addr_parse(struct link_addr *ret, unsigned *ret_index, const uint8_t *p, size_t left)
+static bool addr_parse(struct linktab_addr *ret, unsigned *ret_index, const uint8_t *p, size_t left)
 {
         struct ip local = { .family = IP_NONE }, address = { .family = IP_NONE };
         struct ifaddrmsg head;
         unsigned family;
-        struct attr a;
+        struct linktab_attr a;
 
         if (left < sizeof(head))
                 return false;
@@ -459,7 +459,7 @@ static bool addr_parse(struct link_addr *ret, unsigned *ret_index, const uint8_t
         return true;
 }
 
-static struct link_addr *find_addr(struct link *l, const struct link_addr *a)
+static struct linktab_addr *find_addr(struct linktab_link *l, const struct linktab_addr *a)
 {
         for (size_t i = 0; i < l->n_addrs; i++)
                 if (ip_equal(&l->addrs[i].ip, &a->ip) && l->addrs[i].subnet.len == a->subnet.len &&
@@ -468,37 +468,37 @@ static struct link_addr *find_addr(struct link *l, const struct link_addr *a)
         return NULL;
 }
 
-static int new_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_news *news)
+static int new_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
 {
-        struct link_addr a, *v, *old;
-        struct link *l;
+        struct linktab_addr a, *v, *old;
+        struct linktab_link *l;
         unsigned index;
 
         if (!addr_parse(&a, &index, p, len))
                 return 0;
         l = find(t, index);
-        if (!l || !link_speaks(l))
+        if (!l || !linktab_link_can_announce(l))
                 return 0;
         old = find_addr(l, &a);
         if (old) {
                 old->stale = false;
                 return 0;
         }
-        if (l->n_addrs == LINK_ADDRS_MAX)
+        if (l->n_addrs == LINKTAB_ADDRS_MAX)
                 return 0;
         v = realloc(l->addrs, (l->n_addrs + 1) * sizeof(*v));
         if (!v)
                 return -ENOMEM;
         l->addrs = v;
         v[l->n_addrs++] = a;
-        news->changed = true;
+        result->changed = true;
         return 0;
 }
 
-static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_news *news)
+static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *result)
 {
-        struct link_addr a, *old;
-        struct link *l;
+        struct linktab_addr a, *old;
+        struct linktab_link *l;
         unsigned index;
 
         if (!addr_parse(&a, &index, p, len))
@@ -507,17 +507,17 @@ static void del_addr(struct linktab *t, const uint8_t *p, size_t len, struct lin
         old = l ? find_addr(l, &a) : NULL;
         if (!old)
                 return;
-        if (l->n_addrs == LINK_ADDRS_MAX)
-                news->again = true; /* An address that was ignored at the limit fits now. */
+        if (l->n_addrs == LINKTAB_ADDRS_MAX)
+                result->needs_dump = true; /* An address that was ignored at the limit fits now. */
         *old = l->addrs[--l->n_addrs];
-        news->changed = true;
+        result->changed = true;
 }
 
-static int feed_one(
-        struct linktab *t, const struct nlmsghdr *h, const uint8_t *p, size_t len, struct linktab_news *news)
+static int apply_message(
+        struct linktab *t, const struct nlmsghdr *h, const uint8_t *p, size_t len, struct linktab_result *result)
 {
         if (h->nlmsg_flags & NLM_F_DUMP_INTR)
-                news->again = true;
+                result->needs_dump = true;
         switch (h->nlmsg_type) {
         case NLMSG_ERROR:
         case NLMSG_DONE: {
@@ -526,16 +526,16 @@ static int feed_one(
                 if (len >= sizeof(code))
                         memcpy(&code, p, sizeof(code));
                 if (code < 0 && code > -4096)
-                        news->error = code;
+                        result->error = code;
                 else if (h->nlmsg_type == NLMSG_DONE)
-                        news->done = true;
+                        result->dump_done = true;
                 return 0;
         }
-        case NLMSG_OVERRUN: news->again = true; return 0;
-        case RTM_NEWLINK: return new_link(t, p, len, news);
-        case RTM_DELLINK: del_link(t, p, len, news); return 0;
-        case RTM_NEWADDR: return new_addr(t, p, len, news);
-        case RTM_DELADDR: del_addr(t, p, len, news); return 0;
+        case NLMSG_OVERRUN: result->needs_dump = true; return 0;
+        case RTM_NEWLINK: return new_link(t, p, len, result);
+        case RTM_DELLINK: del_link(t, p, len, result); return 0;
+        case RTM_NEWADDR: return new_addr(t, p, len, result);
+        case RTM_DELADDR: del_addr(t, p, len, result); return 0;
         default: return 0;
         }
 }
@@ -558,15 +558,15 @@ static bool message_next(struct nlmsghdr *ret, const uint8_t **ret_body, const u
         return true;
 }
 
-int linktab_feed(struct linktab *t, const void *bytes, size_t len, struct linktab_news *news)
+int linktab_apply(struct linktab *t, const void *bytes, size_t len, struct linktab_result *result)
 {
         const uint8_t *p = bytes, *body;
         struct nlmsghdr h;
         int r = 0;
 
-        *news = (struct linktab_news){ .changed = false };
+        *result = (struct linktab_result){ .changed = false };
         while (message_next(&h, &body, &p, &len))
-                if (feed_one(t, &h, body, h.nlmsg_len - sizeof(h), news) < 0)
+                if (apply_message(t, &h, body, h.nlmsg_len - sizeof(h), result) < 0)
                         r = -ENOMEM;
         return r;
 }
@@ -576,7 +576,7 @@ unsigned linktab_local_route(const void *bytes, size_t len)
         const uint8_t *p = bytes, *body;
         struct nlmsghdr h;
         struct rtmsg head;
-        struct attr a;
+        struct linktab_attr a;
 
         if (!message_next(&h, &body, &p, &len) || h.nlmsg_type != RTM_NEWROUTE ||
                 h.nlmsg_len < sizeof(h) + sizeof(head))
@@ -604,7 +604,7 @@ bool linktab_sweep(struct linktab *t)
         bool removed = false;
 
         for (size_t i = t->n; i-- > 0;) {
-                struct link *l = t->v[i];
+                struct linktab_link *l = t->v[i];
 
                 for (size_t k = l->n_addrs; k-- > 0;) {
                         if (!l->addrs[k].stale)
@@ -613,7 +613,7 @@ bool linktab_sweep(struct linktab *t)
                         removed = true;
                 }
                 if (l->stale) {
-                        take_out(t, i);
+                        remove_at(t, i);
                         removed = true;
                 }
         }

@@ -7,18 +7,18 @@
  * linktab_sweep(); the sweep removes the entries that the dump did not contain. */
 #include "common/base/ip.h"
 
-#define LINK_NAME_MAX  16 /* IFNAMSIZ */
-#define LINK_ADDRS_MAX 256 /* addresses stored per interface; further ones are ignored */
+#define LINKTAB_NAME_MAX  16 /* IFNAMSIZ */
+#define LINKTAB_ADDRS_MAX 256 /* addresses stored per interface; further ones are ignored */
 
-struct link_addr {
+struct linktab_addr {
         struct ip ip; /* the local address */
         struct ip_prefix subnet; /* on a point-to-point interface, the peer's prefix */
         bool stale;
 };
 
-struct link {
+struct linktab_link {
         unsigned index;
-        char name[LINK_NAME_MAX];
+        char name[LINKTAB_NAME_MAX];
         uint8_t mac[6]; /* all zero if the interface has no 6-byte hardware address */
         unsigned flags; /* IFF_* flags */
         unsigned type; /* ARPHRD_* hardware type */
@@ -28,29 +28,29 @@ struct link {
         bool in_bond; /* the master is a bond */
         /* For a VLAN, macvlan or ipvlan, the ifindex of the underlying interface. 0: none in this network
          * namespace. */
-        unsigned below;
+        unsigned lower;
         /* Equal to lower if both interfaces are on the same LAN (macvlan, ipvlan), otherwise 0. */
-        unsigned parent;
-        unsigned ups; /* the kernel's count of carrier-up transitions */
+        unsigned l2_parent;
+        unsigned carrier_ups; /* the kernel's count of carrier-up transitions */
         /* Changes whenever the LAN may have lost track of this interface's MAC, even if no other field
          * changes. The causes are a brief carrier loss, a bond failover and a virtual machine migration. */
-        unsigned stirred;
+        unsigned notify_seq;
         /* A member of this master had a notify event that linktab_propagate_notify() has yet to apply. */
-        bool shaken;
+        bool notify_pending;
         unsigned vlan; /* VLAN ID of a VLAN interface; 0: frames are untagged */
-        struct link_addr *addrs; /* stored only if linktab_link_can_announce() */
+        struct linktab_addr *addrs; /* stored only if linktab_link_can_announce() */
         size_t n_addrs;
         bool stale;
 };
 
 /* True for an Ethernet interface that has a unicast MAC, supports broadcast, is not a loopback and has ARP
  * enabled. */
-bool link_speaks(const struct link *l);
-bool link_is_up(const struct link *l); /* administratively up */
-bool link_is_running(const struct link *l); /* up and has carrier */
+bool linktab_link_can_announce(const struct linktab_link *l);
+bool linktab_link_is_up(const struct linktab_link *l); /* administratively up */
+bool linktab_link_is_running(const struct linktab_link *l); /* up and has carrier */
 /* True if @ip is assigned to the interface, so that the kernel itself answers for it. */
-bool link_has_ip(const struct link *l, const struct ip *ip);
-bool link_subnet_has(const struct link *l, const struct ip *ip);
+bool linktab_link_has_ip(const struct linktab_link *l, const struct ip *ip);
+bool linktab_link_subnet_contains(const struct linktab_link *l, const struct ip *ip);
 
 struct linktab;
 
@@ -58,21 +58,21 @@ int linktab_new(struct linktab **ret) MUST_CHECK;
 struct linktab *linktab_free(struct linktab *t);
 DEFINE_CLEANUP(struct linktab, linktab_free);
 
-struct linktab_news {
+struct linktab_result {
         bool changed; /* the table was modified */
-        bool done; /* the end of a dump was reached */
-        bool again; /* The dump was inconsistent or messages were lost, so request another dump. */
+        bool dump_done; /* the end of a dump was reached */
+        bool needs_dump; /* The dump was inconsistent or messages were lost, so request another dump. */
         int error; /* the kernel's error response to a request, as -errno; 0: none */
 };
 
 /* Applies one datagram of rtnetlink messages, skipping malformed ones. @result is always filled. Returns 0,
  * or -ENOMEM if a message could not be applied; the table is then still consistent, but needs another
  * dump. */
-int linktab_feed(struct linktab *t, const void *bytes, size_t len, struct linktab_news *news) MUST_CHECK;
+int linktab_apply(struct linktab *t, const void *bytes, size_t len, struct linktab_result *result) MUST_CHECK;
 /* Propagates a notify event from a bridge member to the bridge and to all interfaces stacked on it, at any
  * depth, by changing their notify_seq. This scans the whole table, so call it once before the table is read,
  * not after each message. */
-void linktab_settle(struct linktab *t);
+void linktab_propagate_notify(struct linktab *t);
 /* Parses the response to a route lookup. Returns the ifindex of the local interface that has the address, or
  * 0 if the address is not local. */
 unsigned linktab_local_route(const void *bytes, size_t len);
@@ -80,10 +80,10 @@ void linktab_mark(struct linktab *t);
 bool linktab_sweep(struct linktab *t); /* returns true if anything was removed */
 
 size_t linktab_count(const struct linktab *t);
-const struct link *linktab_at(const struct linktab *t, size_t i); /* entries are sorted by ifindex */
-const struct link *linktab_find(const struct linktab *t, unsigned index); /* NULL: not found */
+const struct linktab_link *linktab_at(const struct linktab *t, size_t i); /* entries are sorted by ifindex */
+const struct linktab_link *linktab_find(const struct linktab *t, unsigned index); /* NULL: not found */
 /* Returns an interface with this MAC, or NULL. */
-const struct link *linktab_by_mac(const struct linktab *t, const uint8_t mac[static 6]);
+const struct linktab_link *linktab_by_mac(const struct linktab *t, const uint8_t mac[static 6]);
 /* True if @l is a bond member whose MAC differs from the bond's. In balance-alb mode, the kernel may put that
  * MAC into frames that the bond sends. */
-bool linktab_lends_mac(const struct linktab *t, const struct link *l);
+bool linktab_bond_may_use_mac(const struct linktab *t, const struct linktab_link *l);

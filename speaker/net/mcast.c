@@ -14,39 +14,39 @@
 
 #define NO_SOCKET SIZE_MAX
 
-struct joined {
-        struct membership m;
+struct mcast_entry {
+        struct mcast_membership m;
         size_t socket; /* index in mcast.sockets; NO_SOCKET: the join failed */
 };
 
-struct holder {
+struct mcast_socket {
         int fd;
         unsigned n;
         bool full; /* The kernel rejected a join before MCAST_PER_SOCKET_MAX was reached. */
 };
 
-struct groups {
+struct mcast {
         uv_loop_t *loop;
         uv_work_t work;
         bool busy, closing, has_next;
-        struct membership *next;
+        struct mcast_membership *next;
         size_t n_next;
         void (*on_done)(void *ctx, size_t n_failed, int code);
         void *ctx;
         void (*closed)(void *ctx);
         void *closed_ctx;
         /* Worker state: the fields below belong to the worker thread while busy is set. */
-        struct membership *want;
-        size_t n_want;
-        struct joined *v; /* current memberships, sorted and unique */
+        struct mcast_membership *desired;
+        size_t n_desired;
+        struct mcast_entry *v; /* current memberships, sorted and unique */
         size_t n;
-        struct holder *holders;
-        size_t n_holders;
+        struct mcast_socket *sockets;
+        size_t n_sockets;
         size_t n_failed;
         int code;
 };
 
-static int cmp(const struct membership *a, const struct membership *b)
+static int cmp(const struct mcast_membership *a, const struct mcast_membership *b)
 {
         if (a->ifindex != b->ifindex)
                 return a->ifindex < b->ifindex ? -1 : 1;
@@ -58,7 +58,7 @@ static int cmp_void(const void *a, const void *b)
         return cmp(a, b);
 }
 
-static int membership_set(int fd, int option, const struct membership *m)
+static int membership_set(int fd, int option, const struct mcast_membership *m)
 {
         struct ipv6_mreq req = { .ipv6mr_interface = m->ifindex };
 
@@ -67,56 +67,56 @@ static int membership_set(int fd, int option, const struct membership *m)
 }
 
 /* Stores the index of a socket with room for another membership in *ret, creating a socket if needed. */
-static int holder_get(struct groups *g, size_t *ret)
+static int get_free_socket(struct mcast *g, size_t *ret)
 {
-        struct holder *v;
+        struct mcast_socket *v;
         int fd;
 
-        for (size_t i = 0; i < g->n_holders; i++) {
-                if (g->holders[i].n < GROUPS_SOCKET_MAX && !g->holders[i].full) {
+        for (size_t i = 0; i < g->n_sockets; i++) {
+                if (g->sockets[i].n < MCAST_PER_SOCKET_MAX && !g->sockets[i].full) {
                         *ret = i;
                         return 0;
                 }
         }
-        v = realloc(g->holders, (g->n_holders + 1) * sizeof(*v));
+        v = realloc(g->sockets, (g->n_sockets + 1) * sizeof(*v));
         if (!v)
                 return -ENOMEM;
-        g->holders = v;
+        g->sockets = v;
         fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         if (fd < 0)
                 return -errno;
-        *ret = g->n_holders;
-        v[g->n_holders++] = (struct holder){ .fd = fd };
+        *ret = g->n_sockets;
+        v[g->n_sockets++] = (struct mcast_socket){ .fd = fd };
         return 0;
 }
 
-static int join_on(struct groups *g, struct joined *j)
+static int try_join(struct mcast *g, struct mcast_entry *j)
 {
-        struct holder *h;
+        struct mcast_socket *sock;
         size_t at = 0;
-        int r = holder_get(g, &at);
+        int r = get_free_socket(g, &at);
 
         if (r < 0)
                 return r;
-        h = &g->holders[at];
-        r = membership_set(h->fd, IPV6_JOIN_GROUP, &j->m);
+        sock = &g->sockets[at];
+        r = membership_set(sock->fd, IPV6_JOIN_GROUP, &j->m);
         if (r == 0) {
                 j->socket = at;
-                h->n++;
-        } else if ((r == -ENOBUFS || r == -ENOMEM) && h->n > 0) {
-                h->full = true; /* optmem_max is smaller than assumed, so try the next socket. */
+                sock->n++;
+        } else if ((r == -ENOBUFS || r == -ENOMEM) && sock->n > 0) {
+                sock->full = true; /* optmem_max is smaller than assumed, so try the next socket. */
                 return -EAGAIN;
         }
         return r;
 }
 
-static void join(struct groups *g, struct joined *j)
+static void join(struct mcast *g, struct mcast_entry *j)
 {
         int r;
 
         j->socket = NO_SOCKET;
         do {
-                r = join_on(g, j);
+                r = try_join(g, j);
         } while (r == -EAGAIN); /* This terminates, because an empty socket never returns -EAGAIN. */
         if (r < 0) {
                 g->n_failed++;
@@ -124,23 +124,23 @@ static void join(struct groups *g, struct joined *j)
         }
 }
 
-static void leave(struct groups *g, const struct joined *j)
+static void leave(struct mcast *g, const struct mcast_entry *j)
 {
         if (j->socket == NO_SOCKET)
                 return;
         /* This fails only if the interface was deleted, and then the kernel has already dropped the
          * membership. */
-        (void)membership_set(g->holders[j->socket].fd, IPV6_LEAVE_GROUP, &j->m);
-        g->holders[j->socket].n--;
-        g->holders[j->socket].full = false;
+        (void)membership_set(g->sockets[j->socket].fd, IPV6_LEAVE_GROUP, &j->m);
+        g->sockets[j->socket].n--;
+        g->sockets[j->socket].full = false;
 }
 
 /* Joins or rejoins @desired as needed and returns its entry. @old is the existing entry, or NULL. */
-static struct joined settle(struct groups *g, const struct membership *want, const struct joined *old)
+static struct mcast_entry reconcile_membership(struct mcast *g, const struct mcast_membership *desired, const struct mcast_entry *old)
 {
-        struct joined j = { .m = *want, .socket = old ? old->socket : NO_SOCKET };
+        struct mcast_entry j = { .m = *desired, .socket = old ? old->socket : NO_SOCKET };
 
-        if (old && old->m.generation != want->generation) {
+        if (old && old->m.generation != desired->generation) {
                 leave(g, old);
                 j.socket = NO_SOCKET;
         }
@@ -151,7 +151,7 @@ static struct joined settle(struct groups *g, const struct membership *want, con
 
 /* Sorts @v, and drops duplicates (from addresses with the same low 24 bits) and entries beyond the limit.
  * Returns the new length. */
-static size_t tidy(struct groups *g, struct membership *v, size_t n)
+static size_t sort_and_trim(struct mcast *g, struct mcast_membership *v, size_t n)
 {
         size_t out = 0;
 
@@ -159,79 +159,79 @@ static size_t tidy(struct groups *g, struct membership *v, size_t n)
         for (size_t i = 0; i < n; i++)
                 if (out == 0 || cmp(&v[out - 1], &v[i]) != 0)
                         v[out++] = v[i];
-        if (out <= GROUPS_MAX)
+        if (out <= MCAST_MEMBERSHIPS_MAX)
                 return out;
-        g->n_failed += out - GROUPS_MAX;
+        g->n_failed += out - MCAST_MEMBERSHIPS_MAX;
         g->code = -ENOBUFS;
-        return GROUPS_MAX;
+        return MCAST_MEMBERSHIPS_MAX;
 }
 
 static void sync_work(uv_work_t *w)
 {
-        struct groups *g = container_of(w, struct groups, work);
-        struct joined *v = calloc(g->n_want + 1, sizeof(*v));
+        struct mcast *g = container_of(w, struct mcast, work);
+        struct mcast_entry *v = calloc(g->n_desired + 1, sizeof(*v));
         size_t old = 0, i = 0;
 
         g->n_failed = 0;
         g->code = 0;
         if (!v) {
-                g->n_failed = g->n_want;
+                g->n_failed = g->n_desired;
                 g->code = -ENOMEM;
                 return;
         }
-        g->n_want = tidy(g, g->want, g->n_want);
-        while (i < g->n_want || old < g->n) { /* Both lists are sorted, so one merge pass compares them. */
-                int c = i == g->n_want ? 1 : old == g->n ? -1 : cmp(&g->want[i], &g->v[old].m);
+        g->n_desired = sort_and_trim(g, g->desired, g->n_desired);
+        while (i < g->n_desired || old < g->n) { /* Both lists are sorted, so one merge pass compares them. */
+                int c = i == g->n_desired ? 1 : old == g->n ? -1 : cmp(&g->desired[i], &g->v[old].m);
 
                 if (c > 0) {
                         leave(g, &g->v[old++]);
                         continue;
                 }
-                v[i] = settle(g, &g->want[i], c == 0 ? &g->v[old] : NULL);
+                v[i] = reconcile_membership(g, &g->desired[i], c == 0 ? &g->v[old] : NULL);
                 old += c == 0;
                 i++;
         }
         free(g->v);
         g->v = v;
-        g->n = g->n_want;
+        g->n = g->n_desired;
 }
 
-struct groups *groups_free(struct groups *g)
+struct mcast *mcast_free(struct mcast *g)
 {
         if (!g)
                 return NULL;
         free(g->next);
-        free(g->want);
+        free(g->desired);
         free(g->v);
-        free(g->holders);
+        free(g->sockets);
         free(g);
         return NULL;
 }
 
 static void close_work(uv_work_t *w)
 {
-        struct groups *g = container_of(w, struct groups, work);
+        struct mcast *g = container_of(w, struct mcast, work);
 
-        for (size_t i = 0; i < g->n_holders; i++)
-                (void)close(g->holders[i].fd); /* closing a socket leaves its groups */
+        for (size_t i = 0; i < g->n_sockets; i++)
+                (void)close(g->sockets[i].fd); /* closing a socket leaves its groups */
 }
 
 static void after_close(uv_work_t *w, int status)
 {
-        struct groups *g = container_of(w, struct groups, work);
+        struct mcast *g = container_of(w, struct mcast, work);
         void (*closed)(void *ctx) = g->closed;
         void *ctx = g->closed_ctx;
 
         (void)status; /* the work is never cancelled */
-        (void)groups_free(g);
+        (void)mcast_free(g);
         closed(ctx);
 }
 
-static void start(struct groups *g);
+static void start_sync(struct mcast *g);
 
 static void after_sync(uv_work_t *w, int status)
 {
-        struct groups *g = container_of(w, struct groups, work);
+        struct mcast *g = container_of(w, struct mcast, work);
 
         (void)status;
         g->busy = false;
@@ -239,25 +239,25 @@ static void after_sync(uv_work_t *w, int status)
                 /* fails only if the work callback is NULL */
                 (void)uv_queue_work(g->loop, &g->work, close_work, after_close);
         else if (g->has_next)
-                start(g);
+                start_sync(g);
         else
                 g->on_done(g->ctx, g->n_failed, g->code);
 }
 
-static void start(struct groups *g)
+static void start_sync(struct mcast *g)
 {
-        free(g->want);
-        g->want = TAKE(g->next);
-        g->n_want = g->n_next;
+        free(g->desired);
+        g->desired = TAKE(g->next);
+        g->n_desired = g->n_next;
         g->has_next = false;
         g->busy = true;
         (void)uv_queue_work(g->loop, &g->work, sync_work, after_sync);
 }
 
-int groups_new(struct groups **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code),
+int mcast_new(struct mcast **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code),
         void *ctx)
 {
-        struct groups *g = calloc(1, sizeof(*g));
+        struct mcast *g = calloc(1, sizeof(*g));
 
         if (!g)
                 return -ENOMEM;
@@ -268,7 +268,7 @@ int groups_new(struct groups **ret, uv_loop_t *loop, void (*on_done)(void *ctx, 
         return 0;
 }
 
-void groups_sync(struct groups *g, struct membership *v, size_t n)
+void mcast_sync(struct mcast *g, struct mcast_membership *v, size_t n)
 {
         if (g->closing || (!g->busy && n == 0 && g->n == 0)) {
                 /* g->n must not be read while busy, because the worker owns it. */
@@ -280,10 +280,10 @@ void groups_sync(struct groups *g, struct membership *v, size_t n)
         g->n_next = n;
         g->has_next = true;
         if (!g->busy)
-                start(g);
+                start_sync(g);
 }
 
-void groups_close(struct groups *g, void (*closed)(void *ctx), void *ctx)
+void mcast_close(struct mcast *g, void (*closed)(void *ctx), void *ctx)
 {
         if (g->closing)
                 return;

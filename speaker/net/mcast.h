@@ -13,12 +13,12 @@
 
 #include "common/base/ip.h"
 
-#define GROUPS_MAX        16384 /* limit on memberships; any excess is counted as failed */
-#define GROUPS_SOCKET_MAX 300 /* limit on the memberships of one socket */
+#define MCAST_MEMBERSHIPS_MAX        16384 /* limit on memberships; any excess is counted as failed */
+#define MCAST_PER_SOCKET_MAX 300 /* limit on the memberships of one socket */
 
-struct groups;
+struct mcast;
 
-struct membership {
+struct mcast_membership {
         unsigned ifindex;
         /* When this value changes, the group is left and joined again, because the interface lost its
          * groups. */
@@ -29,12 +29,12 @@ struct membership {
 /* @on_done is called when the latest desired set has been applied, except for @n_failed memberships. @code is
  * the error of one of those. Failed memberships are retried on the next mcast_sync(). Returns 0 or
  * -ENOMEM. */
-int groups_new(struct groups **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code),
+int mcast_new(struct mcast **ret, uv_loop_t *loop, void (*on_done)(void *ctx, size_t n_failed, int code),
         void *ctx) MUST_CHECK;
 /* Frees an instance on which mcast_sync() was never called. Accepts NULL and returns NULL. */
-struct groups *groups_free(struct groups *g);
-void groups_close(struct groups *g, void (*closed)(void *ctx), void *ctx);
+struct mcast *mcast_free(struct mcast *g);
+void mcast_close(struct mcast *g, void (*closed)(void *ctx), void *ctx);
 
 /* Sets the desired memberships. Takes ownership of @v, which must come from malloc(). It may be unsorted and
  * contain duplicates. */
-void groups_sync(struct groups *g, struct membership *v, size_t n);
+void mcast_sync(struct mcast *g, struct mcast_membership *v, size_t n);

@@ -2,12 +2,12 @@
 /* Implements the Neighbor Discovery frame codec. Pure: no I/O, clock or logging. */
 #include "speaker/net/ndp.h"
 
-#define IP6       ETH_HEADER /* IP6, ICMP6 and OPTIONS are byte offsets in the frame. */
+#define IP6       ETH_HEADER_LEN /* IP6, ICMP6 and OPTIONS are byte offsets in the frame. */
 #define ICMP6     (IP6 + 40)
 #define OPTIONS   (ICMP6 + 24)
 #define NDP_FIXED 24 /* length of the fixed fields: type, code, checksum, flags and target */
 #define NEXT_ICMP 58
-#define HOPS      255
+#define HOP_LIMIT      255
 
 enum { OPT_SOURCE = 1, OPT_TARGET = 2 };
 
@@ -23,9 +23,9 @@ static uint16_t checksum(const uint8_t *ip6, const uint8_t *icmp, size_t len)
         uint32_t sum = (uint32_t)len + NEXT_ICMP;
 
         for (size_t i = 8; i < 40; i += 2)
-                sum += get_be16(ip6 + i);
+                sum += eth_get_be16(ip6 + i);
         for (size_t i = 0; i + 1 < len; i += 2)
-                sum += get_be16(icmp + i);
+                sum += eth_get_be16(icmp + i);
         if (len & 1)
                 sum += (uint32_t)icmp[len - 1] << 8;
         while (sum >> 16)
@@ -55,7 +55,7 @@ static bool options_parse(struct ndp_msg *m, const uint8_t *p, size_t left, uint
 }
 
 /* Checks the rules of RFC 4861 sections 7.1.1 and 7.1.2 that involve more than one field. */
-static bool rules_hold(const struct ndp_msg *m)
+static bool fields_are_consistent(const struct ndp_msg *m)
 {
         if (m->target[0] == 0xff || m->src[0] == 0xff)
                 return false;
@@ -72,10 +72,10 @@ int ndp_parse(struct ndp_msg *ret, const uint8_t *frame, size_t len)
         const uint8_t *ip6 = frame + IP6, *icmp = frame + ICMP6;
         size_t payload;
 
-        if (len < OPTIONS || get_be16(frame + 12) != ETH_IPV6 || ip6[0] >> 4 != 6)
+        if (len < OPTIONS || eth_get_be16(frame + 12) != ETH_TYPE_IPV6 || ip6[0] >> 4 != 6)
                 return ERR_MALFORMED;
-        payload = get_be16(ip6 + 4);
-        if (payload < NDP_FIXED || payload > len - ICMP6 || ip6[6] != NEXT_ICMP || ip6[7] != HOPS)
+        payload = eth_get_be16(ip6 + 4);
+        if (payload < NDP_FIXED || payload > len - ICMP6 || ip6[6] != NEXT_ICMP || ip6[7] != HOP_LIMIT)
                 return ERR_MALFORMED;
         if ((icmp[0] != NDP_SOLICIT && icmp[0] != NDP_ADVERT) || icmp[1] != 0 ||
                 checksum(ip6, icmp, payload) != 0)
@@ -91,7 +91,7 @@ int ndp_parse(struct ndp_msg *ret, const uint8_t *frame, size_t len)
         if (!options_parse(&m, frame + OPTIONS, payload - NDP_FIXED,
                     m.type == NDP_SOLICIT ? OPT_SOURCE : OPT_TARGET))
                 return ERR_MALFORMED;
-        if (!rules_hold(&m))
+        if (!fields_are_consistent(&m))
                 return ERR_MALFORMED;
         *ret = m;
         return 0;
@@ -103,11 +103,11 @@ size_t ndp_build(uint8_t out[static NDP_FRAME_LEN], const struct ndp_msg *m)
         uint8_t *ip6 = out + IP6, *icmp = out + ICMP6;
 
         memset(out, 0, NDP_FRAME_LEN);
-        eth_build(out, m->eth_dst, m->eth_src, ETH_IPV6);
+        eth_build_header(out, m->eth_dst, m->eth_src, ETH_TYPE_IPV6);
         ip6[0] = 6 << 4;
-        put_be16(ip6 + 4, (uint16_t)payload);
+        eth_put_be16(ip6 + 4, (uint16_t)payload);
         ip6[6] = NEXT_ICMP;
-        ip6[7] = HOPS;
+        ip6[7] = HOP_LIMIT;
         memcpy(ip6 + 8, m->src, 16);
         memcpy(ip6 + 24, m->dst, 16);
         icmp[0] = m->type;
@@ -118,7 +118,7 @@ size_t ndp_build(uint8_t out[static NDP_FRAME_LEN], const struct ndp_msg *m)
                 out[OPTIONS + 1] = 1;
                 memcpy(out + OPTIONS + 2, m->lladdr, 6);
         }
-        put_be16(icmp + 2, checksum(ip6, icmp, payload));
+        eth_put_be16(icmp + 2, checksum(ip6, icmp, payload));
         return ICMP6 + payload;
 }
 
@@ -130,32 +130,32 @@ static struct ip from_bytes(const uint8_t b[static 16])
         return ip;
 }
 
-enum heard_verdict ndp_hear(struct heard *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6])
+enum frame_result ndp_classify(struct frame_info *ret, const uint8_t *frame, size_t len, const uint8_t mac[static 6])
 {
-        struct heard h = { .ask.family = IP_NONE };
+        struct frame_info info = { .target.family = IP_NONE };
         struct ndp_msg m;
         bool probe;
 
         if (ndp_parse(&m, frame, len) < 0)
-                return HEARD_MALFORMED;
+                return FRAME_MALFORMED;
         probe = memcmp(m.src, unspecified, 16) == 0;
-        memcpy(h.sender_mac, m.has_lladdr ? m.lladdr : m.eth_src, 6);
-        memcpy(h.eth_src, m.eth_src, 6);
-        if (!mac_is_host(h.sender_mac) || mac_equal(h.sender_mac, mac) || mac_equal(m.eth_src, mac))
-                return HEARD_BAD_SENDER;
-        if (!(m.eth_dst[0] & 1) && !mac_equal(m.eth_dst, mac))
-                return HEARD_NOT_FOR_US;
+        memcpy(info.sender_mac, m.has_lladdr ? m.lladdr : m.eth_src, 6);
+        memcpy(info.eth_src, m.eth_src, 6);
+        if (!eth_mac_is_unicast(info.sender_mac) || eth_mac_equal(info.sender_mac, mac) || eth_mac_equal(m.eth_src, mac))
+                return FRAME_BAD_SENDER;
+        if (!(m.eth_dst[0] & 1) && !eth_mac_equal(m.eth_dst, mac))
+                return FRAME_OTHER_HOST;
         if (m.type == NDP_SOLICIT)
-                h.ask = from_bytes(m.target);
+                info.target = from_bytes(m.target);
         if (m.type == NDP_ADVERT)
-                h.claim = from_bytes(m.target);
+                info.claimed = from_bytes(m.target);
         else if (!probe)
-                h.claim = h.sender = from_bytes(m.src);
-        *ret = h;
-        return HEARD_OK;
+                info.claimed = info.sender = from_bytes(m.src);
+        *ret = info;
+        return FRAME_OK;
 }
 
-static void advertise(uint8_t *out, const struct ip *ip, const uint8_t *mac, const struct heard *to)
+static void build_advertisement(uint8_t *out, const struct ip *ip, const uint8_t *mac, const struct frame_info *to)
 {
         struct ndp_msg m = { .type = NDP_ADVERT, .flags = NDP_OVERRIDE, .has_lladdr = true };
 
@@ -174,17 +174,17 @@ static void advertise(uint8_t *out, const struct ip *ip, const uint8_t *mac, con
         (void)ndp_build(out, &m); /* The length is always NDP_FRAME_LEN, because the option is present. */
 }
 
-void ndp_answer(uint8_t out[static NDP_FRAME_LEN], const struct heard *h, const uint8_t mac[static 6])
+void ndp_build_reply(uint8_t out[static NDP_FRAME_LEN], const struct frame_info *info, const uint8_t mac[static 6])
 {
-        advertise(out, &h->ask, mac, h);
+        build_advertisement(out, &info->target, mac, info);
 }
 
-void ndp_announce(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, const uint8_t mac[static 6])
+void ndp_build_announcement(uint8_t out[static NDP_FRAME_LEN], const struct ip *ip, const uint8_t mac[static 6])
 {
-        advertise(out, ip, mac, NULL);
+        build_advertisement(out, ip, mac, NULL);
 }
 
-struct ip ndp_group(const struct ip *ip)
+struct ip ndp_solicited_node_group(const struct ip *ip)
 {
         struct ip group = { .family = IP_V6 };
 

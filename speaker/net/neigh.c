@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #define DATAGRAM_MAX 32768 /* the largest datagram that the kernel sends in a dump */
-#define KNOWN        (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT)
+#define USABLE_STATES        (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT)
 
-static void one(const uint8_t *p, size_t left, ringneigh_cb found, void *ctx)
+static void parse_entry(const uint8_t *p, size_t left, neigh_cb on_entry, void *ctx)
 {
         struct ip ip = { .family = IP_NONE };
         const uint8_t *mac = NULL;
@@ -22,7 +22,7 @@ static void one(const uint8_t *p, size_t left, ringneigh_cb found, void *ctx)
         if (left < sizeof(m))
                 return;
         memcpy(&m, p, sizeof(m));
-        if (!(m.ndm_state & KNOWN))
+        if (!(m.ndm_state & USABLE_STATES))
                 return;
         for (size_t step = NLMSG_ALIGN(sizeof(m)); left >= step + sizeof(a); step = RTA_ALIGN(a.rta_len)) {
                 p += step;
@@ -38,10 +38,10 @@ static void one(const uint8_t *p, size_t left, ringneigh_cb found, void *ctx)
                 memcpy(ip.b, p + RTA_LENGTH(0), a.rta_len - RTA_LENGTH(0));
         }
         if (mac && ip.family != IP_NONE)
-                found(ctx, &ip, mac);
+                on_entry(ctx, &ip, mac);
 }
 
-static int verdict(const uint8_t *p, size_t left)
+static int parse_error(const uint8_t *p, size_t left)
 {
         int error = 0;
 
@@ -50,7 +50,7 @@ static int verdict(const uint8_t *p, size_t left)
         return error < 0 ? error : -EPROTO;
 }
 
-int ringneigh_parse(const void *bytes, size_t len, ringneigh_cb found, void *ctx)
+int neigh_parse(const void *bytes, size_t len, neigh_cb on_entry, void *ctx)
 {
         const uint8_t *p = bytes;
         struct nlmsghdr h;
@@ -63,26 +63,26 @@ int ringneigh_parse(const void *bytes, size_t len, ringneigh_cb found, void *ctx
                 if (h.nlmsg_type == NLMSG_DONE)
                         return 1;
                 if (h.nlmsg_type == NLMSG_ERROR)
-                        return verdict(p + sizeof(h), h.nlmsg_len - sizeof(h));
+                        return parse_error(p + sizeof(h), h.nlmsg_len - sizeof(h));
                 if (h.nlmsg_type == RTM_NEWNEIGH)
-                        one(p + sizeof(h), h.nlmsg_len - sizeof(h), found, ctx);
+                        parse_entry(p + sizeof(h), h.nlmsg_len - sizeof(h), on_entry, ctx);
         }
         return 0;
 }
 
-static int read_all(int fd, ringneigh_cb found, void *ctx)
+static int dump_table(int fd, neigh_cb on_entry, void *ctx)
 {
         struct {
                 struct nlmsghdr h;
                 struct ndmsg body;
-        } ask = { .h = { .nlmsg_len = sizeof(ask),
+        } request = { .h = { .nlmsg_len = sizeof(request),
                           .nlmsg_type = RTM_GETNEIGH,
                           .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP } };
         struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
         uint8_t bytes[DATAGRAM_MAX];
         int r = 0;
 
-        if (sendto(fd, &ask, sizeof(ask), 0, (struct sockaddr *)&kernel, sizeof(kernel)) < 0)
+        if (sendto(fd, &request, sizeof(request), 0, (struct sockaddr *)&kernel, sizeof(kernel)) < 0)
                 return -errno;
         while (r == 0) {
                 struct sockaddr_nl from = { 0 };
@@ -93,18 +93,18 @@ static int read_all(int fd, ringneigh_cb found, void *ctx)
                 if (len < 0)
                         return -errno;
                 if (from.nl_pid == 0) /* accept messages from the kernel only */
-                        r = ringneigh_parse(bytes, (size_t)len, found, ctx);
+                        r = neigh_parse(bytes, (size_t)len, on_entry, ctx);
         }
         return r < 0 ? r : 0;
 }
 
-int ringneigh_read(ringneigh_cb found, void *ctx)
+int neigh_read(neigh_cb on_entry, void *ctx)
 {
         int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE), r;
 
         if (fd < 0)
                 return -errno;
-        r = read_all(fd, found, ctx);
+        r = dump_table(fd, on_entry, ctx);
         (void)close(fd); /* the socket was only used for the dump, so errors do not matter */
         return r;
 }

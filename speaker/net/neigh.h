@@ -4,12 +4,12 @@
  * speakers do not publish their MACs through memberlist. */
 #include "common/base/ip.h"
 
-typedef void (*ringneigh_cb)(void *ctx, const struct ip *ip, const uint8_t mac[static 6]);
+typedef void (*neigh_cb)(void *ctx, const struct ip *ip, const uint8_t mac[static 6]);
 
 /* Parses one datagram of a neighbor dump (RTM_NEWNEIGH) with bounds checks, calling @on_entry for each
  * resolved entry. Returns 1 if the dump ends in this datagram, 0 if it continues, or the kernel's negative
  * error code. */
-int ringneigh_parse(const void *bytes, size_t len, ringneigh_cb found, void *ctx) MUST_CHECK;
+int neigh_parse(const void *bytes, size_t len, neigh_cb on_entry, void *ctx) MUST_CHECK;
 /* Reads the whole table synchronously. This does not block, because the kernel responds immediately. Returns
  * 0 or -errno. */
-int ringneigh_read(ringneigh_cb found, void *ctx) MUST_CHECK;
+int neigh_read(neigh_cb on_entry, void *ctx) MUST_CHECK;

@@ -16,25 +16,25 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define AGAIN_MS 100
+#define RETRY_MS 100
 /* Datagrams read before returning to the loop. This is more than the socket buffer holds. */
 #define BATCH 500
 /* The same limit during an address dump. kube-ipvs0 may have thousands of addresses, none of them
  * relevant. */
 #define BATCH_ADDRS  16
-#define TURN_MS      20 /* Time limit of one batch, because the kernel may delay each read. */
+#define BATCH_TIME_MAX_MS      20 /* Time limit of one batch, because the kernel may delay each read. */
 #define DATAGRAM_MAX 32768 /* the largest datagram that the kernel sends in a dump */
 
-enum dump { DUMP_NONE, DUMP_LINKS, DUMP_ADDRS };
+enum netlink_dump_phase { DUMP_NONE, DUMP_LINKS, DUMP_ADDRS };
 
-struct links {
+struct netlink_monitor {
         uv_poll_t poll;
         uv_timer_t timer;
         int fd; /* the rtnetlink socket */
         struct linktab *tab;
-        enum dump dump;
-        bool again, ready;
-        bool lost; /* messages were lost since the last dump started */
+        enum netlink_dump_phase dump;
+        bool needs_dump, ready;
+        bool messages_lost; /* messages were lost since the last dump started */
         bool closing;
         unsigned n_open;
         void (*on_change)(void *ctx);
@@ -44,62 +44,62 @@ struct links {
         uint8_t bytes[DATAGRAM_MAX];
 };
 
-const struct linktab *links_table(const struct links *l)
+const struct linktab *netlink_monitor_table(const struct netlink_monitor *l)
 {
         return l->ready ? l->tab : NULL;
 }
 
 static void on_timer(uv_timer_t *t);
 
-static void retry(struct links *l)
+static void schedule_dump_retry(struct netlink_monitor *l)
 {
         l->dump = DUMP_NONE;
-        (void)uv_timer_start(&l->timer, on_timer, AGAIN_MS, 0); /* fails only for a closing handle */
+        (void)uv_timer_start(&l->timer, on_timer, RETRY_MS, 0); /* fails only for a closing handle */
 }
 
-static int request(struct links *l, uint16_t type)
+static int request_dump(struct netlink_monitor *l, uint16_t type)
 {
         struct {
                 struct nlmsghdr h;
                 struct ifinfomsg body; /* the larger of the two request bodies */
-        } ask = { .h = { .nlmsg_len = sizeof(ask),
+        } req = { .h = { .nlmsg_len = sizeof(req),
                           .nlmsg_type = type,
                           .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP } };
         struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
 
-        ask.body.ifi_family = AF_UNSPEC;
-        return sendto(l->fd, &ask, sizeof(ask), 0, (struct sockaddr *)&kernel, sizeof(kernel)) < 0 ? -errno
+        req.body.ifi_family = AF_UNSPEC;
+        return sendto(l->fd, &req, sizeof(req), 0, (struct sockaddr *)&kernel, sizeof(kernel)) < 0 ? -errno
                                                                                                    : 0;
 }
 
-static void dump(struct links *l, enum dump what)
+static void start_dump(struct netlink_monitor *l, enum netlink_dump_phase phase)
 {
-        if (what == DUMP_LINKS) {
-                l->again = l->lost = false;
+        if (phase == DUMP_LINKS) {
+                l->needs_dump = l->messages_lost = false;
                 linktab_mark(l->tab);
         }
-        l->dump = what;
-        if (request(l, what == DUMP_LINKS ? RTM_GETLINK : RTM_GETADDR) < 0)
-                retry(l);
+        l->dump = phase;
+        if (request_dump(l, phase == DUMP_LINKS ? RTM_GETLINK : RTM_GETADDR) < 0)
+                schedule_dump_retry(l);
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct links *l = container_of(t, struct links, timer);
+        struct netlink_monitor *l = container_of(t, struct netlink_monitor, timer);
 
         if (!l->closing && l->dump == DUMP_NONE)
-                dump(l, DUMP_LINKS);
+                start_dump(l, DUMP_LINKS);
 }
 
 /* Handles the end of a dump phase. Returns true if the table is now complete and on_change must be called. */
-static bool dump_done(struct links *l)
+static bool dump_done(struct netlink_monitor *l)
 {
-        if (l->dump == DUMP_LINKS && !l->again) {
-                dump(l, DUMP_ADDRS);
+        if (l->dump == DUMP_LINKS && !l->needs_dump) {
+                start_dump(l, DUMP_ADDRS);
                 return false;
         }
-        if (l->again) {
-                retry(l);
+        if (l->needs_dump) {
+                schedule_dump_retry(l);
                 return false;
         }
         l->dump = DUMP_NONE;
@@ -109,7 +109,7 @@ static bool dump_done(struct links *l)
 }
 
 /* Receives and applies one datagram. Returns -EAGAIN if none is waiting. */
-static int receive(struct links *l, bool *changed)
+static int receive(struct netlink_monitor *l, bool *changed)
 {
         struct sockaddr_nl from = { .nl_family = AF_NETLINK };
         struct iovec iov = { l->bytes, sizeof(l->bytes) };
@@ -117,32 +117,32 @@ static int receive(struct links *l, bool *changed)
                 .msg_name = &from, .msg_namelen = sizeof(from), .msg_iov = &iov, .msg_iovlen = 1
         };
         ssize_t len = recvmsg(l->fd, &msg, MSG_DONTWAIT);
-        struct linktab_news news;
+        struct linktab_result result;
 
         if (len < 0 && (errno == EAGAIN || errno == EINTR))
                 return -EAGAIN;
         if (len < 0 || (msg.msg_flags & MSG_TRUNC)) {
                 /* ENOBUFS or truncation means that messages were lost. */
-                l->again = l->lost = true;
+                l->needs_dump = l->messages_lost = true;
                 return 0;
         }
         if (from.nl_pid != 0) /* accept messages from the kernel only */
                 return 0;
-        if (linktab_feed(l->tab, l->bytes, (size_t)len, &news) < 0 || news.again)
-                l->again = true;
-        if (news.changed && l->ready)
+        if (linktab_apply(l->tab, l->bytes, (size_t)len, &result) < 0 || result.needs_dump)
+                l->needs_dump = true;
+        if (result.changed && l->ready)
                 *changed = true;
-        if (news.error < 0 && l->dump != DUMP_NONE)
-                retry(l);
-        else if (news.done && l->dump != DUMP_NONE && dump_done(l))
+        if (result.error < 0 && l->dump != DUMP_NONE)
+                schedule_dump_retry(l);
+        else if (result.dump_done && l->dump != DUMP_NONE && dump_done(l))
                 *changed = true;
         return 0;
 }
 
 static void on_readable(uv_poll_t *p, int status, int events)
 {
-        struct links *l = container_of(p, struct links, poll);
-        uint64_t until_ns = uv_hrtime() + TURN_MS * 1000000u;
+        struct netlink_monitor *l = container_of(p, struct netlink_monitor, poll);
+        uint64_t until_ns = uv_hrtime() + BATCH_TIME_MAX_MS * 1000000u;
         bool changed = false;
 
         (void)events;
@@ -151,26 +151,26 @@ static void on_readable(uv_poll_t *p, int status, int events)
         if (status < 0) {
                 /* libuv stops polling on a socket error. Here the error is ENOBUFS, and the next read clears
                  * it. */
-                l->again = l->lost = true;
+                l->needs_dump = l->messages_lost = true;
                 (void)uv_poll_start(&l->poll, UV_READABLE, on_readable);
         }
         for (unsigned i = 0; i < (l->dump == DUMP_ADDRS ? BATCH_ADDRS : BATCH) && uv_hrtime() < until_ns;
                 i++) {
                 if (receive(l, &changed) == 0)
                         continue;
-                if (!l->lost || l->dump != DUMP_NONE || uv_is_active((uv_handle_t *)&l->timer))
+                if (!l->messages_lost || l->dump != DUMP_NONE || uv_is_active((uv_handle_t *)&l->timer))
                         break;
-                dump(l, DUMP_LINKS); /* The kernel produces the dump as fast as this loop reads it. */
+                start_dump(l, DUMP_LINKS); /* The kernel produces the dump as fast as this loop reads it. */
         }
-        if (l->again && l->dump == DUMP_NONE && !uv_is_active((uv_handle_t *)&l->timer))
-                retry(l);
+        if (l->needs_dump && l->dump == DUMP_NONE && !uv_is_active((uv_handle_t *)&l->timer))
+                schedule_dump_retry(l);
         if (changed) {
-                linktab_settle(l->tab);
+                linktab_propagate_notify(l->tab);
                 l->on_change(l->ctx);
         }
 }
 
-static struct links *links_free(struct links *l)
+static struct netlink_monitor *monitor_free(struct netlink_monitor *l)
 {
         if (!l)
                 return NULL;
@@ -180,12 +180,12 @@ static struct links *links_free(struct links *l)
         free(l);
         return NULL;
 }
-DEFINE_CLEANUP(struct links, links_free);
+DEFINE_CLEANUP(struct netlink_monitor, monitor_free);
 
-int links_new(struct links **ret, uv_loop_t *loop, void (*on_change)(void *ctx), void *ctx, struct err *e)
+int netlink_monitor_new(struct netlink_monitor **ret, uv_loop_t *loop, void (*on_change)(void *ctx), void *ctx, struct err *e)
 {
-        CLEANUP(links_freep) struct links *l = calloc(1, sizeof(*l));
-        struct sockaddr_nl own = { .nl_family = AF_NETLINK,
+        CLEANUP(monitor_freep) struct netlink_monitor *l = calloc(1, sizeof(*l));
+        struct sockaddr_nl local = { .nl_family = AF_NETLINK,
                 .nl_groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR };
         int r;
 
@@ -196,7 +196,7 @@ int links_new(struct links **ret, uv_loop_t *loop, void (*on_change)(void *ctx),
         l->on_change = on_change;
         l->ctx = ctx;
         l->fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
-        if (l->fd < 0 || bind(l->fd, (struct sockaddr *)&own, sizeof(own)) < 0) {
+        if (l->fd < 0 || bind(l->fd, (struct sockaddr *)&local, sizeof(local)) < 0) {
                 r = -errno;
                 return err_set(e, r, "cannot watch the interfaces (rtnetlink): %s", err_name(r));
         }
@@ -206,24 +206,24 @@ int links_new(struct links **ret, uv_loop_t *loop, void (*on_change)(void *ctx),
         (void)uv_timer_init(loop, &l->timer); /* cannot fail */
         l->n_open = 2;
         (void)uv_poll_start(&l->poll, UV_READABLE, on_readable); /* fails only for a closing handle */
-        dump(l, DUMP_LINKS);
+        start_dump(l, DUMP_LINKS);
         *ret = TAKE(l);
         return 0;
 }
 
 static void on_handle_closed(uv_handle_t *h)
 {
-        struct links *l = h->data;
+        struct netlink_monitor *l = h->data;
         void (*closed)(void *ctx) = l->closed;
         void *ctx = l->closed_ctx;
 
         if (--l->n_open > 0)
                 return;
-        (void)links_free(l);
+        (void)monitor_free(l);
         closed(ctx);
 }
 
-void links_close(struct links *l, void (*closed)(void *ctx), void *ctx)
+void netlink_monitor_close(struct netlink_monitor *l, void (*closed)(void *ctx), void *ctx)
 {
         if (l->closing)
                 return;
@@ -244,18 +244,18 @@ static unsigned find_local(int fd, const struct ip *ip)
                 struct rtmsg body;
                 struct rtattr to;
                 uint8_t ip[4];
-        } ask = { .h = { .nlmsg_len = sizeof(ask), .nlmsg_type = RTM_GETROUTE, .nlmsg_flags = NLM_F_REQUEST },
+        } req = { .h = { .nlmsg_len = sizeof(req), .nlmsg_type = RTM_GETROUTE, .nlmsg_flags = NLM_F_REQUEST },
                 .body = { .rtm_family = AF_INET, .rtm_dst_len = 32, .rtm_flags = RTM_F_FIB_MATCH },
-                .to = { .rta_len = RTA_LENGTH(sizeof(ask.ip)), .rta_type = RTA_DST } };
+                .to = { .rta_len = RTA_LENGTH(sizeof(req.ip)), .rta_type = RTA_DST } };
         uint8_t bytes[2048];
         ssize_t len;
 
-        memcpy(ask.ip, ip->b, sizeof(ask.ip));
-        len = send(fd, &ask, sizeof(ask), 0) < 0 ? 0 : recv(fd, bytes, sizeof(bytes), 0);
+        memcpy(req.ip, ip->b, sizeof(req.ip));
+        len = send(fd, &req, sizeof(req), 0) < 0 ? 0 : recv(fd, bytes, sizeof(bytes), 0);
         return len > 0 ? linktab_local_route(bytes, (size_t)len) : 0;
 }
 
-int links_find_local(unsigned *ret, const struct ip *ips, size_t n)
+int netlink_find_local(unsigned *ret, const struct ip *ips, size_t n)
 {
         const struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
         int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE), r = 0;

@@ -23,85 +23,85 @@
 #include "speaker/net/eth.h"
 #include "speaker/net/ndp.h"
 
-#define BATCH      64 /* frames read before returning to the loop */
+#define FRAMES_PER_READ      64 /* frames read before returning to the loop */
 #define BATCH_MAX  32 /* sockets opened or closed in parallel in one batch */
-#define STACK      (256 << 10) /* stack size of each thread in a batch */
+#define THREAD_STACK_SIZE      (256 << 10) /* stack size of each thread in a batch */
 #define DRAIN_MAX  16 /* Maximum reads to discard unfiltered frames. One is enough except during a flood. */
-#define REVIVALS   5 /* A socket that needs more recoveries than this in one second is reopened. */
-#define WAIT_FIRST 1000 /* initial delay before a failed socket is retried; doubles each time */
-#define WAIT_MAX   30000
+#define RECOVERIES_MAX   5 /* A socket that needs more recoveries than this in one second is reopened. */
+#define BACKOFF_MIN_MS 1000 /* initial delay before a failed socket is retried; doubles each time */
+#define BACKOFF_MAX_MS   30000
 #define SNAP_ARP   64
-#define SNAP_NDP   NDP_SEEN_MAX
+#define SNAP_NDP   NDP_CAPTURE_MAX
 
-enum state { OPENING, OPEN, SHUTTING, CLOSING, WAITING };
+enum packet_socket_state { STATE_OPENING, STATE_OPEN, STATE_STOPPING, STATE_CLOSING, STATE_BACKOFF };
 
-struct responder {
+struct packet_socket {
         /* Initialised in states OPEN and STOPPING. This field and the next few are used for every frame. */
         uv_poll_t poll;
         pcap_t *pcap; /* Owned by the thread pool in states OPENING and CLOSING, and by the loop otherwise. */
         int fd; /* pcap's file descriptor; -1 unless OPEN */
-        enum state state;
-        bool closing, told;
+        enum packet_socket_state state;
+        bool closing, failure_reported;
         /* The interface changed during the open. Owned by the thread pool in state OPENING. */
-        bool has_changed;
+        bool iface_changed;
         void (*on_frame)(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns);
         void *ctx;
-        void (*on_state)(void *ctx, bool open, const char *words);
+        void (*on_state)(void *ctx, bool open, const char *error);
         uv_loop_t *loop;
         uv_timer_t timer;
-        struct responder_gate *gate;
-        struct responder *next; /* next socket in the batcher's queue or in a batch */
+        struct packet_socket_batcher *batcher;
+        struct packet_socket *next; /* next socket in the batcher's queue or in a batch */
         char name[IFNAMSIZ];
         char open_name[IFNAMSIZ]; /* copy of name for the thread pool in state OPENING */
         unsigned ifindex;
         enum ip_family family;
-        uint32_t ring_bytes;
-        const struct filter *filter;
-        uint64_t wait_ms;
-        uint64_t revived_ms; /* start of the one-second window that recoveries counts in */
-        unsigned revivals, lost_seen;
-        struct err why; /* The last failure. Owned by the thread pool in state OPENING. */
+        uint32_t buffer_bytes;
+        const struct bpf_socket_filter *filter;
+        uint64_t backoff_ms;
+        uint64_t recovery_window_ms; /* start of the one-second window that recoveries counts in */
+        unsigned recoveries, last_drops;
+        struct err error; /* The last failure. Owned by the thread pool in state OPENING. */
         void (*closed)(void *ctx);
         void *closed_ctx;
 };
 
-static void start_open(struct responder *r);
-static void start_close(struct responder *r);
-static void pass_gate(struct responder_gate *g);
+static void start_open(struct packet_socket *ps);
+static void start_close(struct packet_socket *ps);
+static void start_batches(struct packet_socket_batcher *batcher);
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        struct responder *r = container_of((uv_timer_t *)h, struct responder, timer);
-        void (*closed)(void *ctx) = r->closed;
-        void *ctx = r->closed_ctx;
+        struct packet_socket *ps = container_of((uv_timer_t *)h, struct packet_socket, timer);
+        void (*closed)(void *ctx) = ps->closed;
+        void *ctx = ps->closed_ctx;
 
-        free(r);
+        free(ps);
         closed(ctx);
 }
 
-static void finish(struct responder *r)
+static void finish_close(struct packet_socket *ps)
 {
-        uv_close((uv_handle_t *)&r->timer, on_timer_closed);
+        uv_close((uv_handle_t *)&ps->timer, on_timer_closed);
 }
 
 static void on_timer(uv_timer_t *t)
 {
-        struct responder *r = container_of(t, struct responder, timer);
+        struct packet_socket *ps = container_of(t, struct packet_socket, timer);
 
-        if (!r->closing && r->state == WAITING)
-                start_open(r);
+        if (!ps->closing && ps->state == STATE_BACKOFF)
+                start_open(ps);
 }
 
-static void wait_open(struct responder *r)
+static void schedule_reopen(struct packet_socket *ps)
 {
-        r->state = WAITING;
-        (void)uv_timer_start(&r->timer, on_timer, r->wait_ms, 0); /* fails only for a closing handle */
-        r->wait_ms = MIN(r->wait_ms * 2, (uint64_t)WAIT_MAX);
+        ps->state = STATE_BACKOFF;
+        (void)uv_timer_start(&ps->timer, on_timer, ps->backoff_ms, 0); /* fails only for a closing handle */
+        ps->backoff_ms = MIN(ps->backoff_ms * 2, (uint64_t)BACKOFF_MAX_MS);
 }
 
 /* Checks the ifindex that the socket is bound to. libpcap opens by name, and the name may have moved to
  * another interface meanwhile. */
-static bool bound_right(int fd, unsigned ifindex)
+static bool is_bound_to(int fd, unsigned ifindex)
 {
         struct sockaddr_ll at;
         socklen_t len = sizeof(at);
@@ -111,112 +111,112 @@ static bool bound_right(int fd, unsigned ifindex)
 
 /* Returns true if the interface was removed, taken down or renamed since the open was requested. A netlink
  * notification will follow in that case. */
-static bool has_changed(const struct responder *r, int status)
+static bool iface_has_changed(const struct packet_socket *ps, int status)
 {
         char name[IF_NAMESIZE];
 
-        return status == PCAP_ERROR_IFACE_NOT_UP || !if_indextoname(r->ifindex, name) ||
-                strcmp(name, r->open_name) != 0;
+        return status == PCAP_ERROR_IFACE_NOT_UP || !if_indextoname(ps->ifindex, name) ||
+                strcmp(name, ps->open_name) != 0;
 }
 
 /* Opens one socket; runs in the thread pool. Sets ps->pcap on success and ps->error on failure, and updates
  * ps->iface_changed. */
-static void *open_one(void *responder)
+static void *open_one(void *arg)
 {
-        struct responder *r = responder;
+        struct packet_socket *ps = arg;
         char text[PCAP_ERRBUF_SIZE] = "";
-        pcap_t *p = pcap_create(r->open_name, text);
+        pcap_t *p = pcap_create(ps->open_name, text);
         int status;
 
         if (!p) {
-                (void)err_set(&r->why, 0, "%s: %s", r->open_name, text);
+                (void)err_set(&ps->error, 0, "%s: %s", ps->open_name, text);
                 return NULL;
         }
         /* The setters fail only after activation. */
-        (void)pcap_set_snaplen(p, r->family == IP_V4 ? SNAP_ARP : SNAP_NDP);
+        (void)pcap_set_snaplen(p, ps->family == IP_V4 ? SNAP_ARP : SNAP_NDP);
         (void)pcap_set_promisc(p, 0);
         (void)pcap_set_immediate_mode(p, 1);
-        (void)pcap_set_buffer_size(p, (int)r->ring_bytes);
-        (void)pcap_set_protocol_linux(p, r->family == IP_V4 ? ETH_ARP : ETH_IPV6);
+        (void)pcap_set_buffer_size(p, (int)ps->buffer_bytes);
+        (void)pcap_set_protocol_linux(p, ps->family == IP_V4 ? ETH_TYPE_ARP : ETH_TYPE_IPV6);
         (void)pcap_set_tstamp_precision(p, PCAP_TSTAMP_PRECISION_NANO);
         status = pcap_activate(p);
         if (status < 0)
-                (void)err_set(&r->why, 0, "%s: %s", r->open_name,
+                (void)err_set(&ps->error, 0, "%s: %s", ps->open_name,
                         status == PCAP_ERROR_PERM_DENIED
                                 ? "no permission for a packet socket (capability NET_RAW)"
                                 : status == PCAP_ERROR ? pcap_geterr(p)
                                                        : pcap_statustostr(status));
         else if (pcap_setnonblock(p, 1, text) < 0)
-                (void)err_set(&r->why, 0, "%s: %s", r->open_name, text);
-        else if (pcap_datalink(p) != DLT_EN10MB || !bound_right(pcap_fileno(p), r->ifindex))
-                (void)err_set(&r->why, 0, "%s: not the Ethernet interface it was", r->open_name);
+                (void)err_set(&ps->error, 0, "%s: %s", ps->open_name, text);
+        else if (pcap_datalink(p) != DLT_EN10MB || !is_bound_to(pcap_fileno(p), ps->ifindex))
+                (void)err_set(&ps->error, 0, "%s: not the Ethernet interface it was", ps->open_name);
         else
-                r->pcap = TAKE(p);
-        r->has_changed = p && has_changed(r, status);
+                ps->pcap = TAKE(p);
+        ps->iface_changed = p && iface_has_changed(ps, status);
         if (p)
                 pcap_close(p);
         return NULL;
 }
 
-static void *close_one(void *responder)
+static void *close_one(void *arg)
 {
-        struct responder *r = responder;
+        struct packet_socket *ps = arg;
 
-        pcap_close(TAKE(r->pcap));
+        pcap_close(TAKE(ps->pcap));
         return NULL;
 }
 
 /* Runs @operation on all sockets in @list at the same time, using short-lived threads. Runs in the thread
  * pool. */
-static void side_by_side(struct responder *list, void *(*one)(void *responder))
+static void run_in_parallel(struct packet_socket *list, void *(*operation)(void *arg))
 {
         pthread_t threads[BATCH_MAX];
-        pthread_attr_t small;
+        pthread_attr_t attr;
         size_t n = 0;
 
-        (void)pthread_attr_init(&small); /* this call and the next cannot fail on Linux */
-        (void)pthread_attr_setstacksize(&small, STACK);
-        for (struct responder *r = list->next; r; r = r->next) {
-                if (pthread_create(&threads[n], &small, one, r) == 0)
+        (void)pthread_attr_init(&attr); /* this call and the next cannot fail on Linux */
+        (void)pthread_attr_setstacksize(&attr, THREAD_STACK_SIZE);
+        for (struct packet_socket *ps = list->next; ps; ps = ps->next) {
+                if (pthread_create(&threads[n], &attr, operation, ps) == 0)
                         n++;
                 else
-                        (void)one(r); /* No thread is available, so run it here, which is only slower. */
+                        (void)operation(ps); /* No thread is available, so run it here, which is only slower. */
         }
-        (void)one(list);
+        (void)operation(list);
         while (n > 0)
                 (void)pthread_join(threads[--n], NULL); /* cannot fail: each thread is joined once */
-        (void)pthread_attr_destroy(&small);
+        (void)pthread_attr_destroy(&attr);
 }
 
 static void open_work(uv_work_t *w)
 {
-        side_by_side(container_of(w, struct responder_batch, work)->list, open_one);
+        run_in_parallel(container_of(w, struct packet_socket_batch, work)->list, open_one);
 }
 
 static void close_work(uv_work_t *w)
 {
-        side_by_side(container_of(w, struct responder_batch, work)->list, close_one);
+        run_in_parallel(container_of(w, struct packet_socket_batch, work)->list, close_one);
 }
 
-static int attach(int fd, const struct filter *f)
+static int attach_filter(int fd, const struct bpf_socket_filter *f)
 {
-        struct sock_filter v[FILTER_MAX];
+        struct sock_filter v[BPF_FILTER_INSNS_MAX];
         struct sock_fprog prog = { .len = (unsigned short)f->n, .filter = v };
 
         memcpy(v, f->v, f->n * sizeof(v[0])); /* sock_fprog needs a non-const pointer */
         return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &prog, sizeof(prog)) < 0 ? -errno : 0;
 }
 
-static int attach_some(struct responder *r)
+static int attach_filter_or_fallback(struct packet_socket *ps)
 {
-        struct filter all;
-        int e = attach(r->fd, r->filter);
+        struct bpf_socket_filter all;
+        int e = attach_filter(ps->fd, ps->filter);
 
         if (e == 0)
                 return 0;
         /* The filter is too large for this kernel's optmem_max, so use a short one that accepts more. */
-        filter_all(&all, r->family);
-        return attach(r->fd, &all);
+        bpf_build_fallback(&all, ps->family);
+        return attach_filter(ps->fd, &all);
 }
 
 static void ignore_frame(u_char *user, const struct pcap_pkthdr *h, const u_char *frame)
@@ -226,29 +226,29 @@ static void ignore_frame(u_char *user, const struct pcap_pkthdr *h, const u_char
         (void)frame;
 }
 
-static void take_frame(u_char *user, const struct pcap_pkthdr *h, const u_char *frame)
+static void deliver_frame(u_char *user, const struct pcap_pkthdr *h, const u_char *frame)
 {
-        struct responder *r = (struct responder *)(void *)user;
+        struct packet_socket *ps = (struct packet_socket *)(void *)user;
 
-        if (!r->closing) /* With nanosecond precision, tv_usec holds nanoseconds. */
-                r->on_frame(r->ctx, frame, h->caplen,
+        if (!ps->closing) /* With nanosecond precision, tv_usec holds nanoseconds. */
+                ps->on_frame(ps->ctx, frame, h->caplen,
                         (uint64_t)h->ts.tv_sec * 1000000000u + (uint64_t)h->ts.tv_usec);
 }
 
 static void on_poll_closed(uv_handle_t *h)
 {
-        struct responder *r = container_of((uv_poll_t *)h, struct responder, poll);
+        struct packet_socket *ps = container_of((uv_poll_t *)h, struct packet_socket, poll);
 
-        start_close(r);
-        if (!r->closing)
-                r->on_state(r->ctx, false, NULL);
+        start_close(ps);
+        if (!ps->closing)
+                ps->on_state(ps->ctx, false, NULL);
 }
 
-static void shut(struct responder *r)
+static void stop_polling(struct packet_socket *ps)
 {
-        r->state = SHUTTING;
-        r->fd = -1;
-        uv_close((uv_handle_t *)&r->poll, on_poll_closed);
+        ps->state = STATE_STOPPING;
+        ps->fd = -1;
+        uv_close((uv_handle_t *)&ps->poll, on_poll_closed);
 }
 
 static void on_readable(uv_poll_t *p, int status, int events);
@@ -256,214 +256,214 @@ static void on_readable(uv_poll_t *p, int status, int events);
 /* Resumes polling after a socket error. An interface that goes down leaves an error on the socket, which
  * stops both libpcap and libuv. If the socket is still bound, it will deliver again when the interface comes
  * up, and the frames in the ring buffer are still valid. */
-static bool revive(struct responder *r)
+static bool try_recover(struct packet_socket *ps)
 {
         socklen_t len = sizeof(int);
         int code = 0;
 
-        if (uv_now(r->loop) - r->revived_ms >= 1000) {
-                r->revived_ms = uv_now(r->loop);
-                r->revivals = 0;
+        if (uv_now(ps->loop) - ps->recovery_window_ms >= 1000) {
+                ps->recovery_window_ms = uv_now(ps->loop);
+                ps->recoveries = 0;
         }
-        (void)getsockopt(r->fd, SOL_SOCKET, SO_ERROR, &code, &len); /* reading SO_ERROR clears the error */
-        if (++r->revivals > REVIVALS || (code != 0 && code != ENETDOWN) || !bound_right(r->fd, r->ifindex))
+        (void)getsockopt(ps->fd, SOL_SOCKET, SO_ERROR, &code, &len); /* reading SO_ERROR clears the error */
+        if (++ps->recoveries > RECOVERIES_MAX || (code != 0 && code != ENETDOWN) || !is_bound_to(ps->fd, ps->ifindex))
                 return false;
-        return uv_poll_start(&r->poll, UV_READABLE, on_readable) == 0;
+        return uv_poll_start(&ps->poll, UV_READABLE, on_readable) == 0;
 }
 
 static void on_readable(uv_poll_t *p, int status, int events)
 {
-        struct responder *r = container_of(p, struct responder, poll);
+        struct packet_socket *ps = container_of(p, struct packet_socket, poll);
 
         (void)events;
-        if (r->closing)
+        if (ps->closing)
                 return;
-        if (status >= 0 && pcap_dispatch(r->pcap, BATCH, take_frame, (u_char *)r) >= 0)
+        if (status >= 0 && pcap_dispatch(ps->pcap, FRAMES_PER_READ, deliver_frame, (u_char *)ps) >= 0)
                 return;
-        if (r->closing || revive(r))
+        if (ps->closing || try_recover(ps))
                 return;
-        shut(r);
+        stop_polling(ps);
 }
 
-static void opened(struct responder *r)
+static void finish_open(struct packet_socket *ps)
 {
         int e = -ENODEV;
-        bool is_news;
+        bool expected_failure;
 
-        if (r->closing && r->pcap) {
-                start_close(r);
+        if (ps->closing && ps->pcap) {
+                start_close(ps);
                 return;
         }
-        if (r->closing) {
-                finish(r);
+        if (ps->closing) {
+                finish_close(ps);
                 return;
         }
-        if (r->pcap) {
-                r->fd = pcap_fileno(r->pcap);
-                e = attach_some(r);
+        if (ps->pcap) {
+                ps->fd = pcap_fileno(ps->pcap);
+                e = attach_filter_or_fallback(ps);
                 if (e == 0)
-                        e = uv_poll_init(r->loop, &r->poll, r->fd);
+                        e = uv_poll_init(ps->loop, &ps->poll, ps->fd);
                 if (e < 0)
-                        (void)err_set(&r->why, 0, "%s: packet socket: %s", r->name, err_name(e));
+                        (void)err_set(&ps->error, 0, "%s: packet socket: %s", ps->name, err_name(e));
         }
         if (e == 0) {
-                for (unsigned i = 0; i < DRAIN_MAX && pcap_dispatch(r->pcap, -1, ignore_frame, NULL) > 0; i++)
+                for (unsigned i = 0; i < DRAIN_MAX && pcap_dispatch(ps->pcap, -1, ignore_frame, NULL) > 0; i++)
                         continue;
-                r->lost_seen = 0;
-                r->state = OPEN;
-                r->told = false;
-                r->wait_ms = WAIT_FIRST;
-                (void)uv_poll_start(&r->poll, UV_READABLE, on_readable); /* fails only for a closing handle */
-                r->on_state(r->ctx, true, NULL);
+                ps->last_drops = 0;
+                ps->state = STATE_OPEN;
+                ps->failure_reported = false;
+                ps->backoff_ms = BACKOFF_MIN_MS;
+                (void)uv_poll_start(&ps->poll, UV_READABLE, on_readable); /* fails only for a closing handle */
+                ps->on_state(ps->ctx, true, NULL);
                 return;
         }
-        r->fd = -1;
+        ps->fd = -1;
         /* A first failure is expected if the interface changed. A second failure is reported. */
-        is_news = r->has_changed && r->wait_ms == WAIT_FIRST;
-        if (r->pcap)
-                start_close(r);
+        expected_failure = ps->iface_changed && ps->backoff_ms == BACKOFF_MIN_MS;
+        if (ps->pcap)
+                start_close(ps);
         else
-                wait_open(r);
-        if (!r->told && !is_news) {
-                r->told = true;
-                r->on_state(r->ctx, false, r->why.text);
+                schedule_reopen(ps);
+        if (!ps->failure_reported && !expected_failure) {
+                ps->failure_reported = true;
+                ps->on_state(ps->ctx, false, ps->error.text);
         }
 }
 
-static struct responder *gate_take(struct responder **list)
+static struct packet_socket *queue_pop(struct packet_socket **list)
 {
-        struct responder *r = *list;
+        struct packet_socket *ps = *list;
 
-        *list = r->next;
-        r->next = NULL;
-        return r;
+        *list = ps->next;
+        ps->next = NULL;
+        return ps;
 }
 
-static void gate_put(struct responder **list, struct responder *r)
+static void queue_push(struct packet_socket **list, struct packet_socket *ps)
 {
         while (*list)
                 list = &(*list)->next;
-        *list = r;
+        *list = ps;
 }
 
 static void after_open(uv_work_t *w, int status)
 {
-        struct responder_batch *b = container_of(w, struct responder_batch, work);
-        struct responder *list = TAKE(b->list);
+        struct packet_socket_batch *b = container_of(w, struct packet_socket_batch, work);
+        struct packet_socket *list = TAKE(b->list);
 
         (void)status; /* the work is never cancelled */
-        pass_gate(b->gate);
+        start_batches(b->batcher);
         while (list)
-                opened(gate_take(&list));
+                finish_open(queue_pop(&list));
 }
 
 static void after_close(uv_work_t *w, int status)
 {
-        struct responder_batch *b = container_of(w, struct responder_batch, work);
-        struct responder *list = TAKE(b->list);
+        struct packet_socket_batch *b = container_of(w, struct packet_socket_batch, work);
+        struct packet_socket *list = TAKE(b->list);
 
         (void)status;
-        pass_gate(b->gate);
+        start_batches(b->batcher);
         while (list) {
-                struct responder *r = gate_take(&list);
+                struct packet_socket *ps = queue_pop(&list);
 
-                if (r->closing)
-                        finish(r);
+                if (ps->closing)
+                        finish_close(ps);
                 else
-                        wait_open(r);
+                        schedule_reopen(ps);
         }
 }
 
 /* Moves as many sockets from @waiting into the batch as fit. */
-static void fill(struct responder_batch *b, struct responder_gate *g, struct responder **waiting)
+static void fill_batch(struct packet_socket_batch *b, struct packet_socket_batcher *batcher, struct packet_socket **waiting)
 {
         unsigned n = 0;
 
-        b->gate = g;
+        b->batcher = batcher;
         while (*waiting && n < BATCH_MAX) {
-                struct responder *r = gate_take(waiting);
+                struct packet_socket *ps = queue_pop(waiting);
 
-                if (waiting == &g->opens && r->closing) { /* The socket was closed before it was opened. */
-                        finish(r);
+                if (waiting == &batcher->opens && ps->closing) { /* The socket was closed before it was opened. */
+                        finish_close(ps);
                         continue;
                 }
-                memcpy(r->open_name, r->name, sizeof(r->name));
-                gate_put(&b->list, r);
+                memcpy(ps->open_name, ps->name, sizeof(ps->name));
+                queue_push(&b->list, ps);
                 n++;
         }
 }
 
-static void pass_gate(struct responder_gate *g)
+static void start_batches(struct packet_socket_batcher *batcher)
 {
-        for (unsigned i = 0; i < RESPONDER_BATCHES; i++) {
-                struct responder_batch *open = &g->opening[i], *close = &g->closing[i];
+        for (unsigned i = 0; i < PACKET_SOCKET_BATCHES; i++) {
+                struct packet_socket_batch *open = &batcher->opening[i], *close = &batcher->closing[i];
 
                 /* uv_queue_work() fails only if the work callback is NULL. */
-                if (!open->list && g->opens) {
-                        fill(open, g, &g->opens);
+                if (!open->list && batcher->opens) {
+                        fill_batch(open, batcher, &batcher->opens);
                         if (open->list)
                                 (void)uv_queue_work(open->list->loop, &open->work, open_work, after_open);
                 }
-                if (!close->list && g->closes) {
-                        fill(close, g, &g->closes);
+                if (!close->list && batcher->closes) {
+                        fill_batch(close, batcher, &batcher->closes);
                         (void)uv_queue_work(close->list->loop, &close->work, close_work, after_close);
                 }
         }
 }
 
-static void start_open(struct responder *r)
+static void start_open(struct packet_socket *ps)
 {
-        r->state = OPENING;
-        gate_put(&r->gate->opens, r);
-        pass_gate(r->gate);
+        ps->state = STATE_OPENING;
+        queue_push(&ps->batcher->opens, ps);
+        start_batches(ps->batcher);
 }
 
-static void start_close(struct responder *r)
+static void start_close(struct packet_socket *ps)
 {
-        r->state = CLOSING;
-        gate_put(&r->gate->closes, r);
-        pass_gate(r->gate);
+        ps->state = STATE_CLOSING;
+        queue_push(&ps->batcher->closes, ps);
+        start_batches(ps->batcher);
 }
 
-int responder_new(struct responder **ret, uv_loop_t *loop, const struct responder_conf *conf)
+int packet_socket_new(struct packet_socket **ret, uv_loop_t *loop, const struct packet_socket_conf *conf)
 {
-        struct responder *r = calloc(1, sizeof(*r));
+        struct packet_socket *ps = calloc(1, sizeof(*ps));
 
-        if (!r)
+        if (!ps)
                 return -ENOMEM;
-        r->loop = loop;
-        r->gate = conf->gate;
-        r->fd = -1;
+        ps->loop = loop;
+        ps->batcher = conf->batcher;
+        ps->fd = -1;
         /* An interface name always fits into IFNAMSIZ. */
-        (void)snprintf(r->name, sizeof(r->name), "%s", conf->name);
-        r->ifindex = conf->ifindex;
-        r->family = conf->family;
-        r->ring_bytes = conf->ring_bytes;
-        r->filter = conf->filter;
-        r->on_frame = conf->on_frame;
-        r->on_state = conf->on_state;
-        r->ctx = conf->ctx;
-        r->wait_ms = WAIT_FIRST;
-        (void)uv_timer_init(loop, &r->timer); /* cannot fail */
-        start_open(r);
-        *ret = r;
+        (void)snprintf(ps->name, sizeof(ps->name), "%s", conf->name);
+        ps->ifindex = conf->ifindex;
+        ps->family = conf->family;
+        ps->buffer_bytes = conf->buffer_bytes;
+        ps->filter = conf->filter;
+        ps->on_frame = conf->on_frame;
+        ps->on_state = conf->on_state;
+        ps->ctx = conf->ctx;
+        ps->backoff_ms = BACKOFF_MIN_MS;
+        (void)uv_timer_init(loop, &ps->timer); /* cannot fail */
+        start_open(ps);
+        *ret = ps;
         return 0;
 }
 
-void responder_close(struct responder *r, void (*closed)(void *ctx), void *ctx)
+void packet_socket_close(struct packet_socket *ps, void (*closed)(void *ctx), void *ctx)
 {
-        if (r->closing)
+        if (ps->closing)
                 return;
-        r->closing = true;
-        r->closed = closed;
-        r->closed_ctx = ctx;
-        if (r->state == OPEN)
-                shut(r);
-        else if (r->state == WAITING)
-                finish(r);
+        ps->closing = true;
+        ps->closed = closed;
+        ps->closed_ctx = ctx;
+        if (ps->state == STATE_OPEN)
+                stop_polling(ps);
+        else if (ps->state == STATE_BACKOFF)
+                finish_close(ps);
 }
 
-bool responder_is_forbidden(void)
+bool packet_socket_is_forbidden(void)
 {
         /* with protocol 0 the socket receives nothing */
         int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
@@ -474,38 +474,38 @@ bool responder_is_forbidden(void)
         return false;
 }
 
-void responder_rename(struct responder *r, const char *name)
+void packet_socket_rename(struct packet_socket *ps, const char *name)
 {
-        (void)snprintf(r->name, sizeof(r->name), "%s", name);
+        (void)snprintf(ps->name, sizeof(ps->name), "%s", name);
 }
 
-bool responder_is_open(const struct responder *r)
+bool packet_socket_is_open(const struct packet_socket *ps)
 {
-        return r->state == OPEN && !r->closing;
+        return ps->state == STATE_OPEN && !ps->closing;
 }
 
-void responder_filter(struct responder *r, const struct filter *f)
+void packet_socket_set_filter(struct packet_socket *ps, const struct bpf_socket_filter *f)
 {
-        r->filter = f;
-        if (r->state == OPEN && !r->closing && attach_some(r) < 0)
-                shut(r); /* Reopen the socket, because the old filter does not match the new addresses. */
+        ps->filter = f;
+        if (ps->state == STATE_OPEN && !ps->closing && attach_filter_or_fallback(ps) < 0)
+                stop_polling(ps); /* Reopen the socket, because the old filter does not match the new addresses. */
 }
 
-int responder_send(struct responder *r, const uint8_t *frame, size_t len)
+int packet_socket_send(struct packet_socket *ps, const uint8_t *frame, size_t len)
 {
-        if (r->state != OPEN)
+        if (ps->state != STATE_OPEN)
                 return -ENOTCONN;
-        return send(r->fd, frame, len, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
+        return send(ps->fd, frame, len, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
 }
 
-unsigned responder_lost(struct responder *r)
+unsigned packet_socket_take_drops(struct packet_socket *ps)
 {
         struct pcap_stat now;
         unsigned lost;
 
-        if (r->state != OPEN || pcap_stats(r->pcap, &now) < 0)
+        if (ps->state != STATE_OPEN || pcap_stats(ps->pcap, &now) < 0)
                 return 0;
-        lost = now.ps_drop - r->lost_seen;
-        r->lost_seen = now.ps_drop;
+        lost = now.ps_drop - ps->last_drops;
+        ps->last_drops = now.ps_drop;
         return lost;
 }

@@ -19,31 +19,31 @@
 #include "common/base/ip.h"
 #include "speaker/net/bpf.h"
 
-struct responder;
+struct packet_socket;
 
 /* Concurrent open batches, and likewise close batches. libuv's pool has four threads. */
-#define RESPONDER_BATCHES 2
+#define PACKET_SOCKET_BATCHES 2
 
-struct responder_batch {
+struct packet_socket_batch {
         uv_work_t work;
-        struct responder_gate *gate;
-        struct responder *list; /* the sockets in this batch; NULL: the batch is idle */
+        struct packet_socket_batcher *batcher;
+        struct packet_socket *list; /* the sockets in this batch; NULL: the batch is idle */
 };
 
 /* Shared by all packet sockets of a loop, and must outlive them. Initialise it to zero. */
-struct responder_gate {
-        struct responder *opens, *closes; /* FIFO queues of sockets waiting for a batch */
-        struct responder_batch opening[RESPONDER_BATCHES], closing[RESPONDER_BATCHES];
+struct packet_socket_batcher {
+        struct packet_socket *opens, *closes; /* FIFO queues of sockets waiting for a batch */
+        struct packet_socket_batch opening[PACKET_SOCKET_BATCHES], closing[PACKET_SOCKET_BATCHES];
 };
 
-struct responder_conf {
-        struct responder_gate *gate;
+struct packet_socket_conf {
+        struct packet_socket_batcher *batcher;
         const char *name; /* interface name; copied */
         unsigned ifindex;
         enum ip_family family;
-        uint32_t ring_bytes; /* size of the capture ring buffer */
+        uint32_t buffer_bytes; /* size of the capture ring buffer */
         /* Borrowed until packet_socket_set_filter() replaces it or the socket is closed. */
-        const struct filter *filter;
+        const struct bpf_socket_filter *filter;
         /* Called for each frame. @at_ns is the kernel's receive time in nanoseconds since the Unix epoch. */
         void (*on_frame)(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns);
         /* Called after every state change:
@@ -52,25 +52,25 @@ struct responder_conf {
          * - The socket could not be opened and will be retried: @open is false and @error is set. This is
          *   reported once per series of failures. The first failure is not reported if the interface was
          *   removed or changed meanwhile. */
-        void (*on_state)(void *ctx, bool open, const char *words);
+        void (*on_state)(void *ctx, bool open, const char *error);
         void *ctx;
 };
 
 /* Starts opening the socket. Callbacks never run inside this call. Returns 0 or -ENOMEM. */
-int responder_new(struct responder **ret, uv_loop_t *loop, const struct responder_conf *conf) MUST_CHECK;
-void responder_close(struct responder *r, void (*closed)(void *ctx), void *ctx);
+int packet_socket_new(struct packet_socket **ret, uv_loop_t *loop, const struct packet_socket_conf *conf) MUST_CHECK;
+void packet_socket_close(struct packet_socket *ps, void (*closed)(void *ctx), void *ctx);
 
 /* Records the interface's new name. An open socket is not affected. */
-void responder_rename(struct responder *r, const char *name);
-bool responder_is_open(const struct responder *r);
+void packet_socket_rename(struct packet_socket *ps, const char *name);
+bool packet_socket_is_open(const struct packet_socket *ps);
 /* Replaces the filter without losing a frame. */
-void responder_filter(struct responder *r, const struct filter *f);
+void packet_socket_set_filter(struct packet_socket *ps, const struct bpf_socket_filter *f);
 /* Sends a frame without blocking. Returns 0, -ENOTCONN if the socket is not open, or an error of send(2) such
  * as -ENETDOWN, -ENOBUFS or -EAGAIN. */
-int responder_send(struct responder *r, const uint8_t *frame, size_t len);
+int packet_socket_send(struct packet_socket *ps, const uint8_t *frame, size_t len);
 /* Returns the number of frames that the kernel dropped since the last call because the ring buffer was
  * full. */
-unsigned responder_lost(struct responder *r);
+unsigned packet_socket_take_drops(struct packet_socket *ps);
 /* Returns true if this process lacks permission to open packet sockets. The check takes a few milliseconds,
  * so use it at startup only. */
-bool responder_is_forbidden(void);
+bool packet_socket_is_forbidden(void);

@@ -10,21 +10,21 @@
 #define ROWS 256 /* must be a power of two */
 #define WAYS 4
 
-struct bucket {
+struct ratelimit_bucket {
         uint64_t mac; /* 0: the bucket is unused */
-        uint64_t heard_ms;
-        uint64_t millis; /* in thousandths of a request */
+        uint64_t last_seen_ms;
+        uint64_t tokens; /* in thousandths of a request */
 };
 
-struct limit {
+struct ratelimit {
         uint32_t rate_s;
         uint64_t salt;
-        struct bucket v[ROWS][WAYS];
+        struct ratelimit_bucket v[ROWS][WAYS];
 };
 
-int limit_new(struct limit **ret, uint32_t rate_s, uint64_t salt)
+int ratelimit_new(struct ratelimit **ret, uint32_t rate_s, uint64_t salt)
 {
-        struct limit *l;
+        struct ratelimit *l;
 
         if (rate_s == 0)
                 return -EINVAL;
@@ -37,43 +37,43 @@ int limit_new(struct limit **ret, uint32_t rate_s, uint64_t salt)
         return 0;
 }
 
-struct limit *limit_free(struct limit *l)
+struct ratelimit *ratelimit_free(struct ratelimit *l)
 {
         free(l);
         return NULL;
 }
 
-static struct bucket *bucket_of(struct limit *l, uint64_t mac, uint64_t now_ms)
+static struct ratelimit_bucket *bucket_of(struct ratelimit *l, uint64_t mac, uint64_t now_ms)
 {
         uint64_t mixed = (mac ^ l->salt) * 0x9e3779b97f4a7c15u;
-        struct bucket *row = l->v[(mixed ^ mixed >> 32) >> 8 & (ROWS - 1)], *oldest = row;
+        struct ratelimit_bucket *row = l->v[(mixed ^ mixed >> 32) >> 8 & (ROWS - 1)], *oldest = row;
 
         for (unsigned i = 0; i < WAYS; i++) {
                 if (row[i].mac == mac)
                         return &row[i];
-                if (row[i].heard_ms < oldest->heard_ms)
+                if (row[i].last_seen_ms < oldest->last_seen_ms)
                         oldest = &row[i];
         }
-        *oldest = (struct bucket){ .mac = mac, .heard_ms = now_ms, .millis = (uint64_t)l->rate_s * 1000 };
+        *oldest = (struct ratelimit_bucket){ .mac = mac, .last_seen_ms = now_ms, .tokens = (uint64_t)l->rate_s * 1000 };
         return oldest;
 }
 
-bool limit_ok(struct limit *l, const uint8_t mac[static 6], uint64_t now_ms)
+bool ratelimit_allow(struct ratelimit *l, const uint8_t mac[static 6], uint64_t now_ms)
 {
         /* The leading 1 keeps the key from being 0, which marks an unused bucket. */
         uint64_t full = (uint64_t)l->rate_s * 1000, key = 1;
-        struct bucket *b;
+        struct ratelimit_bucket *b;
 
         for (unsigned i = 0; i < 6; i++)
                 key = key << 8 | mac[i];
         b = bucket_of(l, key, now_ms);
-        if (now_ms - b->heard_ms >= 1000)
-                b->millis = full;
+        if (now_ms - b->last_seen_ms >= 1000)
+                b->tokens = full;
         else
-                b->millis = MIN(full, b->millis + (now_ms - b->heard_ms) * l->rate_s);
-        b->heard_ms = now_ms;
-        if (b->millis < 1000)
+                b->tokens = MIN(full, b->tokens + (now_ms - b->last_seen_ms) * l->rate_s);
+        b->last_seen_ms = now_ms;
+        if (b->tokens < 1000)
                 return false;
-        b->millis -= 1000;
+        b->tokens -= 1000;
         return true;
 }

@@ -9,13 +9,13 @@
  * sender restarts with a full bucket. */
 #include "common/base/base.h"
 
-struct limit;
+struct ratelimit;
 
 /* @salt is a random number that keeps an attacker from choosing addresses that share a row. Returns 0,
  * -EINVAL if @rate_s is 0, or -ENOMEM. */
-int limit_new(struct limit **ret, uint32_t rate_s, uint64_t salt) MUST_CHECK;
-struct limit *limit_free(struct limit *l);
-DEFINE_CLEANUP(struct limit, limit_free);
+int ratelimit_new(struct ratelimit **ret, uint32_t rate_s, uint64_t salt) MUST_CHECK;
+struct ratelimit *ratelimit_free(struct ratelimit *l);
+DEFINE_CLEANUP(struct ratelimit, ratelimit_free);
 
 /* Takes one token from the bucket of @mac. Returns false if the bucket is empty. @now_ms is monotonic. */
-bool limit_ok(struct limit *l, const uint8_t mac[static 6], uint64_t now_ms);
+bool ratelimit_allow(struct ratelimit *l, const uint8_t mac[static 6], uint64_t now_ms);

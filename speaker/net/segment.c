@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct pair {
+struct segment_pair {
         unsigned from, on;
         unsigned label; /* Identifies the LAN by its lowest ifindex; equal for all pairs on that LAN. */
         bool stacked; /* known from interface stacking, not learned from frames */
@@ -16,7 +16,7 @@ struct pair {
 };
 
 struct segment {
-        struct pair v[SEGMENT_PAIRS];
+        struct segment_pair v[SEGMENT_PAIRS];
         size_t n;
 };
 
@@ -36,7 +36,7 @@ struct segment *segment_free(struct segment *s)
         return NULL;
 }
 
-static bool touch(const struct pair *x, const struct pair *y)
+static bool share_iface(const struct segment_pair *x, const struct segment_pair *y)
 {
         return x->from == y->from || x->from == y->on || x->on == y->from || x->on == y->on;
 }
@@ -53,7 +53,7 @@ static void label_all(struct segment *s)
                 moved = false;
                 for (size_t i = 0; i < s->n; i++) {
                         for (size_t k = 0; k < s->n; k++) {
-                                if (s->v[k].label >= s->v[i].label || !touch(&s->v[i], &s->v[k]))
+                                if (s->v[k].label >= s->v[i].label || !share_iface(&s->v[i], &s->v[k]))
                                         continue;
                                 s->v[i].label = s->v[k].label;
                                 moved = true;
@@ -70,7 +70,7 @@ static unsigned label_of(const struct segment *s, unsigned index)
         return 0;
 }
 
-static bool add(struct segment *s, struct pair p)
+static bool add(struct segment *s, struct segment_pair p)
 {
         for (size_t i = 0; i < s->n; i++) {
                 if (s->v[i].from == p.from && s->v[i].on == p.on && s->v[i].stacked == p.stacked) {
@@ -85,19 +85,19 @@ static bool add(struct segment *s, struct pair p)
         return true;
 }
 
-bool segment_heard(struct segment *s, unsigned from, unsigned on)
+bool segment_record_received(struct segment *s, unsigned from, unsigned on)
 {
-        return add(s, (struct pair){ .from = from, .on = on });
+        return add(s, (struct segment_pair){ .from = from, .on = on });
 }
 
-bool segment_stacked(struct segment *s, unsigned upper, unsigned lower)
+bool segment_record_stacked(struct segment *s, unsigned upper, unsigned lower)
 {
-        return add(s, (struct pair){ .from = upper, .on = lower, .stacked = true });
+        return add(s, (struct segment_pair){ .from = upper, .on = lower, .stacked = true });
 }
 
 /* Removes a learned pair in both directions. Only one of two interfaces on a LAN sends, so the reverse pair
  * would never expire on its own. */
-static void forget(struct segment *s, unsigned from, unsigned on)
+static void remove_pair(struct segment *s, unsigned from, unsigned on)
 {
         for (size_t i = s->n; i-- > 0;)
                 if (!s->v[i].stacked &&
@@ -107,7 +107,7 @@ static void forget(struct segment *s, unsigned from, unsigned on)
 }
 
 /* Returns a pair with sender @from that has missed too many announcements, or NULL. */
-static const struct pair *overdue(const struct segment *s, unsigned from, uint64_t now_ms)
+static const struct segment_pair *find_expired(const struct segment *s, unsigned from, uint64_t now_ms)
 {
         for (size_t i = 0; i < s->n; i++)
                 if (s->v[i].from == from && !s->v[i].stacked && s->v[i].missed > SEGMENT_MISSES &&
@@ -116,14 +116,14 @@ static const struct pair *overdue(const struct segment *s, unsigned from, uint64
         return NULL;
 }
 
-bool segment_sent(struct segment *s, unsigned from, uint64_t now_ms,
+bool segment_record_sent(struct segment *s, unsigned from, uint64_t now_ms,
         bool (*listens)(const void *ctx, unsigned index), const void *ctx)
 {
-        const struct pair *gone;
-        bool forgot = false;
+        const struct segment_pair *expired;
+        bool removed = false;
 
         for (size_t i = 0; i < s->n; i++) {
-                struct pair *p = &s->v[i];
+                struct segment_pair *p = &s->v[i];
 
                 if (p->from != from || p->stacked || (listens && !listens(ctx, p->on)))
                         continue;
@@ -131,13 +131,13 @@ bool segment_sent(struct segment *s, unsigned from, uint64_t now_ms,
                         p->missed_ms = now_ms;
                 p->missed++;
         }
-        while ((gone = overdue(s, from, now_ms)) != NULL) {
-                forget(s, gone->from, gone->on);
-                forgot = true;
+        while ((expired = find_expired(s, from, now_ms)) != NULL) {
+                remove_pair(s, expired->from, expired->on);
+                removed = true;
         }
-        if (forgot)
+        if (removed)
                 label_all(s);
-        return forgot;
+        return removed;
 }
 
 bool segment_reset(struct segment *s, unsigned index)
@@ -152,7 +152,7 @@ bool segment_reset(struct segment *s, unsigned index)
         return s->n != before;
 }
 
-void segment_unstack(struct segment *s)
+void segment_clear_stacked(struct segment *s)
 {
         for (size_t i = s->n; i-- > 0;)
                 if (s->v[i].stacked)

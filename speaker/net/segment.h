@@ -25,14 +25,14 @@ struct segment *segment_free(struct segment *s);
 DEFINE_CLEANUP(struct segment, segment_free);
 
 /* Records that interface @on received a frame sent from interface @from. Returns true if the pair is new. */
-bool segment_heard(struct segment *s, unsigned from, unsigned on);
+bool segment_record_received(struct segment *s, unsigned from, unsigned on);
 /* Records that @upper is stacked on @lower. Returns true if the pair is new. */
-bool segment_stacked(struct segment *s, unsigned upper, unsigned lower);
+bool segment_record_stacked(struct segment *s, unsigned upper, unsigned lower);
 /* Records an announcement sent from @from. It is expected only on interfaces for which @listens returns true
  * (on all if @listens is NULL). Returns true if a pair was removed for missing too many announcements. */
-bool segment_sent(struct segment *s, unsigned from, uint64_t now_ms,
+bool segment_record_sent(struct segment *s, unsigned from, uint64_t now_ms,
         bool (*listens)(const void *ctx, unsigned index), const void *ctx);
-void segment_unstack(struct segment *s); /* Removes all pairs added by segment_record_stacked(). */
+void segment_clear_stacked(struct segment *s); /* Removes all pairs added by segment_record_stacked(). */
 /* Removes the learned pairs that include interface @index. Returns true if there were any. */
 bool segment_reset(struct segment *s, unsigned index);
 /* A quick check of whether interface @index shares its LAN with any other interface. */

@@ -280,7 +280,7 @@ static int look(const struct selfreport *s, struct strictarp *found)
                 any |= off[i];
         }
         n = any ? s->conf.others(s->conf.ctx, ips, STRICTARP_MAX) : 0;
-        r = n > 0 ? links_find_local(indexes, ips, n) : 0;
+        r = n > 0 ? netlink_find_local(indexes, ips, n) : 0;
         for (size_t i = 0; i < n && r == 0; i++)
                 if (indexes[i] != 0 && is_heard(s, off, &ips[i]) && if_indextoname(indexes[i], link))
                         strictarp_add(found, link, &ips[i]);

@@ -18,24 +18,24 @@ static void require(bool what)
 
 static void check_heard(const uint8_t *frame, size_t len)
 {
-        struct heard h, back;
+        struct frame_info h, back;
         uint8_t out[ARP_FRAME_LEN];
         struct arp_msg m;
 
-        if (arp_hear(&h, frame, len, mine) != HEARD_OK)
+        if (arp_classify(&h, frame, len, mine) != FRAME_OK)
                 return;
-        require(h.ask.family == IP_V4 || (h.ask.family == IP_NONE && h.claim.family == IP_V4));
-        require(mac_is_host(h.sender_mac) && !mac_equal(h.sender_mac, mine));
-        if (h.ask.family == IP_NONE)
+        require(h.target.family == IP_V4 || (h.target.family == IP_NONE && h.claimed.family == IP_V4));
+        require(eth_mac_is_unicast(h.sender_mac) && !eth_mac_equal(h.sender_mac, mine));
+        if (h.target.family == IP_NONE)
                 return;
-        arp_answer(out, &h, mine);
+        arp_build_reply(out, &h, mine);
         require(arp_parse(&m, out, sizeof(out)) == 0 && m.op == ARP_REPLY);
-        require(mac_equal(m.eth_dst, h.sender_mac) && mac_equal(m.eth_src, mine) && mac_equal(m.sha, mine));
-        require(memcmp(m.spa, h.ask.b, 4) == 0 && memcmp(m.tpa, h.sender.b, 4) == 0);
+        require(eth_mac_equal(m.eth_dst, h.sender_mac) && eth_mac_equal(m.eth_src, mine) && eth_mac_equal(m.sha, mine));
+        require(memcmp(m.spa, h.target.b, 4) == 0 && memcmp(m.tpa, h.sender.b, 4) == 0);
         /* The requester must read the reply as an announcement of the address. */
-        if (m.spa[0] != 0 && m.spa[0] != 127 && !ip_is_multicast(&h.ask))
-                require(arp_hear(&back, out, sizeof(out), h.sender_mac) == HEARD_OK &&
-                        ip_equal(&back.claim, &h.ask));
+        if (m.spa[0] != 0 && m.spa[0] != 127 && !ip_is_multicast(&h.target))
+                require(arp_classify(&back, out, sizeof(out), h.sender_mac) == FRAME_OK &&
+                        ip_equal(&back.claimed, &h.target));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -51,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 require(memcmp(out, exact, 42) == 0);
                 require(arp_parse(&again, out, sizeof(out)) == 0 && memcmp(&m, &again, sizeof(m)) == 0);
         } else {
-                require(arp_hear(&(struct heard){ .ask.family = 0 }, exact, size, mine) == HEARD_MALFORMED);
+                require(arp_classify(&(struct frame_info){ .target.family = 0 }, exact, size, mine) == FRAME_MALFORMED);
         }
         check_heard(exact, size);
         free(exact);

@@ -16,31 +16,31 @@ static void require(bool what)
                 abort();
 }
 
-static void feed(struct linktab *t, const uint8_t *p, size_t len, struct linktab_news *news)
+static void feed(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *news)
 {
         uint8_t *exact = malloc(len ? len : 1);
 
         require(exact != NULL);
         memcpy(exact, p, len);
-        require(linktab_feed(t, exact, len, news) == 0);
+        require(linktab_apply(t, exact, len, news) == 0);
         free(exact);
 }
 
 static void check(const struct linktab *t)
 {
         for (size_t i = 0; i < linktab_count(t); i++) {
-                const struct link *l = linktab_at(t, i);
+                const struct linktab_link *l = linktab_at(t, i);
 
                 require(i == 0 || linktab_at(t, i - 1)->index < l->index);
                 require(linktab_find(t, l->index) == l && linktab_by_mac(t, l->mac) != NULL);
                 require(l->index != 0 && l->name[0] != '\0' && memchr(l->name, 0, sizeof(l->name)) != NULL);
-                require(l->n_addrs <= LINK_ADDRS_MAX && (l->n_addrs == 0 || link_speaks(l)));
+                require(l->n_addrs <= LINKTAB_ADDRS_MAX && (l->n_addrs == 0 || linktab_link_can_announce(l)));
                 for (size_t k = 0; k < l->n_addrs; k++) {
-                        const struct link_addr *a = &l->addrs[k];
+                        const struct linktab_addr *a = &l->addrs[k];
 
                         require(a->ip.family == IP_V4 || a->ip.family == IP_V6);
                         require(a->subnet.ip.family == a->ip.family && a->subnet.len <= ip_bits(&a->ip));
-                        require(ip_prefix_has(&a->subnet, &a->subnet.ip) && link_has_ip(l, &a->ip));
+                        require(ip_prefix_has(&a->subnet, &a->subnet.ip) && linktab_link_has_ip(l, &a->ip));
                 }
         }
 }
@@ -48,17 +48,17 @@ static void check(const struct linktab *t)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         struct linktab *t = NULL;
-        struct linktab_news news;
+        struct linktab_result news;
         size_t cut;
 
         if (size < 2 || linktab_new(&t) < 0)
                 return 0;
-        cut = MIN((size_t)get_be16(data), size - 2);
+        cut = MIN((size_t)eth_get_be16(data), size - 2);
         data += 2;
         feed(t, data, cut, &news);
         check(t);
         feed(t, data + cut, size - 2 - cut, &news);
-        linktab_settle(t);
+        linktab_propagate_notify(t);
         check(t);
         linktab_mark(t);
         feed(t, data, cut, &news);

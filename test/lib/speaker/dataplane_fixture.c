@@ -205,7 +205,7 @@ void bench_until(
 static size_t solicit(uint8_t *out, const struct ip *vip, const char *sender)
 {
         struct ndp_msg m = { .type = NDP_SOLICIT, .has_lladdr = sender != NULL };
-        struct ip group = ndp_group(vip);
+        struct ip group = ndp_solicited_node_group(vip);
 
         memcpy(m.eth_dst, (const uint8_t[]){ 0x33, 0x33, 0xff, vip->b[13], vip->b[14], vip->b[15] }, 6);
         memcpy(m.eth_src, bench_prober, 6);
@@ -262,11 +262,11 @@ static unsigned says(
                 if (arp_parse(&a, frame, len) < 0 || memcmp(a.spa, vip->b, 4) != 0)
                         return 0;
                 memcpy(mac, a.sha, 6);
-                if (mac_is_broadcast(a.eth_dst) && memcmp(a.tpa, vip->b, 4) == 0)
+                if (eth_mac_is_broadcast(a.eth_dst) && memcmp(a.tpa, vip->b, 4) == 0)
                         return 2;
                 if (asker && memcmp(a.tpa, asker->b, 4) != 0)
                         return 0;
-                return a.op == ARP_REPLY && mac_equal(a.eth_dst, bench_prober) ? 1 : 0;
+                return a.op == ARP_REPLY && eth_mac_equal(a.eth_dst, bench_prober) ? 1 : 0;
         }
         if (ndp_parse(&n, frame, len) < 0 || n.type != NDP_ADVERT || memcmp(n.target, vip->b, 16) != 0)
                 return 0;
@@ -275,7 +275,7 @@ static unsigned says(
                 return 2;
         if (asker && memcmp(n.dst, asker->b, 16) != 0)
                 return 0;
-        return mac_equal(n.eth_dst, bench_prober) && (n.flags & NDP_SOLICITED) ? 1 : 0;
+        return eth_mac_equal(n.eth_dst, bench_prober) && (n.flags & NDP_SOLICITED) ? 1 : 0;
 }
 
 bool bench_answered(int fd, const char *vip, uint8_t mac[static 6])

@@ -219,7 +219,7 @@ static void listen_once(void)
         while ((len = lan_receive(p.fd, frame)) > 0) {
                 unsigned nr;
 
-                if (arp_parse(&m, frame, len) < 0 || m.op != ARP_REPLY || mac_is_broadcast(m.eth_dst))
+                if (arp_parse(&m, frame, len) < 0 || m.op != ARP_REPLY || eth_mac_is_broadcast(m.eth_dst))
                         continue;
                 nr = (unsigned)m.spa[2] * 250 + m.spa[3] - 1;
                 if (m.spa[0] != 10 || nr >= ASKED_FOR || m.sha[5] != 0x0a)

@@ -117,7 +117,7 @@ START_TEST(stays_silent)
                         bench_turn(&b);
                         continue;
                 }
-                if (arp_parse(&m, got, len) < 0 || mac_is_broadcast(m.eth_dst))
+                if (arp_parse(&m, got, len) < 0 || eth_mac_is_broadcast(m.eth_dst))
                         continue;
                 ck_assert_msg(m.spa[3] == 12, "%s: was answered", silent_cases[_i].name);
                 break;
@@ -257,7 +257,7 @@ START_TEST(vlan_tags)
                 len = lan_receive(b0, got);
                 if (len == 0)
                         bench_turn(&b);
-                if (len == 0 || arp_parse(&m, got, len) < 0 || !mac_equal(m.eth_dst, bench_prober))
+                if (len == 0 || arp_parse(&m, got, len) < 0 || !eth_mac_equal(m.eth_dst, bench_prober))
                         continue;
                 ck_assert_int_eq(m.spa[3], _i == 0 ? 11 : 10);
                 break;

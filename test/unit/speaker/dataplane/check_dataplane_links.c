@@ -189,7 +189,7 @@ static void on_news(void *ctx)
 START_TEST(no_news_is_missed_while_standing_still)
 {
         static const uint8_t mac[6] = { 2, 0, 0, 0, 0x55, 0x66 };
-        struct links *l = NULL;
+        struct netlink_monitor *l = NULL;
         unsigned n_news = 0;
         bool closed = false;
         uv_loop_t loop;
@@ -198,7 +198,7 @@ START_TEST(no_news_is_missed_while_standing_still)
                 return;
         lan_veth("a0", "b0", 0);
         ck_assert_int_eq(uv_loop_init(&loop), 0);
-        ck_assert_int_eq(links_new(&l, &loop, on_news, &n_news, NULL), 0);
+        ck_assert_int_eq(netlink_monitor_new(&l, &loop, on_news, &n_news, NULL), 0);
         while (n_news == 0)
                 (void)uv_run(&loop, UV_RUN_ONCE);
         /* With 40 changes nothing overflows, but several reads are needed. */
@@ -206,9 +206,9 @@ START_TEST(no_news_is_missed_while_standing_still)
                 set_mtu("a0", 1400 + i % 2);
         lan_ip("link set a0 address 02:00:00:00:55:66");
         (void)uv_run(&loop, UV_RUN_NOWAIT);
-        ck_assert_ptr_nonnull(linktab_by_mac(links_table(l), mac));
+        ck_assert_ptr_nonnull(linktab_by_mac(netlink_monitor_table(l), mac));
         ck_assert_uint_eq(n_news, 2);
-        links_close(l, on_closed, &closed);
+        netlink_monitor_close(l, on_closed, &closed);
         ck_assert_int_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
         ck_assert(closed);
         ck_assert_int_eq(uv_loop_close(&loop), 0);
@@ -797,19 +797,19 @@ static void no_frame(void *ctx, const uint8_t *frame, size_t len, uint64_t at_ns
 START_TEST(gone_before_it_was_open)
 {
         struct failure f = { 0 };
-        struct filter filter;
-        struct responder_gate gate = { 0 };
-        struct responder_conf conf = {
-                .gate = &gate,
+        struct bpf_socket_filter filter;
+        struct packet_socket_batcher gate = { 0 };
+        struct packet_socket_conf conf = {
+                .batcher = &gate,
                 .name = "a0",
                 .family = IP_V4,
-                .ring_bytes = 16 << 10,
+                .buffer_bytes = 16 << 10,
                 .filter = &filter,
                 .on_frame = no_frame,
                 .on_state = on_failure,
                 .ctx = &f,
         };
-        struct responder *r = NULL;
+        struct packet_socket *r = NULL;
         bool closed = false;
         uint64_t begun;
         uv_loop_t loop;
@@ -818,16 +818,16 @@ START_TEST(gone_before_it_was_open)
         if (!plug(&b0))
                 return;
         conf.ifindex = if_nametoindex("a0");
-        filter_all(&filter, IP_V4);
+        bpf_build_fallback(&filter, IP_V4);
         lan_ip("link del a0");
         ck_assert_int_eq(uv_loop_init(&loop), 0);
         begun = uv_hrtime() / 1000000;
-        ck_assert_int_eq(responder_new(&r, &loop, &conf), 0);
+        ck_assert_int_eq(packet_socket_new(&r, &loop, &conf), 0);
         while (!f.at_ms)
                 (void)uv_run(&loop, UV_RUN_ONCE);
         ck_assert_uint_ge(f.at_ms - begun, 1000); /* The second failure is reported, not the first. */
         ck_assert_str_eq(f.words, "a0: No such device exists");
-        responder_close(r, on_closed, &closed);
+        packet_socket_close(r, on_closed, &closed);
         while (!closed)
                 (void)uv_run(&loop, UV_RUN_ONCE);
         ck_assert_int_eq(uv_loop_close(&loop), 0);

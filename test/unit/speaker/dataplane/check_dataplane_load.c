@@ -26,7 +26,7 @@ static uint16_t announced(int fd, unsigned *ret_ip)
         size_t len;
 
         while ((len = lan_receive(fd, frame)) > 0) {
-                if (arp_parse(&m, frame, len) < 0 || !mac_is_broadcast(m.eth_dst) ||
+                if (arp_parse(&m, frame, len) < 0 || !eth_mac_is_broadcast(m.eth_dst) ||
                         memcmp(m.spa, m.tpa, 4) != 0)
                         continue;
                 *ret_ip = (unsigned)m.spa[2] << 8 | m.spa[3];

@@ -100,7 +100,7 @@ START_TEST(unicast_solicitation)
         ck_assert_mem_eq(m.eth_src, a0_mac, 6);
         ck_assert_mem_eq(m.src, ask.target, 16);
         ck_assert_int_eq(m.flags, NDP_SOLICITED | NDP_OVERRIDE);
-        ck_assert(m.has_lladdr && mac_equal(m.lladdr, a0_mac));
+        ck_assert(m.has_lladdr && eth_mac_equal(m.lladdr, a0_mac));
         bench_stop(&b);
 }
 END_TEST
@@ -197,7 +197,7 @@ START_TEST(reports_conflict)
         BENCH_OWN(&b, NULL, "fd00::10");
         (void)bench_until_answered(&b, b0, "fd00::10");
         ck_assert_int_eq(ip_parse(&ip, "fd00::10"), 0);
-        ndp_announce(frame, &ip, bench_prober);
+        ndp_build_announcement(frame, &ip, bench_prober);
         lan_send(b0, frame, sizeof(frame));
         bench_until(&b, conflict_told, NULL, "a conflict is told");
         ck_assert(ip_equal(&b.conflict.ip, &ip));
@@ -338,7 +338,7 @@ static const struct crowd {
         /* The sysctl that limits a socket's option memory; NULL leaves the value unchanged. */
         const char *optmem_max;
 } crowds[] = {
-        { 700, NULL }, /* More than twice GROUPS_SOCKET_MAX. */
+        { 700, NULL }, /* More than twice MCAST_PER_SOCKET_MAX. */
         { 200, "2048" }, /* A socket then holds about thirty groups, and no sizable filter program. */
 };
 
@@ -442,8 +442,8 @@ static void count_client(int a0, unsigned counts[3])
         while ((len = lan_receive(a0, frame)) > 0) {
                 if (ndp_parse(&m, frame, len) == 0 && m.type == NDP_SOLICIT && m.target[15] == 0x10)
                         counts[m.eth_dst[0] == 0x33 ? 0 : 1]++;
-                else if (len > 54 && get_be16(frame + 12) == ETH_IPV6 && frame[20] == IPPROTO_UDP &&
-                        mac_equal(frame, a0_mac))
+                else if (len > 54 && eth_get_be16(frame + 12) == ETH_TYPE_IPV6 && frame[20] == IPPROTO_UDP &&
+                        eth_mac_equal(frame, a0_mac))
                         counts[2]++;
         }
 }

@@ -137,7 +137,7 @@ START_TEST(what_is_asked)
         while ((len = lan_receive(b0, frame)) > 0) {
                 if (arp_parse(&m, frame, len) < 0 || m.tpa[3] != 11 || m.spa[3] == 11)
                         continue;
-                ck_assert(mac_is_broadcast(m.eth_dst) && m.op == ARP_REQUEST);
+                ck_assert(eth_mac_is_broadcast(m.eth_dst) && m.op == ARP_REQUEST);
                 ck_assert_uint_eq(m.sha[5], 0x0a);
                 ck_assert_mem_eq(m.spa, "\0\0\0\0", 4);
                 ck_assert_mem_eq(m.tha, "\0\0\0\0\0\0", 6);
@@ -340,8 +340,8 @@ static void listen_to(int fd, struct said *s)
                 if (m.sha[5] != 0x0a)
                         continue;
                 s->questions += m.spa[3] == 0 && m.tpa[3] == 10;
-                s->announcements += m.spa[3] == 10 && mac_is_broadcast(m.eth_dst);
-                s->answers += m.spa[3] == 10 && !mac_is_broadcast(m.eth_dst);
+                s->announcements += m.spa[3] == 10 && eth_mac_is_broadcast(m.eth_dst);
+                s->answers += m.spa[3] == 10 && !eth_mac_is_broadcast(m.eth_dst);
         }
 }
 

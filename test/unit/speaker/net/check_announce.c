@@ -57,8 +57,8 @@ static void world_new(struct world *w, uint32_t refresh_ms, uint32_t rate_s)
         struct announce_conf conf = { .refresh_ms = refresh_ms,
                 .rate_s = rate_s,
                 .rng = &w->rng,
-                .wants = wants,
-                .home = home,
+                .may_announce = wants,
+                .primary_iface = home,
                 .ctx = w };
 
         *w = (struct world){ .now_ms = 1000000, .rng = { 42 }, .home = 3 };
@@ -80,17 +80,17 @@ static void pop_all(struct world *w)
         struct announce_item item;
 
         while (announce_pop(w->a, w->now_ms, &item)) {
-                const struct sent sent = { item.ip, item.ifindex, item.first, w->now_ms };
+                const struct sent sent = { item.ip, item.ifindex, item.first_round, w->now_ms };
 
                 ck_assert(item.forms > 0 && item.forms <= (item.ip.family == IP_V4 ? 3 : 1));
                 if (item.ifindex == w->stuck) {
-                        announce_again(w->a, &item, w->now_ms);
+                        announce_retry(w->a, &item, w->now_ms);
                         continue;
                 }
                 ck_assert_uint_lt(w->n_frames + 1, LOG_MAX);
-                if (item.forms & ANNOUNCE_ASK)
+                if (item.forms & ANNOUNCE_AS_REQUEST)
                         w->log[w->n++] = w->frames[w->n_frames++] = sent;
-                if (item.forms & ANNOUNCE_TELL)
+                if (item.forms & ANNOUNCE_AS_REPLY)
                         w->frames[w->n_frames++] = sent;
         }
 }
@@ -181,7 +181,7 @@ START_TEST(burst_of_five)
 
         world_new(&w, UINT32_MAX, 500);
         start = w.now_ms;
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
         own(&w, 1, 1);
         run(&w, 60000);
         ck_assert_uint_eq(w.n, 5);
@@ -205,7 +205,7 @@ START_TEST(new_pair_is_sent_once_a_round)
         world_new(&w, UINT32_MAX, 500);
         if (_i == 0)
                 own(&w, 1, 1);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
         if (_i == 1)
                 own(&w, 1, 1);
         if (_i == 2) {
@@ -225,7 +225,7 @@ START_TEST(retake_starts_at_once)
         uint64_t retake;
 
         world_new(&w, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
         own(&w, 1, 1);
         run(&w, 1500);
         own(&w, 1, 0);
@@ -246,7 +246,7 @@ START_TEST(lost_address_is_silent)
         struct world w;
 
         world_new(&w, 30000, 500);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
         own(&w, 1, 2);
         run(&w, 100);
         own(&w, 2, 1);
@@ -264,7 +264,7 @@ START_TEST(unchanged_set_changes_nothing)
         struct world w;
 
         world_new(&w, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
         own(&w, 1, 3);
         run(&w, 2000);
         own(&w, 1, 3);
@@ -280,7 +280,7 @@ START_TEST(refreshes_with_jitter)
         uint64_t least = UINT64_MAX, most = 0;
 
         world_new(&w, 30000, 500);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
         own(&w, 1, 1);
         run(&w, 3600000);
         ck_assert_uint_gt(w.n, 5 + 105); /* about 120 refreshes per hour */
@@ -307,10 +307,10 @@ START_TEST(refreshes_on_later_ports)
         size_t before;
 
         world_new(&w, 30000, 500);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 7), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 7), 0);
         own(&w, 1, 1);
         run(&w, 10000);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 8), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 8), 0);
         run(&w, 10000);
         ck_assert_uint_eq(count(&w, &ip, 8), ANNOUNCE_ROUNDS);
         before = count(&w, &ip, 7);
@@ -327,12 +327,12 @@ START_TEST(port_again_bursts_again)
         uint64_t up;
 
         world_new(&w, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 4), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 4), 0);
         own(&w, 1, 2);
         run(&w, 60000);
         ck_assert_uint_eq(w.n, 20);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 4), 0); /* as after regaining carrier or a MAC change */
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 4), 0); /* as after regaining carrier or a MAC change */
         up = w.now_ms;
         run(&w, 60000);
         ck_assert_uint_eq(w.n, 30);
@@ -349,13 +349,13 @@ START_TEST(port_gone_is_silent)
         struct world w;
 
         world_new(&w, 30000, 500);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 4), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 4), 0);
         own(&w, 1, 2);
         run(&w, 100);
-        announce_port_gone(w.a, IP_V4, 3);
-        announce_port_gone(w.a, IP_V4, 99);
-        announce_port_gone(w.a, IP_V6, 4);
+        announce_remove_iface(w.a, IP_V4, 3);
+        announce_remove_iface(w.a, IP_V4, 99);
+        announce_remove_iface(w.a, IP_V6, 4);
         w.n = 0;
         run(&w, 100000);
         ck_assert_uint_eq(count(&w, NULL, 3), 0);
@@ -371,8 +371,8 @@ START_TEST(unwanted_pair_is_silent)
 
         world_new(&w, UINT32_MAX, 500);
         w.silent = 3;
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 4), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 4), 0);
         own(&w, 1, 1);
         run(&w, 60000);
         ck_assert_uint_eq(count(&w, &ip, 3), 0);
@@ -387,8 +387,8 @@ START_TEST(families_do_not_mix)
         struct world w;
 
         world_new(&w, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_port(w.a, IP_V6, 4), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V6, 4), 0);
         for (size_t i = 0; i < ARRAY_LEN(ips); i++)
                 ck_assert_int_eq(announce_add(w.a, &ips[i]), 0);
         run(&w, 60000);
@@ -413,9 +413,9 @@ static void check_rate(const struct world *w, uint32_t rate_s)
                 for (; w->frames[to].at_ms - w->frames[from].at_ms >= 1000; from++)
                         firsts -= w->frames[from].first;
                 ck_assert_uint_le(to - from + 1 - firsts, rate_s + rate_s / 5 + 2);
-                ck_assert_uint_le(firsts, rate_s * ANNOUNCE_HASTE * 1.03 + 2);
+                ck_assert_uint_le(firsts, rate_s * ANNOUNCE_FIRST_ROUND_FACTOR * 1.03 + 2);
                 ck_assert_uint_le(to,
-                        rate_s * (ANNOUNCE_SAVED_S + (w->frames[to].at_ms - w->frames[0].at_ms) / 1000.0) +
+                        rate_s * (ANNOUNCE_BUCKET_S + (w->frames[to].at_ms - w->frames[0].at_ms) / 1000.0) +
                                 2);
         }
 }
@@ -435,7 +435,7 @@ START_TEST(a_thousand_at_once)
         start = w.now_ms;
         for (unsigned i = 0; i < 2; i++) {
                 for (unsigned c = 0; c < cards && ports_first == (i == 0); c++)
-                        ck_assert_int_eq(announce_port(w.a, IP_V4, 4 - c), 0);
+                        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 4 - c), 0);
                 if (ports_first == (i == 1))
                         own(&w, 1, n);
         }
@@ -478,7 +478,7 @@ START_TEST(other_ports_cost_home_nothing)
                 if (_i % 2 == 0)
                         own(&w, 0, N);
                 for (unsigned i = all ? 1 : w.home; i <= w.home; i++)
-                        ck_assert_int_eq(announce_port(w.a, IP_V4, i), 0);
+                        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, i), 0);
                 own(&w, 0, N);
                 run(&w, 8000);
                 check_rate(&w, 500);
@@ -509,7 +509,7 @@ START_TEST(what_flaps_makes_no_flood)
         struct world w;
 
         world_new(&w, 30000, 100);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
         for (unsigned i = 0; i < 600; i++) {
                 own(&w, 1, i % 2 ? 0 : 200);
                 run(&w, 100);
@@ -547,8 +547,8 @@ START_TEST(a_full_queue)
         w.stuck = 3;
         if (queue_cases[_i].new_port)
                 own(&w, 1, 100);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 4), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 4), 0);
         if (!queue_cases[_i].new_port)
                 own(&w, 1, 100);
         run(&w, queue_cases[_i].stuck_ms);
@@ -571,7 +571,7 @@ START_TEST(refreshes_stretch)
         struct world w;
 
         world_new(&w, 1000, 100);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
         own(&w, 1, 200); /* 400 frames per refresh */
         run(&w, 60000);
         w.n = w.n_frames = 0;
@@ -590,7 +590,7 @@ START_TEST(new_one_overtakes)
         size_t before;
 
         world_new(&w, UINT32_MAX, 500);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 3), 0);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 3), 0);
         own(&w, 1, 1000);
         run(&w, 6000);
         own(&w, 1, 1001);
@@ -611,7 +611,7 @@ START_TEST(many_pairs)
         world_new(&w, UINT32_MAX, 50000);
         w.silent = 1;
         for (unsigned i = 1; i <= 300; i++)
-                ck_assert_int_eq(announce_port(w.a, IP_V4, i), 0);
+                ck_assert_int_eq(announce_add_iface(w.a, IP_V4, i), 0);
         own(&w, 1, 300);
         w.asked = 0;
         (void)announce_pop(w.a, w.now_ms, &item);
@@ -635,17 +635,17 @@ START_TEST(churn)
                 unsigned what = (unsigned)rng_below(&rng, 4), which = 1 + (unsigned)rng_below(&rng, 9);
 
                 if (what == 0)
-                        ck_assert_int_eq(announce_port(w.a, IP_V4, which), 0);
+                        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, which), 0);
                 else if (what == 1)
-                        announce_port_gone(w.a, IP_V4, which);
+                        announce_remove_iface(w.a, IP_V4, which);
                 else if (what == 2)
                         own(&w, (unsigned)rng_below(&rng, 20), (unsigned)rng_below(&rng, 20));
                 w.n = 0;
                 run(&w, rng_below(&rng, 50));
         }
         for (unsigned i = 1; i <= 9; i++)
-                announce_port_gone(w.a, IP_V4, i);
-        ck_assert_int_eq(announce_port(w.a, IP_V4, 5), 0);
+                announce_remove_iface(w.a, IP_V4, i);
+        ck_assert_int_eq(announce_add_iface(w.a, IP_V4, 5), 0);
         own(&w, 100, 3);
         run(&w, 20000);
         w.n = 0;
@@ -668,7 +668,7 @@ START_TEST(no_memory)
 
                 world_new(&w, UINT32_MAX, 500);
                 fault_arm(n);
-                r = announce_port(w.a, IP_V4, 3);
+                r = announce_add_iface(w.a, IP_V4, 3);
                 for (unsigned i = 0; r == 0 && i < 20; i++) /* the arrays grow twice */
                         r = announce_add(w.a, &(struct ip){ IP_V4, { 10, 0, 0, (uint8_t)i } });
                 if (!fault_disarm()) {

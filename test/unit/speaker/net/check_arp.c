@@ -27,77 +27,77 @@ static const struct {
         const char *name;
         size_t at, n;
         uint8_t bytes[8];
-        enum heard_verdict want;
+        enum frame_result want;
         bool asks, claims;
 } hear_cases[] = {
-        { "as it is", 0, 0, { 0 }, HEARD_OK, true, true },
-        { "unicast to us (a reachability check)", 0, 6, { 2, 0, 0, 0, 0, 1 }, HEARD_OK, true, true },
-        { "unicast to another", 0, 6, { 2, 0, 0, 0, 0, 2 }, HEARD_NOT_FOR_US, false, false },
-        { "to a multicast group", 0, 6, { 1, 0, 0x5e, 0, 0, 1 }, HEARD_NOT_FOR_US, false, false },
-        { "Ethernet source differs from the sender (proxy)", 11, 1, { 9 }, HEARD_OK, true, true },
-        { "ethertype IPv4", 12, 2, { 8, 0 }, HEARD_MALFORMED, false, false },
-        { "tagged", 12, 2, { 0x81, 0 }, HEARD_MALFORMED, false, false },
-        { "hardware type 6", 14, 2, { 0, 6 }, HEARD_MALFORMED, false, false },
-        { "hardware type high byte", 14, 1, { 1 }, HEARD_MALFORMED, false, false },
-        { "protocol type 0x0801", 16, 2, { 8, 1 }, HEARD_MALFORMED, false, false },
-        { "protocol type high byte", 16, 1, { 0x86 }, HEARD_MALFORMED, false, false },
-        { "hardware length 5", 18, 1, { 5 }, HEARD_MALFORMED, false, false },
-        { "hardware length 0", 18, 1, { 0 }, HEARD_MALFORMED, false, false },
-        { "protocol length 16", 19, 1, { 16 }, HEARD_MALFORMED, false, false },
-        { "operation 0", 20, 2, { 0, 0 }, HEARD_NOTHING, false, false },
-        { "operation 2: a reply claims", 20, 2, { 0, 2 }, HEARD_OK, false, true },
-        { "operation 3: reverse request", 20, 2, { 0, 3 }, HEARD_NOTHING, false, false },
-        { "operation 8: inverse request", 20, 2, { 0, 8 }, HEARD_NOTHING, false, false },
-        { "operation 257", 20, 2, { 1, 1 }, HEARD_NOTHING, false, false },
-        { "sender hardware address zero", 22, 6, { 0 }, HEARD_BAD_SENDER, false, false },
-        { "sender hardware address broadcast", 22, 6, { 255, 255, 255, 255, 255, 255 }, HEARD_BAD_SENDER,
+        { "as it is", 0, 0, { 0 }, FRAME_OK, true, true },
+        { "unicast to us (a reachability check)", 0, 6, { 2, 0, 0, 0, 0, 1 }, FRAME_OK, true, true },
+        { "unicast to another", 0, 6, { 2, 0, 0, 0, 0, 2 }, FRAME_OTHER_HOST, false, false },
+        { "to a multicast group", 0, 6, { 1, 0, 0x5e, 0, 0, 1 }, FRAME_OTHER_HOST, false, false },
+        { "Ethernet source differs from the sender (proxy)", 11, 1, { 9 }, FRAME_OK, true, true },
+        { "ethertype IPv4", 12, 2, { 8, 0 }, FRAME_MALFORMED, false, false },
+        { "tagged", 12, 2, { 0x81, 0 }, FRAME_MALFORMED, false, false },
+        { "hardware type 6", 14, 2, { 0, 6 }, FRAME_MALFORMED, false, false },
+        { "hardware type high byte", 14, 1, { 1 }, FRAME_MALFORMED, false, false },
+        { "protocol type 0x0801", 16, 2, { 8, 1 }, FRAME_MALFORMED, false, false },
+        { "protocol type high byte", 16, 1, { 0x86 }, FRAME_MALFORMED, false, false },
+        { "hardware length 5", 18, 1, { 5 }, FRAME_MALFORMED, false, false },
+        { "hardware length 0", 18, 1, { 0 }, FRAME_MALFORMED, false, false },
+        { "protocol length 16", 19, 1, { 16 }, FRAME_MALFORMED, false, false },
+        { "operation 0", 20, 2, { 0, 0 }, FRAME_IRRELEVANT, false, false },
+        { "operation 2: a reply claims", 20, 2, { 0, 2 }, FRAME_OK, false, true },
+        { "operation 3: reverse request", 20, 2, { 0, 3 }, FRAME_IRRELEVANT, false, false },
+        { "operation 8: inverse request", 20, 2, { 0, 8 }, FRAME_IRRELEVANT, false, false },
+        { "operation 257", 20, 2, { 1, 1 }, FRAME_IRRELEVANT, false, false },
+        { "sender hardware address zero", 22, 6, { 0 }, FRAME_BAD_SENDER, false, false },
+        { "sender hardware address broadcast", 22, 6, { 255, 255, 255, 255, 255, 255 }, FRAME_BAD_SENDER,
                 false, false },
-        { "sender hardware address multicast", 22, 1, { 3 }, HEARD_BAD_SENDER, false, false },
-        { "sender hardware address ours", 22, 6, { 2, 0, 0, 0, 0, 1 }, HEARD_BAD_SENDER, false, false },
-        { "probe", 28, 4, { 0, 0, 0, 0 }, HEARD_OK, true, false },
-        { "sender is multicast", 28, 4, { 224, 0, 0, 1 }, HEARD_MALFORMED, false, false },
-        { "sender is broadcast", 28, 4, { 255, 255, 255, 255 }, HEARD_MALFORMED, false, false },
-        { "sender is loopback", 28, 4, { 127, 0, 0, 1 }, HEARD_MALFORMED, false, false },
-        { "sender is class E", 28, 4, { 240, 0, 0, 1 }, HEARD_OK, true, true },
-        { "gratuitous", 28, 4, { 192, 168, 1, 200 }, HEARD_OK, true, true },
-        { "target hardware address is ignored", 32, 6, { 255, 255, 255, 255, 255, 255 }, HEARD_OK, true,
+        { "sender hardware address multicast", 22, 1, { 3 }, FRAME_BAD_SENDER, false, false },
+        { "sender hardware address ours", 22, 6, { 2, 0, 0, 0, 0, 1 }, FRAME_BAD_SENDER, false, false },
+        { "probe", 28, 4, { 0, 0, 0, 0 }, FRAME_OK, true, false },
+        { "sender is multicast", 28, 4, { 224, 0, 0, 1 }, FRAME_MALFORMED, false, false },
+        { "sender is broadcast", 28, 4, { 255, 255, 255, 255 }, FRAME_MALFORMED, false, false },
+        { "sender is loopback", 28, 4, { 127, 0, 0, 1 }, FRAME_MALFORMED, false, false },
+        { "sender is class E", 28, 4, { 240, 0, 0, 1 }, FRAME_OK, true, true },
+        { "gratuitous", 28, 4, { 192, 168, 1, 200 }, FRAME_OK, true, true },
+        { "target hardware address is ignored", 32, 6, { 255, 255, 255, 255, 255, 255 }, FRAME_OK, true,
                 true },
-        { "padding is ignored", 42, 8, { 1, 2, 3, 4, 5, 6, 7, 8 }, HEARD_OK, true, true },
+        { "padding is ignored", 42, 8, { 1, 2, 3, 4, 5, 6, 7, 8 }, FRAME_OK, true, true },
 };
 
 START_TEST(hears)
 {
         uint8_t frame[60];
-        struct heard h = { .ask = { .family = 99 } };
-        enum heard_verdict got;
+        struct frame_info h = { .target = { .family = 99 } };
+        enum frame_result got;
 
         memcpy(frame, request, sizeof(frame));
         memcpy(frame + hear_cases[_i].at, hear_cases[_i].bytes, hear_cases[_i].n);
-        got = arp_hear(&h, frame, sizeof(frame), mine);
+        got = arp_classify(&h, frame, sizeof(frame), mine);
         ck_assert_msg(got == hear_cases[_i].want, "%s: got %d", hear_cases[_i].name, (int)got);
-        if (got != HEARD_OK) {
-                ck_assert_msg(h.ask.family == 99, "%s: output touched", hear_cases[_i].name);
+        if (got != FRAME_OK) {
+                ck_assert_msg(h.target.family == 99, "%s: output touched", hear_cases[_i].name);
                 return;
         }
-        ck_assert_msg((h.ask.family == IP_V4) == hear_cases[_i].asks, "%s: asks", hear_cases[_i].name);
-        ck_assert_msg((h.claim.family == IP_V4) == hear_cases[_i].claims, "%s: claims", hear_cases[_i].name);
-        ck_assert(ip_equal(&h.claim, &h.sender));
+        ck_assert_msg((h.target.family == IP_V4) == hear_cases[_i].asks, "%s: asks", hear_cases[_i].name);
+        ck_assert_msg((h.claimed.family == IP_V4) == hear_cases[_i].claims, "%s: claims", hear_cases[_i].name);
+        ck_assert(ip_equal(&h.claimed, &h.sender));
         ck_assert_mem_eq(h.sender_mac, frame + 22, 6);
         ck_assert_mem_eq(h.eth_src, frame + 6, 6);
         if (hear_cases[_i].asks)
-                ck_assert_mem_eq(h.ask.b, frame + 38, 4);
+                ck_assert_mem_eq(h.target.b, frame + 38, 4);
 }
 END_TEST
 
 START_TEST(probe_then_reply_is_nothing)
 {
         uint8_t frame[60];
-        struct heard h;
+        struct frame_info h;
 
         memcpy(frame, request, sizeof(frame));
         memset(frame + 28, 0, 4);
         frame[21] = ARP_REPLY;
-        ck_assert_int_eq(arp_hear(&h, frame, sizeof(frame), mine), HEARD_NOTHING);
+        ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), mine), FRAME_IRRELEVANT);
 }
 END_TEST
 
@@ -164,11 +164,11 @@ START_TEST(answers)
                 7,
         };
         uint8_t out[ARP_FRAME_LEN];
-        struct heard h;
+        struct frame_info h;
 
         memset(out, 0xaa, sizeof(out));
-        ck_assert_int_eq(arp_hear(&h, request, sizeof(request), mine), HEARD_OK);
-        arp_answer(out, &h, mine);
+        ck_assert_int_eq(arp_classify(&h, request, sizeof(request), mine), FRAME_OK);
+        arp_build_reply(out, &h, mine);
         ck_assert_mem_eq(out, want, sizeof(out));
 }
 END_TEST
@@ -178,13 +178,13 @@ END_TEST
 START_TEST(answers_a_proxied_probe)
 {
         uint8_t frame[60], out[ARP_FRAME_LEN];
-        struct heard h;
+        struct frame_info h;
 
         memcpy(frame, request, sizeof(frame));
         frame[11] = 9;
         memset(frame + 28, 0, 4);
-        ck_assert_int_eq(arp_hear(&h, frame, sizeof(frame), mine), HEARD_OK);
-        arp_answer(out, &h, mine);
+        ck_assert_int_eq(arp_classify(&h, frame, sizeof(frame), mine), FRAME_OK);
+        arp_build_reply(out, &h, mine);
         ck_assert_mem_eq(out, "\x02\0\0\0\0\x07", 6);
         ck_assert_mem_eq(out + 32, "\x02\0\0\0\0\x07\0\0\0\0", 10);
 }
@@ -241,10 +241,10 @@ START_TEST(announces)
         uint8_t out[ARP_FRAME_LEN];
 
         memset(out, 0xaa, sizeof(out));
-        arp_announce(out, &vip, mine, ARP_REQUEST);
+        arp_build_announcement(out, &vip, mine, ARP_REQUEST);
         ck_assert_mem_eq(out, want, sizeof(out));
         want[21] = 2;
-        arp_announce(out, &vip, mine, ARP_REPLY);
+        arp_build_announcement(out, &vip, mine, ARP_REPLY);
         ck_assert_mem_eq(out, want, sizeof(out));
 }
 END_TEST

@@ -27,11 +27,11 @@ static uint32_t load(
                 *bad = true;
                 return 0;
         }
-        return size == 1 ? frame[at] : size == 2 ? get_be16(frame + at) : get_be32(frame + at);
+        return size == 1 ? frame[at] : size == 2 ? eth_get_be16(frame + at) : eth_get_be32(frame + at);
 }
 
 /* Runs the filter as the kernel would. Returns the number of bytes to keep, or 0 to drop the frame. */
-static uint32_t interpret(const struct filter *f, const uint8_t *frame, size_t len, unsigned pkttype)
+static uint32_t interpret(const struct bpf_socket_filter *f, const uint8_t *frame, size_t len, unsigned pkttype)
 {
         uint32_t a = 0;
 
@@ -57,9 +57,9 @@ static uint32_t interpret(const struct filter *f, const uint8_t *frame, size_t l
         return 0;
 }
 
-static void kernel_takes(const struct filter *f)
+static void kernel_takes(const struct bpf_socket_filter *f)
 {
-        struct sock_filter v[FILTER_MAX];
+        struct sock_filter v[BPF_FILTER_INSNS_MAX];
         struct sock_fprog prog = { .len = (unsigned short)f->n, .filter = v };
         int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
@@ -70,7 +70,7 @@ static void kernel_takes(const struct filter *f)
 }
 
 static bool passes_arp(
-        const struct filter *f, uint16_t op, const struct ip *spa, const struct ip *tpa, unsigned pkttype)
+        const struct bpf_socket_filter *f, uint16_t op, const struct ip *spa, const struct ip *tpa, unsigned pkttype)
 {
         uint8_t frame[ARP_FRAME_LEN];
         struct arp_msg m = { .op = op };
@@ -84,7 +84,7 @@ static bool passes_arp(
         return interpret(f, frame, sizeof(frame), pkttype) > 0;
 }
 
-static bool passes_ndp(const struct filter *f, uint8_t type, const struct ip *target, unsigned pkttype)
+static bool passes_ndp(const struct bpf_socket_filter *f, uint8_t type, const struct ip *target, unsigned pkttype)
 {
         uint8_t frame[NDP_FRAME_LEN];
         struct ndp_msg m = { .type = type, .has_lladdr = true };
@@ -96,18 +96,18 @@ static bool passes_ndp(const struct filter *f, uint8_t type, const struct ip *ta
 }
 
 /* Builds a filter in which all of @ips are VIPs and this node answers for the first @n_active. */
-static void build(struct filter *f, enum ip_family family, const struct ip *ips, size_t n, size_t n_asked)
+static void build(struct bpf_socket_filter *f, enum ip_family family, const struct ip *ips, size_t n, size_t n_asked)
 {
-        struct filter_ranges ours = { .n = 0 }, asked = { .n = 0 };
+        struct bpf_ranges ours = { .n = 0 }, asked = { .n = 0 };
 
         for (size_t i = 0; i < n; i++) {
                 if (ips[i].family != family)
                         continue;
-                filter_add(&ours, &ips[i]);
+                bpf_ranges_add(&ours, &ips[i]);
                 if (i < n_asked)
-                        filter_add(&asked, &ips[i]);
+                        bpf_ranges_add(&asked, &ips[i]);
         }
-        filter_build(f, family, &ours, &asked);
+        bpf_build_filter(f, family, &ours, &asked);
 }
 
 static int by_ip(const void *a, const void *b)
@@ -163,14 +163,14 @@ START_TEST(arp_never_drops_ours)
 {
         struct ip *ips = calloc(MANY, sizeof(*ips)), none = { IP_V4, { 0 } }, far = { IP_V4, { 9, 9, 9, 9 } };
         struct rng rng = { (uint64_t)_i + 1 };
-        struct filter f;
+        struct bpf_socket_filter f;
         size_t n = sets[_i].n, leaks = 0;
 
         ck_assert_ptr_nonnull(ips);
         make(ips, n, IP_V4, sets[_i].spread, &rng);
         build(&f, IP_V4, ips, n, n);
         kernel_takes(&f);
-        ck_assert_uint_le(f.n, FILTER_MAX);
+        ck_assert_uint_le(f.n, BPF_FILTER_INSNS_MAX);
         for (size_t i = 0; i < n; i++) {
                 ck_assert(passes_arp(&f, ARP_REQUEST, &far, &ips[i], PACKET_BROADCAST));
                 ck_assert(passes_arp(&f, ARP_REQUEST, &none, &ips[i], PACKET_HOST)); /* a probe */
@@ -198,7 +198,7 @@ START_TEST(ndp_never_drops_ours)
 {
         struct ip *ips = calloc(MANY, sizeof(*ips));
         struct rng rng = { (uint64_t)_i + 99 };
-        struct filter f;
+        struct bpf_socket_filter f;
         size_t n = sets[_i].n, leaks = 0;
 
         ck_assert_ptr_nonnull(ips);
@@ -236,7 +236,7 @@ END_TEST
 START_TEST(keeps_wide_gaps)
 {
         struct ip ips[500], far = { IP_V4, { 9, 9, 9, 9 } };
-        struct filter f;
+        struct bpf_socket_filter f;
 
         for (unsigned i = 0; i < 500; i++)
                 ips[i] = (struct ip){ IP_V4, { 10, (uint8_t)(i / 50), 1, (uint8_t)(i % 50 * 3) } };
@@ -256,7 +256,7 @@ START_TEST(edges)
         struct ip far = { IP_V4, { 9, 9, 9, 9 } },
                   near[] = { { IP_V4, { 0, 0, 0, 1 } }, { IP_V4, { 127, 255, 255, 254 } },
                           { IP_V4, { 128, 0, 0, 1 } }, { IP_V4, { 255, 255, 255, 254 } } };
-        struct filter f;
+        struct bpf_socket_filter f;
 
         build(&f, IP_V4, ips, ARRAY_LEN(ips), ARRAY_LEN(ips));
         for (size_t i = 0; i < ARRAY_LEN(ips); i++) {
@@ -271,7 +271,7 @@ START_TEST(questions_go_to_the_owner)
 {
         struct ip ips[] = { { IP_V4, { 10, 0, 0, 1 } }, { IP_V4, { 10, 0, 0, 9 } } };
         struct ip far = { IP_V4, { 9, 9, 9, 9 } }, none = { IP_V4, { 0 } };
-        struct filter f;
+        struct bpf_socket_filter f;
 
         build(&f, IP_V4, ips, 2, 1);
         kernel_takes(&f);
@@ -290,7 +290,7 @@ START_TEST(solicitations_go_to_the_owner)
 {
         struct ip ips[] = { { IP_V6, { 0x20, [15] = 1 } }, { IP_V6, { 0x20, [15] = 9 } },
                 { IP_V6, { 0x20, [15] = 5 } } };
-        struct filter f;
+        struct bpf_socket_filter f;
 
         build(&f, IP_V6, ips, 2, (size_t)_i);
         kernel_takes(&f);
@@ -309,7 +309,7 @@ END_TEST
 START_TEST(other_family_does_not_count)
 {
         struct ip ips[] = { { IP_V4, { 192, 0, 2, 1 } }, { IP_V6, { 0x20, [15] = 1 } } };
-        struct filter f;
+        struct bpf_socket_filter f;
 
         build(&f, IP_V4, ips + 1, 1, 1);
         ck_assert(!passes_arp(&f, ARP_REQUEST, &ips[0], &ips[0], PACKET_BROADCAST));
@@ -322,14 +322,14 @@ START_TEST(all_is_all)
 {
         struct ip a = { IP_V4, { 192, 0, 2, 1 } }, b = { IP_V6, { 0x20, [15] = 1 } };
         uint8_t frame[NDP_FRAME_LEN] = { 0 };
-        struct filter f;
+        struct bpf_socket_filter f;
 
-        filter_all(&f, IP_V4);
+        bpf_build_fallback(&f, IP_V4);
         kernel_takes(&f);
         ck_assert(passes_arp(&f, ARP_REQUEST, &a, &a, PACKET_BROADCAST));
         ck_assert(!passes_arp(&f, ARP_REQUEST, &a, &a, PACKET_OTHERHOST));
         ck_assert_uint_eq(interpret(&f, frame, sizeof(frame), PACKET_HOST), 0);
-        filter_all(&f, IP_V6);
+        bpf_build_fallback(&f, IP_V6);
         kernel_takes(&f);
         ck_assert(passes_ndp(&f, NDP_SOLICIT, &b, PACKET_HOST));
         ck_assert(passes_ndp(&f, NDP_ADVERT, &b, PACKET_MULTICAST));
@@ -344,10 +344,10 @@ START_TEST(short_frames)
 {
         struct ip ip = { IP_V4, { 192, 0, 2, 1 } };
         uint8_t frame[ARP_FRAME_LEN];
-        struct filter f;
+        struct bpf_socket_filter f;
 
         build(&f, IP_V4, &ip, 1, 1);
-        arp_announce(frame, &ip, other, ARP_REQUEST);
+        arp_build_announcement(frame, &ip, other, ARP_REQUEST);
         for (size_t len = 0; len < 32; len++)
                 ck_assert_uint_eq(interpret(&f, frame, len, PACKET_BROADCAST), 0);
         ck_assert_uint_gt(interpret(&f, frame, sizeof(frame), PACKET_BROADCAST), 0);

@@ -159,12 +159,12 @@ static struct linktab *table(void)
         return t;
 }
 
-static struct linktab_news feed(struct linktab *t, struct nl *n)
+static struct linktab_result feed(struct linktab *t, struct nl *n)
 {
-        struct linktab_news news;
+        struct linktab_result news;
 
-        ck_assert_int_eq(linktab_feed(t, n->b, n->len, &news), 0);
-        linktab_settle(t);
+        ck_assert_int_eq(linktab_apply(t, n->b, n->len, &news), 0);
+        linktab_propagate_notify(t);
         n->len = 0;
         return news;
 }
@@ -188,8 +188,8 @@ START_TEST(interfaces_come_change_and_go)
         ck_assert_uint_eq(linktab_count(t), 2);
         ck_assert_str_eq(linktab_at(t, 0)->name, "eth0");
         ck_assert_str_eq(linktab_at(t, 1)->name, "eth1");
-        ck_assert(link_speaks(linktab_find(t, 2)) && link_is_up(linktab_find(t, 2)) &&
-                link_is_running(linktab_find(t, 2)));
+        ck_assert(linktab_link_can_announce(linktab_find(t, 2)) && linktab_link_is_up(linktab_find(t, 2)) &&
+                linktab_link_is_running(linktab_find(t, 2)));
         ck_assert_ptr_null(linktab_find(t, 3));
         ck_assert_ptr_eq(linktab_by_mac(t, (const uint8_t[]){ 2, 0, 0, 0, 0, 5 }), linktab_at(t, 1));
         ck_assert_ptr_null(linktab_by_mac(t, (const uint8_t[]){ 2, 0, 0, 0, 0, 6 }));
@@ -205,7 +205,7 @@ START_TEST(interfaces_come_change_and_go)
         put_link(&n, RTM_NEWLINK,
                 (struct iface){ .index = 2, .name = "lan", .flags = IFF_UP | IFF_BROADCAST, .mac_last = 9 });
         ck_assert(feed(t, &n).changed);
-        ck_assert(link_is_up(linktab_find(t, 2)) && !link_is_running(linktab_find(t, 2)));
+        ck_assert(linktab_link_is_up(linktab_find(t, 2)) && !linktab_link_is_running(linktab_find(t, 2)));
         put_link(&n, RTM_NEWLINK,
                 (struct iface){ .index = 2, .name = "lan", .flags = UP, .mac_last = 9, .mtu = 1000 });
         ck_assert(feed(t, &n).changed);
@@ -237,14 +237,14 @@ START_TEST(what_happened_in_between)
         put_link(&n, RTM_NEWLINK, f);
         (void)feed(t, &n);
         for (size_t i = 0; i < ARRAY_LEN(messages); i++) {
-                unsigned before = linktab_find(t, 2)->stirred;
+                unsigned before = linktab_find(t, 2)->notify_seq;
 
                 f.ups = messages[i].ups;
                 f.event = messages[i].event;
                 put_link(&n, RTM_NEWLINK, f);
                 ck_assert_msg(feed(t, &n).changed == messages[i].counts, "message %zu", i);
                 ck_assert_msg(
-                        (linktab_find(t, 2)->stirred != before) == messages[i].counts, "message %zu", i);
+                        (linktab_find(t, 2)->notify_seq != before) == messages[i].counts, "message %zu", i);
         }
         (void)linktab_free(t);
 }
@@ -301,11 +301,11 @@ START_TEST(what_happens_below_a_bridge)
         }
         ck_assert(feed(t, &n).changed);
         for (size_t i = 0; i < ARRAY_LEN(stack); i++) {
-                const struct link *l = linktab_at(t, i);
+                const struct linktab_link *l = linktab_at(t, i);
 
-                ck_assert_msg(l->stirred <= 1 || strcmp(l->name, stack_cases[_i].port) == 0,
+                ck_assert_msg(l->notify_seq <= 1 || strcmp(l->name, stack_cases[_i].port) == 0,
                         "%s: for both messages once", l->name);
-                if (l->stirred > 0)
+                if (l->notify_seq > 0)
                         len += (size_t)snprintf(stirred + len, sizeof(stirred) - len, " %s", l->name);
         }
         ck_assert_str_eq(stirred, stack_cases[_i].stirred);
@@ -347,16 +347,16 @@ START_TEST(speaks)
         struct linktab *t = table();
         struct iface f = speak_cases[_i].f;
         struct nl n = { .len = 0 };
-        const struct link *l;
+        const struct linktab_link *l;
 
         f.index = 4;
         f.name = "x0";
         put_link(&n, RTM_NEWLINK, f);
         ck_assert(feed(t, &n).changed);
         l = linktab_find(t, 4);
-        ck_assert_msg(link_speaks(l) == speak_cases[_i].speaks, "%s", speak_cases[_i].name);
+        ck_assert_msg(linktab_link_can_announce(l) == speak_cases[_i].speaks, "%s", speak_cases[_i].name);
         ck_assert_msg(l->in_vrf == speak_cases[_i].in_vrf, "%s: VRF", speak_cases[_i].name);
-        ck_assert_msg(l->parent == speak_cases[_i].parent, "%s: parent %u", speak_cases[_i].name, l->parent);
+        ck_assert_msg(l->l2_parent == speak_cases[_i].parent, "%s: parent %u", speak_cases[_i].name, l->l2_parent);
         ck_assert_uint_eq(l->vlan, f.kind && strcmp(f.kind, "vlan") == 0 ? f.vlan : 0);
         ck_assert_uint_eq(l->master, f.master);
         (void)linktab_free(t);
@@ -373,21 +373,21 @@ START_TEST(members_of_a_bond)
         put_link(&n, RTM_NEWLINK, slave);
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 3, .name = "eth1", .flags = UP });
         (void)feed(t, &n);
-        ck_assert(!linktab_lends_mac(t, linktab_find(t, 2))); /* the bond is not known yet */
+        ck_assert(!linktab_bond_may_use_mac(t, linktab_find(t, 2))); /* the bond is not known yet */
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 9, .name = "bond0", .flags = UP, .mac_last = 3 });
         (void)feed(t, &n);
-        ck_assert(linktab_lends_mac(t, linktab_find(t, 2)));
-        ck_assert(!linktab_lends_mac(t, linktab_find(t, 3)) && !linktab_lends_mac(t, linktab_find(t, 9)));
+        ck_assert(linktab_bond_may_use_mac(t, linktab_find(t, 2)));
+        ck_assert(!linktab_bond_may_use_mac(t, linktab_find(t, 3)) && !linktab_bond_may_use_mac(t, linktab_find(t, 9)));
         slave.mac_last = 3;
         put_link(&n, RTM_NEWLINK, slave);
         ck_assert(feed(t, &n).changed);
         /* In all other modes, members have the bond's MAC. */
-        ck_assert(!linktab_lends_mac(t, linktab_find(t, 2)));
+        ck_assert(!linktab_bond_may_use_mac(t, linktab_find(t, 2)));
         slave.mac_last = 2;
         slave.slave_kind = "bridge";
         put_link(&n, RTM_NEWLINK, slave);
         ck_assert(feed(t, &n).changed);
-        ck_assert(!linktab_lends_mac(t, linktab_find(t, 2)));
+        ck_assert(!linktab_bond_may_use_mac(t, linktab_find(t, 2)));
         (void)linktab_free(t);
 }
 END_TEST
@@ -407,10 +407,10 @@ START_TEST(addresses)
         put_addr(&n, RTM_NEWADDR, 99, "192.0.2.9", "192.0.2.9", 24);
         ck_assert(feed(t, &n).changed);
         ck_assert_uint_eq(linktab_find(t, 2)->n_addrs, 3);
-        ck_assert(link_has_ip(linktab_find(t, 2), &a) && link_has_ip(linktab_find(t, 2), &six));
-        ck_assert(link_has_ip(linktab_find(t, 2), &own) && !link_has_ip(linktab_find(t, 2), &peer));
-        ck_assert(link_subnet_has(linktab_find(t, 2), &in) && link_subnet_has(linktab_find(t, 2), &six_in));
-        ck_assert(link_subnet_has(linktab_find(t, 2), &peer) && !link_subnet_has(linktab_find(t, 2), &out));
+        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &a) && linktab_link_has_ip(linktab_find(t, 2), &six));
+        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &own) && !linktab_link_has_ip(linktab_find(t, 2), &peer));
+        ck_assert(linktab_link_subnet_contains(linktab_find(t, 2), &in) && linktab_link_subnet_contains(linktab_find(t, 2), &six_in));
+        ck_assert(linktab_link_subnet_contains(linktab_find(t, 2), &peer) && !linktab_link_subnet_contains(linktab_find(t, 2), &out));
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 24);
         ck_assert(!feed(t, &n).changed);
         /* another prefix length makes it a different address */
@@ -418,12 +418,12 @@ START_TEST(addresses)
         ck_assert(!feed(t, &n).changed);
         put_addr(&n, RTM_DELADDR, 2, "192.0.2.5", "192.0.2.5", 24);
         ck_assert(feed(t, &n).changed);
-        ck_assert(!link_has_ip(linktab_find(t, 2), &a) && !link_subnet_has(linktab_find(t, 2), &in));
-        ck_assert(link_has_ip(linktab_find(t, 2), &six));
+        ck_assert(!linktab_link_has_ip(linktab_find(t, 2), &a) && !linktab_link_subnet_contains(linktab_find(t, 2), &in));
+        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &six));
         /* a rename keeps the addresses */
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth9", .flags = UP });
         (void)feed(t, &n);
-        ck_assert(link_has_ip(linktab_find(t, 2), &six));
+        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &six));
         (void)linktab_free(t);
 }
 END_TEST
@@ -473,16 +473,16 @@ START_TEST(addresses_only_where_somebody_speaks)
                 &n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "kube-ipvs0", .flags = UP | IFF_NOARP });
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 32);
         (void)feed(t, &n);
-        ck_assert(!link_has_ip(linktab_find(t, 2), &ip));
+        ck_assert(!linktab_link_has_ip(linktab_find(t, 2), &ip));
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "kube-ipvs0", .flags = UP });
-        ck_assert_msg(feed(t, &n).again, "it speaks now: its addresses have to be asked for");
+        ck_assert_msg(feed(t, &n).needs_dump, "it speaks now: its addresses have to be asked for");
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 32);
         (void)feed(t, &n);
-        ck_assert(link_has_ip(linktab_find(t, 2), &ip));
+        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &ip));
         put_link(
                 &n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "kube-ipvs0", .flags = UP | IFF_NOARP });
-        ck_assert(!feed(t, &n).again);
-        ck_assert(!link_has_ip(linktab_find(t, 2), &ip));
+        ck_assert(!feed(t, &n).needs_dump);
+        ck_assert(!linktab_link_has_ip(linktab_find(t, 2), &ip));
         (void)linktab_free(t);
 }
 END_TEST
@@ -494,16 +494,16 @@ START_TEST(addresses_are_bounded)
 
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 2, .name = "eth0", .flags = UP });
         (void)feed(t, &n);
-        for (unsigned i = 0; i < LINK_ADDRS_MAX + 50; i++) {
+        for (unsigned i = 0; i < LINKTAB_ADDRS_MAX + 50; i++) {
                 char s[32];
 
                 (void)snprintf(s, sizeof(s), "10.1.%u.%u", i / 250, i % 250 + 1);
                 put_addr(&n, RTM_NEWADDR, 2, s, s, 32);
                 (void)feed(t, &n);
         }
-        ck_assert_uint_eq(linktab_find(t, 2)->n_addrs, LINK_ADDRS_MAX);
+        ck_assert_uint_eq(linktab_find(t, 2)->n_addrs, LINKTAB_ADDRS_MAX);
         put_addr(&n, RTM_DELADDR, 2, "10.1.0.1", "10.1.0.1", 32);
-        ck_assert_msg(feed(t, &n).again, "one that was left out fits now");
+        ck_assert_msg(feed(t, &n).needs_dump, "one that was left out fits now");
         (void)linktab_free(t);
 }
 END_TEST
@@ -526,11 +526,11 @@ START_TEST(dump_sweeps)
         put_link(&n, RTM_NEWLINK, (struct iface){ .index = 7, .name = "eth7", .flags = UP });
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 24);
         put_done(&n, NLMSG_DONE, NLM_F_MULTI, 0);
-        ck_assert(feed(t, &n).done);
+        ck_assert(feed(t, &n).dump_done);
         ck_assert(linktab_sweep(t));
         ck_assert_uint_eq(linktab_count(t), 3);
         ck_assert_ptr_null(linktab_find(t, 3));
-        ck_assert(link_has_ip(linktab_find(t, 2), &kept) && !link_has_ip(linktab_find(t, 2), &gone));
+        ck_assert(linktab_link_has_ip(linktab_find(t, 2), &kept) && !linktab_link_has_ip(linktab_find(t, 2), &gone));
         ck_assert(!linktab_sweep(t));
         (void)linktab_free(t);
 }
@@ -540,27 +540,27 @@ static const struct {
         const char *name;
         uint16_t type, flags;
         int code;
-        struct linktab_news want;
+        struct linktab_result want;
 } news_cases[] = {
-        { "end of a dump", NLMSG_DONE, NLM_F_MULTI, 0, { .done = true } },
+        { "end of a dump", NLMSG_DONE, NLM_F_MULTI, 0, { .dump_done = true } },
         { "dump that failed at its end", NLMSG_DONE, NLM_F_MULTI, -EBUSY, { .error = -EBUSY } },
-        { "disturbed dump", NLMSG_DONE, NLM_F_MULTI | NLM_F_DUMP_INTR, 0, { .done = true, .again = true } },
+        { "disturbed dump", NLMSG_DONE, NLM_F_MULTI | NLM_F_DUMP_INTR, 0, { .dump_done = true, .needs_dump = true } },
         { "refusal", NLMSG_ERROR, 0, -EPERM, { .error = -EPERM } },
-        { "acknowledgement", NLMSG_ERROR, 0, 0, { .done = false } },
-        { "error that is none", NLMSG_ERROR, 0, 77, { .done = false } },
-        { "overrun", NLMSG_OVERRUN, 0, 0, { .again = true } },
-        { "other", RTM_NEWROUTE, 0, 0, { .done = false } },
+        { "acknowledgement", NLMSG_ERROR, 0, 0, { .dump_done = false } },
+        { "error that is none", NLMSG_ERROR, 0, 77, { .dump_done = false } },
+        { "overrun", NLMSG_OVERRUN, 0, 0, { .needs_dump = true } },
+        { "other", RTM_NEWROUTE, 0, 0, { .dump_done = false } },
 };
 
 START_TEST(tells_news)
 {
         struct linktab *t = table();
-        struct linktab_news got, want = news_cases[_i].want;
+        struct linktab_result got, want = news_cases[_i].want;
         struct nl n = { .len = 0 };
 
         put_done(&n, news_cases[_i].type, news_cases[_i].flags, news_cases[_i].code);
         got = feed(t, &n);
-        ck_assert_msg(got.changed == want.changed && got.done == want.done && got.again == want.again &&
+        ck_assert_msg(got.changed == want.changed && got.dump_done == want.dump_done && got.needs_dump == want.needs_dump &&
                         got.error == want.error,
                 "%s", news_cases[_i].name);
         (void)linktab_free(t);
@@ -599,7 +599,7 @@ START_TEST(wireless_messages_are_ignored)
         attr(&n, IFLA_WIRELESS, (const uint8_t[8]){ 8, 0, 0x19, 0x8b }, 8);
         end(&n);
         ck_assert(!feed(t, &n).changed);
-        ck_assert(link_speaks(linktab_find(t, 2)));
+        ck_assert(linktab_link_can_announce(linktab_find(t, 2)));
         (void)linktab_free(t);
 }
 END_TEST
@@ -630,15 +630,15 @@ START_TEST(damaged_everywhere)
                 for (size_t k = 0; k < ARRAY_LEN(nasty); k++) {
                         struct linktab *t = table();
                         uint8_t *exact = malloc(len), *shorter = malloc(i ? i : 1);
-                        struct linktab_news news;
+                        struct linktab_result news;
 
                         ck_assert(exact && shorter);
                         memcpy(shorter, n.b, i);
-                        ck_assert_int_eq(linktab_feed(t, shorter, i, &news), 0);
+                        ck_assert_int_eq(linktab_apply(t, shorter, i, &news), 0);
                         memcpy(exact, n.b, len);
                         if (i < len)
                                 exact[i] = nasty[k];
-                        ck_assert_int_eq(linktab_feed(t, exact, len, &news), 0);
+                        ck_assert_int_eq(linktab_apply(t, exact, len, &news), 0);
                         free(exact);
                         free(shorter);
                         (void)linktab_free(t);
@@ -679,18 +679,18 @@ START_TEST(no_memory)
         put_addr(&n, RTM_NEWADDR, 2, "192.0.2.5", "192.0.2.5", 24);
         for (unsigned k = 0;; k++) {
                 struct linktab *t = NULL;
-                struct linktab_news news;
+                struct linktab_result news;
                 bool hit;
                 int r;
 
                 fault_arm(k);
                 r = linktab_new(&t);
                 if (r == 0)
-                        r = linktab_feed(t, n.b, n.len, &news);
+                        r = linktab_apply(t, n.b, n.len, &news);
                 hit = fault_disarm();
                 ck_assert_int_eq(r, hit ? -ENOMEM : 0);
                 if (t && hit) { /* The next dump supplies whatever was missed. */
-                        ck_assert_int_eq(linktab_feed(t, n.b, n.len, &news), 0);
+                        ck_assert_int_eq(linktab_apply(t, n.b, n.len, &news), 0);
                         ck_assert_uint_eq(linktab_count(t), 39);
                         ck_assert_uint_eq(linktab_find(t, 2)->n_addrs, 1);
                 }

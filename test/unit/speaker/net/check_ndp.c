@@ -50,61 +50,61 @@ static const struct {
         size_t at, n;
         uint8_t bytes[16];
         bool wrong_sum;
-        enum heard_verdict want;
+        enum frame_result want;
 } hear_cases[] = {
-        { "as it is", 0, 0, { 0 }, false, HEARD_OK },
-        { "unicast (a reachability probe)", 0, 6, { 2, 0, 0, 0, 0, 1 }, false, HEARD_OK },
-        { "unicast to another", 0, 6, { 2, 0, 0, 0, 0, 2 }, false, HEARD_NOT_FOR_US },
-        { "ethertype IPv4", 12, 2, { 8, 0 }, false, HEARD_MALFORMED },
-        { "version 4", 14, 1, { 0x40 }, false, HEARD_MALFORMED },
-        { "traffic class and flow label", 14, 4, { 0x6f, 0xff, 0xff, 0xff }, false, HEARD_OK },
-        { "length 23", 18, 2, { 0, 23 }, false, HEARD_MALFORMED },
-        { "length beyond the frame", 18, 2, { 0, 200 }, false, HEARD_MALFORMED },
-        { "fragment header", 20, 1, { 44 }, false, HEARD_MALFORMED },
-        { "hop-by-hop options", 20, 1, { 0 }, false, HEARD_MALFORMED },
-        { "hop limit 254", 21, 1, { 254 }, false, HEARD_MALFORMED },
-        { "hop limit 64", 21, 1, { 64 }, false, HEARD_MALFORMED },
-        { "multicast source", 22, 1, { 0xff }, false, HEARD_MALFORMED },
-        { "to all nodes", 38, 16, { 0xff, 2, [15] = 1 }, false, HEARD_OK },
-        { "to the target", 38, 16, { 0x20, 1, 0xd, 0xb8, [15] = 1 }, false, HEARD_OK },
-        { "type 133", 54, 1, { 133 }, false, HEARD_MALFORMED },
-        { "type 137", 54, 1, { 137 }, false, HEARD_MALFORMED },
-        { "type 128 (echo)", 54, 1, { 128 }, false, HEARD_MALFORMED },
-        { "code 1", 55, 1, { 1 }, false, HEARD_MALFORMED },
-        { "checksum wrong", 62, 2, { 0x20, 2 }, true, HEARD_MALFORMED },
-        { "reserved bits are ignored", 58, 4, { 0xff, 0xff, 0xff, 0xff }, false, HEARD_OK },
-        { "multicast target", 62, 1, { 0xff }, false, HEARD_MALFORMED },
-        { "option length 0", 79, 1, { 0 }, false, HEARD_MALFORMED },
-        { "option past the end", 79, 1, { 2 }, false, HEARD_MALFORMED },
-        { "unknown option is skipped", 78, 2, { 200, 1 }, false, HEARD_OK },
-        { "nonce option is skipped", 78, 2, { 14, 1 }, false, HEARD_OK },
-        { "link-layer address zero", 80, 6, { 0 }, false, HEARD_BAD_SENDER },
-        { "link-layer address multicast", 80, 1, { 1 }, false, HEARD_BAD_SENDER },
-        { "link-layer address ours", 80, 6, { 2, 0, 0, 0, 0, 1 }, false, HEARD_BAD_SENDER },
-        { "Ethernet source ours", 6, 6, { 2, 0, 0, 0, 0, 1 }, false, HEARD_BAD_SENDER },
-        { "probe with a source link-layer address", 22, 16, { 0 }, false, HEARD_MALFORMED },
+        { "as it is", 0, 0, { 0 }, false, FRAME_OK },
+        { "unicast (a reachability probe)", 0, 6, { 2, 0, 0, 0, 0, 1 }, false, FRAME_OK },
+        { "unicast to another", 0, 6, { 2, 0, 0, 0, 0, 2 }, false, FRAME_OTHER_HOST },
+        { "ethertype IPv4", 12, 2, { 8, 0 }, false, FRAME_MALFORMED },
+        { "version 4", 14, 1, { 0x40 }, false, FRAME_MALFORMED },
+        { "traffic class and flow label", 14, 4, { 0x6f, 0xff, 0xff, 0xff }, false, FRAME_OK },
+        { "length 23", 18, 2, { 0, 23 }, false, FRAME_MALFORMED },
+        { "length beyond the frame", 18, 2, { 0, 200 }, false, FRAME_MALFORMED },
+        { "fragment header", 20, 1, { 44 }, false, FRAME_MALFORMED },
+        { "hop-by-hop options", 20, 1, { 0 }, false, FRAME_MALFORMED },
+        { "hop limit 254", 21, 1, { 254 }, false, FRAME_MALFORMED },
+        { "hop limit 64", 21, 1, { 64 }, false, FRAME_MALFORMED },
+        { "multicast source", 22, 1, { 0xff }, false, FRAME_MALFORMED },
+        { "to all nodes", 38, 16, { 0xff, 2, [15] = 1 }, false, FRAME_OK },
+        { "to the target", 38, 16, { 0x20, 1, 0xd, 0xb8, [15] = 1 }, false, FRAME_OK },
+        { "type 133", 54, 1, { 133 }, false, FRAME_MALFORMED },
+        { "type 137", 54, 1, { 137 }, false, FRAME_MALFORMED },
+        { "type 128 (echo)", 54, 1, { 128 }, false, FRAME_MALFORMED },
+        { "code 1", 55, 1, { 1 }, false, FRAME_MALFORMED },
+        { "checksum wrong", 62, 2, { 0x20, 2 }, true, FRAME_MALFORMED },
+        { "reserved bits are ignored", 58, 4, { 0xff, 0xff, 0xff, 0xff }, false, FRAME_OK },
+        { "multicast target", 62, 1, { 0xff }, false, FRAME_MALFORMED },
+        { "option length 0", 79, 1, { 0 }, false, FRAME_MALFORMED },
+        { "option past the end", 79, 1, { 2 }, false, FRAME_MALFORMED },
+        { "unknown option is skipped", 78, 2, { 200, 1 }, false, FRAME_OK },
+        { "nonce option is skipped", 78, 2, { 14, 1 }, false, FRAME_OK },
+        { "link-layer address zero", 80, 6, { 0 }, false, FRAME_BAD_SENDER },
+        { "link-layer address multicast", 80, 1, { 1 }, false, FRAME_BAD_SENDER },
+        { "link-layer address ours", 80, 6, { 2, 0, 0, 0, 0, 1 }, false, FRAME_BAD_SENDER },
+        { "Ethernet source ours", 6, 6, { 2, 0, 0, 0, 0, 1 }, false, FRAME_BAD_SENDER },
+        { "probe with a source link-layer address", 22, 16, { 0 }, false, FRAME_MALFORMED },
 };
 
 START_TEST(hears)
 {
         uint8_t frame[ROOM] = { 0 };
-        struct heard h = { .ask = { .family = 99 } };
-        enum heard_verdict got;
+        struct frame_info h = { .target = { .family = 99 } };
+        enum frame_result got;
 
         memcpy(frame, solicit, sizeof(solicit));
         fix_checksum(frame);
         memcpy(frame + hear_cases[_i].at, hear_cases[_i].bytes, hear_cases[_i].n);
         if (!hear_cases[_i].wrong_sum)
                 fix_checksum(frame);
-        got = ndp_hear(&h, frame, sizeof(solicit), mine);
+        got = ndp_classify(&h, frame, sizeof(solicit), mine);
         ck_assert_msg(got == hear_cases[_i].want, "%s: got %d", hear_cases[_i].name, (int)got);
-        if (got != HEARD_OK) {
-                ck_assert_msg(h.ask.family == 99, "%s: output touched", hear_cases[_i].name);
+        if (got != FRAME_OK) {
+                ck_assert_msg(h.target.family == 99, "%s: output touched", hear_cases[_i].name);
                 return;
         }
-        ck_assert_mem_eq(h.ask.b, frame + 62, 16);
-        ck_assert_mem_eq(h.claim.b, frame + 22, 16);
-        ck_assert(ip_equal(&h.claim, &h.sender));
+        ck_assert_mem_eq(h.target.b, frame + 62, 16);
+        ck_assert_mem_eq(h.claimed.b, frame + 22, 16);
+        ck_assert(ip_equal(&h.claimed, &h.sender));
         ck_assert_mem_eq(h.sender_mac, "\x02\0\0\0\0\x07", 6);
 }
 END_TEST
@@ -123,20 +123,20 @@ static size_t probe(uint8_t *frame)
 START_TEST(hears_probe)
 {
         uint8_t frame[ROOM];
-        struct heard h;
+        struct frame_info h;
         size_t len = probe(frame);
 
-        ck_assert_int_eq(ndp_hear(&h, frame, len, mine), HEARD_OK);
-        ck_assert_int_eq(h.ask.family, IP_V6);
-        ck_assert_int_eq(h.claim.family, IP_NONE);
+        ck_assert_int_eq(ndp_classify(&h, frame, len, mine), FRAME_OK);
+        ck_assert_int_eq(h.target.family, IP_V6);
+        ck_assert_int_eq(h.claimed.family, IP_NONE);
         ck_assert_int_eq(h.sender.family, IP_NONE);
         /* all-nodes is not a solicited-node group */
         memcpy(frame + 38, "\xff\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01", 16);
         fix_checksum(frame);
-        ck_assert_int_eq(ndp_hear(&h, frame, len, mine), HEARD_MALFORMED);
+        ck_assert_int_eq(ndp_classify(&h, frame, len, mine), FRAME_MALFORMED);
         memcpy(frame + 38, frame + 62, 16); /* a unicast destination is invalid too */
         fix_checksum(frame);
-        ck_assert_int_eq(ndp_hear(&h, frame, len, mine), HEARD_MALFORMED);
+        ck_assert_int_eq(ndp_classify(&h, frame, len, mine), FRAME_MALFORMED);
 }
 END_TEST
 
@@ -145,13 +145,13 @@ END_TEST
 START_TEST(hears_without_option)
 {
         uint8_t frame[ROOM];
-        struct heard h;
+        struct frame_info h;
 
         memcpy(frame, solicit, sizeof(solicit));
         frame[11] = 8;
         frame[19] = 24;
         fix_checksum(frame);
-        ck_assert_int_eq(ndp_hear(&h, frame, 78, mine), HEARD_OK);
+        ck_assert_int_eq(ndp_classify(&h, frame, 78, mine), FRAME_OK);
         ck_assert_mem_eq(h.sender_mac, "\x02\0\0\0\0\x08", 6);
 }
 END_TEST
@@ -159,20 +159,20 @@ END_TEST
 static const struct {
         const char *name;
         uint8_t flags, dst_first, option;
-        enum heard_verdict want;
+        enum frame_result want;
 } advert_cases[] = {
-        { "unsolicited to all nodes", NDP_OVERRIDE, 0xff, 2, HEARD_OK },
-        { "solicited, unicast", NDP_SOLICITED | NDP_OVERRIDE, 0x20, 2, HEARD_OK },
-        { "solicited to a group", NDP_SOLICITED, 0xff, 2, HEARD_MALFORMED },
-        { "from a router", NDP_ROUTER, 0xff, 2, HEARD_OK },
-        { "other option", NDP_OVERRIDE, 0xff, 1, HEARD_OK },
+        { "unsolicited to all nodes", NDP_OVERRIDE, 0xff, 2, FRAME_OK },
+        { "solicited, unicast", NDP_SOLICITED | NDP_OVERRIDE, 0x20, 2, FRAME_OK },
+        { "solicited to a group", NDP_SOLICITED, 0xff, 2, FRAME_MALFORMED },
+        { "from a router", NDP_ROUTER, 0xff, 2, FRAME_OK },
+        { "other option", NDP_OVERRIDE, 0xff, 1, FRAME_OK },
 };
 
 START_TEST(hears_advertisement)
 {
         uint8_t frame[ROOM];
-        struct heard h;
-        enum heard_verdict got;
+        struct frame_info h;
+        enum frame_result got;
 
         memcpy(frame, solicit, sizeof(solicit));
         frame[0] = advert_cases[_i].dst_first == 0xff ? 0x33 : 2;
@@ -183,12 +183,12 @@ START_TEST(hears_advertisement)
         frame[58] = advert_cases[_i].flags;
         frame[78] = advert_cases[_i].option;
         fix_checksum(frame);
-        got = ndp_hear(&h, frame, sizeof(solicit), mine);
+        got = ndp_classify(&h, frame, sizeof(solicit), mine);
         ck_assert_msg(got == advert_cases[_i].want, "%s: got %d", advert_cases[_i].name, (int)got);
-        if (got != HEARD_OK)
+        if (got != FRAME_OK)
                 return;
-        ck_assert_int_eq(h.ask.family, IP_NONE);
-        ck_assert_mem_eq(h.claim.b, frame + 62, 16);
+        ck_assert_int_eq(h.target.family, IP_NONE);
+        ck_assert_mem_eq(h.claimed.b, frame + 62, 16);
 }
 END_TEST
 
@@ -234,12 +234,12 @@ END_TEST
 START_TEST(padding_is_ignored)
 {
         uint8_t frame[ROOM];
-        struct heard h;
+        struct frame_info h;
 
         memset(frame, 0xee, sizeof(frame));
         memcpy(frame, solicit, sizeof(solicit));
         fix_checksum(frame);
-        ck_assert_int_eq(ndp_hear(&h, frame, sizeof(frame), mine), HEARD_OK);
+        ck_assert_int_eq(ndp_classify(&h, frame, sizeof(frame), mine), FRAME_OK);
 }
 END_TEST
 
@@ -270,13 +270,13 @@ START_TEST(answers)
 {
         static const uint8_t body[] = { 136, 0 };
         uint8_t frame[ROOM], out[NDP_FRAME_LEN];
-        struct heard h;
+        struct frame_info h;
 
         memcpy(frame, solicit, sizeof(solicit));
         fix_checksum(frame);
-        ck_assert_int_eq(ndp_hear(&h, frame, sizeof(solicit), mine), HEARD_OK);
+        ck_assert_int_eq(ndp_classify(&h, frame, sizeof(solicit), mine), FRAME_OK);
         memset(out, 0xaa, sizeof(out));
-        ndp_answer(out, &h, mine);
+        ndp_build_reply(out, &h, mine);
         ck_assert_mem_eq(out, "\x02\0\0\0\0\x07\x02\0\0\0\0\x01\x86\xdd\x60\0\0\0\0\x20\x3a\xff", 22);
         ck_assert_mem_eq(out + 22, frame + 62, 16); /* the source is the target address */
         ck_assert_mem_eq(out + 38, frame + 22, 16); /* the destination is the soliciting host */
@@ -291,10 +291,10 @@ END_TEST
 START_TEST(answers_probe)
 {
         uint8_t frame[ROOM], out[NDP_FRAME_LEN];
-        struct heard h;
+        struct frame_info h;
 
-        ck_assert_int_eq(ndp_hear(&h, frame, probe(frame), mine), HEARD_OK);
-        ndp_answer(out, &h, mine);
+        ck_assert_int_eq(ndp_classify(&h, frame, probe(frame), mine), FRAME_OK);
+        ndp_build_reply(out, &h, mine);
         ck_assert_mem_eq(out, "\x33\x33\0\0\0\x01", 6);
         ck_assert_mem_eq(out + 38, "\xff\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01", 16);
         ck_assert_int_eq(out[58], NDP_OVERRIDE); /* RFC 4861 section 7.2.4: Solicited must be zero */
@@ -339,7 +339,7 @@ START_TEST(announces)
         uint8_t out[NDP_FRAME_LEN];
 
         ck_assert_int_eq(ip_parse(&vip, "2001:db8::1"), 0);
-        ndp_announce(out, &vip, mine);
+        ndp_build_announcement(out, &vip, mine);
         ck_assert_mem_eq(out, "\x33\x33\0\0\0\x01\x02\0\0\0\0\x01\x86\xdd", 14);
         ck_assert_mem_eq(out + 22, vip.b, 16);
         ck_assert_mem_eq(out + 38, "\xff\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\x01", 16);
@@ -357,7 +357,7 @@ START_TEST(what_we_send_parses)
         struct ndp_msg m;
 
         ck_assert_int_eq(ip_parse(&vip, "fd00::ff:ffff"), 0);
-        ndp_announce(out, &vip, mine);
+        ndp_build_announcement(out, &vip, mine);
         ck_assert_int_eq(ndp_parse(&m, out, sizeof(out)), 0);
         ck_assert_uint_eq(ndp_build(again, &m), sizeof(again));
         ck_assert_mem_eq(out, again, sizeof(again));
@@ -379,7 +379,7 @@ START_TEST(groups)
 
         ck_assert_int_eq(ip_parse(&ip, group_cases[_i].ip), 0);
         ck_assert_int_eq(ip_parse(&want, group_cases[_i].group), 0);
-        got = ndp_group(&ip);
+        got = ndp_solicited_node_group(&ip);
         ck_assert(ip_equal(&got, &want));
 }
 END_TEST

@@ -90,7 +90,7 @@ START_TEST(an_entry)
 
         clear();
         neighbour(entries[_i].state, entries[_i].ip, entries[_i].n_mac);
-        ck_assert_int_eq(ringneigh_parse(message.bytes, message.n, on_found, &found), 0);
+        ck_assert_int_eq(neigh_parse(message.bytes, message.n, on_found, &found), 0);
         ck_assert_uint_eq(found.n, entries[_i].known);
         if (!entries[_i].known)
                 return;
@@ -107,14 +107,14 @@ START_TEST(a_dump_and_its_end)
         neighbour(NUD_REACHABLE, "10.0.0.2", 6);
         (void)begin(NLMSG_DONE, 4);
         neighbour(NUD_REACHABLE, "10.0.0.3", 6); /* entries after NLMSG_DONE are ignored */
-        ck_assert_int_eq(ringneigh_parse(message.bytes, message.n, on_found, &found), 1);
+        ck_assert_int_eq(neigh_parse(message.bytes, message.n, on_found, &found), 1);
         ck_assert_uint_eq(found.n, 2);
         clear();
         ((struct nlmsgerr *)NLMSG_DATA(begin(NLMSG_ERROR, sizeof(struct nlmsgerr))))->error = -EPERM;
-        ck_assert_int_eq(ringneigh_parse(message.bytes, message.n, on_found, &found), -EPERM);
+        ck_assert_int_eq(neigh_parse(message.bytes, message.n, on_found, &found), -EPERM);
         clear();
         (void)begin(NLMSG_ERROR, 0);
-        ck_assert_int_eq(ringneigh_parse(message.bytes, message.n, on_found, &found), -EPROTO);
+        ck_assert_int_eq(neigh_parse(message.bytes, message.n, on_found, &found), -EPROTO);
 }
 END_TEST
 
@@ -132,7 +132,7 @@ START_TEST(cut_short)
                         if (n >= sizeof(struct nlmsghdr) && claim > 0)
                                 memcpy(copy, &claim, sizeof(claim));
                         copy = realloc(copy, n ? n : 1);
-                        ck_assert_int_eq(ringneigh_parse(copy, n, on_found, &found), 0);
+                        ck_assert_int_eq(neigh_parse(copy, n, on_found, &found), 0);
                         free(copy);
                 }
 }
@@ -141,7 +141,7 @@ END_TEST
 /* The real neighbor table can be read, whatever it contains. */
 START_TEST(the_kernels_table)
 {
-        ck_assert_int_eq(ringneigh_read(on_found, &found), 0);
+        ck_assert_int_eq(neigh_read(on_found, &found), 0);
 }
 END_TEST
 

@@ -18,13 +18,13 @@ static void mac_of(uint8_t mac[6], unsigned n)
 
 START_TEST(holds_the_rate)
 {
-        CLEANUP(limit_freep) struct limit *l = NULL;
+        CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
         unsigned passed = 0;
 
-        ck_assert_int_eq(limit_new(&l, 10000, 5), 0);
+        ck_assert_int_eq(ratelimit_new(&l, 10000, 5), 0);
         for (uint64_t ms = 1000; ms < 11000; ms++) /* 100,000 requests per second for 10 seconds */
                 for (unsigned i = 0; i < 100; i++)
-                        passed += limit_ok(l, flood, ms);
+                        passed += ratelimit_allow(l, flood, ms);
         ck_assert_uint_ge(passed, 10000 * 10);
         ck_assert_uint_le(passed, 10000 * 11);
 }
@@ -32,14 +32,14 @@ END_TEST
 
 START_TEST(others_are_served)
 {
-        CLEANUP(limit_freep) struct limit *l = NULL;
+        CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
         uint8_t mac[6];
 
-        ck_assert_int_eq(limit_new(&l, 100, 5), 0);
+        ck_assert_int_eq(ratelimit_new(&l, 100, 5), 0);
         for (unsigned i = 0; i < 1000; i++) {
-                (void)limit_ok(l, flood, 1000);
+                (void)ratelimit_allow(l, flood, 1000);
                 mac_of(mac, i);
-                ck_assert(limit_ok(l, mac, 1000));
+                ck_assert(ratelimit_allow(l, mac, 1000));
         }
 }
 END_TEST
@@ -47,33 +47,33 @@ END_TEST
 /* A sender that stays within the rate is never limited, however late the loop processes its requests. */
 START_TEST(steady_sender_passes)
 {
-        CLEANUP(limit_freep) struct limit *l = NULL;
+        CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
 
-        ck_assert_int_eq(limit_new(&l, 100, 5), 0);
+        ck_assert_int_eq(ratelimit_new(&l, 100, 5), 0);
         for (uint64_t ms = 5; ms < 100000; ms += 10)
-                ck_assert(limit_ok(l, flood, ms));
+                ck_assert(ratelimit_allow(l, flood, ms));
         for (unsigned i = 0; i < 100; i++) /* after a pause, one second's worth passes at once */
-                ck_assert(limit_ok(l, flood, 200000));
-        ck_assert(!limit_ok(l, flood, 200000));
-        ck_assert(!limit_ok(l, flood, 200009));
-        ck_assert(limit_ok(l, flood, 200010));
+                ck_assert(ratelimit_allow(l, flood, 200000));
+        ck_assert(!ratelimit_allow(l, flood, 200000));
+        ck_assert(!ratelimit_allow(l, flood, 200009));
+        ck_assert(ratelimit_allow(l, flood, 200010));
 }
 END_TEST
 
 START_TEST(table_is_bounded)
 {
-        CLEANUP(limit_freep) struct limit *l = NULL;
+        CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
         uint8_t mac[6];
         unsigned held = 0;
 
-        ck_assert_int_eq(limit_new(&l, 1, 5), 0);
+        ck_assert_int_eq(ratelimit_new(&l, 1, 5), 0);
         for (unsigned i = 0; i < 100000; i++) { /* forged sender addresses */
                 mac_of(mac, i);
-                ck_assert(limit_ok(l, mac, 1000 + i / 1000));
+                ck_assert(ratelimit_allow(l, mac, 1000 + i / 1000));
         }
         for (unsigned i = 99990; i < 100000; i++) { /* the most recent senders are still tracked */
                 mac_of(mac, i);
-                held += !limit_ok(l, mac, 1100);
+                held += !ratelimit_allow(l, mac, 1100);
         }
         ck_assert_uint_ge(held, 8);
 }
@@ -82,17 +82,17 @@ END_TEST
 /* A sender that keeps sending is never evicted, so forging other addresses does not get it more replies. */
 START_TEST(newcomers_push_out_the_oldest)
 {
-        CLEANUP(limit_freep) struct limit *l = NULL;
+        CLEANUP(ratelimit_freep) struct ratelimit *l = NULL;
         unsigned passed = 0;
         uint8_t mac[6];
 
-        ck_assert_int_eq(limit_new(&l, 1, 5), 0);
+        ck_assert_int_eq(ratelimit_new(&l, 1, 5), 0);
         for (unsigned i = 0; i < 900; i++) {
                 for (unsigned k = 0; k < 100; k++) {
                         mac_of(mac, i * 100 + k);
-                        (void)limit_ok(l, mac, 1000 + i);
+                        (void)ratelimit_allow(l, mac, 1000 + i);
                 }
-                passed += limit_ok(l, flood, 1001 + i);
+                passed += ratelimit_allow(l, flood, 1001 + i);
         }
         ck_assert_uint_le(passed, 2);
 }
@@ -100,17 +100,17 @@ END_TEST
 
 START_TEST(constructor)
 {
-        struct limit *l = NULL;
+        struct ratelimit *l = NULL;
         int r;
 
-        ck_assert_int_eq(limit_new(&l, 0, 5), -EINVAL);
+        ck_assert_int_eq(ratelimit_new(&l, 0, 5), -EINVAL);
         ck_assert_ptr_null(l);
         fault_arm(0);
-        r = limit_new(&l, 1, 5);
+        r = ratelimit_new(&l, 1, 5);
         ck_assert(fault_disarm());
         ck_assert_int_eq(r, -ENOMEM);
         ck_assert_ptr_null(l);
-        ck_assert_ptr_null(limit_free(NULL));
+        ck_assert_ptr_null(ratelimit_free(NULL));
 }
 END_TEST
 

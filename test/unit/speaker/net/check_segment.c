@@ -19,8 +19,8 @@ START_TEST(learns_and_forgets)
         CLEANUP(segment_freep) struct segment *s = segments();
 
         ck_assert(!segment_is_shared(s, 1) && !segment_same(s, 1, 2));
-        ck_assert(segment_heard(s, 1, 2));
-        ck_assert(!segment_heard(s, 1, 2));
+        ck_assert(segment_record_received(s, 1, 2));
+        ck_assert(!segment_record_received(s, 1, 2));
         ck_assert(segment_is_shared(s, 1) && segment_is_shared(s, 2) && !segment_is_shared(s, 3));
         ck_assert(segment_same(s, 1, 2) && segment_same(s, 2, 1) && !segment_same(s, 1, 3));
         ck_assert(!segment_reset(s, 3));
@@ -33,12 +33,12 @@ START_TEST(is_transitive)
 {
         CLEANUP(segment_freep) struct segment *s = segments();
 
-        ck_assert(segment_heard(s, 5, 6));
-        ck_assert(segment_heard(s, 8, 9));
-        ck_assert(segment_heard(s, 7, 6));
+        ck_assert(segment_record_received(s, 5, 6));
+        ck_assert(segment_record_received(s, 8, 9));
+        ck_assert(segment_record_received(s, 7, 6));
         ck_assert(!segment_same(s, 5, 8));
         ck_assert(segment_same(s, 5, 7));
-        ck_assert(segment_heard(s, 9, 5)); /* this pair connects the two groups */
+        ck_assert(segment_record_received(s, 9, 5)); /* this pair connects the two groups */
         for (unsigned a = 5; a <= 9; a++)
                 for (unsigned b = 5; b <= 9; b++)
                         ck_assert(segment_same(s, a, b));
@@ -55,10 +55,10 @@ START_TEST(forgets_both_ways)
         CLEANUP(segment_freep) struct segment *s = segments();
         bool forgot = false;
 
-        ck_assert(segment_heard(s, 1, 2));
-        ck_assert(segment_heard(s, 2, 1));
+        ck_assert(segment_record_received(s, 1, 2));
+        ck_assert(segment_record_received(s, 2, 1));
         for (unsigned i = 0; i < SEGMENT_MISSES + 1; i++)
-                forgot |= segment_sent(s, 1, 1000 + i * SEGMENT_GRACE_MS, NULL, NULL);
+                forgot |= segment_record_sent(s, 1, 1000 + i * SEGMENT_GRACE_MS, NULL, NULL);
         ck_assert(forgot && !segment_same(s, 1, 2) && !segment_is_shared(s, 2));
 }
 END_TEST
@@ -67,7 +67,7 @@ START_TEST(itself_is_no_other)
 {
         CLEANUP(segment_freep) struct segment *s = segments();
 
-        ck_assert(!segment_heard(s, 4, 4));
+        ck_assert(!segment_record_received(s, 4, 4));
         ck_assert(!segment_is_shared(s, 4));
 }
 END_TEST
@@ -76,16 +76,16 @@ START_TEST(stacked)
 {
         CLEANUP(segment_freep) struct segment *s = segments();
 
-        ck_assert(segment_stacked(s, 10, 2));
-        ck_assert(segment_stacked(s, 11, 2));
+        ck_assert(segment_record_stacked(s, 10, 2));
+        ck_assert(segment_record_stacked(s, 11, 2));
         ck_assert(segment_same(s, 10, 11));
         ck_assert_msg(!segment_reset(s, 10), "it is known, not learnt");
         ck_assert(segment_same(s, 10, 11));
         for (unsigned i = 0; i < 10; i++)
-                ck_assert(!segment_sent(s, 10, 1000 + i * 10000, NULL, NULL));
-        ck_assert(segment_heard(s, 2, 3));
+                ck_assert(!segment_record_sent(s, 10, 1000 + i * 10000, NULL, NULL));
+        ck_assert(segment_record_received(s, 2, 3));
         ck_assert(segment_same(s, 10, 3));
-        segment_unstack(s);
+        segment_clear_stacked(s);
         ck_assert(!segment_same(s, 10, 11) && segment_same(s, 2, 3));
 }
 END_TEST
@@ -97,16 +97,16 @@ START_TEST(unheard_is_forgotten)
         CLEANUP(segment_freep) struct segment *s = segments();
         uint64_t now = 5000;
 
-        ck_assert(segment_heard(s, 1, 2));
+        ck_assert(segment_record_received(s, 1, 2));
         for (unsigned i = 0; i < 100; i++) { /* The pair stays while announcements are received. */
-                ck_assert(!segment_sent(s, 1, now += 1000, NULL, NULL));
-                ck_assert(!segment_heard(s, 1, 2));
+                ck_assert(!segment_record_sent(s, 1, now += 1000, NULL, NULL));
+                ck_assert(!segment_record_received(s, 1, 2));
         }
         for (unsigned i = 0; i < SEGMENT_MISSES; i++)
-                ck_assert(!segment_sent(s, 1, now += 30000, NULL, NULL));
+                ck_assert(!segment_record_sent(s, 1, now += 30000, NULL, NULL));
         /* Announcements in the other direction do not count. */
-        ck_assert(!segment_sent(s, 2, now, NULL, NULL));
-        ck_assert(segment_sent(s, 1, now += 30000, NULL, NULL));
+        ck_assert(!segment_record_sent(s, 2, now, NULL, NULL));
+        ck_assert(segment_record_sent(s, 1, now += 30000, NULL, NULL));
         ck_assert(!segment_is_shared(s, 1) && !segment_is_shared(s, 2));
 }
 END_TEST
@@ -116,9 +116,9 @@ START_TEST(burst_is_no_silence)
 {
         CLEANUP(segment_freep) struct segment *s = segments();
 
-        ck_assert(segment_heard(s, 1, 2));
+        ck_assert(segment_record_received(s, 1, 2));
         for (unsigned i = 0; i < 1000; i++)
-                ck_assert(!segment_sent(s, 1, 5000 + i, NULL, NULL));
+                ck_assert(!segment_record_sent(s, 1, 5000 + i, NULL, NULL));
         ck_assert(segment_same(s, 1, 2));
 }
 END_TEST
@@ -128,11 +128,11 @@ START_TEST(is_bounded)
         CLEANUP(segment_freep) struct segment *s = segments();
 
         for (unsigned i = 0; i < SEGMENT_PAIRS; i++)
-                ck_assert(segment_heard(s, i * 2 + 1, i * 2 + 2));
-        ck_assert(!segment_heard(s, 9001, 9002));
+                ck_assert(segment_record_received(s, i * 2 + 1, i * 2 + 2));
+        ck_assert(!segment_record_received(s, 9001, 9002));
         ck_assert(!segment_same(s, 9001, 9002));
         ck_assert(segment_reset(s, 1));
-        ck_assert(segment_heard(s, 9001, 9002));
+        ck_assert(segment_record_received(s, 9001, 9002));
 }
 END_TEST
 
