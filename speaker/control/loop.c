@@ -61,9 +61,9 @@ struct control {
         struct events *events;
         struct l2status_writer *l2status;
         struct confstate *confstate;
-        struct selfreport *node_report;
-        struct report service_events;
-        struct dutyreport failover_events;
+        struct node_reporter *node_report;
+        struct service_events service_events;
+        struct failover_events failover_events;
         bool use_memberlist;
         struct control_members alive; /* The alive memberlist members, if memberlist is enabled. */
         struct members members;
@@ -147,7 +147,7 @@ static void on_view_change(void *ctx, const struct view_change *change)
         struct control *c = ctx;
         bool known;
 
-        report_reasons(&c->service_events, change);
+        service_events_report_reasons(&c->service_events, change);
         if (change->reasons_only)
                 return;
         for (size_t i = 0; i < change->n && !announced; i++)
@@ -156,12 +156,12 @@ static void on_view_change(void *ctx, const struct view_change *change)
         /* If the existing status objects have not been listed yet, on_new_status() records the event
          * later. */
         known = announced &&
-                (!l2status_is_known(c->l2status) || l2status_has(c->l2status, change->ns, change->name));
+                (!l2status_is_synced(c->l2status) || l2status_exists(c->l2status, change->ns, change->name));
         warm_start_mark_dirty(c->warm_start);
-        report_change(&c->service_events, change, known);
+        service_events_report_change(&c->service_events, change, known);
         if (!announced)
-                l2status_withdrawn(c->l2status, change->ns, change->name);
-        else if (l2status_announced(c->l2status, change->ns, change->name, announced->interfaces,
+                l2status_withdraw(c->l2status, change->ns, change->name);
+        else if (l2status_announce(c->l2status, change->ns, change->name, announced->interfaces,
                          announced->n_interfaces) < 0) {
                 c->needs_status_replay = true;
                 retry_after_oom(c);
@@ -173,7 +173,7 @@ static void replay_status(void *ctx, const struct view_mine *m)
         struct control *c = ctx;
 
         if (view_is_announced(c->view, m->ns, m->name, &m->ip) &&
-                l2status_announced(c->l2status, m->ns, m->name, m->interfaces, m->n_interfaces) < 0)
+                l2status_announce(c->l2status, m->ns, m->name, m->interfaces, m->n_interfaces) < 0)
                 c->needs_status_replay = true;
 }
 
@@ -186,7 +186,7 @@ static void on_new_status(void *ctx, const char *ns, const char *name)
         const struct object *service = informer_get(c->informers[SERVICES].informer, ns, name);
 
         if (service)
-                report_assigned(&c->service_events, ns, name, service->uid);
+                service_events_record_assigned(&c->service_events, ns, name, service->uid);
 }
 
 /* Returns the minimum delay before the next desired set. Each set wakes the dataplane thread and may make the
@@ -312,7 +312,7 @@ static void on_decode_error(void *ctx, const char *ns, const char *name, const c
 static void start_status_writer_if_ready(struct control *c)
 {
         if (c->converged && c->pod_lookup_done)
-                l2status_begin(c->l2status);
+                l2status_start(c->l2status);
 }
 
 static void on_converged(struct control *c)
@@ -320,7 +320,7 @@ static void on_converged(struct control *c)
         struct view_counts counts;
 
         view_count(c->view, &counts);
-        report_counts(&c->service_events, &counts);
+        service_events_set_counts(&c->service_events, &counts);
         if (counts.own_nodes == 0 && !c->missing_node_logged)
                 log_error("this node is no Node of the cluster, so nothing is announced from it",
                         F_STR("node", c->node), F_STR("mend", "--node-name must be the Node's name"));
@@ -501,7 +501,7 @@ static void on_uid(void *ctx, const char *uid)
 
 static void on_failover_event(struct control *c, const struct failover_event *ev)
 {
-        dutyreport_say(&c->failover_events, c->view, ev);
+        failover_events_report(&c->failover_events, c->view, ev);
         if (ev->type == FAILOVER_EVENT_ACQUIRED && view_taken(c->view, &ev->ip) < 0)
                 retry_after_oom(c);
         /* For a Service, a blocked VIP is the same as a lost VIP. */
@@ -543,7 +543,7 @@ void control_on_dataplane_event(struct control *c, const struct dataplane_event 
 {
         if (c->closing)
                 return;
-        selfreport_on_wire(c->node_report, ev);
+        node_reporter_on_dataplane_event(c->node_report, ev);
         switch (ev->type) {
         case DATAPLANE_LINKS:
                 c->no_packet_socket = voice_is_refused(ev->links, ev->n_links);
@@ -554,7 +554,7 @@ void control_on_dataplane_event(struct control *c, const struct dataplane_event 
                 break;
         case DATAPLANE_FAILOVER: on_failover_event(c, ev->failover); break;
         case DATAPLANE_MEMBERS: on_members(c, ev->members, ev->n_members); break;
-        case DATAPLANE_NODE_STATUS: dutyreport_wrong(&c->failover_events, c->view, ev->node_status->failures, ev->node_status->n_failures); break;
+        case DATAPLANE_NODE_STATUS: failover_events_report_selftest(&c->failover_events, c->view, ev->node_status->failures, ev->node_status->n_failures); break;
         case DATAPLANE_LEFT: break; /* Handled by the caller of dataplane_leave(). */
         case DATAPLANE_PROBE_RESULTS: warm_start_on_probe_results(c->warm_start, ev->probe_results, ev->n_probe_results); break;
         case DATAPLANE_WARNING: log_warn("wire", F_STR("reason", ev->message)); break;
@@ -568,7 +568,7 @@ static void control_free(struct control *c)
         config_errors_logged_free(&c->logged_config_errors);
         view_free(c->view);
         control_members_fini(&c->alive);
-        dutyreport_fini(&c->failover_events);
+        failover_events_fini(&c->failover_events);
         free(c->ns);
         free(c->node);
         free(c->pod);
@@ -631,7 +631,7 @@ void control_close(struct control *c, void (*closed)(void *ctx), void *ctx)
         if (c->l2status)
                 l2status_close(c->l2status, on_child_closed, c);
         if (c->node_report)
-                selfreport_close(c->node_report, on_child_closed, c);
+                node_reporter_close(c->node_report, on_child_closed, c);
         if (c->confstate)
                 confstate_close(c->confstate, on_child_closed, c);
         for (size_t i = 0; i < ARRAY_LEN(timers); i++)
@@ -704,8 +704,8 @@ static int open_writers(struct control *c, const struct control_conf *conf)
                 &(struct l2status_conf){ .kube = c->kube,
                         .ns = c->ns,
                         .node = c->node,
-                        .keep_ms = KEEP_STATUS_MS,
-                        .on_new = on_new_status,
+                        .retain_ms = KEEP_STATUS_MS,
+                        .on_new_announcement = on_new_status,
                         .ctx = c });
         if (r < 0)
                 return r;
@@ -715,12 +715,12 @@ static int open_writers(struct control *c, const struct control_conf *conf)
         if (r < 0)
                 return r;
         c->n_open++;
-        r = selfreport_new(&c->node_report,
-                &(struct selfreport_conf){ .loop = c->loop,
-                        .ring = c->use_memberlist,
+        r = node_reporter_new(&c->node_report,
+                &(struct node_reporter_conf){ .loop = c->loop,
+                        .memberlist = c->use_memberlist,
                         .all_nodes = conf->ignore_exclude,
                         .write = write_report,
-                        .others = get_inactive_vips,
+                        .unannounced_ips = get_inactive_vips,
                         .reg = conf->reg,
                         .ctx = c });
         if (r < 0)
@@ -762,8 +762,8 @@ static void open_metrics(struct control *c, struct metrics *reg)
 
                 *at = metrics_series(f, (const char *const[]){ NULL });
         }
-        report_init(&c->service_events, c->node, reg);
-        dutyreport_init(&c->failover_events, c->node, reg);
+        service_events_init(&c->service_events, c->node, reg);
+        failover_events_init(&c->failover_events, c->node, reg);
 }
 
 static void save_vip(void *ctx, const struct view_mine *m)

@@ -9,20 +9,20 @@
 #include "speaker/failover/selftest.h"
 #include "speaker/view/view.h"
 
-struct dutyreport {
+struct failover_events {
         const char *node; /* Name of this node; borrowed. */
         /* Borrowed, and may be set after initialization. If NULL, no events are recorded. */
         struct events *events;
-        struct metrics_family *taken, *lost, *held; /* Counters labeled by cause. */
-        struct series *conflicts, *detection, *takeover, *handover, *wrong;
-        struct ip *wrong_ips; /* The VIPs that failed the self-test at the last report; owned. */
-        size_t n_wrong;
+        struct metrics_family *taken, *lost, *blocked; /* Counters labeled by cause. */
+        struct series *conflicts, *detection, *takeover, *handover, *selftest_failures;
+        struct ip *failed_ips; /* The VIPs that failed the self-test at the last report; owned. */
+        size_t n_failed;
 };
 
-void dutyreport_init(struct dutyreport *r, const char *node, struct metrics *reg);
-void dutyreport_fini(struct dutyreport *r);
+void failover_events_init(struct failover_events *r, const char *node, struct metrics *reg);
+void failover_events_fini(struct failover_events *r);
 /* Takes the complete list of current self-test failures. Reports the VIPs that have started to fail and logs
  * those that have recovered. */
-void dutyreport_wrong(struct dutyreport *r, struct view *view, const struct selftest_failure *wrong, size_t n);
+void failover_events_report_selftest(struct failover_events *r, struct view *view, const struct selftest_failure *failures, size_t n);
 /* Reports one event of the failover state machine. */
-void dutyreport_say(struct dutyreport *r, struct view *view, const struct failover_event *ev);
+void failover_events_report(struct failover_events *r, struct view *view, const struct failover_event *ev);

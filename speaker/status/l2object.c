@@ -10,13 +10,13 @@
 #include "common/base/fnv.h"
 
 /* A 64-bit hash is enough to distinguish the Services that one node announces. */
-uint64_t l2object_identity(const char *node, const char *service_ns, const char *service_name)
+uint64_t l2object_hash_identity(const char *node, const char *service_ns, const char *service_name)
 {
         return fnv_text(fnv_text(fnv_text(FNV_BASIS, node), service_ns), service_name);
 }
 
 /* The hashes of the names are added up, so that their order does not matter. */
-uint64_t l2object_interfaces(const char *const *interfaces, size_t n)
+uint64_t l2object_hash_interfaces(const char *const *interfaces, size_t n)
 {
         uint64_t sum = n;
 
@@ -25,7 +25,7 @@ uint64_t l2object_interfaces(const char *const *interfaces, size_t n)
         return sum;
 }
 
-uint64_t l2object_owner(const char *uid)
+uint64_t l2object_hash_owner(const char *uid)
 {
         return fnv_text(FNV_BASIS, uid);
 }
@@ -60,27 +60,27 @@ static int fill(struct object *o, const cJSON *json)
         struct l2object *s = (struct l2object *)o;
         const cJSON *meta = json_at(json, "metadata"), *labels = json_at(meta, "labels");
         const cJSON *status = json_at(json, "status"), *list = NULL, *item, *owners = NULL;
-        const char *before = "";
+        const char *previous = "";
 
         s->service_ns = object_text(o->arena, labels, "metallb.io/service-namespace");
         s->service_name = object_text(o->arena, labels, "metallb.io/service-name");
         s->has_status = json_str_at(status, "node", NULL) != NULL;
-        s->is_named = json_str_at(status, "serviceName", NULL) != NULL;
-        s->identity = l2object_identity(json_str_at(status, "node", ""),
-                s->is_named ? json_str_at(status, "serviceNamespace", "") : s->service_ns,
+        s->status_names_service = json_str_at(status, "serviceName", NULL) != NULL;
+        s->identity_hash = l2object_hash_identity(json_str_at(status, "node", ""),
+                s->status_names_service ? json_str_at(status, "serviceNamespace", "") : s->service_ns,
                 json_str_at(status, "serviceName", s->service_name));
         s->is_sorted = true;
         if (json_arr(status, "interfaces", &list) == 0) {
                 cJSON_ArrayForEach (item, list) {
                         const char *name = json_str_at(item, "name", "");
 
-                        s->interfaces += fnv_text(FNV_BASIS, name) + 1;
-                        s->is_sorted = s->is_sorted && strcmp(before, name) < 0;
-                        before = name;
+                        s->interfaces_hash += fnv_text(FNV_BASIS, name) + 1;
+                        s->is_sorted = s->is_sorted && strcmp(previous, name) < 0;
+                        previous = name;
                 }
         }
         if (json_arr(meta, "ownerReferences", &owners) == 0 && cJSON_GetArraySize(owners) == 1)
-                s->owner = l2object_owner(json_str_at(cJSON_GetArrayItem(owners, 0), "uid", ""));
+                s->owner_hash = l2object_hash_owner(json_str_at(cJSON_GetArrayItem(owners, 0), "uid", ""));
         return 0;
 }
 
@@ -93,7 +93,7 @@ int l2object_decode(struct object **ret, const cJSON *json)
         return object_build(ret, &kind, json);
 }
 
-static void add_owners(struct buf *b, const char *pod, const char *uid)
+static void add_owner_references(struct buf *b, const char *pod, const char *uid)
 {
         buf_adds(b, "\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"name\":");
         buf_add_json(b, pod);
@@ -102,7 +102,7 @@ static void add_owners(struct buf *b, const char *pod, const char *uid)
         buf_adds(b, "}]");
 }
 
-void l2object_add_new(struct buf *b, const struct l2announcement *a, const char *pod, const char *uid)
+void l2object_create_body(struct buf *b, const struct l2object_desired *a, const char *pod, const char *uid)
 {
         char value[LABEL_VALUE_MAX];
 
@@ -117,19 +117,19 @@ void l2object_add_new(struct buf *b, const struct l2announcement *a, const char 
         buf_adds(b, "}");
         if (pod) {
                 buf_adds(b, ",");
-                add_owners(b, pod, uid);
+                add_owner_references(b, pod, uid);
         }
         buf_adds(b, "},\"spec\":{}}");
 }
 
-void l2object_add_owner(struct buf *b, const char *pod, const char *uid)
+void l2object_owner_patch(struct buf *b, const char *pod, const char *uid)
 {
         buf_adds(b, "{\"metadata\":{");
-        add_owners(b, pod, uid);
+        add_owner_references(b, pod, uid);
         buf_adds(b, "}}");
 }
 
-void l2object_add_status(struct buf *b, const struct l2announcement *a)
+void l2object_status_patch(struct buf *b, const struct l2object_desired *a)
 {
         buf_adds(b, "{\"status\":{\"node\":");
         buf_add_json(b, a->node);

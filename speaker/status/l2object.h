@@ -12,14 +12,14 @@ struct l2object { /* A stored ServiceL2Status. The label list and the strings of
         const char *service_ns, *service_name; /* Taken from the labels; "" if absent. */
         bool has_status;
         /* Hash of status.node, serviceName and serviceNamespace, which are immutable once set. */
-        uint64_t identity;
+        uint64_t identity_hash;
         /* The status has serviceName and serviceNamespace. The CRD of MetalLB 0.14 lacks these fields;
          * identity_hash then uses the labels. */
-        bool is_named;
-        uint64_t interfaces; /* Order-independent hash of status.interfaces. */
+        bool status_names_service;
+        uint64_t interfaces_hash; /* Order-independent hash of status.interfaces. */
         /* status.interfaces is sorted and has no duplicates, as this speaker would write it. */
         bool is_sorted;
-        uint64_t owner; /* Hash of the owner's UID; 0 unless there is exactly one owner. */
+        uint64_t owner_hash; /* Hash of the owner's UID; 0 unless there is exactly one owner. */
 };
 
 int l2object_decode(struct object **ret, const cJSON *json) MUST_CHECK;
@@ -28,15 +28,15 @@ static inline const struct l2object *l2object_of(const struct object *o)
         return (const struct l2object *)o;
 }
 
-struct l2announcement { /* The desired content of a ServiceL2Status. All pointers are borrowed. */
+struct l2object_desired { /* The desired content of a ServiceL2Status. All pointers are borrowed. */
         const char *node, *service_ns, *service_name;
         const char *const *interfaces; /* Sorted. An empty list means all interfaces. */
         size_t n_interfaces;
 };
 
-uint64_t l2object_identity(const char *node, const char *service_ns, const char *service_name);
-uint64_t l2object_interfaces(const char *const *interfaces, size_t n);
-uint64_t l2object_owner(const char *uid);
+uint64_t l2object_hash_identity(const char *node, const char *service_ns, const char *service_name);
+uint64_t l2object_hash_interfaces(const char *const *interfaces, size_t n);
+uint64_t l2object_hash_owner(const char *uid);
 /* Copies an array of strings into a single allocation, which the caller releases with free(). Sets *ret to
  * NULL if @n is 0. Returns 0 or -ENOMEM. */
 int l2object_copy_names(char ***ret, const char *const *names, size_t n) MUST_CHECK;
@@ -44,6 +44,6 @@ int l2object_copy_names(char ***ret, const char *const *names, size_t n) MUST_CH
 /* These functions append request bodies: a POST that creates the object (the API server generates the name),
  * a merge patch of its owner, and a merge patch of its status. If @pod is NULL, the object is created without
  * an owner. */
-void l2object_add_new(struct buf *b, const struct l2announcement *a, const char *pod, const char *uid);
-void l2object_add_owner(struct buf *b, const char *pod, const char *uid);
-void l2object_add_status(struct buf *b, const struct l2announcement *a);
+void l2object_create_body(struct buf *b, const struct l2object_desired *a, const char *pod, const char *uid);
+void l2object_owner_patch(struct buf *b, const char *pod, const char *uid);
+void l2object_status_patch(struct buf *b, const struct l2object_desired *a);

@@ -31,50 +31,50 @@
 
 #define RESOURCE  "servicel2statuses"
 #define IN_FLIGHT 8
-#define ECHO_MS   30000
-#define SAY_MS    3600000
-#define MERCY_MS  600000 /* Wait before retrying a write that was rejected for one object only. */
+#define OBSERVE_TIMEOUT_MS   30000
+#define LOG_INTERVAL_MS    3600000
+#define REJECTED_RETRY_MS  600000 /* Wait before retrying a write that was rejected for one object only. */
 /* Maximum number of Services that a sweep selects by name. With more, it lists the objects of all
  * Services. */
-#define SWEEP_MAX 50
+#define SWEEP_NAMES_MAX 50
 /* Minimum time between two sweeps of all Services while new Services keep arriving, because such a list is
  * expensive. */
-#define ALL_MS 30000
-#define GONE   1 /* Value of l2status_entry.expected while waiting to observe a deletion. */
+#define FULL_SWEEP_INTERVAL_MS 30000
+#define EXPECT_DELETED   1 /* Value of l2status_entry.expected while waiting to observe a deletion. */
 
-struct entry { /* The state of one Service. Keep it small: there may be thousands. */
+struct l2status_entry { /* The state of one Service. Keep it small: there may be thousands. */
         struct tree_node node; /* Ordered by namespace and name. */
         struct l2status_writer *w;
-        const struct object *have; /* The Service's object in the informer's store; NULL if none. */
-        TAILQ_ENTRY(entry) link; /* Link in either the queue or the expecting list. */
+        const struct object *cached; /* The Service's object in the informer's store; NULL if none. */
+        TAILQ_ENTRY(l2status_entry) link; /* Link in either the queue or the expecting list. */
         struct kube_request *request;
         /* Hash of the resourceVersion that the watch must deliver, or EXPECT_DELETED; 0 if not waiting. */
-        uint64_t echo;
-        uint64_t echo_due_ms;
+        uint64_t expected;
+        uint64_t expected_until_ms;
         char **interfaces; /* A single allocation; NULL means all interfaces. */
         unsigned n_interfaces;
-        bool wanted, queued, busy;
+        bool announced, queued, busy;
         /* The last write was rejected or had no effect. No write is sent until the entry changes or
          * retry_rejected_ms is reached. While busy is set, this flag instead means that the entry has not
          * changed since the request was sent. */
-        bool refused;
-        bool fresh; /* This node started announcing the Service after the last sweep. */
-        bool came; /* This process has announced the Service at some time. */
+        bool rejected;
+        bool needs_sweep; /* This node started announcing the Service after the last sweep. */
+        bool was_announced; /* This process has announced the Service at some time. */
         /* This process has written the status. Fields that are still missing are not in the installed CRD. */
-        bool said;
+        bool status_written;
         char ns[]; /* The Service's namespace, followed by its name; see service_name(). */
 };
-TAILQ_HEAD(entry_list, entry);
+TAILQ_HEAD(l2status_entry_list, l2status_entry);
 
-struct spare { /* An object to delete: a duplicate from this node, or a leftover from another node. */
-        TAILQ_ENTRY(spare) link;
+struct l2status_stale { /* An object to delete: a duplicate from this node, or a leftover from another node. */
+        TAILQ_ENTRY(l2status_stale) link;
         struct l2status_writer *w;
         struct kube_request *request; /* The DELETE in flight; NULL while queued. */
         char name[];
 };
-TAILQ_HEAD(spare_list, spare);
+TAILQ_HEAD(l2status_stale_list, l2status_stale);
 
-enum need { NOTHING, CREATE, OWN, STATUS, DELETE };
+enum l2status_action { ACTION_NONE, ACTION_CREATE, ACTION_SET_OWNER, ACTION_SET_STATUS, ACTION_DELETE };
 
 struct l2status_writer {
         struct kube *kube;
@@ -82,25 +82,25 @@ struct l2status_writer {
         struct l2sweep *sweep;
         char *ns, *node, *pod, *uid;
         struct tree entries;
-        struct entry_list queue, echoing;
-        struct spare_list spares, sent_spares;
+        struct l2status_entry_list queue, expecting;
+        struct l2status_stale_list stale, stale_in_flight;
         unsigned in_flight;
-        bool begun, paused, known;
-        void (*on_new)(void *ctx, const char *ns, const char *name);
+        bool started, paused, synced;
+        void (*on_new_announcement)(void *ctx, const char *ns, const char *name);
         void *ctx;
-        bool sweep_all; /* The next sweep covers all Services, not only the newly announced ones. */
-        unsigned sweep_ms, keep_ms;
+        bool needs_full_sweep; /* The next sweep covers all Services, not only the newly announced ones. */
+        unsigned sweep_delay_ms, retain_ms;
         uint64_t sweep_at_ms; /* When the next sweep is due; 0 if not scheduled. */
-        uint64_t all_at_ms; /* When the last sweep of all Services started; 0 if never. */
+        uint64_t last_full_sweep_ms; /* When the last sweep of all Services started; 0 if never. */
         /* Until when an earlier speaker's objects are retained; 0 outside that period. */
-        uint64_t keep_until_ms;
+        uint64_t retain_until_ms;
         uint64_t pause_until_ms;
-        uint64_t mercy_ms; /* When rejected entries are retried; 0 if there are none. */
-        struct permission_state rights[DELETE + 1]; /* Indexed by action. Both kinds of patch use ACTION_SET_STATUS. */
+        uint64_t retry_rejected_ms; /* When rejected entries are retried; 0 if there are none. */
+        struct permission_state permissions[ACTION_DELETE + 1]; /* Indexed by action. Both kinds of patch use ACTION_SET_STATUS. */
         uv_timer_t timer;
         struct backoff backoff;
         struct rng rng;
-        struct log_limit said;
+        struct log_limit log_limit;
         bool closing;
         unsigned n_open; /* Counts the informer, the timer, requests in flight and a running sweep. */
         void (*closed)(void *ctx);
@@ -109,55 +109,55 @@ struct l2status_writer {
 
 /* ---- entries ---- */
 
-static uint64_t echo_of(const char *rv)
+static uint64_t hash_version(const char *rv)
 {
         /* Any string hash works here. Setting bit 1 keeps the result distinct from 0 and EXPECT_DELETED. */
-        return l2object_owner(rv) | 2;
+        return l2object_hash_owner(rv) | 2;
 }
 
-static const char *name_of(const struct entry *e)
+static const char *service_name(const struct l2status_entry *e)
 {
         return e->ns + strlen(e->ns) + 1;
 }
 
-static struct l2announcement announcement(const struct entry *e)
+static struct l2object_desired desired_of(const struct l2status_entry *e)
 {
-        return (struct l2announcement){ .node = e->w->node,
+        return (struct l2object_desired){ .node = e->w->node,
                 .service_ns = e->ns,
-                .service_name = name_of(e),
+                .service_name = service_name(e),
                 .interfaces = (const char *const *)e->interfaces,
                 .n_interfaces = e->n_interfaces };
 }
 
-static struct entry *entry_at(struct tree_node *node) /* Returns NULL if @node is NULL. */
+static struct l2status_entry *entry_at(struct tree_node *node) /* Returns NULL if @node is NULL. */
 {
-        return node ? container_of(node, struct entry, node) : NULL;
+        return node ? container_of(node, struct l2status_entry, node) : NULL;
 }
 
 static int key_cmp(const void *key, struct tree_node *node)
 {
-        const struct entry *e = entry_at(node);
+        const struct l2status_entry *e = entry_at(node);
         const char *const *service = key; /* The namespace, then the name. */
         int order = strcmp(service[0], e->ns);
 
-        return order != 0 ? order : strcmp(service[1], name_of(e));
+        return order != 0 ? order : strcmp(service[1], service_name(e));
 }
 
 static int entry_cmp(struct tree_node *a, struct tree_node *b)
 {
-        return key_cmp((const char *[]){ entry_at(a)->ns, name_of(entry_at(a)) }, b);
+        return key_cmp((const char *[]){ entry_at(a)->ns, service_name(entry_at(a)) }, b);
 }
 
 /* Finds an entry without allocating, because handling a deletion must not fail when memory is short. */
-static struct entry *entry_find(const struct l2status_writer *w, const char *ns, const char *name)
+static struct l2status_entry *entry_find(const struct l2status_writer *w, const char *ns, const char *name)
 {
         return entry_at(tree_find(&w->entries, (const char *[]){ ns, name }, key_cmp));
 }
 
-static struct entry *entry_make(struct l2status_writer *w, const char *ns, const char *name)
+static struct l2status_entry *entry_get_or_create(struct l2status_writer *w, const char *ns, const char *name)
 {
         size_t ns_len = strlen(ns) + 1, name_len = strlen(name) + 1;
-        struct entry *e = entry_find(w, ns, name);
+        struct l2status_entry *e = entry_find(w, ns, name);
 
         if (e)
                 return e;
@@ -171,87 +171,87 @@ static struct entry *entry_make(struct l2status_writer *w, const char *ns, const
         return e;
 }
 
-static void entry_free(struct entry *e)
+static void entry_free(struct l2status_entry *e)
 {
         tree_remove(&e->w->entries, &e->node);
         if (e->queued)
                 TAILQ_REMOVE(&e->w->queue, e, link);
-        if (e->echo)
-                TAILQ_REMOVE(&e->w->echoing, e, link);
+        if (e->expected)
+                TAILQ_REMOVE(&e->w->expecting, e, link);
         free(e->interfaces);
         free(e);
 }
 
-static enum need entry_need(const struct entry *e)
+static enum l2status_action next_action(const struct l2status_entry *e)
 {
-        const struct l2object *have = l2object_of(e->have);
+        const struct l2object *cached = l2object_of(e->cached);
         const struct l2status_writer *w = e->w;
 
-        if (e->refused || e->busy || e->echo)
-                return NOTHING;
-        if (!e->wanted && !e->came && w->keep_until_ms)
-                return NOTHING;
-        if (!e->wanted || !have)
-                return e->wanted ? CREATE : have ? DELETE : NOTHING;
-        if (have->has_status && have->identity != l2object_identity(w->node, e->ns, name_of(e)))
+        if (e->rejected || e->busy || e->expected)
+                return ACTION_NONE;
+        if (!e->announced && !e->was_announced && w->retain_until_ms)
+                return ACTION_NONE;
+        if (!e->announced || !cached)
+                return e->announced ? ACTION_CREATE : cached ? ACTION_DELETE : ACTION_NONE;
+        if (cached->has_status && cached->identity_hash != l2object_hash_identity(w->node, e->ns, service_name(e)))
                 /* These status fields are immutable, so the object is deleted and recreated. */
-                return DELETE;
-        if (w->uid && have->owner != l2object_owner(w->uid))
-                return OWN;
-        if (!have->has_status || !have->is_sorted || !(have->is_named || e->said) ||
-                have->interfaces != l2object_interfaces((const char *const *)e->interfaces, e->n_interfaces))
-                return STATUS;
-        return NOTHING;
+                return ACTION_DELETE;
+        if (w->uid && cached->owner_hash != l2object_hash_owner(w->uid))
+                return ACTION_SET_OWNER;
+        if (!cached->has_status || !cached->is_sorted || !(cached->status_names_service || e->status_written) ||
+                cached->interfaces_hash != l2object_hash_interfaces((const char *const *)e->interfaces, e->n_interfaces))
+                return ACTION_SET_STATUS;
+        return ACTION_NONE;
 }
 
 /* ---- timer: backoff, unobserved writes, sweeps ---- */
 
-static void pump(struct l2status_writer *w);
-static void settle(struct entry *e);
-static void sweep(struct l2status_writer *w);
+static void process_queue(struct l2status_writer *w);
+static void enqueue_or_free(struct l2status_entry *e);
+static void start_sweep(struct l2status_writer *w);
 
 static void on_timer(uv_timer_t *t);
 
-static void arm(struct l2status_writer *w)
+static void arm_timer(struct l2status_writer *w)
 {
-        const struct entry *first = TAILQ_FIRST(&w->echoing);
-        uint64_t due = first ? first->echo_due_ms : UINT64_MAX;
+        const struct l2status_entry *first = TAILQ_FIRST(&w->expecting);
+        uint64_t due = first ? first->expected_until_ms : UINT64_MAX;
 
         if (w->closing)
                 return;
         if (w->paused)
                 due = MIN(due, w->pause_until_ms);
-        if (w->sweep_at_ms && w->begun && !w->sweep)
+        if (w->sweep_at_ms && w->started && !w->sweep)
                 due = MIN(due, w->sweep_at_ms);
-        if (w->keep_until_ms)
-                due = MIN(due, w->keep_until_ms);
-        if (w->mercy_ms)
-                due = MIN(due, w->mercy_ms);
+        if (w->retain_until_ms)
+                due = MIN(due, w->retain_until_ms);
+        if (w->retry_rejected_ms)
+                due = MIN(due, w->retry_rejected_ms);
         if (due == UINT64_MAX)
                 (void)uv_timer_stop(&w->timer);
         else
                 timer_at(&w->timer, on_timer, due);
 }
 
-static void settle_all(struct l2status_writer *w, bool with_refused)
+static void enqueue_all(struct l2status_writer *w, bool retry_rejected)
 {
-        for (struct entry *e = entry_at(tree_first(&w->entries)), *next; e; e = next) {
+        for (struct l2status_entry *e = entry_at(tree_first(&w->entries)), *next; e; e = next) {
                 next = entry_at(tree_next(&e->node));
-                e->refused &= !with_refused || e->busy;
-                settle(e);
+                e->rejected &= !retry_rejected || e->busy;
+                enqueue_or_free(e);
         }
 }
 
-static void await(struct entry *e, uint64_t echo)
+static void set_expectation(struct l2status_entry *e, uint64_t expected)
 {
-        if (e->echo)
-                TAILQ_REMOVE(&e->w->echoing, e, link);
-        e->echo = echo;
-        if (!echo)
+        if (e->expected)
+                TAILQ_REMOVE(&e->w->expecting, e, link);
+        e->expected = expected;
+        if (!expected)
                 return;
-        e->echo_due_ms = uv_now(e->w->timer.loop) + ECHO_MS;
+        e->expected_until_ms = uv_now(e->w->timer.loop) + OBSERVE_TIMEOUT_MS;
         /* All entries have the same timeout, so appending keeps the list sorted by deadline. */
-        TAILQ_INSERT_TAIL(&e->w->echoing, e, link);
+        TAILQ_INSERT_TAIL(&e->w->expecting, e, link);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -263,23 +263,23 @@ static void on_timer(uv_timer_t *t)
                 return;
         if (w->paused && now >= w->pause_until_ms)
                 w->paused = false;
-        for (struct entry *e; (e = TAILQ_FIRST(&w->echoing)) != NULL && now >= e->echo_due_ms;) {
-                await(e, 0);
-                settle(e);
+        for (struct l2status_entry *e; (e = TAILQ_FIRST(&w->expecting)) != NULL && now >= e->expected_until_ms;) {
+                set_expectation(e, 0);
+                enqueue_or_free(e);
         }
-        if (w->sweep_at_ms && now >= w->sweep_at_ms && w->begun && !w->sweep)
-                sweep(w);
-        if (w->keep_until_ms && now >= w->keep_until_ms) {
+        if (w->sweep_at_ms && now >= w->sweep_at_ms && w->started && !w->sweep)
+                start_sweep(w);
+        if (w->retain_until_ms && now >= w->retain_until_ms) {
                 /* The objects of an earlier speaker whose Services were not announced again can now be
                  * deleted. */
-                w->keep_until_ms = 0;
-                settle_all(w, false);
+                w->retain_until_ms = 0;
+                enqueue_all(w, false);
         }
-        if (w->mercy_ms && now >= w->mercy_ms) {
-                w->mercy_ms = 0;
-                settle_all(w, true);
+        if (w->retry_rejected_ms && now >= w->retry_rejected_ms) {
+                w->retry_rejected_ms = 0;
+                enqueue_all(w, true);
         }
-        pump(w);
+        process_queue(w);
 }
 
 static void pause_writing(struct l2status_writer *w, unsigned retry_after_s)
@@ -291,21 +291,21 @@ static void pause_writing(struct l2status_writer *w, unsigned retry_after_s)
 }
 
 /* True if the resource is not served, RBAC denies access, or the API server rejects the request. */
-static bool is_final(int code)
+static bool is_permanent_error(int code)
 {
         return code == ERR_DENIED || code == ERR_MISSING || code == ERR_REJECTED;
 }
 
-static void complain(struct l2status_writer *w, int code, const char *words)
+static void log_permanent_error(struct l2status_writer *w, int code, const char *message)
 {
-        if (is_final(code) && log_limit_ok(&w->said, uv_now(w->timer.loop), SAY_MS, NULL))
+        if (is_permanent_error(code) && log_limit_ok(&w->log_limit, uv_now(w->timer.loop), LOG_INTERVAL_MS, NULL))
                 log_warn("ServiceL2Status objects cannot be kept up to date; nothing else depends on them",
-                        F_STR("reason", words), F_STR("mend", kube_error_hint(code)), F_ERR(code));
+                        F_STR("reason", message), F_STR("mend", kube_error_hint(code)), F_ERR(code));
 }
 
 /* ---- requests ---- */
 
-static void one_less(struct l2status_writer *w)
+static void release_ref(struct l2status_writer *w)
 {
         void (*closed)(void *ctx) = w->closed;
         void *ctx = w->closed_ctx;
@@ -314,8 +314,8 @@ static void one_less(struct l2status_writer *w)
                 return;
         while (w->entries.root)
                 entry_free(entry_at(w->entries.root));
-        for (struct spare *s; (s = TAILQ_FIRST(&w->spares)) != NULL;) {
-                TAILQ_REMOVE(&w->spares, s, link);
+        for (struct l2status_stale *s; (s = TAILQ_FIRST(&w->stale)) != NULL;) {
+                TAILQ_REMOVE(&w->stale, s, link);
                 free(s);
         }
         free(w->ns);
@@ -327,7 +327,7 @@ static void one_less(struct l2status_writer *w)
                 closed(ctx);
 }
 
-static int request(struct l2status_writer *w, struct kube_request **ret, const char *method, const char *name,
+static int send_request(struct l2status_writer *w, struct kube_request **ret, const char *method, const char *name,
         const char *sub, const struct buf *body, void (*on_done)(void *ctx, const struct kube_response *res),
         void *ctx)
 {
@@ -361,30 +361,30 @@ static int request(struct l2status_writer *w, struct kube_request **ret, const c
 
 /* Parses a response that contains the object. Returns the hash of its resourceVersion, or 0 if there is none.
  * Appends the object's name to @name unless @name is NULL. */
-static uint64_t read_answer(const struct kube_response *res, struct buf *name)
+static uint64_t parse_response(const struct kube_response *res, struct buf *name)
 {
         struct peek p;
 
         peek_names(&p, res->body, res->len);
         if (name)
                 buf_adds(name, p.name);
-        return p.rv[0] != '\0' ? echo_of(p.rv) : 0;
+        return p.rv[0] != '\0' ? hash_version(p.rv) : 0;
 }
 
 /* Makes the entry wait for the watch to deliver @expected, unless the cache already shows that state. */
-static void await_version(struct entry *e, uint64_t echo)
+static void expect_write(struct l2status_entry *e, uint64_t expected)
 {
-        bool here = echo == GONE ? !e->have : e->have && echo_of(e->have->resource_version) == echo;
+        bool observed = expected == EXPECT_DELETED ? !e->cached : e->cached && hash_version(e->cached->resource_version) == expected;
 
-        await(e, here ? 0 : echo);
+        set_expectation(e, observed ? 0 : expected);
         /* If the write succeeded but the cached object never changed, a policy is reverting the write. Treat
          * that as a rejection. */
-        e->refused = e->refused && here;
+        e->rejected = e->rejected && observed;
 }
 
 /* Handles the response to the last request of an action. If @code is 0, the watch is expected to deliver
  * @expected. */
-static void ended(struct entry *e, int code, uint64_t echo, const struct kube_response *res)
+static void finish_write(struct l2status_entry *e, int code, uint64_t expected, const struct kube_response *res)
 {
         struct l2status_writer *w = e->w;
 
@@ -394,38 +394,38 @@ static void ended(struct entry *e, int code, uint64_t echo, const struct kube_re
         if (!w->closing) {
                 if (code == 0) {
                         backoff_reset(&w->backoff);
-                        await_version(e, echo);
+                        expect_write(e, expected);
                 } else {
-                        complain(w, code, res->error);
-                        e->refused = code == ERR_REJECTED;
-                        if (!e->refused)
+                        log_permanent_error(w, code, res->error);
+                        e->rejected = code == ERR_REJECTED;
+                        if (!e->rejected)
                                 pause_writing(w, res->retry_after_s);
                 }
-                if (e->refused && !w->mercy_ms)
-                        w->mercy_ms = uv_now(w->timer.loop) + MERCY_MS;
-                settle(e);
-                pump(w);
+                if (e->rejected && !w->retry_rejected_ms)
+                        w->retry_rejected_ms = uv_now(w->timer.loop) + REJECTED_RETRY_MS;
+                enqueue_or_free(e);
+                process_queue(w);
         }
-        one_less(w);
+        release_ref(w);
 }
 
 static void on_written(void *ctx, const struct kube_response *res)
 {
-        struct entry *e = ctx;
-        int code = denied_classify_write(e->w->kube, &e->w->rights[STATUS], res);
+        struct l2status_entry *e = ctx;
+        int code = denied_classify_write(e->w->kube, &e->w->permissions[ACTION_SET_STATUS], res);
 
-        if (code == ERR_MISSING && e->have)
-                ended(e, 0, GONE, res); /* The object was deleted; wait for the watch to confirm that. */
+        if (code == ERR_MISSING && e->cached)
+                finish_write(e, 0, EXPECT_DELETED, res); /* The object was deleted; wait for the watch to confirm that. */
         else
-                ended(e, code, read_answer(res, NULL), res);
+                finish_write(e, code, parse_response(res, NULL), res);
 }
 
 static void on_deleted(void *ctx, const struct kube_response *res)
 {
-        struct entry *e = ctx;
-        int code = denied_classify_write(e->w->kube, &e->w->rights[DELETE], res);
+        struct l2status_entry *e = ctx;
+        int code = denied_classify_write(e->w->kube, &e->w->permissions[ACTION_DELETE], res);
 
-        ended(e, code == ERR_MISSING ? 0 : code, GONE, res);
+        finish_write(e, code == ERR_MISSING ? 0 : code, EXPECT_DELETED, res);
 }
 
 /* The POST creates the object without a status, so send the status patch next. If that patch fails, the watch
@@ -433,126 +433,126 @@ static void on_deleted(void *ctx, const struct kube_response *res)
 static void on_created(void *ctx, const struct kube_response *res)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT, body = BUF_INIT;
-        struct entry *e = ctx;
+        struct l2status_entry *e = ctx;
         struct l2status_writer *w = e->w;
-        int code = denied_classify_write(w->kube, &w->rights[CREATE], res);
-        uint64_t echo = read_answer(res, &name);
+        int code = denied_classify_write(w->kube, &w->permissions[ACTION_CREATE], res);
+        uint64_t expected = parse_response(res, &name);
 
         if (!w->closing && code == 0) {
-                const struct l2announcement a = announcement(e);
+                const struct l2object_desired a = desired_of(e);
 
                 backoff_reset(&w->backoff);
-                e->said = true;
-                l2object_add_status(&body, &a);
-                if (e->wanted && name.len > 0 && buf_ok(&name) &&
-                        request(w, &e->request, "PATCH", buf_str(&name), "status", &body, on_written, e) ==
+                e->status_written = true;
+                l2object_status_patch(&body, &a);
+                if (e->announced && name.len > 0 && buf_ok(&name) &&
+                        send_request(w, &e->request, "PATCH", buf_str(&name), "status", &body, on_written, e) ==
                                 0) {
                         w->in_flight--;
-                        one_less(w);
+                        release_ref(w);
                         return;
                 }
         }
-        ended(e, code, echo, res);
+        finish_write(e, code, expected, res);
 }
 
-static int start(struct entry *e, enum need need)
+static int start_action(struct l2status_entry *e, enum l2status_action action)
 {
         CLEANUP(buf_fini) struct buf body = BUF_INIT;
-        const struct l2announcement a = announcement(e);
+        const struct l2object_desired a = desired_of(e);
         struct l2status_writer *w = e->w;
-        const char *name = e->have ? e->have->name : NULL;
+        const char *name = e->cached ? e->cached->name : NULL;
 
-        switch (need) {
-        case CREATE:
-                l2object_add_new(&body, &a, w->pod, w->uid);
-                return request(w, &e->request, "POST", NULL, NULL, &body, on_created, e);
-        case OWN:
-                l2object_add_owner(&body, w->pod, w->uid);
-                return request(w, &e->request, "PATCH", name, NULL, &body, on_written, e);
-        case STATUS:
-                e->said = true;
-                l2object_add_status(&body, &a);
-                return request(w, &e->request, "PATCH", name, "status", &body, on_written, e);
-        case DELETE: return request(w, &e->request, "DELETE", name, NULL, NULL, on_deleted, e);
-        case NOTHING: break;
+        switch (action) {
+        case ACTION_CREATE:
+                l2object_create_body(&body, &a, w->pod, w->uid);
+                return send_request(w, &e->request, "POST", NULL, NULL, &body, on_created, e);
+        case ACTION_SET_OWNER:
+                l2object_owner_patch(&body, w->pod, w->uid);
+                return send_request(w, &e->request, "PATCH", name, NULL, &body, on_written, e);
+        case ACTION_SET_STATUS:
+                e->status_written = true;
+                l2object_status_patch(&body, &a);
+                return send_request(w, &e->request, "PATCH", name, "status", &body, on_written, e);
+        case ACTION_DELETE: return send_request(w, &e->request, "DELETE", name, NULL, NULL, on_deleted, e);
+        case ACTION_NONE: break;
         }
         return 0;
 }
 
 /* Queues the entry if it needs a write. Frees the entry if its Service is not announced, has no object, and
  * has no write pending. */
-static void settle(struct entry *e)
+static void enqueue_or_free(struct l2status_entry *e)
 {
-        if (entry_need(e) != NOTHING && !e->queued) {
+        if (next_action(e) != ACTION_NONE && !e->queued) {
                 e->queued = true;
                 TAILQ_INSERT_TAIL(&e->w->queue, e, link);
-        } else if (!e->wanted && !e->have && !e->busy && !e->echo) {
+        } else if (!e->announced && !e->cached && !e->busy && !e->expected) {
                 entry_free(e);
         }
 }
 
-static void on_spare_deleted(void *ctx, const struct kube_response *res)
+static void on_stale_deleted(void *ctx, const struct kube_response *res)
 {
-        struct spare *s = ctx;
+        struct l2status_stale *s = ctx;
         struct l2status_writer *w = s->w;
-        int code = denied_classify_write(w->kube, &w->rights[DELETE], res);
+        int code = denied_classify_write(w->kube, &w->permissions[ACTION_DELETE], res);
 
-        TAILQ_REMOVE(&w->sent_spares, s, link);
+        TAILQ_REMOVE(&w->stale_in_flight, s, link);
         w->in_flight--;
         s->request = NULL;
         if (w->closing || code == 0 || code == ERR_MISSING || code == ERR_REJECTED) {
                 free(s);
         } else {
-                complain(w, code, res->error);
+                log_permanent_error(w, code, res->error);
                 pause_writing(w, res->retry_after_s);
-                TAILQ_INSERT_TAIL(&w->spares, s, link);
+                TAILQ_INSERT_TAIL(&w->stale, s, link);
         }
         if (!w->closing)
-                pump(w);
-        one_less(w);
+                process_queue(w);
+        release_ref(w);
 }
 
-static void pump(struct l2status_writer *w)
+static void process_queue(struct l2status_writer *w)
 {
-        bool may = w->begun && informer_is_synced(w->informer);
+        bool may_write = w->started && informer_is_synced(w->informer);
 
-        while (may && !w->closing && !w->paused && w->in_flight < IN_FLIGHT) {
-                struct spare *s = TAILQ_FIRST(&w->spares);
-                struct entry *e = TAILQ_FIRST(&w->queue);
-                enum need need = NOTHING;
+        while (may_write && !w->closing && !w->paused && w->in_flight < IN_FLIGHT) {
+                struct l2status_stale *s = TAILQ_FIRST(&w->stale);
+                struct l2status_entry *e = TAILQ_FIRST(&w->queue);
+                enum l2status_action action = ACTION_NONE;
 
                 if (e) {
                         TAILQ_REMOVE(&w->queue, e, link);
                         e->queued = false;
-                        need = entry_need(e);
+                        action = next_action(e);
                 }
-                if (need != NOTHING) {
-                        e->busy = e->refused = true;
-                        if (start(e, need) < 0) {
-                                e->busy = e->refused = false;
+                if (action != ACTION_NONE) {
+                        e->busy = e->rejected = true;
+                        if (start_action(e, action) < 0) {
+                                e->busy = e->rejected = false;
                                 pause_writing(w, 0);
-                                settle(e);
+                                enqueue_or_free(e);
                         }
                 } else if (!e && s) {
-                        if (request(w, &s->request, "DELETE", s->name, NULL, NULL, on_spare_deleted, s) < 0) {
+                        if (send_request(w, &s->request, "DELETE", s->name, NULL, NULL, on_stale_deleted, s) < 0) {
                                 pause_writing(w, 0);
                                 continue;
                         }
-                        TAILQ_REMOVE(&w->spares, s, link);
-                        TAILQ_INSERT_TAIL(&w->sent_spares, s, link);
+                        TAILQ_REMOVE(&w->stale, s, link);
+                        TAILQ_INSERT_TAIL(&w->stale_in_flight, s, link);
                 } else if (!e) {
                         break;
                 } else {
-                        settle(e);
+                        enqueue_or_free(e);
                 }
         }
-        arm(w);
+        arm_timer(w);
 }
 
-static void add_spare(struct l2status_writer *w, const char *name)
+static void add_stale(struct l2status_writer *w, const char *name)
 {
         size_t len = strlen(name) + 1;
-        struct spare *s = malloc(sizeof(*s) + len);
+        struct l2status_stale *s = malloc(sizeof(*s) + len);
 
         if (!s)
                 /* Out of memory. The object stays until a later sweep or the next speaker finds it. */
@@ -560,92 +560,92 @@ static void add_spare(struct l2status_writer *w, const char *name)
         s->w = w;
         s->request = NULL;
         memcpy(s->name, name, len);
-        TAILQ_INSERT_TAIL(&w->spares, s, link);
+        TAILQ_INSERT_TAIL(&w->stale, s, link);
 }
 
 /* ---- sweeping other nodes' stale objects ---- */
 
-static bool is_ours(void *ctx, const char *ns, const char *name)
+static bool is_announced(void *ctx, const char *ns, const char *name)
 {
-        const struct entry *e = entry_find(ctx, ns, name);
+        const struct l2status_entry *e = entry_find(ctx, ns, name);
 
-        return e && e->wanted;
+        return e && e->announced;
 }
 
-static void on_foreign(void *ctx, const char *object)
+static void on_stale_found(void *ctx, const char *object)
 {
-        add_spare(ctx, object);
+        add_stale(ctx, object);
 }
 
-static void plan_sweep(struct l2status_writer *w, uint64_t in_ms)
+static void schedule_sweep(struct l2status_writer *w, uint64_t in_ms)
 {
         if (w->sweep_at_ms == 0)
                 w->sweep_at_ms = uv_now(w->timer.loop) + in_ms + 1;
 }
 
-static void on_swept(void *ctx, int code)
+static void on_sweep_done(void *ctx, int code)
 {
         struct l2status_writer *w = ctx;
 
         w->sweep = NULL;
         if (!w->closing && code < 0) {
-                w->sweep_all = true;
-                plan_sweep(w, backoff_next(&w->backoff, &w->rng));
+                w->needs_full_sweep = true;
+                schedule_sweep(w, backoff_next(&w->backoff, &w->rng));
         }
         if (!w->closing)
-                pump(w);
-        one_less(w);
+                process_queue(w);
+        release_ref(w);
 }
 
 /* Stores the names of the Services announced since the last sweep in @names and returns their number. Returns
  * SWEEP_NAMES_MAX + 1 if they do not all fit. */
-static size_t list_fresh(const struct l2status_writer *w, const char *names[static SWEEP_MAX])
+static size_t collect_unswept(const struct l2status_writer *w, const char *names[static SWEEP_NAMES_MAX])
 {
         size_t n = 0;
 
         TREE_FOREACH (node, &w->entries) {
-                const struct entry *e = entry_at(node);
+                const struct l2status_entry *e = entry_at(node);
 
-                if (!e->fresh || !e->wanted)
+                if (!e->needs_sweep || !e->announced)
                         continue;
-                if (n == SWEEP_MAX)
+                if (n == SWEEP_NAMES_MAX)
                         return n + 1;
-                names[n++] = name_of(e);
+                names[n++] = service_name(e);
         }
         return n;
 }
 
-static void sweep(struct l2status_writer *w)
+static void start_sweep(struct l2status_writer *w)
 {
         uint64_t now = uv_now(w->timer.loop);
-        const char *names[SWEEP_MAX];
-        size_t n = list_fresh(w, names);
-        bool all = n > SWEEP_MAX || w->sweep_all;
+        const char *names[SWEEP_NAMES_MAX];
+        size_t n = collect_unswept(w, names);
+        bool full = n > SWEEP_NAMES_MAX || w->needs_full_sweep;
 
         w->sweep_at_ms = 0;
-        if (n == 0 && !all)
+        if (n == 0 && !full)
                 return;
-        if (all && !w->sweep_all && w->all_at_ms != 0 && now - w->all_at_ms < ALL_MS) {
-                plan_sweep(w, w->all_at_ms + ALL_MS - now);
+        if (full && !w->needs_full_sweep && w->last_full_sweep_ms != 0 && now - w->last_full_sweep_ms < FULL_SWEEP_INTERVAL_MS) {
+                schedule_sweep(w, w->last_full_sweep_ms + FULL_SWEEP_INTERVAL_MS - now);
                 return;
         }
         TREE_FOREACH (node, &w->entries)
-                entry_at(node)->fresh = false;
-        if (all)
-                w->all_at_ms = now;
-        w->sweep_all = false;
+                entry_at(node)->needs_sweep = false;
+        if (full)
+                w->last_full_sweep_ms = now;
+        w->needs_full_sweep = false;
         if (l2sweep_start(&w->sweep,
                     &(struct l2sweep_conf){ .kube = w->kube,
                             .ns = w->ns,
                             .node = w->node,
                             .services = names,
-                            .n_services = all ? 0 : n,
-                            .is_ours = is_ours,
-                            .on_foreign = on_foreign,
-                            .on_done = on_swept,
+                            .n_services = full ? 0 : n,
+                            .is_announced = is_announced,
+                            .on_stale_found = on_stale_found,
+                            .on_done = on_sweep_done,
                             .ctx = w }) < 0) {
-                w->sweep_all = true;
-                plan_sweep(w, w->sweep_ms);
+                w->needs_full_sweep = true;
+                schedule_sweep(w, w->sweep_delay_ms);
                 return;
         }
         w->n_open++;
@@ -658,84 +658,84 @@ static bool has_service(const struct object *o)
         return o && l2object_of(o)->service_name[0] != '\0';
 }
 
-static void forget(struct l2status_writer *w, const struct object *old)
+static void unlink_object(struct l2status_writer *w, const struct object *old)
 {
-        struct entry *e = entry_find(w, l2object_of(old)->service_ns, l2object_of(old)->service_name);
+        struct l2status_entry *e = entry_find(w, l2object_of(old)->service_ns, l2object_of(old)->service_name);
 
-        if (!e || e->have != old)
+        if (!e || e->cached != old)
                 return;
-        e->have = NULL;
-        e->refused = false;
-        if (e->echo == GONE)
-                await(e, 0);
-        settle(e);
+        e->cached = NULL;
+        e->rejected = false;
+        if (e->expected == EXPECT_DELETED)
+                set_expectation(e, 0);
+        enqueue_or_free(e);
 }
 
-static void learn(struct l2status_writer *w, const struct object *old, const struct object *now)
+static void link_object(struct l2status_writer *w, const struct object *old, const struct object *updated)
 {
-        struct entry *e = entry_make(w, l2object_of(now)->service_ns, l2object_of(now)->service_name);
+        struct l2status_entry *e = entry_get_or_create(w, l2object_of(updated)->service_ns, l2object_of(updated)->service_name);
 
         if (!e)
                 return; /* Out of memory. The object is ignored until it changes again. */
-        if (e->have && e->have != old) {
-                add_spare(w, now->name);
+        if (e->cached && e->cached != old) {
+                add_stale(w, updated->name);
                 return;
         }
-        e->have = now;
-        e->refused = false;
-        if (e->echo == echo_of(now->resource_version))
-                await(e, 0);
-        settle(e);
+        e->cached = updated;
+        e->rejected = false;
+        if (e->expected == hash_version(updated->resource_version))
+                set_expectation(e, 0);
+        enqueue_or_free(e);
 }
 
-static void on_change(void *ctx, const struct object *old, const struct object *now)
+static void on_change(void *ctx, const struct object *old, const struct object *updated)
 {
         struct l2status_writer *w = ctx;
-        bool same = has_service(old) && has_service(now) &&
-                strcmp(l2object_of(old)->service_name, l2object_of(now)->service_name) == 0 &&
-                strcmp(l2object_of(old)->service_ns, l2object_of(now)->service_ns) == 0;
+        bool same = has_service(old) && has_service(updated) &&
+                strcmp(l2object_of(old)->service_name, l2object_of(updated)->service_name) == 0 &&
+                strcmp(l2object_of(old)->service_ns, l2object_of(updated)->service_ns) == 0;
 
         if (w->closing)
                 return;
         if (has_service(old) && !same)
-                forget(w, old);
-        if (has_service(now))
-                learn(w, old, now);
-        pump(w);
+                unlink_object(w, old);
+        if (has_service(updated))
+                link_object(w, old, updated);
+        process_queue(w);
 }
 
-static bool is_new(const struct entry *e)
+static bool is_new_announcement(const struct l2status_entry *e)
 {
-        return e->wanted && !(e->have && l2object_of(e->have)->has_status);
+        return e->announced && !(e->cached && l2object_of(e->cached)->has_status);
 }
 
-static void now_known(struct l2status_writer *w)
+static void mark_synced(struct l2status_writer *w)
 {
-        if (w->known || w->closing)
+        if (w->synced || w->closing)
                 return;
-        w->known = true;
-        for (struct entry *e = TAILQ_FIRST(&w->queue); e && w->on_new; e = TAILQ_NEXT(e, link))
+        w->synced = true;
+        for (struct l2status_entry *e = TAILQ_FIRST(&w->queue); e && w->on_new_announcement; e = TAILQ_NEXT(e, link))
                 /* Nothing is written before the first sync, so every new announcement is still in the
                  * queue. */
-                if (is_new(e))
-                        w->on_new(w->ctx, e->ns, name_of(e));
+                if (is_new_announcement(e))
+                        w->on_new_announcement(w->ctx, e->ns, service_name(e));
 }
 
 static void on_synced(void *ctx)
 {
-        now_known(ctx);
-        pump(ctx);
+        mark_synced(ctx);
+        process_queue(ctx);
 }
 
-static void on_state(void *ctx, bool ok, int code, const char *words)
+static void on_state(void *ctx, bool ok, int code, const char *message)
 {
         struct l2status_writer *w = ctx;
 
         if (ok || w->closing)
                 return;
-        complain(w, code, words);
-        if (is_final(code))
-                now_known(w);
+        log_permanent_error(w, code, message);
+        if (is_permanent_error(code))
+                mark_synced(w);
 }
 
 /* ---- lifecycle and public functions ---- */
@@ -764,16 +764,16 @@ int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
         w->ns = strdup(conf->ns);
         w->node = strdup(conf->node);
         w->kube = conf->kube;
-        w->on_new = conf->on_new;
+        w->on_new_announcement = conf->on_new_announcement;
         w->ctx = conf->ctx;
-        w->sweep_ms = conf->sweep_ms ? conf->sweep_ms : 2000;
-        w->keep_ms = conf->keep_ms;
+        w->sweep_delay_ms = conf->sweep_delay_ms ? conf->sweep_delay_ms : 2000;
+        w->retain_ms = conf->retain_ms;
         w->backoff = (struct backoff){ .base_ms = 1000, .cap_ms = 300000 };
         w->rng.state = uv_hrtime() ^ (uint64_t)getpid();
         TAILQ_INIT(&w->queue);
-        TAILQ_INIT(&w->echoing);
-        TAILQ_INIT(&w->spares);
-        TAILQ_INIT(&w->sent_spares);
+        TAILQ_INIT(&w->expecting);
+        TAILQ_INIT(&w->stale);
+        TAILQ_INIT(&w->stale_in_flight);
         kube_path(&path, "metallb.io", "v1beta1", conf->ns, RESOURCE, NULL, NULL);
         buf_adds(&query, "labelSelector=metallb.io%2Fnode%3D");
         buf_add_url(&query, label_value(label, conf->node));
@@ -800,12 +800,12 @@ int l2status_new(struct l2status_writer **ret, const struct l2status_conf *conf)
 
 static void on_informer_closed(void *ctx)
 {
-        one_less(ctx);
+        release_ref(ctx);
 }
 
 static void on_timer_closed(uv_handle_t *h)
 {
-        one_less(container_of((uv_timer_t *)h, struct l2status_writer, timer));
+        release_ref(container_of((uv_timer_t *)h, struct l2status_writer, timer));
 }
 
 void l2status_close(struct l2status_writer *w, void (*closed)(void *ctx), void *ctx)
@@ -818,7 +818,7 @@ void l2status_close(struct l2status_writer *w, void (*closed)(void *ctx), void *
         TREE_FOREACH (node, &w->entries)
                 if (entry_at(node)->request)
                         kube_cancel(entry_at(node)->request);
-        for (struct spare *s = TAILQ_FIRST(&w->sent_spares); s; s = TAILQ_NEXT(s, link))
+        for (struct l2status_stale *s = TAILQ_FIRST(&w->stale_in_flight); s; s = TAILQ_NEXT(s, link))
                 kube_cancel(s->request);
         if (w->sweep)
                 l2sweep_cancel(w->sweep);
@@ -839,14 +839,14 @@ void l2status_set_owner(struct l2status_writer *w, const char *pod, const char *
         free(w->uid);
         w->pod = own_pod;
         w->uid = own_uid;
-        settle_all(w, false);
-        pump(w);
+        enqueue_all(w, false);
+        process_queue(w);
 }
 
-int l2status_announced(
+int l2status_announce(
         struct l2status_writer *w, const char *ns, const char *name, const char *const *interfaces, size_t n)
 {
-        struct entry *e = entry_make(w, ns, name);
+        struct l2status_entry *e = entry_get_or_create(w, ns, name);
         char **copy;
         int r;
 
@@ -854,50 +854,50 @@ int l2status_announced(
                 return -ENOMEM;
         r = l2object_copy_names(&copy, interfaces, n);
         if (r < 0) {
-                settle(e);
+                enqueue_or_free(e);
                 return r;
         }
         free(e->interfaces);
         e->interfaces = copy;
         e->n_interfaces = (unsigned)n;
-        e->refused = false;
-        if (!e->wanted) {
-                e->wanted = e->fresh = e->came = true;
-                plan_sweep(w, w->sweep_ms);
+        e->rejected = false;
+        if (!e->announced) {
+                e->announced = e->needs_sweep = e->was_announced = true;
+                schedule_sweep(w, w->sweep_delay_ms);
         }
-        settle(e);
-        pump(w);
+        enqueue_or_free(e);
+        process_queue(w);
         return 0;
 }
 
-bool l2status_is_known(const struct l2status_writer *w)
+bool l2status_is_synced(const struct l2status_writer *w)
 {
-        return w->known;
+        return w->synced;
 }
 
-bool l2status_has(const struct l2status_writer *w, const char *ns, const char *name)
+bool l2status_exists(const struct l2status_writer *w, const char *ns, const char *name)
 {
-        const struct entry *e = entry_find(w, ns, name);
+        const struct l2status_entry *e = entry_find(w, ns, name);
 
-        return e && (e->wanted || !e->came) && e->have && l2object_of(e->have)->has_status;
+        return e && (e->announced || !e->was_announced) && e->cached && l2object_of(e->cached)->has_status;
 }
 
-void l2status_withdrawn(struct l2status_writer *w, const char *ns, const char *name)
+void l2status_withdraw(struct l2status_writer *w, const char *ns, const char *name)
 {
-        struct entry *e = entry_find(w, ns, name);
+        struct l2status_entry *e = entry_find(w, ns, name);
 
         if (!e)
                 return;
-        e->wanted = false;
-        e->refused = false;
-        settle(e);
-        pump(w);
+        e->announced = false;
+        e->rejected = false;
+        enqueue_or_free(e);
+        process_queue(w);
 }
 
-void l2status_begin(struct l2status_writer *w)
+void l2status_start(struct l2status_writer *w)
 {
-        if (!w->begun && w->keep_ms)
-                w->keep_until_ms = uv_now(w->timer.loop) + w->keep_ms;
-        w->begun = true;
-        pump(w);
+        if (!w->started && w->retain_ms)
+                w->retain_until_ms = uv_now(w->timer.loop) + w->retain_ms;
+        w->started = true;
+        process_queue(w);
 }

@@ -22,14 +22,14 @@ struct l2status_conf { /* The struct and its strings are copied. */
         const char *ns; /* The installation's namespace. */
         const char *node;
         /* Delay from announcing a Service to searching for other nodes' objects for it; 0 means 2000. */
-        unsigned sweep_ms;
+        unsigned sweep_delay_ms;
         /* How long after l2status_start() to retain an earlier speaker's objects whose Services have not been
          * announced again. The delay is needed because a restarted speaker probes the LAN before it takes an
          * address back. 0 disables the delay. */
-        unsigned keep_ms;
+        unsigned retain_ms;
         /* Called when the initial list completes or fails permanently, once for each announced Service that
          * has no status object from this node yet. May be NULL. */
-        void (*on_new)(void *ctx, const char *ns, const char *name);
+        void (*on_new_announcement)(void *ctx, const char *ns, const char *name);
         void *ctx;
 };
 
@@ -43,14 +43,14 @@ void l2status_set_owner(struct l2status_writer *w, const char *pod, const char *
 /* Declares that this node announces the Service on @interfaces, which must be sorted; an empty list means all
  * interfaces. Repeating the call causes no extra write. l2status_withdraw() ends the announcement. Returns 0,
  * or -ENOMEM, in which case the caller should try again. */
-int l2status_announced(struct l2status_writer *w, const char *ns, const char *name,
+int l2status_announce(struct l2status_writer *w, const char *ns, const char *name,
         const char *const *interfaces, size_t n) MUST_CHECK;
 /* False until the initial list has completed or failed permanently. Until then l2status_exists() is not
  * reliable, and on_new_announcement() reports the new Services later. */
-bool l2status_is_known(const struct l2status_writer *w);
+bool l2status_is_synced(const struct l2status_writer *w);
 /* True if the API has an object from this node with a status for the Service. This means that the node
  * announced the Service earlier and has not withdrawn it. */
-bool l2status_has(const struct l2status_writer *w, const char *ns, const char *name);
-void l2status_withdrawn(struct l2status_writer *w, const char *ns, const char *name);
+bool l2status_exists(const struct l2status_writer *w, const char *ns, const char *name);
+void l2status_withdraw(struct l2status_writer *w, const char *ns, const char *name);
 /* Enables writes and deletions. Call this once all currently announced Services have been declared. */
-void l2status_begin(struct l2status_writer *w);
+void l2status_start(struct l2status_writer *w);

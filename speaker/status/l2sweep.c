@@ -32,7 +32,7 @@ static struct l2sweep *l2sweep_free(struct l2sweep *s)
 }
 DEFINE_CLEANUP(struct l2sweep, l2sweep_free);
 
-static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
+static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
         CLEANUP(json_deletep) cJSON *tree = NULL;
         CLEANUP(object_freep) struct object *o = NULL;
@@ -40,7 +40,7 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
         const cJSON *node;
         int r;
 
-        if (cut || json_parse(&tree, bytes, len) < 0)
+        if (truncated || json_parse(&tree, bytes, len) < 0)
                 return 0; /* Skip oversized or malformed objects; no speaker wrote them. */
         r = l2object_decode(&o, tree);
         if (r < 0)
@@ -49,8 +49,8 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
         if (!cJSON_IsString(node) || strcmp(node->valuestring, s->node) == 0)
                 return 0;
         if (!s->cancelled &&
-                s->conf.is_ours(s->conf.ctx, l2object_of(o)->service_ns, l2object_of(o)->service_name))
-                s->conf.on_foreign(s->conf.ctx, o->name);
+                s->conf.is_announced(s->conf.ctx, l2object_of(o)->service_ns, l2object_of(o)->service_name))
+                s->conf.on_stale_found(s->conf.ctx, o->name);
         return 0;
 }
 

@@ -16,9 +16,9 @@ struct l2sweep_conf { /* The struct is copied, but not the strings that it point
         const char *const *services;
         size_t n_services;
         /* Returns true if this node announces the Service. */
-        bool (*is_ours)(void *ctx, const char *ns, const char *name);
+        bool (*is_announced)(void *ctx, const char *ns, const char *name);
         /* Called with the name of each stale object. Not called after l2sweep_cancel(). */
-        void (*on_foreign)(void *ctx, const char *object);
+        void (*on_stale_found)(void *ctx, const char *object);
         /* Called exactly once, as the last callback, and never from inside l2sweep_start(). */
         void (*on_done)(void *ctx, int code);
         void *ctx;

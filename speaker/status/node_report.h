@@ -13,26 +13,26 @@
 
 #include "speaker/dataplane/thread.h"
 
-struct selfreport;
+struct node_reporter;
 
-struct selfreport_conf { /* The struct is copied. */
+struct node_reporter_conf { /* The struct is copied. */
         uv_loop_t *loop;
-        bool ring, all_nodes;
-        unsigned pause_ms; /* Delay from a change to the report; 0 means two seconds. */
+        bool memberlist, all_nodes;
+        unsigned debounce_ms; /* Delay from a change to the report; 0 means two seconds. */
         /* Receives each new report. @text is valid only during the call. */
         void (*write)(void *ctx, const char *text);
         /* Stores up to @max IPv4 addresses of Services that this node does not announce, and returns their
          * number. The reporter checks whether the kernel replies to ARP for these addresses anyway
          * (strictarp.h), and logs a warning if so. NULL disables the check. */
-        size_t (*others)(void *ctx, struct ip *ips, size_t max);
+        size_t (*unannounced_ips)(void *ctx, struct ip *ips, size_t max);
         struct metrics *reg; /* May be NULL. */
         void *ctx;
 };
 
 /* Returns 0 or -ENOMEM. */
-int selfreport_new(struct selfreport **ret, const struct selfreport_conf *conf) MUST_CHECK;
-void selfreport_close(struct selfreport *s, void (*closed)(void *ctx), void *ctx);
+int node_reporter_new(struct node_reporter **ret, const struct node_reporter_conf *conf) MUST_CHECK;
+void node_reporter_close(struct node_reporter *s, void (*closed)(void *ctx), void *ctx);
 
 /* Updates the report from a dataplane event about interfaces, members or this node's own state. Other events
  * are ignored. If out of memory, the previous data is kept. */
-void selfreport_on_wire(struct selfreport *s, const struct dataplane_event *ev);
+void node_reporter_on_dataplane_event(struct node_reporter *s, const struct dataplane_event *ev);

@@ -10,12 +10,12 @@
 
 #define PROTOCOL "layer2"
 
-void report_init(struct report *r, const char *node, struct metrics *reg)
+void service_events_init(struct service_events *r, const char *node, struct metrics *reg)
 {
         static const char *const announced[] = { "ip", "node", "protocol", "service", NULL };
-        static const char *const reason[] = { "reason", NULL }, *const able[] = { "able_nodes", NULL };
+        static const char *const reason[] = { "reason", NULL }, *const eligible_label[] = { "able_nodes", NULL };
 
-        *r = (struct report){ .node = node };
+        *r = (struct service_events){ .node = node };
         r->announced = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_announced",
                 "1 for each address of a Service that this node announces.", announced, NULL, 0);
         r->addresses = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_addresses",
@@ -25,7 +25,7 @@ void report_init(struct report *r, const char *node, struct metrics *reg)
                 "Addresses of Services that this node announced and then did not, by reason.", reason, NULL,
                 0);
         r->candidates = metrics_family(reg, METRIC_GAUGE, "metallb_speaker_addresses_by_candidates",
-                "Addresses of Services by how many nodes are able to announce them.", able, NULL, 0);
+                "Addresses of Services by how many nodes are able to announce them.", eligible_label, NULL, 0);
 }
 
 /* Appends the address's interfaces as a JSON array, such as ["eth0","eth1"], or ["*"] for all interfaces. */
@@ -48,7 +48,7 @@ static void add_ip(struct buf *b, const struct ip *ip)
         buf_add_json(b, ip_format(ip, text));
 }
 
-static void count_announced(const struct report *r, const char *service, const struct view_address *a)
+static void update_announced_gauge(const struct service_events *r, const char *service, const struct view_address *a)
 {
         char ip[IP_TEXT_MAX];
 
@@ -59,7 +59,7 @@ static void count_announced(const struct report *r, const char *service, const s
                 metrics_drop(r->announced, ip, r->node, PROTOCOL, service);
 }
 
-void report_assigned(struct report *r, const char *ns, const char *name, const char *uid)
+void service_events_record_assigned(struct service_events *r, const char *ns, const char *name, const char *uid)
 {
         if (r->events)
                 events_record(r->events, &(struct event_object){ "v1", "Service", ns, name, uid }, EVENT_NORMAL,
@@ -67,12 +67,12 @@ void report_assigned(struct report *r, const char *ns, const char *name, const c
                         r->node);
 }
 
-static bool has_come(const struct view_address *a)
+static bool is_newly_announced(const struct view_address *a)
 {
         return a->now == VIEW_ANNOUNCED && a->was != VIEW_ANNOUNCED;
 }
 
-static bool is_alike(const struct view_address *a, const struct view_address *b)
+static bool same_pool_and_ifaces(const struct view_address *a, const struct view_address *b)
 {
         /* Interface sets are interned, so comparing pointers is enough. */
         return strcmp(a->pool, b->pool) == 0 && a->interfaces == b->interfaces;
@@ -80,14 +80,14 @@ static bool is_alike(const struct view_address *a, const struct view_address *b)
 
 /* Logs one line for the address at index @at and all other newly announced addresses with the same pool and
  * interfaces. */
-static void say_come(const struct report *r, const struct view_change *c, size_t at, const char *service)
+static void log_announced_group(const struct service_events *r, const struct view_change *c, size_t at, const char *service)
 {
         CLEANUP(buf_fini) struct buf ips = BUF_INIT, interfaces = BUF_INIT;
         const struct view_address *first = &c->addresses[at];
         char ip[IP_TEXT_MAX];
 
         for (size_t i = 0; i < c->n; i++) {
-                if (!has_come(&c->addresses[i]) || !is_alike(&c->addresses[i], first))
+                if (!is_newly_announced(&c->addresses[i]) || !same_pool_and_ifaces(&c->addresses[i], first))
                         continue;
                 if (i < at)
                         return; /* The line for that earlier address already covers this group. */
@@ -101,23 +101,23 @@ static void say_come(const struct report *r, const struct view_change *c, size_t
                 F_JSON("interfaces", buf_ok(&interfaces) ? buf_str(&interfaces) : "[]"));
 }
 
-static void say_announced(struct report *r, const struct view_change *c, const char *service, bool known)
+static void report_announced(struct service_events *r, const struct view_change *c, const char *service, bool already_recorded)
 {
         bool any = false;
 
         for (size_t i = 0; i < c->n; i++) {
-                if (!has_come(&c->addresses[i]))
+                if (!is_newly_announced(&c->addresses[i]))
                         continue;
-                say_come(r, c, i, service);
+                log_announced_group(r, c, i, service);
                 any = true;
         }
-        if (any && c->service && !known)
-                report_assigned(r, c->ns, c->name, c->service->meta.uid);
+        if (any && c->service && !already_recorded)
+                service_events_record_assigned(r, c->ns, c->name, c->service->meta.uid);
 }
 
 /* Explains why this node does not announce the address. For a node that may not announce at all, the text is
  * upstream MetalLB's. */
-static const char *why(const struct view_address *a)
+static const char *reason_detail(const struct view_address *a)
 {
         /* A foreign host has the address. This node was not the elected node, but had been announcing it. */
         if (a->reason == ELECT_NOT_OWNER && a->stranger)
@@ -129,7 +129,7 @@ static const char *why(const struct view_address *a)
         return elect_reason_message(a->reason);
 }
 
-static void say_withdrawn(const struct view_address *a, const char *service)
+static void log_withdrawn(const struct view_address *a, const char *service)
 {
         CLEANUP(buf_fini) struct buf ips = BUF_INIT;
 
@@ -138,13 +138,13 @@ static void say_withdrawn(const struct view_address *a, const char *service)
         log_info("withdrawing service announcement", F_STR("event", "serviceWithdrawn"),
                 F_STR("service", service), F_JSON("ip", buf_ok(&ips) ? buf_str(&ips) : "[]"),
                 F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_metallb(a->reason)),
-                F_STR("why", why(a)), F_STR("announcer", a->winner ? a->winner : ""));
+                F_STR("why", reason_detail(a)), F_STR("announcer", a->winner ? a->winner : ""));
 }
 
 /* Appends the message of the announceFailed event, followed by the interface names. For missing interfaces,
  * the message is upstream MetalLB's. */
-static void add_failure(
-        struct buf *b, const struct report *r, const struct view_address *a, const char *ip, bool missing)
+static void format_failure(
+        struct buf *b, const struct service_events *r, const struct view_address *a, const char *ip, bool missing)
 {
         if (missing)
                 buf_addf(b,
@@ -158,16 +158,16 @@ static void add_failure(
                 buf_addf(b, "%s%s", i == 0 ? ": " : ", ", a->interfaces[i]);
 }
 
-static void say_failed(const struct report *r, const struct view_change *c, const struct view_address *a,
+static void report_failed(const struct service_events *r, const struct view_change *c, const struct view_address *a,
         const char *service)
 {
-        CLEANUP(buf_fini) struct buf interfaces = BUF_INIT, words = BUF_INIT;
+        CLEANUP(buf_fini) struct buf interfaces = BUF_INIT, message = BUF_INIT;
         bool missing = a->reason == ELECT_NO_INTERFACE && a->n_interfaces > 0;
         char ip[IP_TEXT_MAX];
 
         (void)ip_format(&a->ip, ip);
         add_interfaces(&interfaces, a);
-        add_failure(&words, r, a, ip, missing);
+        format_failure(&message, r, a, ip, missing);
         if (missing)
                 log_warn("the specified interfaces used to announce LB IP don't exist",
                         F_STR("event", "announceFailed"), F_STR("service", service), F_STR("ip", ip),
@@ -181,12 +181,12 @@ static void say_failed(const struct report *r, const struct view_change *c, cons
         if (r->events && c->service)
                 events_record(r->events,
                         &(struct event_object){ "v1", "Service", c->ns, c->name, c->service->meta.uid },
-                        EVENT_WARNING, "announceFailed", "%s", buf_str(&words));
+                        EVENT_WARNING, "announceFailed", "%s", buf_str(&message));
 }
 
 /* Returns the message for not announcing. Upstream MetalLB's text is used where one exists, because users
  * search for it. */
-static const char *skip_words(enum elect_reason reason)
+static const char *skip_message(enum elect_reason reason)
 {
         switch (reason) {
         case ELECT_NO_ADVERTISEMENT:
@@ -198,17 +198,17 @@ static const char *skip_words(enum elect_reason reason)
         }
 }
 
-static void say_silent(const struct report *r, const char *service, const struct view_address *a)
+static void log_not_announced(const struct service_events *r, const char *service, const struct view_address *a)
 {
         char ip[IP_TEXT_MAX];
 
         (void)ip_format(&a->ip, ip);
         if (a->reason == ELECT_IP_NOT_ALLOWED)
                 log_error("IP allocated by controller not allowed by config", F_STR("service", service),
-                        F_STR("ip", ip), F_STR("protocol", PROTOCOL), F_STR("reason", skip_words(a->reason)));
+                        F_STR("ip", ip), F_STR("protocol", PROTOCOL), F_STR("reason", skip_message(a->reason)));
         else if (a->reason == ELECT_SHARED_WITH_SELECTOR)
                 log_warn("not announced", F_STR("event", "skipping should announce l2"),
-                        F_STR("service", service), F_STR("ip", ip), F_STR("reason", skip_words(a->reason)));
+                        F_STR("service", service), F_STR("ip", ip), F_STR("reason", skip_message(a->reason)));
         else if (a->reason == ELECT_NOT_OWNER && !a->winner)
                 log_debug("this node is to announce it, and has not begun", F_STR("event", "shouldannounce"),
                         F_STR("service", service), F_STR("ip", ip), F_STR("node", r->node));
@@ -219,10 +219,10 @@ static void say_silent(const struct report *r, const char *service, const struct
         else
                 log_debug("not announced", F_STR("event", "skipping should announce l2"),
                         F_STR("service", service), F_STR("ip", ip), F_STR("node", r->node),
-                        F_STR("reason", skip_words(a->reason)), F_STR("why", why(a)));
+                        F_STR("reason", skip_message(a->reason)), F_STR("why", reason_detail(a)));
 }
 
-void report_reasons(const struct report *r, const struct view_change *c)
+void service_events_report_reasons(const struct service_events *r, const struct view_change *c)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
 
@@ -237,13 +237,13 @@ void report_reasons(const struct report *r, const struct view_change *c)
                 if (!a->other_reason || a->was != a->now)
                         continue;
                 if (a->now == VIEW_SILENT)
-                        say_silent(r, buf_str(&name), a);
+                        log_not_announced(r, buf_str(&name), a);
                 else if (a->now == VIEW_FAILED)
-                        say_failed(r, c, a, buf_str(&name));
+                        report_failed(r, c, a, buf_str(&name));
         }
 }
 
-void report_change(struct report *r, const struct view_change *c, bool known)
+void service_events_report_change(struct service_events *r, const struct view_change *c, bool already_recorded)
 {
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
         const char *service;
@@ -255,20 +255,20 @@ void report_change(struct report *r, const struct view_change *c, bool known)
 
                 if (a->was == a->now)
                         continue;
-                count_announced(r, service, a);
+                update_announced_gauge(r, service, a);
                 if (a->was == VIEW_ANNOUNCED) {
                         series_add(metrics_with(r->withdrawn, elect_reason_name(a->reason)), 1);
-                        say_withdrawn(a, service);
+                        log_withdrawn(a, service);
                 }
                 if (a->now == VIEW_FAILED)
-                        say_failed(r, c, a, service);
+                        report_failed(r, c, a, service);
         }
-        say_announced(r, c, service, known);
+        report_announced(r, c, service, already_recorded);
 }
 
-void report_counts(struct report *r, const struct view_counts *c)
+void service_events_set_counts(struct service_events *r, const struct view_counts *c)
 {
-        static const char *const able[] = { "0", "1", "2", "3+" };
+        static const char *const eligible_buckets[] = { "0", "1", "2", "3+" };
 
         for (int i = 0; i < ELECT_N_REASONS; i++) {
                 const char *name = elect_reason_name((enum elect_reason)i);
@@ -278,6 +278,6 @@ void report_counts(struct report *r, const struct view_counts *c)
                 else
                         metrics_drop(r->addresses, name);
         }
-        for (size_t i = 0; i < ARRAY_LEN(able); i++)
-                series_set(metrics_with(r->candidates, able[i]), (double)c->candidates[i]);
+        for (size_t i = 0; i < ARRAY_LEN(eligible_buckets); i++)
+                series_set(metrics_with(r->candidates, eligible_buckets[i]), (double)c->candidates[i]);
 }

@@ -6,7 +6,7 @@
 #include "common/runtime/metrics.h"
 #include "speaker/view/view.h"
 
-struct report {
+struct service_events {
         const char *node; /* Name of this node; borrowed. */
         struct events *events; /* Borrowed. If NULL, no events are recorded. */
         struct metrics_family *announced; /* The metallb_speaker_announced gauge. */
@@ -15,14 +15,14 @@ struct report {
 };
 
 /* Registers the metric families. No cleanup is needed. The events field may be set afterwards. */
-void report_init(struct report *r, const char *node, struct metrics *reg);
+void service_events_init(struct service_events *r, const char *node, struct metrics *reg);
 /* Reports the addresses whose state has changed. Set @already_recorded if the API already lists this node as
  * the Service's announcer; the nodeAssigned event is then skipped, because it would be a duplicate. */
-void report_change(struct report *r, const struct view_change *c, bool known);
+void service_events_report_change(struct service_events *r, const struct view_change *c, bool already_recorded);
 /* Logs why this node does not announce an address of the Service, each time the reason changes. Problems that
  * the user has to fix are logged by default, the others only with --log-level=debug. */
-void report_reasons(const struct report *r, const struct view_change *c);
+void service_events_report_reasons(const struct service_events *r, const struct view_change *c);
 /* Records the nodeAssigned event, which says that this node started announcing a Service. This is the event
  * that service_events_report_change() skips if @already_recorded is set. */
-void report_assigned(struct report *r, const char *ns, const char *name, const char *uid);
-void report_counts(struct report *r, const struct view_counts *c);
+void service_events_record_assigned(struct service_events *r, const char *ns, const char *name, const char *uid);
+void service_events_set_counts(struct service_events *r, const struct view_counts *c);

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-bool strictarp_is_off(unsigned all, unsigned own)
+bool strictarp_is_off(unsigned all, unsigned per_iface)
 {
-        switch (MAX(all, own)) {
+        switch (MAX(all, per_iface)) {
         case 1: /* Reply only for addresses of the receiving interface. */
         case 2: /* Like 1, and only to senders in the same subnet. */
         case 8:
@@ -17,12 +17,12 @@ bool strictarp_is_off(unsigned all, unsigned own)
         }
 }
 
-void strictarp_add(struct strictarp *s, const char *link, const struct ip *ip)
+void strictarp_add(struct strictarp *s, const char *iface, const struct ip *ip)
 {
-        if (strcmp(link, "lo") == 0 || s->n == STRICTARP_MAX)
+        if (strcmp(iface, "lo") == 0 || s->n == STRICTARP_MAX)
                 return;
         s->v[s->n].ip = *ip;
-        (void)snprintf(s->v[s->n++].link, sizeof(s->v[0].link), "%s", link); /* Every interface name fits. */
+        (void)snprintf(s->v[s->n++].iface, sizeof(s->v[0].iface), "%s", iface); /* Every interface name fits. */
 }
 
 bool strictarp_equal(const struct strictarp *a, const struct strictarp *b)

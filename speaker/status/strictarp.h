@@ -16,15 +16,15 @@
 struct strictarp {
         struct {
                 struct ip ip;
-                char link[16];
+                char iface[16];
         } v[STRICTARP_MAX];
         size_t n;
 };
 
 /* True if the kernel also replies for the addresses of other interfaces. @all is the arp_ignore value of
  * "all", and @per_iface is that of the interface that receives the request. */
-bool strictarp_is_off(unsigned all, unsigned own);
+bool strictarp_is_off(unsigned all, unsigned per_iface);
 /* Records that the local interface @iface has @ip, although this node does not announce @ip. Addresses on
  * "lo" are ignored. */
-void strictarp_add(struct strictarp *s, const char *link, const struct ip *ip);
+void strictarp_add(struct strictarp *s, const char *iface, const struct ip *ip);
 bool strictarp_equal(const struct strictarp *a, const struct strictarp *b);

@@ -48,9 +48,9 @@ START_TEST(reads_a_status)
                 n++;
         ck_assert_int_eq(s->has_status, statuses[_i].has_status);
         ck_assert_int_eq(s->is_sorted, statuses[_i].is_sorted);
-        ck_assert(s->interfaces == l2object_interfaces(statuses[_i].interfaces, n));
-        ck_assert(s->has_status == (s->identity == l2object_identity("n1", "default", "web")));
-        ck_assert_uint_eq(s->owner, 0);
+        ck_assert(s->interfaces_hash == l2object_hash_interfaces(statuses[_i].interfaces, n));
+        ck_assert(s->has_status == (s->identity_hash == l2object_hash_identity("n1", "default", "web")));
+        ck_assert_uint_eq(s->owner_hash, 0);
 }
 END_TEST
 
@@ -63,9 +63,9 @@ START_TEST(labels_say_what_the_status_lacks)
         CLEANUP(object_freep) struct object *without = NULL, *with = NULL;
         const struct l2object *s = decode(&without, LABELLED "}}");
 
-        ck_assert(!s->is_named && s->identity == l2object_identity("n1", "default", "web"));
+        ck_assert(!s->status_names_service && s->identity_hash == l2object_hash_identity("n1", "default", "web"));
         s = decode(&with, LABELLED ",\"serviceName\":\"api\",\"serviceNamespace\":\"shop\"}}");
-        ck_assert(s->is_named && s->identity == l2object_identity("n1", "shop", "api"));
+        ck_assert(s->status_names_service && s->identity_hash == l2object_hash_identity("n1", "shop", "api"));
 }
 END_TEST
 
@@ -74,11 +74,11 @@ START_TEST(digests_tell_apart)
         static const char *const a[] = { "eth0" }, *const b[] = { "eth1" }, *const ab[] = { "eth0", "eth1" },
                                  *const ba[] = { "eth1", "eth0" };
 
-        ck_assert(l2object_interfaces(a, 1) != l2object_interfaces(b, 1));
-        ck_assert(l2object_interfaces(a, 1) != l2object_interfaces(NULL, 0));
-        ck_assert(l2object_interfaces(ab, 2) == l2object_interfaces(ba, 2));
-        ck_assert(l2object_identity("a", "b", "c") != l2object_identity("ab", "", "c"));
-        ck_assert(l2object_identity("a", "b", "c") != l2object_identity("a", "c", "b"));
+        ck_assert(l2object_hash_interfaces(a, 1) != l2object_hash_interfaces(b, 1));
+        ck_assert(l2object_hash_interfaces(a, 1) != l2object_hash_interfaces(NULL, 0));
+        ck_assert(l2object_hash_interfaces(ab, 2) == l2object_hash_interfaces(ba, 2));
+        ck_assert(l2object_hash_identity("a", "b", "c") != l2object_hash_identity("ab", "", "c"));
+        ck_assert(l2object_hash_identity("a", "b", "c") != l2object_hash_identity("a", "c", "b"));
 }
 END_TEST
 
@@ -96,7 +96,7 @@ START_TEST(reads_owners)
 
                 buf_addf(&b, "{\"metadata\":{\"name\":\"x\",\"ownerReferences\":%s}}", cases[i].owners);
                 ck_assert(
-                        decode(&o, buf_str(&b))->owner == (cases[i].uid ? l2object_owner(cases[i].uid) : 0));
+                        decode(&o, buf_str(&b))->owner_hash == (cases[i].uid ? l2object_hash_owner(cases[i].uid) : 0));
         }
 }
 END_TEST
@@ -107,14 +107,14 @@ START_TEST(bodies_read_back)
         static const char *const names[] = { "eth0", "eth1" };
         static const char long_node[] =
                 "a-node.with-a-name.that-is.longer.than-any-label.may-be.example.com.x";
-        const struct l2announcement a = { long_node, "default", "web", names, 2 };
+        const struct l2object_desired a = { long_node, "default", "web", names, 2 };
         CLEANUP(json_deletep) cJSON *body = NULL;
         CLEANUP(object_freep) struct object *o = NULL;
         CLEANUP(buf_fini) struct buf b = BUF_INIT, status = BUF_INIT;
         const struct l2object *s;
         char value[LABEL_VALUE_MAX];
 
-        l2object_add_new(&b, &a, "pod", "uid-1");
+        l2object_create_body(&b, &a, "pod", "uid-1");
         ck_assert_int_eq(json_parse(&body, buf_str(&b), b.len), 0);
         ck_assert_str_eq(json_str_at(body, "metadata.generateName", ""), "l2-");
         ck_assert_uint_eq(strlen(cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(
@@ -125,18 +125,18 @@ START_TEST(bodies_read_back)
                 label_value(value, long_node));
 
         /* Build the object as the server would store it after the POST and the status patch. */
-        l2object_add_status(&status, &a);
+        l2object_status_patch(&status, &a);
         buf_reset(&b);
-        l2object_add_new(&b, &a, "pod", "uid-1");
+        l2object_create_body(&b, &a, "pod", "uid-1");
         b.len -= strlen(",\"spec\":{}}");
         buf_addf(&b, ",%s", buf_str(&status) + 1);
         memcpy(strstr(b.p, "\"generateName\""), "\"name\"        ", strlen("\"generateName\""));
         s = decode(&o, buf_str(&b));
         ck_assert_str_eq(s->service_ns, "default");
         ck_assert_str_eq(s->service_name, "web");
-        ck_assert(s->owner == l2object_owner("uid-1"));
-        ck_assert(s->identity == l2object_identity(long_node, "default", "web"));
-        ck_assert(s->interfaces == l2object_interfaces(names, 2));
+        ck_assert(s->owner_hash == l2object_hash_owner("uid-1"));
+        ck_assert(s->identity_hash == l2object_hash_identity(long_node, "default", "web"));
+        ck_assert(s->interfaces_hash == l2object_hash_interfaces(names, 2));
 }
 END_TEST
 
@@ -144,12 +144,12 @@ START_TEST(no_interfaces_removes_the_list)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-        l2object_add_status(&b, &(struct l2announcement){ "n1", "a", "b", NULL, 0 });
+        l2object_status_patch(&b, &(struct l2object_desired){ "n1", "a", "b", NULL, 0 });
         ck_assert_str_eq(buf_str(&b),
                 "{\"status\":{\"node\":\"n1\",\"serviceName\":\"b\",\"serviceNamespace\":\"a\","
                 "\"interfaces\":null}}");
         buf_reset(&b);
-        l2object_add_owner(&b, "p", "u");
+        l2object_owner_patch(&b, "p", "u");
         ck_assert_str_eq(buf_str(&b),
                 "{\"metadata\":{\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\","
                 "\"name\":\"p\",\"uid\":\"u\"}]}}");

@@ -58,9 +58,9 @@ static struct l2status_conf conf_of(struct rig *r)
         return (struct l2status_conf){ .kube = r->kube,
                 .ns = "lb",
                 .node = r->node,
-                .sweep_ms = 50,
-                .keep_ms = r->keep_ms,
-                .on_new = on_new,
+                .sweep_delay_ms = 50,
+                .retain_ms = r->keep_ms,
+                .on_new_announcement = on_new,
                 .ctx = r };
 }
 
@@ -164,7 +164,7 @@ static const char *label(struct rig *r, size_t i, const char *key)
 
 static void announce(struct rig *r, const char *name, const char *interface)
 {
-        ck_assert_int_eq(l2status_announced(r->writer, "default", name, &interface, interface ? 1 : 0), 0);
+        ck_assert_int_eq(l2status_announce(r->writer, "default", name, &interface, interface ? 1 : 0), 0);
 }
 
 static void put_state(
@@ -193,7 +193,7 @@ START_TEST(one_object_for_each_service)
         l2status_set_owner(r.writer, "speaker-x", "pod-uid");
         announce(&r, "web", NULL);
         expect_writes(&r, ""); /* Nothing is written before l2status_start(). */
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, CREATE);
         ck_assert_uint_eq(fakekube_count(r.api, STATES), 1);
         ck_assert(strncmp(status(&r, 0, "metadata.name"), "l2-", 3) == 0);
@@ -202,7 +202,7 @@ START_TEST(one_object_for_each_service)
         ck_assert_str_eq(status(&r, 0, "status.serviceNamespace"), "default");
         ck_assert_ptr_null(json_at(fakekube_at(r.api, STATES, 0), "status.interfaces"));
         ck_assert_str_eq(label(&r, 0, "metallb.io/node"), "n1");
-        ck_assert(l2status_has(r.writer, "default", "web"));
+        ck_assert(l2status_exists(r.writer, "default", "web"));
         announce(&r, "web", NULL);
         expect_writes(&r, "");
 
@@ -216,13 +216,13 @@ START_TEST(one_object_for_each_service)
         expect_writes(&r, "PATCH servicel2statuses/status; ");
         ck_assert_ptr_null(json_at(fakekube_at(r.api, STATES, 0), "status.interfaces"));
 
-        l2status_withdrawn(r.writer, "default", "web");
+        l2status_withdraw(r.writer, "default", "web");
         /* This holds even before the object has been deleted. */
-        ck_assert(!l2status_has(r.writer, "default", "web"));
+        ck_assert(!l2status_exists(r.writer, "default", "web"));
         expect_writes(&r, "DELETE servicel2statuses; ");
         ck_assert_uint_eq(fakekube_count(r.api, STATES), 0);
-        ck_assert(!l2status_has(r.writer, "default", "web"));
-        l2status_withdrawn(r.writer, "default", "never");
+        ck_assert(!l2status_exists(r.writer, "default", "web"));
+        l2status_withdraw(r.writer, "default", "never");
         expect_writes(&r, "");
         rig_fini(&r);
 }
@@ -242,9 +242,9 @@ START_TEST(taken_over_after_a_restart)
         announce(&r, "web", NULL);
         announce(&r, "old", NULL);
         fake_run_for(&r.loop, 100);
-        ck_assert(l2status_has(r.writer, "default", "web"));
-        ck_assert(!l2status_has(r.writer, "default", "other"));
-        l2status_begin(r.writer);
+        ck_assert(l2status_exists(r.writer, "default", "web"));
+        ck_assert(!l2status_exists(r.writer, "default", "other"));
+        l2status_start(r.writer);
         expect_writes(&r, "DELETE servicel2statuses; ");
         l2status_set_owner(r.writer, "speaker-y", "new-pod");
         expect_writes(&r, "PATCH servicel2statuses; PATCH servicel2statuses; ");
@@ -273,7 +273,7 @@ START_TEST(what_metallb_left_is_taken_over)
         rig_start(&r);
         l2status_set_owner(r.writer, "speaker-y", "ours");
         announce(&r, "web", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, _i == 0 ? "PATCH servicel2statuses; " PATCH : "PATCH servicel2statuses; ");
         ck_assert_str_eq(status(&r, 0, "metadata.name"), "l2-x7kqz");
         ck_assert_str_eq(status(&r, 0, "status.serviceName"), "web");
@@ -283,7 +283,7 @@ END_TEST
 
 static bool is_known(void *ctx)
 {
-        return l2status_is_known(((struct rig *)ctx)->writer);
+        return l2status_is_synced(((struct rig *)ctx)->writer);
 }
 
 /* Services may be announced before the list of an earlier speaker's objects has arrived. */
@@ -297,8 +297,8 @@ START_TEST(says_what_is_new)
         announce(&r, "web", NULL);
         announce(&r, "fresh", NULL);
         announce(&r, "short", NULL);
-        l2status_withdrawn(r.writer, "default", "short");
-        ck_assert(!l2status_is_known(r.writer));
+        l2status_withdraw(r.writer, "default", "short");
+        ck_assert(!l2status_is_synced(r.writer));
         ck_assert(fake_run_until(&r.loop, is_known, &r));
         ck_assert_str_eq(r.told, "fresh ");
         /* After the sync, callers use l2status_exists() and the callback is not called. */
@@ -321,14 +321,14 @@ START_TEST(keeps_for_a_while)
         put_state(&r, "l2-c", "n1", "moved", STATUS("n1", "moved"));
         r.keep_ms = 3000;
         rig_start(&r);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, "");
         announce(&r, "web", NULL);
         announce(&r, "moved", NULL);
         /* A Service that this process withdraws has its object deleted immediately. */
-        l2status_withdrawn(r.writer, "default", "moved");
+        l2status_withdraw(r.writer, "default", "moved");
         expect_writes(&r, "DELETE servicel2statuses; ");
-        ck_assert(l2status_has(r.writer, "default", "web"));
+        ck_assert(l2status_exists(r.writer, "default", "web"));
         ck_assert_ptr_nonnull(fakekube_get(r.api, STATES, "l2-b"));
         expect_writes(&r, "DELETE servicel2statuses; ");
         ck_assert_ptr_null(fakekube_get(r.api, STATES, "l2-b"));
@@ -364,9 +364,9 @@ START_TEST(says_so_without_the_kind)
         announce(&r, "web", NULL);
         announce(&r, "new", NULL);
         fake_run_for(&r.loop, 15000);
-        ck_assert(l2status_is_known(r.writer) == without[_i].is_known);
+        ck_assert(l2status_is_synced(r.writer) == without[_i].is_known);
         fake_run_for(&r.loop, 45000);
-        ck_assert(l2status_is_known(r.writer));
+        ck_assert(l2status_is_synced(r.writer));
         ck_assert_str_eq(r.told, without[_i].told);
         ck_assert_uint_eq(unit_logged(log, "cannot be kept"), without[_i].logged);
         log_set_fd(open("/dev/null", O_WRONLY));
@@ -386,7 +386,7 @@ START_TEST(only_a_missing_right_is_said)
         rig_start(&r);
         announce(&r, "web", NULL);
         fakekube_fail(r.api, "POST", "servicel2statuses", 403, _i == 0 ? 3 : 1000);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         fake_run_for(&r.loop, 10 * 60000);
         ck_assert_uint_eq(fakekube_count(r.api, STATES), _i == 0);
         ck_assert_uint_eq(unit_logged(log, "rbac.create=true"), (unsigned)_i);
@@ -404,7 +404,7 @@ START_TEST(mended_when_touched)
         rig_init(&r, "n1");
         rig_start(&r);
         announce(&r, "web", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, CREATE);
         fakekube_remove(r.api, STATES, "lb", status(&r, 0, "metadata.name"));
         expect_writes(&r, CREATE);
@@ -453,14 +453,14 @@ START_TEST(a_slow_watch)
         fake_run_for(&r.loop, 100);
         fakekube_hold_watches(r.api, true);
         announce(&r, "web", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, CREATE);
         announce(&r, "web", "eth0"); /* This write waits until the created object has been observed. */
         expect_writes(&r, "");
         fakekube_hold_watches(r.api, false);
         expect_writes(&r, "PATCH servicel2statuses/status; ");
         fakekube_hold_watches(r.api, true);
-        l2status_withdrawn(r.writer, "default", "web");
+        l2status_withdraw(r.writer, "default", "web");
         expect_writes(&r, "DELETE servicel2statuses; ");
         announce(&r, "web", NULL);
         expect_writes(&r, "");
@@ -479,7 +479,7 @@ START_TEST(what_others_left_is_removed_once)
         put_state(&r, "l2-alive", "n2", "api", STATUS("n2", "api"));
         rig_start(&r);
         announce(&r, "web", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_created_and_swept(&r);
         ck_assert_ptr_null(fakekube_get(r.api, STATES, "l2-dead"));
         ck_assert_ptr_nonnull(fakekube_get(r.api, STATES, "l2-alive"));
@@ -503,7 +503,7 @@ START_TEST(a_failed_sweep_is_done_again)
         rig_start(&r);
         announce(&r, "web", NULL);
         fakekube_fail(r.api, "GET", "service-name%20in", 500, 1);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_created_and_swept(&r);
         (void)snprintf(r.read, sizeof(r.read), "resourceVersion=0&labelSelector");
         r.want_reads = 2;
@@ -524,7 +524,7 @@ START_TEST(a_hundred_at_a_time)
                 announce(&r, name, "eth0");
         }
         put_state(&r, "l2-dead", "n2", "web-7", STATUS("n2", "web-7"));
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         (void)snprintf(r.read, sizeof(r.read), "resourceVersion=0&labelSelector");
         r.want_reads = 1;
         ck_assert(fake_run_until(&r.loop, has_read, &r));
@@ -539,7 +539,7 @@ START_TEST(a_hundred_at_a_time)
         fakekube_reset_writes(r.api);
         for (int i = 0; i < 100; i++) {
                 (void)snprintf(name, sizeof(name), "web-%d", i);
-                l2status_withdrawn(r.writer, "default", name);
+                l2status_withdraw(r.writer, "default", name);
         }
         r.want_count = 0;
         ck_assert(fake_run_until(&r.loop, has_count, &r));
@@ -555,16 +555,16 @@ START_TEST(long_node_names)
         rig_init(&r, node);
         rig_start(&r);
         announce(&r, "web", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, CREATE);
         ck_assert_uint_eq(strlen(label(&r, 0, "metallb.io/node")), 63);
         ck_assert_str_eq(status(&r, 0, "status.node"), node);
         rig_stop(&r);
         rig_start(&r); /* A restarted writer finds the object again. */
         announce(&r, "web", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, "");
-        ck_assert(l2status_has(r.writer, "default", "web"));
+        ck_assert(l2status_exists(r.writer, "default", "web"));
         rig_fini(&r);
 }
 END_TEST
@@ -579,7 +579,7 @@ START_TEST(kinds_without_the_service)
         fakekube_prune(r.api, pruned);
         rig_start(&r);
         announce(&r, "web", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, CREATE);
         ck_assert_str_eq(status(&r, 0, "status.serviceName"), "(none)");
         announce(&r, "web", "eth0");
@@ -589,7 +589,7 @@ START_TEST(kinds_without_the_service)
         fakekube_prune(r.api, NULL); /* An upgrade installs the newer CRD together with the new speaker. */
         rig_start(&r);
         announce(&r, "web", "eth0");
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, PATCH);
         ck_assert_str_eq(status(&r, 0, "status.serviceName"), "web");
         ck_assert_str_eq(status(&r, 0, "status.serviceNamespace"), "default");
@@ -620,7 +620,7 @@ START_TEST(tries_again)
         rig_start(&r);
         announce(&r, "web", NULL);
         fakekube_fail(r.api, failures[_i].method, failures[_i].target, failures[_i].status, 1);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, failures[_i].writes);
         ck_assert_str_eq(status(&r, 0, "status.node"), "n1");
         rig_fini(&r);
@@ -635,7 +635,7 @@ START_TEST(a_refused_object_hurts_only_itself)
         rig_start(&r);
         fakekube_fail(r.api, "POST", "servicel2statuses", refusals[_i], 1);
         announce(&r, "bad", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, "POST servicel2statuses; ");
         announce(&r, "good", NULL);
         expect_writes(&r, CREATE);
@@ -660,7 +660,7 @@ START_TEST(what_is_undone_is_not_written_without_end)
         rig_start(&r);
         fakekube_fail(r.api, "PATCH", "status", 200, 50);
         announce(&r, "web", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, CREATE PATCH);
         fakekube_fail(r.api, "PATCH", "", 0, 0);
         if (_i == 0) {
@@ -687,9 +687,9 @@ START_TEST(mercy_is_not_for_what_is_under_way)
         rig_start(&r);
         fakekube_fail(r.api, "POST", "servicel2statuses", 422, 1);
         announce(&r, "bad", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         expect_writes(&r, POST);
-        l2status_withdrawn(r.writer, "default", "bad");
+        l2status_withdraw(r.writer, "default", "bad");
         announce(&r, "web", NULL);
         expect_writes(&r, CREATE);
         for (int s = 0; s < 597; s += 3) /* Use small steps, because one long run may overshoot. */
@@ -710,11 +710,11 @@ START_TEST(minds_change_at_any_step)
 
         rig_init(&r, "n1");
         rig_start(&r);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         announce(&r, "web", NULL);
         for (int i = 0; i < _i; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
-        l2status_withdrawn(r.writer, "default", "web");
+        l2status_withdraw(r.writer, "default", "web");
         for (int i = 0; i < 10 + _i; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         if (_i % 2 == 0)
@@ -738,7 +738,7 @@ START_TEST(closes_at_any_step)
         l2status_set_owner(r.writer, "p", "u");
         announce(&r, "web", "eth0");
         announce(&r, "api", NULL);
-        l2status_begin(r.writer);
+        l2status_start(r.writer);
         for (int i = 0; i < _i * 3; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
         rig_fini(&r);

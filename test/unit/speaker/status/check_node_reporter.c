@@ -17,7 +17,7 @@
 
 struct rig {
         uv_loop_t loop;
-        struct selfreport *self;
+        struct node_reporter *self;
         unsigned n_texts;
         char text[4096];
         bool closed;
@@ -38,21 +38,21 @@ static void on_closed(void *ctx)
 
 static void rig_init(struct rig *r, bool ring)
 {
-        const struct selfreport_conf conf = { .loop = &r->loop,
-                .ring = ring,
+        const struct node_reporter_conf conf = { .loop = &r->loop,
+                .memberlist = ring,
                 .all_nodes = !ring,
-                .pause_ms = 20,
+                .debounce_ms = 20,
                 .write = on_write,
                 .ctx = r };
 
         memset(r, 0, sizeof(*r));
         ck_assert_int_eq(uv_loop_init(&r->loop), 0);
-        ck_assert_int_eq(selfreport_new(&r->self, &conf), 0);
+        ck_assert_int_eq(node_reporter_new(&r->self, &conf), 0);
 }
 
 static void rig_fini(struct rig *r)
 {
-        selfreport_close(r->self, on_closed, r);
+        node_reporter_close(r->self, on_closed, r);
         (void)uv_run(&r->loop, UV_RUN_DEFAULT);
         ck_assert(r->closed);
         ck_assert_int_eq(uv_loop_close(&r->loop), 0);
@@ -60,7 +60,7 @@ static void rig_fini(struct rig *r)
 
 static void give(struct rig *r, struct dataplane_event ev)
 {
-        selfreport_on_wire(r->self, &ev);
+        node_reporter_on_dataplane_event(r->self, &ev);
 }
 
 /* Runs the loop until all pending timers have fired. No other handle keeps the loop alive. */
@@ -227,8 +227,8 @@ START_TEST(the_kernel_answers_too)
         const struct link_state_iface both[] = { { .name = "a0", .up = true, .subnets = &lan, .n_subnets = 1 },
                 { .name = "br0", .up = true, .subnets = &containers, .n_subnets = 1 } };
         struct rig r = { .n_texts = 0 };
-        struct selfreport_conf conf = {
-                .loop = &r.loop, .pause_ms = 20, .write = on_write, .others = others, .ctx = &r
+        struct node_reporter_conf conf = {
+                .loop = &r.loop, .debounce_ms = 20, .write = on_write, .unannounced_ips = others, .ctx = &r
         };
         char path[] = "/tmp/check_selfreport.XXXXXX";
         int log_fd = mkstemp(path);
@@ -249,7 +249,7 @@ START_TEST(the_kernel_answers_too)
         lan_ip("addr add 192.0.2.101/32 dev kube-ipvs0");
         ck_assert_int_eq(uv_loop_init(&r.loop), 0);
         ck_assert_int_eq(metrics_new(&conf.reg), 0);
-        ck_assert_int_eq(selfreport_new(&r.self, &conf), 0);
+        ck_assert_int_eq(node_reporter_new(&r.self, &conf), 0);
         answers = metrics_series(
                 metrics_family(conf.reg, METRIC_GAUGE, "metallb_layer2_kernel_answers", "", NULL, NULL, 0),
                 NULL);
@@ -301,7 +301,7 @@ START_TEST(closed_before_the_text)
 
         rig_init(&r, true);
         give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
-        selfreport_close(r.self, on_closed, &r);
+        node_reporter_close(r.self, on_closed, &r);
         give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
         rig_fini(&r);
         ck_assert_uint_eq(r.n_texts, 0);

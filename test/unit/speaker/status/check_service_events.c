@@ -62,8 +62,8 @@ static const struct {
 
 static void on_change(void *ctx, const struct view_change *c)
 {
-        report_reasons(ctx, c);
-        report_change(ctx, c, false);
+        service_events_report_reasons(ctx, c);
+        service_events_report_change(ctx, c, false);
 }
 
 START_TEST(what_is_logged)
@@ -72,7 +72,7 @@ START_TEST(what_is_logged)
         static struct story w;
         static char text[65536];
         struct metrics *reg;
-        struct report r;
+        struct service_events r;
         int pipe[2];
 
         w = (struct story){ .now_ms = 1000000 };
@@ -80,7 +80,7 @@ START_TEST(what_is_logged)
         ck_assert_int_eq(pipe2(pipe, O_NONBLOCK | O_CLOEXEC), 0);
         ck_assert_int_eq(log_set_level("debug"), 0);
         log_set_fd(pipe[1]);
-        report_init(&r, "n1", reg);
+        service_events_init(&r, "n1", reg);
         ck_assert_int_eq(
                 view_new(&w.view,
                         &(struct view_conf){

@@ -59,7 +59,7 @@ START_TEST(what_stands_on_interfaces)
         for (size_t i = 0; i < ARRAY_LEN(addr_cases[0].addrs) && addr_cases[_i].addrs[i]; i += 2)
                 add(&s, addr_cases[_i].addrs[i], addr_cases[_i].addrs[i + 1]);
         for (size_t i = 0; i < s.n; i++)
-                buf_addf(&b, "%s %s, ", ip_format(&s.v[i].ip, ip), s.v[i].link);
+                buf_addf(&b, "%s %s, ", ip_format(&s.v[i].ip, ip), s.v[i].iface);
         ck_assert_msg(
                 strcmp(buf_str(&b), addr_cases[_i].want) == 0, "%s: %s", addr_cases[_i].name, buf_str(&b));
         ck_assert(strictarp_equal(&s, &s) && strictarp_equal(&s, &none) == (s.n == 0));
