@@ -168,7 +168,7 @@ static void on_view_change(void *ctx, const struct view_change *change)
         }
 }
 
-static void replay_status(void *ctx, const struct view_mine *m)
+static void replay_status(void *ctx, const struct view_active_vip *m)
 {
         struct control *c = ctx;
 
@@ -207,7 +207,7 @@ static void publish_desired(struct control *c)
         struct desired *d = NULL;
         uint64_t digest, now = uv_now(c->loop);
 
-        if (view_next(c->view, &d) < 0) {
+        if (view_next_desired(c->view, &d) < 0) {
                 retry_after_oom(c);
                 c->next_publish_ms = c->retry_ms;
                 return;
@@ -243,11 +243,11 @@ static void validate_config(struct control *c)
 static int apply_to_view(struct control *c, enum control_resource resource, const struct object *old, const struct object *now)
 {
         switch (resource) {
-        case SERVICES: return view_service(c->view, old, now);
-        case ENDPOINTSLICES: return view_slice(c->view, old, now);
-        case NODES: return view_node(c->view, old, now, uv_now(c->loop));
-        case POOLS: return view_pool(c->view, old, now, uv_now(c->loop));
-        case L2ADVS: return view_l2adv(c->view, old, now, uv_now(c->loop));
+        case SERVICES: return view_update_service(c->view, old, now);
+        case ENDPOINTSLICES: return view_update_endpointslice(c->view, old, now);
+        case NODES: return view_update_node(c->view, old, now, uv_now(c->loop));
+        case POOLS: return view_update_pool(c->view, old, now, uv_now(c->loop));
+        case L2ADVS: return view_update_l2adv(c->view, old, now, uv_now(c->loop));
         case N_RESOURCES: break;
         }
         return 0;
@@ -346,7 +346,7 @@ static void run_batch(struct control *c)
                 validate_config(c);
         if (c->needs_status_replay) {
                 c->needs_status_replay = false;
-                view_each_mine(c->view, replay_status, c);
+                view_each_active_vip(c->view, replay_status, c);
                 if (c->needs_status_replay)
                         retry_after_oom(c);
         }
@@ -502,11 +502,11 @@ static void on_uid(void *ctx, const char *uid)
 static void on_failover_event(struct control *c, const struct failover_event *ev)
 {
         failover_events_report(&c->failover_events, c->view, ev);
-        if (ev->type == FAILOVER_EVENT_ACQUIRED && view_taken(c->view, &ev->ip) < 0)
+        if (ev->type == FAILOVER_EVENT_ACQUIRED && view_set_active(c->view, &ev->ip) < 0)
                 retry_after_oom(c);
         /* For a Service, a blocked VIP is the same as a lost VIP. */
         if (ev->type == FAILOVER_EVENT_LOST || ev->type == FAILOVER_EVENT_REASSIGNED || ev->state == FAILOVER_BLOCKED)
-                view_lost(c->view, &ev->ip, ev->node, ev->cause == FAILOVER_CAUSE_FOREIGN_HOST);
+                view_set_inactive(c->view, &ev->ip, ev->node, ev->cause == FAILOVER_CAUSE_FOREIGN_HOST);
         arm_timer(c);
 }
 
@@ -546,9 +546,9 @@ void control_on_dataplane_event(struct control *c, const struct dataplane_event 
         node_reporter_on_dataplane_event(c->node_report, ev);
         switch (ev->type) {
         case DATAPLANE_LINKS:
-                c->no_packet_socket = voice_is_refused(ev->links, ev->n_links);
+                c->no_packet_socket = link_health_no_sockets(ev->links, ev->n_links);
                 warm_start_on_links(c->warm_start, ev->links, ev->n_links);
-                if (view_links(c->view, ev->links, ev->n_links, uv_now(c->loop)) < 0)
+                if (view_update_links(c->view, ev->links, ev->n_links, uv_now(c->loop)) < 0)
                         retry_after_oom(c); /* The next link change retries the update. */
                 arm_timer(c);
                 break;
@@ -682,7 +682,7 @@ static int open_informers(struct control *c)
 
 static size_t get_inactive_vips(void *ctx, struct ip *ips, size_t max)
 {
-        return view_others(((const struct control *)ctx)->view, ips, max);
+        return view_inactive_vips(((const struct control *)ctx)->view, ips, max);
 }
 
 static void write_report(void *ctx, const char *text)
@@ -766,7 +766,7 @@ static void open_metrics(struct control *c, struct metrics *reg)
         failover_events_init(&c->failover_events, c->node, reg);
 }
 
-static void save_vip(void *ctx, const struct view_mine *m)
+static void save_vip(void *ctx, const struct view_active_vip *m)
 {
         state_file_add(ctx, &m->ip, m->interfaces, m->n_interfaces, m->ns, m->name);
 }
@@ -775,7 +775,7 @@ static void save_active_vips(void *ctx, struct state_file_writer *w)
 {
         const struct control *c = ctx;
 
-        view_each_mine(c->view, save_vip, w);
+        view_each_active_vip(c->view, save_vip, w);
 }
 
 static void publish_saved(void *ctx, struct desired *d)
@@ -850,11 +850,11 @@ int control_new(struct control **ret, const struct control_conf *conf)
                         &(struct view_conf){ .node = conf->node,
                                 .lb_class = conf->lb_class,
                                 .ignore_exclude = conf->ignore_exclude,
-                                .hold_ms = conf->grace_ms,
-                                .lines = conf->use_memberlist,
+                                .grace_ms = conf->grace_ms,
+                                .use_candidate_lists = conf->use_memberlist,
                                 .members = conf->use_memberlist ? &c->members : conf->members,
-                                .able = conf->use_memberlist ? control_members_reachability : NULL,
-                                .able_ctx = &c->alive });
+                                .reachability = conf->use_memberlist ? control_members_reachability : NULL,
+                                .reachability_ctx = &c->alive });
         if (r < 0) {
                 control_free(c);
                 return r;

@@ -33,7 +33,7 @@ struct warm_start {
         struct state_file *saved;
         uint8_t *outcome; /* The probe outcome of each saved VIP, during the ACTIVE phase. */
         size_t n_outcomes[N_OUTCOMES];
-        struct voices link_health;
+        struct link_health link_health;
         uv_timer_t timer;
         uv_work_t work;
         struct state_file_writer writer; /* Owned by the thread pool while busy is set. */
@@ -85,7 +85,7 @@ static int build_desired(const struct state_file *s, struct desired **ret)
 static void forget_saved(struct warm_start *b)
 {
         b->saved = state_file_free(b->saved);
-        voices_fini(&b->link_health);
+        link_health_fini(&b->link_health);
         free(b->outcome);
         b->outcome = NULL;
 }
@@ -136,7 +136,7 @@ static void log_probe_result(const struct warm_start *b, const struct state_file
 static void update_announced_gauges(const struct warm_start *b, const struct state_file_vip *v)
 {
         bool on = b->outcome[v - b->saved->vips] == ANNOUNCED &&
-                voices_of(&b->link_health, &v->ip, v->interfaces, v->n_interfaces) >= LINK_STATE_UNKNOWN;
+                link_health_state(&b->link_health, &v->ip, v->interfaces, v->n_interfaces) >= LINK_STATE_UNKNOWN;
 
         for (size_t k = 0; k < v->n_services; k++)
                 set_announced_gauge(b, v, v->services[k], on);
@@ -146,10 +146,10 @@ void warm_start_on_links(struct warm_start *b, const struct link_state_iface *li
 {
         uint64_t now = uv_now(b->conf.loop);
 
-        if (!b->saved || b->closing || voices_set(&b->link_health, links, n, now) < 0)
+        if (!b->saved || b->closing || link_health_set(&b->link_health, links, n, now) < 0)
                 return;
         /* Skip the debounce period: a brief flap may show in the gauge. */
-        (void)voices_tick(&b->link_health, now + VOICE_HOLD_MS);
+        (void)link_health_tick(&b->link_health, now + LINK_HEALTH_DEBOUNCE_MS);
         for (size_t i = 0; b->state == ACTIVE && i < b->saved->n; i++)
                 if (b->outcome[i] == ANNOUNCED)
                         update_announced_gauges(b, &b->saved->vips[i]);

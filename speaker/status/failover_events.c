@@ -56,7 +56,7 @@ struct failover_warning {
         const char *reason, *message;
 };
 
-static void record_service_event(void *ctx, const struct view_holder *h)
+static void record_service_event(void *ctx, const struct view_service_ref *h)
 {
         const struct failover_warning *warning = ctx;
 
@@ -76,7 +76,7 @@ static void report_other_responder(struct failover_events *r, struct view *view,
                 F_STR("interface", ev->link), F_STR("announcer", ev->node ? ev->node : ""),
                 F_STR("state", failover_state_name(ev->state)));
         if (r->events)
-                view_each_holder(view, &ev->ip, record_service_event, &warning);
+                view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
 static void report_blocked(struct failover_events *r, struct view *view, const struct failover_event *ev)
@@ -102,7 +102,7 @@ static void report_handover_stalled(struct failover_events *r, struct view *view
         log_warn("an address is not taken over by the node whose it is", F_STR("reason", message),
                 F_STR("event", warning.reason), F_STR("ip", ip), F_STR("announcer", ev->node ? ev->node : ""));
         if (r->events)
-                view_each_holder(view, &ev->ip, record_service_event, &warning);
+                view_each_service_of(view, &ev->ip, record_service_event, &warning);
 }
 
 static void report_conflict(struct failover_events *r, struct view *view, const struct failover_event *ev)
@@ -171,7 +171,7 @@ static void report_selftest_failure(struct failover_events *r, struct view *view
                 F_STR("mac", w->result == SELFTEST_NO_REPLY ? "" : mac), F_STR("interface", w->link),
                 F_STR("announcer", w->node));
         if (r->events)
-                view_each_holder(view, &w->ip, record_service_event, &warning);
+                view_each_service_of(view, &w->ip, record_service_event, &warning);
 }
 
 void failover_events_report_selftest(struct failover_events *r, struct view *view, const struct selftest_failure *failures, size_t n)

@@ -120,11 +120,11 @@ static void report_announced(struct service_events *r, const struct view_change 
 static const char *reason_detail(const struct view_address *a)
 {
         /* A foreign host has the address. This node was not the elected node, but had been announcing it. */
-        if (a->reason == ELECT_NOT_OWNER && a->stranger)
+        if (a->reason == ELECT_NOT_OWNER && a->foreign_owner)
                 return elect_reason_message(ELECT_CONFLICT);
-        if (a->here == ELECT_NETWORK_UNAVAILABLE)
+        if (a->local_reason == ELECT_NETWORK_UNAVAILABLE)
                 return "speaker's node has NodeNetworkUnavailable condition";
-        if (a->here == ELECT_EXCLUDED)
+        if (a->local_reason == ELECT_EXCLUDED)
                 return "speaker's node has labeled '" NODE_EXCLUDE_LABEL "'";
         return elect_reason_message(a->reason);
 }
@@ -227,16 +227,16 @@ void service_events_report_reasons(const struct service_events *r, const struct 
         CLEANUP(buf_fini) struct buf name = BUF_INIT;
 
         buf_addf(&name, "%s/%s", c->ns, c->name);
-        if (c->nothing == ELECT_INVALID_IP)
+        if (c->no_address_reason == ELECT_INVALID_IP)
                 log_error("invalid IP allocated by controller", F_STR("service", buf_str(&name)),
-                        F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_message(c->nothing)));
+                        F_STR("protocol", PROTOCOL), F_STR("reason", elect_reason_message(c->no_address_reason)));
         for (size_t i = 0; i < c->n; i++) {
                 const struct view_address *a = &c->addresses[i];
 
                 /* If the state changed too, the report of the withdrawal or failure gives the reason. */
-                if (!a->other_reason || a->was != a->now)
+                if (!a->reason_changed || a->was != a->now)
                         continue;
-                if (a->now == VIEW_SILENT)
+                if (a->now == VIEW_NOT_ANNOUNCED)
                         log_not_announced(r, buf_str(&name), a);
                 else if (a->now == VIEW_FAILED)
                         report_failed(r, c, a, buf_str(&name));

@@ -12,7 +12,7 @@
 
 #include "speaker/view/internal.h"
 
-#define BY_ORDER (CANDIDATE_LIST_MAX / 2)
+#define N_BY_RANK (CANDIDATE_LIST_MAX / 2)
 
 int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node, struct ifset **ret)
 {
@@ -23,16 +23,16 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
                         continue;
                 for (size_t a = 0; a < in->claims[c].n_l2advs; a++) {
                         /* The elect_l2adv is the first member of its cluster_ad. */
-                        const struct cluster_l2adv *ad = (const void *)in->claims[c].l2advs[a];
-                        const struct str_list *names = &l2adv_of(*ad->object)->interfaces;
+                        const struct cluster_l2adv *l2adv = (const void *)in->claims[c].l2advs[a];
+                        const struct str_list *names = &l2adv_of(*l2adv->object)->interfaces;
 
-                        if (!elect_bit(ad->elect.selected_nodes, node))
+                        if (!elect_bit(l2adv->elect.selected_nodes, node))
                                 continue;
                         if (names->n == 0) {
                                 *ret = NULL;
                                 return 0;
                         }
-                        if (view_scratch(&v->names, n + names->n, sizeof(const char *)) < 0)
+                        if (view_scratch_reserve(&v->names, n + names->n, sizeof(const char *)) < 0)
                                 return -ENOMEM;
                         memcpy((const char **)v->names.p + n, names->v, names->n * sizeof(const char *));
                         n += names->n;
@@ -41,45 +41,45 @@ int view_interfaces_of(struct view *v, const struct elect_input *in, size_t node
         return ifset_get(ret, &v->interfaces, v->names.p, n);
 }
 
-void view_set_line(struct view *v, struct vip *p, struct candidate_list *line)
+void view_set_candidates(struct view *v, struct view_vip *p, struct candidate_list *list)
 {
         /* The desired set omits VIPs for which this node is no candidate. */
-        if (p->handed && line != p->line)
+        if (p->published && list != p->candidates)
                 view_mark_changed(v, p);
-        if (line != p->line) { /* The recorded owner may not be in the new list. */
-                ifset_unref(&v->names_kept, p->heir);
-                p->heir = NULL;
+        if (list != p->candidates) { /* The recorded owner may not be in the new list. */
+                ifset_unref(&v->owner_names, p->owner_name);
+                p->owner_name = NULL;
         }
-        candidate_list_unref(p->line);
-        p->line = line;
+        candidate_list_unref(p->candidates);
+        p->candidates = list;
 }
 
-static int able(
-        struct view *v, const struct vip *p, const struct elect_input *in, size_t node, enum node_meta_reach *ret)
+static int node_reachability(
+        struct view *v, const struct view_vip *p, const struct elect_input *in, size_t node, enum node_meta_reach *ret)
 {
         struct ifset *names;
         int r = view_interfaces_of(v, in, node, &names);
 
         if (r < 0)
                 return r;
-        *ret = v->able(v->able_ctx, in->nodes[node].name, &p->ip, ifset_names(names), ifset_count(names));
+        *ret = v->reachability(v->reachability_ctx, in->nodes[node].name, &p->ip, ifset_names(names), ifset_count(names));
         ifset_unref(&v->interfaces, names);
         return 0;
 }
 
 /* Stores the indexes of all candidate nodes in v->order, best rank first. */
-static int put_in_order(struct view *v, const struct elect_input *in, size_t n)
+static int sort_by_rank(struct view *v, const struct elect_input *in, size_t n)
 {
-        const struct elect_node_result *places = v->places.p;
+        const struct elect_node_result *ranks = v->ranks.p;
         size_t *order;
-        int r = elect_rank(v->elect, in, v->places.p);
+        int r = elect_rank(v->elect, in, v->ranks.p);
 
-        if (r < 0 || view_scratch(&v->order, n, sizeof(*order)) < 0)
+        if (r < 0 || view_scratch_reserve(&v->order, n, sizeof(*order)) < 0)
                 return -ENOMEM;
         order = v->order.p;
         for (size_t i = 0; i < in->n_nodes; i++)
-                if (places[i].rank > 0 && places[i].rank <= n)
-                        order[places[i].rank - 1] = i;
+                if (ranks[i].rank > 0 && ranks[i].rank <= n)
+                        order[ranks[i].rank - 1] = i;
         return 0;
 }
 
@@ -92,63 +92,63 @@ static int by_number(const void *a, const void *b)
 
 /* Replaces the second half of the list with the most reachable of the remaining nodes, out of @n_all
  * candidates in total. The list stays in rank order. */
-static int prefer_able(struct view *v, const struct vip *p, const struct elect_input *in, size_t n_all,
-        size_t *line, size_t n)
+static int prefer_reachable(struct view *v, const struct view_vip *p, const struct elect_input *in, size_t n_all,
+        size_t *chosen, size_t n)
 {
-        size_t found[NODE_META_REACHABLE + 1][CANDIDATE_LIST_MAX], count[NODE_META_REACHABLE + 1] = { 0 }, at = BY_ORDER;
-        enum node_meta_reach how = NODE_META_REACHABLE;
+        size_t found[NODE_META_REACHABLE + 1][CANDIDATE_LIST_MAX], count[NODE_META_REACHABLE + 1] = { 0 }, at = N_BY_RANK;
+        enum node_meta_reach reach = NODE_META_REACHABLE;
         int r = 0;
 
-        for (size_t i = BY_ORDER; i < n && r == 0 && how == NODE_META_REACHABLE; i++)
-                r = able(v, p, in, line[i], &how);
-        if (r < 0 || how == NODE_META_REACHABLE)
+        for (size_t i = N_BY_RANK; i < n && r == 0 && reach == NODE_META_REACHABLE; i++)
+                r = node_reachability(v, p, in, chosen[i], &reach);
+        if (r < 0 || reach == NODE_META_REACHABLE)
                 return r;
-        r = put_in_order(v, in, n_all);
-        for (size_t i = BY_ORDER; i < n_all && r == 0 && count[NODE_META_REACHABLE] < n - BY_ORDER; i++) {
-                r = able(v, p, in, ((const size_t *)v->order.p)[i], &how);
-                if (r == 0 && count[how] < n - BY_ORDER)
-                        found[how][count[how]++] = i;
+        r = sort_by_rank(v, in, n_all);
+        for (size_t i = N_BY_RANK; i < n_all && r == 0 && count[NODE_META_REACHABLE] < n - N_BY_RANK; i++) {
+                r = node_reachability(v, p, in, ((const size_t *)v->order.p)[i], &reach);
+                if (r == 0 && count[reach] < n - N_BY_RANK)
+                        found[reach][count[reach]++] = i;
         }
         if (r < 0)
                 return r;
         for (int a = NODE_META_REACHABLE; a >= NODE_META_UNREACHABLE; a--)
                 for (size_t i = 0; i < count[a] && at < n; i++)
-                        line[at++] = found[a][i];
-        qsort(line + BY_ORDER, n - BY_ORDER, sizeof(*line), by_number);
-        for (size_t i = BY_ORDER; i < n; i++)
-                line[i] = ((const size_t *)v->order.p)[line[i]];
+                        chosen[at++] = found[a][i];
+        qsort(chosen + N_BY_RANK, n - N_BY_RANK, sizeof(*chosen), by_number);
+        for (size_t i = N_BY_RANK; i < n; i++)
+                chosen[i] = ((const size_t *)v->order.p)[chosen[i]];
         return 0;
 }
 
-int view_make_line(struct view *v, struct vip *p, const struct elect_input *in, size_t n_candidates)
+int view_build_candidates(struct view *v, struct view_vip *p, const struct elect_input *in, size_t n_candidates)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         struct ifset *interfaces[CANDIDATE_LIST_MAX] = { NULL };
-        struct candidate_list_entry places[CANDIDATE_LIST_MAX];
-        size_t line[ELECT_CANDIDATES_MAX], n;
-        struct candidate_list *made = NULL;
-        int r = elect_candidate_list(v->elect, in, v->places.p, CANDIDATE_LIST_MAX, line, &n);
+        struct candidate_list_entry entries[CANDIDATE_LIST_MAX];
+        size_t chosen[ELECT_CANDIDATES_MAX], n;
+        struct candidate_list *list = NULL;
+        int r = elect_candidate_list(v->elect, in, v->ranks.p, CANDIDATE_LIST_MAX, chosen, &n);
 
-        if (r == 0 && n_candidates > n && v->able)
-                r = prefer_able(v, p, in, n_candidates, line, n);
+        if (r == 0 && n_candidates > n && v->reachability)
+                r = prefer_reachable(v, p, in, n_candidates, chosen, n);
         if (r < 0)
                 return r;
         for (size_t i = 0; i < n && r == 0; i++) {
-                r = view_interfaces_of(v, in, line[i], &interfaces[i]);
-                places[i] = (struct candidate_list_entry){ t->nodes[line[i]].name, ifset_names(interfaces[i]),
+                r = view_interfaces_of(v, in, chosen[i], &interfaces[i]);
+                entries[i] = (struct candidate_list_entry){ t->nodes[chosen[i]].name, ifset_names(interfaces[i]),
                         ifset_count(interfaces[i]) };
         }
         if (r == 0)
-                r = candidate_list_get(&made, &v->kept, places, n);
+                r = candidate_list_get(&list, &v->candidate_lists, entries, n);
         for (size_t i = 0; i < n; i++) {
-                if (r == 0 && line[i] == t->self_index) {
+                if (r == 0 && chosen[i] == t->self_index) {
                         ifset_unref(&v->interfaces, p->interfaces);
                         p->interfaces = ifset_ref(interfaces[i]);
-                        p->handed = true;
+                        p->published = true;
                 }
                 ifset_unref(&v->interfaces, interfaces[i]);
         }
         if (r == 0)
-                view_set_line(v, p, made);
+                view_set_candidates(v, p, list);
         return r;
 }

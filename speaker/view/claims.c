@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool has_usable(const struct vservice *s)
+static bool has_usable_endpoint(const struct view_service *s)
 {
-        for (const struct slot *slot = s->slices; slot; slot = slot->next)
+        for (const struct view_endpointslice_ref *slot = s->endpointslices; slot; slot = slot->next)
                 if (claim_has_usable_endpoint(slot->o))
                         return true;
         return false;
@@ -17,31 +17,31 @@ static bool has_usable(const struct vservice *s)
 
 /* Updates any_endpoint. With externalTrafficPolicy Cluster, a Service that loses its last endpoint still
  * counts as having an endpoint during the grace period. */
-static void judge_endpoints(struct view *v, struct vservice *s, uint64_t now_ms)
+static void update_endpoint_state(struct view *v, struct view_service *s, uint64_t now_ms)
 {
-        if (has_usable(s)) {
+        if (has_usable_endpoint(s)) {
                 s->any_endpoint = s->had_endpoint = true;
-                s->hold_until_ms = 0;
+                s->grace_until_ms = 0;
                 return;
         }
-        if (s->had_endpoint && s->hold_until_ms == 0 && s->o && !s->o->local_policy && v->hold_ms > 0) {
-                s->hold_until_ms = now_ms + v->hold_ms;
-                if (!s->held) {
-                        s->held = true;
-                        s->next_held = NULL;
-                        *v->held_tail = s;
-                        v->held_tail = &s->next_held;
+        if (s->had_endpoint && s->grace_until_ms == 0 && s->o && !s->o->local_policy && v->grace_ms > 0) {
+                s->grace_until_ms = now_ms + v->grace_ms;
+                if (!s->in_grace) {
+                        s->in_grace = true;
+                        s->next_in_grace = NULL;
+                        *v->grace_tail = s;
+                        v->grace_tail = &s->next_in_grace;
                 }
         }
-        s->any_endpoint = s->hold_until_ms > now_ms && s->o && !s->o->local_policy;
+        s->any_endpoint = s->grace_until_ms > now_ms && s->o && !s->o->local_policy;
         if (!s->any_endpoint) {
                 s->had_endpoint = false;
-                s->hold_until_ms = 0;
+                s->grace_until_ms = 0;
         }
 }
 
 /* Returns the index of @ip in v->sorted, or the index at which @ip would be inserted. */
-static size_t place_of(const struct view *v, const struct ip *ip)
+static size_t sorted_index_of(const struct view *v, const struct ip *ip)
 {
         size_t lo = 0, hi = v->n_sorted;
 
@@ -56,22 +56,22 @@ static size_t place_of(const struct view *v, const struct ip *ip)
         return lo;
 }
 
-void view_drop_vip(struct view *v, struct vip *p)
+void view_drop_vip(struct view *v, struct view_vip *p)
 {
-        size_t at = place_of(v, &p->ip);
+        size_t at = sorted_index_of(v, &p->ip);
 
         HASH_DEL(v->vips, p);
         v->n_sorted--;
-        memmove(v->sorted + at, v->sorted + at + 1, (v->n_sorted - at) * sizeof(struct vip *));
+        memmove(v->sorted + at, v->sorted + at + 1, (v->n_sorted - at) * sizeof(struct view_vip *));
 }
 
-static int add_vip(struct view *v, struct vip *p)
+static int add_vip(struct view *v, struct view_vip *p)
 {
-        size_t at = place_of(v, &p->ip);
+        size_t at = sorted_index_of(v, &p->ip);
 
         if (v->n_sorted == v->cap_sorted) {
                 size_t cap = MAX(2 * v->cap_sorted, (size_t)16);
-                struct vip **more = realloc(v->sorted, cap * sizeof(struct vip *));
+                struct view_vip **more = realloc(v->sorted, cap * sizeof(struct view_vip *));
 
                 if (!more)
                         return -ENOMEM;
@@ -81,15 +81,15 @@ static int add_vip(struct view *v, struct vip *p)
         HASH_ADD(hh, v->vips, ip, sizeof(p->ip), p);
         if (!p->hh.tbl)
                 return -ENOMEM;
-        memmove(v->sorted + at + 1, v->sorted + at, (v->n_sorted - at) * sizeof(struct vip *));
+        memmove(v->sorted + at + 1, v->sorted + at, (v->n_sorted - at) * sizeof(struct view_vip *));
         v->sorted[at] = p;
         v->n_sorted++;
         return 0;
 }
 
-struct vip *view_vip_at(struct view *v, const struct ip *ip)
+struct view_vip *view_get_vip(struct view *v, const struct ip *ip)
 {
-        struct vip *p;
+        struct view_vip *p;
 
         HASH_FIND(hh, v->vips, ip, sizeof(*ip), p);
         if (p)
@@ -106,16 +106,16 @@ struct vip *view_vip_at(struct view *v, const struct ip *ip)
         return p;
 }
 
-static void attach(struct claim *c, struct vip *p)
+static void attach(struct view_claim *c, struct view_vip *p)
 {
         c->vip = p;
         c->next_in_vip = p->claims;
         p->claims = c;
 }
 
-static void detach(struct view *v, struct claim *c)
+static void detach(struct view *v, struct view_claim *c)
 {
-        struct claim **at = &c->vip->claims;
+        struct view_claim **at = &c->vip->claims;
 
         while (*at != c)
                 at = &(*at)->next_in_vip;
@@ -124,10 +124,10 @@ static void detach(struct view *v, struct claim *c)
         c->vip = NULL;
 }
 
-static struct claim *take_claim(struct claim **list, const struct ip *ip)
+static struct view_claim *take_claim(struct view_claim **list, const struct ip *ip)
 {
-        for (struct claim **at = list; *at; at = &(*at)->next) {
-                struct claim *c = *at;
+        for (struct view_claim **at = list; *at; at = &(*at)->next) {
+                struct view_claim *c = *at;
 
                 if (ip_equal(&c->ip, ip)) {
                         *at = c->next;
@@ -139,46 +139,46 @@ static struct claim *take_claim(struct claim **list, const struct ip *ip)
 
 /* Returns the Service's claim on @ip, unlinked from the Service's lists. Reuses a current or a recently
  * dropped claim, or else creates a claim. Returns NULL if allocation fails. */
-static struct claim *claim_for(struct view *v, struct vservice *s, const struct ip *ip)
+static struct view_claim *claim_for(struct view *v, struct view_service *s, const struct ip *ip)
 {
-        struct claim *c = take_claim(&s->claims, ip);
-        struct vip *p = c ? c->vip : view_vip_at(v, ip);
+        struct view_claim *c = take_claim(&s->claims, ip);
+        struct view_vip *p = c ? c->vip : view_get_vip(v, ip);
 
         if (c || !p)
                 return c;
         /* Marking also ensures that the VIP is freed again if the claim cannot be allocated. */
         view_mark_vip(v, p);
-        c = take_claim(&s->lost, ip);
+        c = take_claim(&s->dropped, ip);
         if (!c) {
                 c = calloc(1, sizeof(*c));
                 if (!c)
                         return NULL;
                 c->s = s;
                 c->ip = *ip;
-                c->counted = UNCOUNTED;
+                c->counted = VIEW_UNCOUNTED;
         }
         attach(c, p);
         return c;
 }
 
-static void lose(struct view *v, struct vservice *s, struct claim *c, enum elect_reason why)
+static void drop_claim(struct view *v, struct view_service *s, struct view_claim *c, enum elect_reason why)
 {
         detach(v, c);
-        view_count_reason(v, &c->counted, UNCOUNTED);
+        view_count_reason(v, &c->counted, VIEW_UNCOUNTED);
         c->reason = why;
-        c->next = s->lost;
-        s->lost = c;
+        c->next = s->dropped;
+        s->dropped = c;
 }
 
-int view_refresh_service(struct view *v, struct vservice *s, uint64_t now_ms)
+int view_refresh_service(struct view *v, struct view_service *s, uint64_t now_ms)
 {
-        struct claim *kept = NULL, **tail = &kept, *c;
+        struct view_claim *kept = NULL, **tail = &kept, *c;
         enum elect_reason reason;
         struct ip *ips;
         int r = 0;
         size_t n;
 
-        if (view_scratch(&v->ips, s->o ? s->o->n_ingress : 0, sizeof(*ips)) < 0)
+        if (view_scratch_reserve(&v->ips, s->o ? s->o->n_ingress : 0, sizeof(*ips)) < 0)
                 return -ENOMEM;
         ips = v->ips.p;
         reason = claim_addresses(s->o, v->lb_class, ips, &n);
@@ -199,14 +199,14 @@ int view_refresh_service(struct view *v, struct vservice *s, uint64_t now_ms)
         }
         while ((c = s->claims) != NULL) {
                 s->claims = c->next;
-                lose(v, s, c, reason == ELECT_ANNOUNCED ? ELECT_IP_CHANGED : reason);
+                drop_claim(v, s, c, reason == ELECT_ANNOUNCED ? ELECT_IP_CHANGED : reason);
         }
         s->claims = kept;
-        judge_endpoints(v, s, now_ms);
+        update_endpoint_state(v, s, now_ms);
         for (c = s->claims; c; c = c->next)
                 view_mark_vip(v, c->vip);
         view_count_reason(
-                v, &s->counted, reason == ELECT_NO_IP || reason == ELECT_INVALID_IP ? reason : UNCOUNTED);
+                v, &s->counted, reason == ELECT_NO_IP || reason == ELECT_INVALID_IP ? reason : VIEW_UNCOUNTED);
         view_mark_report(v, s);
         return 0;
 }

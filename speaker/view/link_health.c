@@ -8,21 +8,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define GONE_MAX 32
+#define REMOVED_MAX 32
 
-struct voices_link {
+struct link_health_entry {
         struct link_state_iface link; /* A copy whose subnets point into this module's own allocation. */
-        uint64_t sure_ms; /* Time from which a failure of the interface counts. */
-        uint64_t until_ms; /* Time at which a removed interface is forgotten; 0 while the interface exists. */
+        uint64_t confirm_ms; /* Time from which a failure of the interface counts. */
+        uint64_t forget_ms; /* Time at which a removed interface is forgotten; 0 while the interface exists. */
 };
 
-void voices_fini(struct voices *t)
+void link_health_fini(struct link_health *t)
 {
         free(t->links);
-        *t = (struct voices){ .n = 0 };
+        *t = (struct link_health){ .n = 0 };
 }
 
-static const struct voices_link *known(const struct voices *t, const char *name)
+static const struct link_health_entry *find_by_name(const struct link_health *t, const char *name)
 {
         for (size_t i = 0; i < t->n; i++)
                 if (strcmp(t->links[i].link.name, name) == 0)
@@ -30,48 +30,48 @@ static const struct voices_link *known(const struct voices *t, const char *name)
         return NULL;
 }
 
-static bool is_wrong(const struct link_state_iface *l)
+static bool is_failed(const struct link_state_iface *l)
 {
         return l->arp < LINK_STATE_UNKNOWN || l->ndp < LINK_STATE_UNKNOWN;
 }
 
 /* Appends @l to @to, and copies its subnets to @subnet_buf. @was is the interface's previous entry, or NULL
  * if the interface is new. */
-static void add(
-        struct voices *to, const struct link_state_iface *l, const struct voices_link *was, struct ip_prefix **room)
+static void add_entry(
+        struct link_health *to, const struct link_state_iface *l, const struct link_health_entry *was, struct ip_prefix **subnet_buf)
 {
         const struct link_state_iface *from = was && l->arp <= LINK_STATE_NO_CARRIER ? &was->link : l;
-        struct voices_link *k = &to->links[to->n++];
+        struct link_health_entry *k = &to->links[to->n++];
         bool same = was && was->link.arp == l->arp && was->link.ndp == l->ndp;
 
         k->link = *l;
-        k->link.subnets = *room;
+        k->link.subnets = *subnet_buf;
         k->link.n_subnets = from->n_subnets;
         if (from->n_subnets > 0)
-                memcpy(*room, from->subnets, from->n_subnets * sizeof(**room));
-        *room += from->n_subnets;
-        if (is_wrong(l))
-                k->sure_ms = same ? was->sure_ms : to->now_ms + VOICE_HOLD_MS;
+                memcpy(*subnet_buf, from->subnets, from->n_subnets * sizeof(**subnet_buf));
+        *subnet_buf += from->n_subnets;
+        if (is_failed(l))
+                k->confirm_ms = same ? was->confirm_ms : to->now_ms + LINK_HEALTH_DEBOUNCE_MS;
 }
 
-static void find_due(struct voices *t)
+static void update_deadline(struct link_health *t)
 {
         t->due_ms = UINT64_MAX;
         for (size_t i = 0; i < t->n; i++) {
-                if (t->links[i].sure_ms > t->now_ms)
-                        t->due_ms = MIN(t->due_ms, t->links[i].sure_ms);
-                if (t->links[i].until_ms > t->now_ms)
-                        t->due_ms = MIN(t->due_ms, t->links[i].until_ms);
+                if (t->links[i].confirm_ms > t->now_ms)
+                        t->due_ms = MIN(t->due_ms, t->links[i].confirm_ms);
+                if (t->links[i].forget_ms > t->now_ms)
+                        t->due_ms = MIN(t->due_ms, t->links[i].forget_ms);
         }
 }
 
-static bool is_forgotten(const struct voices_link *l, uint64_t now_ms)
+static bool is_forgotten(const struct link_health_entry *l, uint64_t now_ms)
 {
-        return l->until_ms != 0 && now_ms >= l->until_ms;
+        return l->forget_ms != 0 && now_ms >= l->forget_ms;
 }
 
 /* True if one of @links has this interface index. The index stays the same when an interface is renamed. */
-static bool has_number(const struct link_state_iface *links, size_t n, unsigned index)
+static bool has_ifindex(const struct link_state_iface *links, size_t n, unsigned index)
 {
         size_t i = 0;
 
@@ -80,58 +80,58 @@ static bool has_number(const struct link_state_iface *links, size_t n, unsigned 
         return i < n;
 }
 
-int voices_set(struct voices *t, const struct link_state_iface *links, size_t n, uint64_t now_ms)
+int link_health_set(struct link_health *t, const struct link_state_iface *links, size_t n, uint64_t now_ms)
 {
-        size_t size = (n + t->n + 1) * sizeof(struct voices_link), subnets = 0, n_gone = 0;
-        struct voices now = { .now_ms = now_ms };
-        struct ip_prefix *room;
+        size_t size = (n + t->n + 1) * sizeof(struct link_health_entry), subnets = 0, n_removed = 0;
+        struct link_health now = { .now_ms = now_ms };
+        struct ip_prefix *subnet_buf;
 
         for (size_t i = 0; i < n; i++)
                 subnets += links[i].n_subnets;
         for (size_t i = 0; i < t->n; i++)
                 subnets += t->links[i].link.n_subnets;
-        now.links = calloc(1, size + subnets * sizeof(*room));
+        now.links = calloc(1, size + subnets * sizeof(*subnet_buf));
         if (!now.links) {
-                voices_fini(t);
+                link_health_fini(t);
                 return -ENOMEM;
         }
-        room = (struct ip_prefix *)(void *)((char *)now.links + size);
+        subnet_buf = (struct ip_prefix *)(void *)((char *)now.links + size);
         for (size_t i = 0; i < n; i++)
-                add(&now, &links[i], known(t, links[i].name), &room);
-        for (size_t i = 0; i < t->n && n_gone < GONE_MAX; i++) {
-                struct voices_link *was = &t->links[i];
-                struct link_state_iface gone = was->link;
+                add_entry(&now, &links[i], find_by_name(t, links[i].name), &subnet_buf);
+        for (size_t i = 0; i < t->n && n_removed < REMOVED_MAX; i++) {
+                struct link_health_entry *was = &t->links[i];
+                struct link_state_iface removed = was->link;
 
-                if (known(&now, gone.name) || is_forgotten(was, now_ms))
+                if (find_by_name(&now, removed.name) || is_forgotten(was, now_ms))
                         continue;
-                if (has_number(links, n, gone.index)) /* The interface was renamed, not removed. */
+                if (has_ifindex(links, n, removed.index)) /* The interface was renamed, not removed. */
                         was->link.n_subnets = 0;
-                gone.arp = gone.ndp = LINK_STATE_DOWN;
-                add(&now, &gone, was, &room);
-                now.links[now.n - 1].until_ms = was->until_ms ? was->until_ms : now_ms + VOICE_GONE_MS;
-                n_gone++;
+                removed.arp = removed.ndp = LINK_STATE_DOWN;
+                add_entry(&now, &removed, was, &subnet_buf);
+                now.links[now.n - 1].forget_ms = was->forget_ms ? was->forget_ms : now_ms + LINK_HEALTH_RETAIN_MS;
+                n_removed++;
         }
         free(t->links);
         *t = now;
-        find_due(t);
+        update_deadline(t);
         return 0;
 }
 
-bool voices_tick(struct voices *t, uint64_t now_ms)
+bool link_health_tick(struct link_health *t, uint64_t now_ms)
 {
         if (!t->links || now_ms < t->due_ms)
                 return false;
         t->now_ms = now_ms;
-        find_due(t);
+        update_deadline(t);
         return true;
 }
 
-uint64_t voices_deadline(const struct voices *t)
+uint64_t link_health_deadline(const struct link_health *t)
 {
         return t->links ? t->due_ms : UINT64_MAX;
 }
 
-static bool may(const struct link_state_iface *l, const char *const *names, size_t n)
+static bool is_allowed(const struct link_state_iface *l, const char *const *names, size_t n)
 {
         for (size_t i = 0; i < n; i++)
                 if (strcmp(names[i], l->name) == 0)
@@ -147,38 +147,38 @@ static bool is_on_subnet(const struct link_state_iface *l, const struct ip *ip)
         return false;
 }
 
-enum link_state voices_of(const struct voices *t, const struct ip *ip, const char *const *names, size_t n)
+enum link_state link_health_state(const struct link_health *t, const struct ip *ip, const char *const *names, size_t n)
 {
-        enum link_state any = LINK_STATE_DOWN, there = LINK_STATE_DOWN;
+        enum link_state best = LINK_STATE_DOWN, best_on_subnet = LINK_STATE_DOWN;
         bool has_subnet = false;
 
         for (size_t i = 0; i < t->n; i++) {
                 const struct link_state_iface *l = &t->links[i].link;
                 enum link_state v = ip->family == IP_V6 ? l->ndp : l->arp;
 
-                if (!may(l, names, n) || is_forgotten(&t->links[i], t->now_ms))
+                if (!is_allowed(l, names, n) || is_forgotten(&t->links[i], t->now_ms))
                         continue;
-                if (v < LINK_STATE_UNKNOWN && t->now_ms < t->links[i].sure_ms)
+                if (v < LINK_STATE_UNKNOWN && t->now_ms < t->links[i].confirm_ms)
                         v = LINK_STATE_UNKNOWN;
-                any = MAX(any, v);
+                best = MAX(best, v);
                 if (!is_on_subnet(l, ip))
                         continue;
                 has_subnet = true;
-                there = MAX(there, v);
+                best_on_subnet = MAX(best_on_subnet, v);
         }
         if (!t->links)
                 return LINK_STATE_USABLE;
-        return has_subnet ? there : any;
+        return has_subnet ? best_on_subnet : best;
 }
 
-bool voice_is_refused(const struct link_state_iface *links, size_t n)
+bool link_health_no_sockets(const struct link_state_iface *links, size_t n)
 {
-        bool refused = false;
+        bool failed = false;
 
         for (size_t i = 0; i < n; i++) {
                 if (links[i].arp == LINK_STATE_USABLE || links[i].ndp == LINK_STATE_USABLE)
                         return false;
-                refused |= links[i].arp == LINK_STATE_NO_SOCKET || links[i].ndp == LINK_STATE_NO_SOCKET;
+                failed |= links[i].arp == LINK_STATE_NO_SOCKET || links[i].ndp == LINK_STATE_NO_SOCKET;
         }
-        return refused;
+        return failed;
 }

@@ -11,28 +11,28 @@
 #include "common/base/ip.h"
 #include "speaker/failover/link_state.h"
 
-#define VOICE_HOLD_MS 3000
-#define VOICE_GONE_MS 300000
+#define LINK_HEALTH_DEBOUNCE_MS 3000
+#define LINK_HEALTH_RETAIN_MS 300000
 
 /* Zero-initialize before use. Until the first link_health_set(), every VIP counts as usable. */
-struct voices {
+struct link_health {
         /* The existing interfaces, followed by recently removed interfaces (most recently removed first). */
-        struct voices_link *links;
+        struct link_health_entry *links;
         size_t n;
         uint64_t now_ms, due_ms;
 };
 
 /* Records the complete list of current interfaces. Returns 0, or -ENOMEM after resetting @t to its initial
  * state. */
-int voices_set(struct voices *t, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
-void voices_fini(struct voices *t);
+int link_health_set(struct link_health *t, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
+void link_health_fini(struct link_health *t);
 /* Advances the time. Returns true if the results of link_health_state() may have changed. */
-bool voices_tick(struct voices *t, uint64_t now_ms);
+bool link_health_tick(struct link_health *t, uint64_t now_ms);
 /* Returns the next time at which link_health_tick() returns true, or UINT64_MAX. */
-uint64_t voices_deadline(const struct voices *t);
+uint64_t link_health_deadline(const struct link_health *t);
 /* Returns the best state among the interfaces that may announce @ip: the interfaces in @names or, if @n is 0,
  * all interfaces outside a VRF. */
-enum link_state voices_of(const struct voices *t, const struct ip *ip, const char *const *names, size_t n);
+enum link_state link_health_state(const struct link_health *t, const struct ip *ip, const char *const *names, size_t n);
 
 /* True if a packet socket has failed to open and no packet socket is open on any interface. */
-bool voice_is_refused(const struct link_state_iface *links, size_t n);
+bool link_health_no_sockets(const struct link_state_iface *links, size_t n);

@@ -8,9 +8,9 @@
 
 #include "speaker/view/internal.h"
 
-#define SHARE 16 /* A full set is published after 1/16 of the VIPs have changed. */
+#define FULL_SET_DIVISOR 16 /* A full set is published after 1/16 of the VIPs have changed. */
 
-void view_mark_changed(struct view *v, const struct vip *p)
+void view_mark_changed(struct view *v, const struct view_vip *p)
 {
         v->desired_changed = true;
         if (v->changes_left == 0)
@@ -29,17 +29,17 @@ bool view_desired_changed(struct view *v)
 
 /* True if the VIP belongs in the desired set. Without candidate lists, this node must be elected. With
  * candidate lists, this node must be a candidate now or have been a candidate earlier. */
-static bool is_handed_over(const struct view *v, const struct vip *p)
+static bool is_published(const struct view *v, const struct view_vip *p)
 {
-        return v->lines ? p->handed && p->line : p->mine;
+        return v->use_candidate_lists ? p->published && p->candidates : p->elected;
 }
 
-static int add(struct desired *d, const struct vip *p)
+static int add_vip(struct desired *d, const struct view_vip *p)
 {
         int r = desired_add(d, &p->ip, ifset_names(p->interfaces), ifset_count(p->interfaces));
 
         if (r == 0)
-                desired_set_candidates(d, &p->ip, candidate_list_ref(p->line));
+                desired_set_candidates(d, &p->ip, candidate_list_ref(p->candidates));
         return r;
 }
 
@@ -49,13 +49,13 @@ int view_desired(const struct view *v, struct desired **ret)
         size_t n = 0;
 
         for (size_t i = 0; i < v->n_sorted; i++)
-                n += is_handed_over(v, v->sorted[i]);
-        if (desired_new(&d, n + n / SHARE) < 0)
+                n += is_published(v, v->sorted[i]);
+        if (desired_new(&d, n + n / FULL_SET_DIVISOR) < 0)
                 return -ENOMEM;
         for (size_t i = 0; i < v->n_sorted; i++)
-                if (is_handed_over(v, v->sorted[i]) && add(d, v->sorted[i]) < 0)
+                if (is_published(v, v->sorted[i]) && add_vip(d, v->sorted[i]) < 0)
                         return -ENOMEM;
-        d->node_ineligible = v->is_out;
+        d->node_ineligible = v->node_ineligible;
         desired_seal(d);
         *ret = TAKE(d);
         return 0;
@@ -63,26 +63,26 @@ int view_desired(const struct view *v, struct desired **ret)
 
 static int add_change(const struct view *v, struct desired *d, const struct ip *ip)
 {
-        const struct vip *p;
+        const struct view_vip *p;
         int at;
 
         HASH_FIND(hh, v->vips, ip, sizeof(*ip), p);
-        if (p && is_handed_over(v, p))
-                return add(d, p);
+        if (p && is_published(v, p))
+                return add_vip(d, p);
         at = desired_put(d, &(struct desired_vip){ .ip = *ip });
         if (at >= 0)
                 d->vips[at].removed = true;
         return MIN(at, 0);
 }
 
-int view_next(struct view *v, struct desired **ret)
+int view_next_desired(struct view *v, struct desired **ret)
 {
         CLEANUP(desired_freep) struct desired *d = NULL;
 
         if (v->changes_left == 0) {
-                if (view_desired(v, &d) < 0 || view_scratch(&v->changed, d->n / SHARE, sizeof(struct ip)) < 0)
+                if (view_desired(v, &d) < 0 || view_scratch_reserve(&v->changed, d->n / FULL_SET_DIVISOR, sizeof(struct ip)) < 0)
                         return -ENOMEM;
-                v->changes_left = d->n / SHARE;
+                v->changes_left = d->n / FULL_SET_DIVISOR;
         } else {
                 if (desired_new(&d, v->n_changed) < 0)
                         return -ENOMEM;
@@ -90,7 +90,7 @@ int view_next(struct view *v, struct desired **ret)
                         if (add_change(v, d, (const struct ip *)v->changed.p + i) < 0)
                                 return -ENOMEM;
                 d->is_partial = true;
-                d->node_ineligible = v->is_out;
+                d->node_ineligible = v->node_ineligible;
                 desired_seal(d);
         }
         v->n_changed = 0;

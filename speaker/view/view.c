@@ -18,7 +18,7 @@
 
 /* ---- helpers ---- */
 
-int view_scratch(struct scratch *s, size_t n, size_t size)
+int view_scratch_reserve(struct view_scratch *s, size_t n, size_t size)
 {
         size_t need = n * size;
         void *p;
@@ -35,7 +35,7 @@ int view_scratch(struct scratch *s, size_t n, size_t size)
         return 0;
 }
 
-void view_mark_service(struct view *v, struct vservice *s)
+void view_mark_service(struct view *v, struct view_service *s)
 {
         if (s->dirty)
                 return;
@@ -44,16 +44,16 @@ void view_mark_service(struct view *v, struct vservice *s)
         v->dirty = s;
 }
 
-void view_mark_report(struct view *v, struct vservice *s)
+void view_mark_report(struct view *v, struct view_service *s)
 {
-        if (s->report)
+        if (s->needs_report)
                 return;
-        s->report = true;
+        s->needs_report = true;
         s->next_report = v->report;
         v->report = s;
 }
 
-void view_mark_vip(struct view *v, struct vip *p)
+void view_mark_vip(struct view *v, struct view_vip *p)
 {
         if (p->dirty)
                 return;
@@ -64,14 +64,14 @@ void view_mark_vip(struct view *v, struct vip *p)
 
 void view_count_reason(struct view *v, enum elect_reason *at, enum elect_reason now)
 {
-        if (*at != UNCOUNTED)
+        if (*at != VIEW_UNCOUNTED)
                 v->counts.reasons[*at]--;
         *at = now;
-        if (now != UNCOUNTED)
+        if (now != VIEW_UNCOUNTED)
                 v->counts.reasons[now]++;
 }
 
-void view_count_candidates(struct view *v, struct vip *p, size_t now)
+void view_count_candidates(struct view *v, struct view_vip *p, size_t now)
 {
         if (p->n_candidates != SIZE_MAX)
                 v->counts.candidates[MIN(p->n_candidates, (size_t)3)]--;
@@ -80,7 +80,7 @@ void view_count_candidates(struct view *v, struct vip *p, size_t now)
                 v->counts.candidates[MIN(now, (size_t)3)]++;
 }
 
-static void set_state(struct view *v, struct claim *c, enum view_state now)
+static void set_state(struct view *v, struct view_claim *c, enum view_state now)
 {
         v->counts.announced += (size_t)(now == VIEW_ANNOUNCED) - (size_t)(c->state == VIEW_ANNOUNCED);
         c->state = now;
@@ -95,11 +95,11 @@ int view_new(struct view **ret, const struct view_conf *conf)
 
         if (!v)
                 return -ENOMEM;
-        v->held_tail = &v->held;
-        v->hold_ms = conf->hold_ms;
-        v->lines = conf->lines;
-        v->able = conf->able;
-        v->able_ctx = conf->able_ctx;
+        v->grace_tail = &v->grace_head;
+        v->grace_ms = conf->grace_ms;
+        v->use_candidate_lists = conf->use_candidate_lists;
+        v->reachability = conf->reachability;
+        v->reachability_ctx = conf->reachability_ctx;
         v->lb_class = strdup(conf->lb_class);
         v->node = strdup(conf->node);
         if (!v->lb_class || !v->node)
@@ -107,7 +107,7 @@ int view_new(struct view **ret, const struct view_conf *conf)
         r = elect_new(&v->elect);
         if (r < 0)
                 return r;
-        r = cluster_new(&v->cluster, conf->node, conf->ignore_exclude, conf->hold_ms, conf->members);
+        r = cluster_new(&v->cluster, conf->node, conf->ignore_exclude, conf->grace_ms, conf->members);
         if (r < 0)
                 return r;
 
@@ -115,62 +115,62 @@ int view_new(struct view **ret, const struct view_conf *conf)
         return 0;
 }
 
-static void claims_free(struct view *v, struct claim *c)
+static void claims_free(struct view *v, struct view_claim *c)
 {
-        for (struct claim *next; c; c = next) {
+        for (struct view_claim *next; c; c = next) {
                 next = c->next;
-                ifset_unref(&v->interfaces, c->shown);
-                set_state(v, c, VIEW_SILENT);
-                view_count_reason(v, &c->counted, UNCOUNTED);
+                ifset_unref(&v->interfaces, c->reported_interfaces);
+                set_state(v, c, VIEW_NOT_ANNOUNCED);
+                view_count_reason(v, &c->counted, VIEW_UNCOUNTED);
                 free(c);
         }
 }
 
-static void service_free(struct view *v, struct vservice *s)
+static void service_free(struct view *v, struct view_service *s)
 {
         HASH_DEL(v->services, s);
-        for (struct slot *slot = s->slices, *next; slot; slot = next) {
+        for (struct view_endpointslice_ref *slot = s->endpointslices, *next; slot; slot = next) {
                 next = slot->next;
                 free(slot);
         }
         claims_free(v, s->claims);
-        claims_free(v, s->lost);
-        view_count_reason(v, &s->counted, UNCOUNTED);
+        claims_free(v, s->dropped);
+        view_count_reason(v, &s->counted, VIEW_UNCOUNTED);
         free(s);
 }
 
 /* Resets a VIP that no Service claims any longer. */
-static void vip_clear(struct view *v, struct vip *p)
+static void vip_clear(struct view *v, struct view_vip *p)
 {
         view_count_candidates(v, p, SIZE_MAX);
-        view_set_line(v, p, NULL);
+        view_set_candidates(v, p, NULL);
         ifset_unref(&v->interfaces, p->interfaces);
         p->interfaces = NULL;
         p->chosen = SIZE_MAX;
-        if (p->mine && !v->lines)
+        if (p->elected && !v->use_candidate_lists)
                 view_mark_changed(v, p);
-        p->mine = p->handed = false;
+        p->elected = p->published = false;
 }
 
-static void forget_heir(struct view *v, struct vip *p)
+static void clear_owner(struct view *v, struct view_vip *p)
 {
-        ifset_unref(&v->names_kept, p->heir);
-        p->heir = NULL;
-        p->stranger = false;
+        ifset_unref(&v->owner_names, p->owner_name);
+        p->owner_name = NULL;
+        p->foreign_owner = false;
 }
 
-static void vip_free(struct view *v, struct vip *p)
+static void vip_free(struct view *v, struct view_vip *p)
 {
         view_drop_vip(v, p);
         vip_clear(v, p);
-        forget_heir(v, p);
+        clear_owner(v, p);
         free(p);
 }
 
 struct view *view_free(struct view *v)
 {
-        struct vservice *s, *next;
-        struct vip *p, *after;
+        struct view_service *s, *next;
+        struct view_vip *p, *after;
 
         if (!v)
                 return NULL;
@@ -180,12 +180,12 @@ struct view *view_free(struct view *v)
                 vip_free(v, p);
         cluster_free(v->cluster);
         elect_free(v->elect);
-        voices_fini(&v->voices);
-        candidate_list_table_fini(&v->kept);
+        link_health_fini(&v->link_health);
+        candidate_list_table_fini(&v->candidate_lists);
         free(v->ips.p);
-        free(v->places.p);
+        free(v->ranks.p);
         free(v->claims.p);
-        free(v->ads.p);
+        free(v->l2advs.p);
         free(v->local.p);
         free(v->names.p);
         free(v->addresses.p);
@@ -209,23 +209,23 @@ static bool key_fits(const char *ns, const char *name)
 
 /* Returns the entry for a Service, and creates a missing entry if @create is set. Returns NULL if there is no
  * entry or allocation fails. */
-static struct vservice *service_at(struct view *v, const char *ns, const char *name, bool make)
+static struct view_service *get_service(struct view *v, const char *ns, const char *name, bool create)
 {
         size_t ns_len = strlen(ns), len = ns_len + strlen(name) + 2;
-        struct vservice *s;
+        struct view_service *s;
         char key[KEY_MAX];
 
         memcpy(key, ns, ns_len + 1);
         memcpy(key + ns_len + 1, name, len - ns_len - 1);
         HASH_FIND(hh, v->services, key, len, s);
-        if (s || !make)
+        if (s || !create)
                 return s;
         s = calloc(1, sizeof(*s) + len);
         if (!s)
                 return NULL;
         memcpy(s->key, key, len);
         s->name = s->key + ns_len + 1;
-        s->counted = s->said = UNCOUNTED;
+        s->counted = s->reported_reason = VIEW_UNCOUNTED;
         HASH_ADD_KEYPTR(hh, v->services, s->key, len, s);
         if (!s->hh.tbl) {
                 free(s);
@@ -234,14 +234,14 @@ static struct vservice *service_at(struct view *v, const char *ns, const char *n
         return s;
 }
 
-int view_service(struct view *v, const struct object *old, const struct object *now)
+int view_update_service(struct view *v, const struct object *old, const struct object *now)
 {
         const struct object *any = now ? now : old;
-        struct vservice *s;
+        struct view_service *s;
 
         if (!key_fits(any->ns, any->name))
                 return 0;
-        s = service_at(v, any->ns, any->name, now != NULL);
+        s = get_service(v, any->ns, any->name, now != NULL);
         if (!s)
                 return now ? -ENOMEM : 0;
         s->o = now ? service_of(now) : NULL;
@@ -249,28 +249,28 @@ int view_service(struct view *v, const struct object *old, const struct object *
         return 0;
 }
 
-static struct slot **slot_of(struct vservice *s, const struct object *o)
+static struct view_endpointslice_ref **find_endpointslice_ref(struct view_service *s, const struct object *o)
 {
-        struct slot **at = &s->slices;
+        struct view_endpointslice_ref **at = &s->endpointslices;
 
         while (*at && &(*at)->o->meta != o)
                 at = &(*at)->next;
         return at;
 }
 
-static bool slice_counts(const struct object *o)
+static bool endpointslice_is_relevant(const struct object *o)
 {
         return o && endpointslice_of(o)->service[0] != '\0' && key_fits(o->ns, endpointslice_of(o)->service);
 }
 
-int view_slice(struct view *v, const struct object *old, const struct object *now)
+int view_update_endpointslice(struct view *v, const struct object *old, const struct object *now)
 {
-        bool wanted = slice_counts(now);
-        struct vservice *from =
-                slice_counts(old) ? service_at(v, old->ns, endpointslice_of(old)->service, false) : NULL;
-        struct vservice *to = wanted ? service_at(v, now->ns, endpointslice_of(now)->service, true) : NULL;
-        struct slot **at = from ? slot_of(from, old) : NULL;
-        struct slot *slot = at ? *at : NULL;
+        bool wanted = endpointslice_is_relevant(now);
+        struct view_service *from =
+                endpointslice_is_relevant(old) ? get_service(v, old->ns, endpointslice_of(old)->service, false) : NULL;
+        struct view_service *to = wanted ? get_service(v, now->ns, endpointslice_of(now)->service, true) : NULL;
+        struct view_endpointslice_ref **at = from ? find_endpointslice_ref(from, old) : NULL;
+        struct view_endpointslice_ref *slot = at ? *at : NULL;
 
         if (slot)
                 *at = slot->next;
@@ -285,22 +285,22 @@ int view_slice(struct view *v, const struct object *old, const struct object *no
         view_mark_service(v, to);
         if (!slot)
                 return -ENOMEM;
-        *slot = (struct slot){ .next = to->slices, .o = endpointslice_of(now) };
-        to->slices = slot;
+        *slot = (struct view_endpointslice_ref){ .next = to->endpointslices, .o = endpointslice_of(now) };
+        to->endpointslices = slot;
         return 0;
 }
 
-int view_pool(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
+int view_update_pool(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
         return cluster_update_pool(v->cluster, old, now, now_ms);
 }
 
-int view_l2adv(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
+int view_update_l2adv(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
         return cluster_update_l2adv(v->cluster, old, now, now_ms);
 }
 
-int view_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
+int view_update_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms)
 {
         return cluster_update_node(v->cluster, old, now, now_ms);
 }
@@ -312,18 +312,18 @@ void view_members_changed(struct view *v)
 
 /* After a change of link state, marks for reporting the Services of all VIPs for which this node is elected
  * or active. */
-static void judge_mine(struct view *v)
+static void mark_local_vips_for_report(struct view *v)
 {
-        for (struct vip *p = v->vips; p; p = p->hh.next)
-                for (struct claim *c = p->claims; c && (p->mine || p->taken); c = c->next_in_vip)
+        for (struct view_vip *p = v->vips; p; p = p->hh.next)
+                for (struct view_claim *c = p->claims; c && (p->elected || p->active); c = c->next_in_vip)
                         view_mark_report(v, c->s);
 }
 
-int view_links(struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms)
+int view_update_links(struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms)
 {
-        int r = voices_set(&v->voices, links, n, now_ms);
+        int r = link_health_set(&v->link_health, links, n, now_ms);
 
-        judge_mine(v);
+        mark_local_vips_for_report(v);
         return r;
 }
 
@@ -333,116 +333,116 @@ int view_links(struct view *v, const struct link_state_iface *links, size_t n, u
  * cannot activate the VIP, and one of these holds: no other node can take the VIP; no other node will,
  * because there are no candidate lists; or this node has none of the interfaces that the L2Advertisements
  * name. */
-static bool is_hopeless(const struct view *v, const struct vip *p, enum link_state voice)
+static bool cannot_become_active(const struct view *v, const struct view_vip *p, enum link_state link_state)
 {
-        return voice < LINK_STATE_UNKNOWN &&
-                (!v->lines || p->n_candidates == 1 || (voice == LINK_STATE_DOWN && p->interfaces));
+        return link_state < LINK_STATE_UNKNOWN &&
+                (!v->use_candidate_lists || p->n_candidates == 1 || (link_state == LINK_STATE_DOWN && p->interfaces));
 }
 
 /* Sets the state of an address that this node should announce, according to the state of its interfaces. */
-static void judge_voice(const struct claim *c, enum link_state voice, struct view_address *a)
+static void apply_link_state(const struct view_claim *c, enum link_state link_state, struct view_address *a)
 {
         static const enum elect_reason why[] = { [LINK_STATE_DOWN] = ELECT_NO_INTERFACE,
                 [LINK_STATE_NO_CARRIER] = ELECT_NO_CARRIER,
                 [LINK_STATE_NO_SOCKET] = ELECT_NO_SOCKET };
 
-        if (voice < LINK_STATE_UNKNOWN) {
+        if (link_state < LINK_STATE_UNKNOWN) {
                 a->now = VIEW_FAILED;
-                a->reason = why[voice];
-                a->winner = c->vip->heir ? a->winner : NULL;
-        } else if (voice == LINK_STATE_USABLE || c->state == VIEW_ANNOUNCED) {
+                a->reason = why[link_state];
+                a->winner = c->vip->owner_name ? a->winner : NULL;
+        } else if (link_state == LINK_STATE_USABLE || c->state == VIEW_ANNOUNCED) {
                 a->now = VIEW_ANNOUNCED;
         } else { /* The link state is not known yet, so repeat the last report. */
                 a->now = c->state;
                 a->reason = c->counted;
-                a->here = c->here;
+                a->local_reason = c->local_reason;
         }
 }
 
-static struct view_address address_of(const struct view *v, const struct claim *c)
+static struct view_address address_of(const struct view *v, const struct view_claim *c)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
         const struct cluster_pool *pool =
                 c->vip ? view_pool_of(v, c->vip) : cluster_pool_of(v->cluster, &c->ip);
         struct view_address a = { .ip = c->ip, .was = c->state, .reason = c->reason };
-        enum link_state voice;
+        enum link_state link_state;
 
         a.pool = pool ? (*pool->object)->name : "";
         if (!c->vip)
                 return a;
         if (c->vip->chosen != SIZE_MAX)
                 a.winner = t->nodes[c->vip->chosen].name;
-        if (c->vip->heir)
-                a.winner = ifset_names(c->vip->heir)[0];
-        a.stranger = c->vip->stranger;
+        if (c->vip->owner_name)
+                a.winner = ifset_names(c->vip->owner_name)[0];
+        a.foreign_owner = c->vip->foreign_owner;
         if (a.reason == ELECT_NO_CANDIDATE)
-                a.here = c->vip->here;
+                a.local_reason = c->vip->local_reason;
         /* Higher-ranked nodes could not take the VIP, so this node did. */
-        if (v->lines && c->vip->taken && c->reason == ELECT_NOT_OWNER)
+        if (v->use_candidate_lists && c->vip->active && c->reason == ELECT_NOT_OWNER)
                 a.reason = ELECT_ANNOUNCED;
         if (a.reason != ELECT_ANNOUNCED)
                 return a;
         a.interfaces = ifset_names(c->vip->interfaces);
         a.n_interfaces = ifset_count(c->vip->interfaces);
-        voice = voices_of(&v->voices, &c->ip, a.interfaces, a.n_interfaces);
-        if (!c->vip->heir)
-                a.winner = c->vip->taken ? v->node : NULL;
-        if (!c->vip->taken && !is_hopeless(v, c->vip, voice))
-                a.reason = a.stranger ? ELECT_CONFLICT : ELECT_NOT_OWNER;
+        link_state = link_health_state(&v->link_health, &c->ip, a.interfaces, a.n_interfaces);
+        if (!c->vip->owner_name)
+                a.winner = c->vip->active ? v->node : NULL;
+        if (!c->vip->active && !cannot_become_active(v, c->vip, link_state))
+                a.reason = a.foreign_owner ? ELECT_CONFLICT : ELECT_NOT_OWNER;
         else
-                judge_voice(c, voice, &a);
+                apply_link_state(c, link_state, &a);
         return a;
 }
 
-static bool is_different(const struct claim *c, const struct view_address *a)
+static bool is_different(const struct view_claim *c, const struct view_address *a)
 {
-        return a->was != a->now || (a->now != VIEW_SILENT && c->shown != c->vip->interfaces);
+        return a->was != a->now || (a->now != VIEW_NOT_ANNOUNCED && c->reported_interfaces != c->vip->interfaces);
 }
 
-static void said(struct view *v, struct claim *c, const struct view_address *a)
+static void record_reported(struct view *v, struct view_claim *c, const struct view_address *a)
 {
-        struct ifset *shown = c->vip && a->now != VIEW_SILENT ? c->vip->interfaces : NULL;
+        struct ifset *interfaces = c->vip && a->now != VIEW_NOT_ANNOUNCED ? c->vip->interfaces : NULL;
 
-        ifset_ref(shown);
-        ifset_unref(&v->interfaces, c->shown);
-        c->shown = shown;
+        ifset_ref(interfaces);
+        ifset_unref(&v->interfaces, c->reported_interfaces);
+        c->reported_interfaces = interfaces;
         set_state(v, c, a->now);
-        c->here = a->here;
+        c->local_reason = a->local_reason;
         if (c->vip)
                 view_count_reason(v, &c->counted, a->reason);
 }
 
-static int report_service(struct view *v, struct vservice *s,
+static int report_service(struct view *v, struct view_service *s,
         void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
 {
         struct view_change change = { .ns = s->key, .name = s->name, .service = s->o };
         struct view_address *addresses;
-        bool different = false, reasons = s->counted != s->said;
+        bool different = false, reasons = s->counted != s->reported_reason;
         size_t n = 0;
 
-        for (const struct claim *c = s->claims; c; c = c->next)
+        for (const struct view_claim *c = s->claims; c; c = c->next)
                 n++;
-        for (const struct claim *c = s->lost; c; c = c->next)
+        for (const struct view_claim *c = s->dropped; c; c = c->next)
                 n++;
-        if (view_scratch(&v->addresses, n, sizeof(*addresses)) < 0)
+        if (view_scratch_reserve(&v->addresses, n, sizeof(*addresses)) < 0)
                 return -ENOMEM;
         addresses = v->addresses.p;
-        for (struct claim *list = s->claims, *next = s->lost; list || next; list = next, next = NULL) {
-                for (struct claim *c = list; c; c = c->next) {
+        for (struct view_claim *list = s->claims, *next = s->dropped; list || next; list = next, next = NULL) {
+                for (struct view_claim *c = list; c; c = c->next) {
                         addresses[change.n] = address_of(v, c);
-                        addresses[change.n].other_reason = c->vip &&
+                        addresses[change.n].reason_changed = c->vip &&
                                 (c->counted != addresses[change.n].reason ||
-                                        c->here != addresses[change.n].here);
+                                        c->local_reason != addresses[change.n].local_reason);
                         different |= is_different(c, &addresses[change.n]);
-                        reasons |= addresses[change.n].other_reason;
-                        said(v, c, &addresses[change.n]);
+                        reasons |= addresses[change.n].reason_changed;
+                        record_reported(v, c, &addresses[change.n]);
                         change.n++;
                 }
         }
-        claims_free(v, TAKE(s->lost));
-        s->said = s->counted;
+        claims_free(v, TAKE(s->dropped));
+        s->reported_reason = s->counted;
         change.addresses = addresses;
-        change.nothing = s->counted == UNCOUNTED ? ELECT_ANNOUNCED : s->counted;
+        change.no_address_reason = s->counted == VIEW_UNCOUNTED ? ELECT_ANNOUNCED : s->counted;
         change.reasons_only = !different;
         if (different || reasons)
                 on_change(ctx, &change);
@@ -450,14 +450,14 @@ static int report_service(struct view *v, struct vservice *s,
 }
 
 /* True if nothing refers to the entry any longer and the entry is on no work list. */
-static bool service_is_over(const struct vservice *s)
+static bool service_is_unused(const struct view_service *s)
 {
-        return !s->o && !s->slices && !s->claims && !s->lost && !s->dirty && !s->report && !s->held;
+        return !s->o && !s->endpointslices && !s->claims && !s->dropped && !s->dirty && !s->needs_report && !s->in_grace;
 }
 
-static bool awaits_election(const struct vservice *s)
+static bool awaits_election(const struct view_service *s)
 {
-        for (const struct claim *c = s->claims; c; c = c->next)
+        for (const struct view_claim *c = s->claims; c; c = c->next)
                 if (c->vip->dirty)
                         return true;
         return false;
@@ -466,22 +466,22 @@ static bool awaits_election(const struct vservice *s)
 /* ---- running the three steps ---- */
 
 /* Marks for re-evaluation the Services whose endpoint grace period has expired. */
-static void end_holds(struct view *v, uint64_t now_ms)
+static void expire_grace_periods(struct view *v, uint64_t now_ms)
 {
-        struct vservice *s;
+        struct view_service *s;
 
-        while ((s = v->held) != NULL && s->hold_until_ms <= now_ms) {
-                v->held = s->next_held;
-                if (!v->held)
-                        v->held_tail = &v->held;
-                s->held = false;
+        while ((s = v->grace_head) != NULL && s->grace_until_ms <= now_ms) {
+                v->grace_head = s->next_in_grace;
+                if (!v->grace_head)
+                        v->grace_tail = &v->grace_head;
+                s->in_grace = false;
                 view_mark_service(v, s);
         }
 }
 
 static int run_services(struct view *v, uint64_t now_ms)
 {
-        for (struct vservice *s; (s = v->dirty) != NULL;) {
+        for (struct view_service *s; (s = v->dirty) != NULL;) {
                 if (view_refresh_service(v, s, now_ms) < 0)
                         return -ENOMEM;
                 v->dirty = s->next_dirty;
@@ -494,7 +494,7 @@ static int run_vips(struct view *v, size_t budget)
 {
         size_t cost = cluster_tables(v->cluster)->n_nodes + 1, spent = 0;
 
-        for (struct vip *p; (p = v->dirty_vips) != NULL;) {
+        for (struct view_vip *p; (p = v->dirty_vips) != NULL;) {
                 if (spent >= budget)
                         return 1;
                 spent += cost;
@@ -503,7 +503,7 @@ static int run_vips(struct view *v, size_t budget)
                 v->dirty_vips = p->next_dirty;
                 p->dirty = false;
                 /* Keep an active VIP, so that the next Service to claim it is reported as announced. */
-                if (!p->claims && p->taken)
+                if (!p->claims && p->active)
                         vip_clear(v, p);
                 else if (!p->claims)
                         vip_free(v, p);
@@ -513,7 +513,7 @@ static int run_vips(struct view *v, size_t budget)
 
 static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct view_change *c), void *ctx)
 {
-        struct vservice *waiting = NULL, *s;
+        struct view_service *waiting = NULL, *s;
         int r = 0;
 
         while (r == 0 && (s = v->report) != NULL) {
@@ -527,8 +527,8 @@ static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct
                 if (r < 0)
                         break;
                 v->report = s->next_report;
-                s->report = false;
-                if (service_is_over(s))
+                s->needs_report = false;
+                if (service_is_unused(s))
                         service_free(v, s);
         }
         while ((s = waiting) != NULL) {
@@ -539,14 +539,14 @@ static int run_reports(struct view *v, void (*on_change)(void *ctx, const struct
         return r;
 }
 
-static void judge_own_node(struct view *v)
+static void update_node_eligibility(struct view *v)
 {
         const struct cluster_tables *t = cluster_tables(v->cluster);
-        bool is_out =
-                v->lines && (t->self_index == SIZE_MAX || elect_node_eligibility(&t->nodes[t->self_index]) != ELECT_ELIGIBLE);
+        bool ineligible =
+                v->use_candidate_lists && (t->self_index == SIZE_MAX || elect_node_eligibility(&t->nodes[t->self_index]) != ELECT_ELIGIBLE);
 
-        v->desired_changed |= is_out != v->is_out;
-        v->is_out = is_out;
+        v->desired_changed |= ineligible != v->node_ineligible;
+        v->node_ineligible = ineligible;
 }
 
 int view_run(struct view *v, uint64_t now_ms, size_t budget,
@@ -555,15 +555,15 @@ int view_run(struct view *v, uint64_t now_ms, size_t budget,
         int more, r;
 
         cluster_expire(v->cluster, now_ms);
-        end_holds(v, now_ms);
-        if (voices_tick(&v->voices, now_ms))
-                judge_mine(v);
+        expire_grace_periods(v, now_ms);
+        if (link_health_tick(&v->link_health, now_ms))
+                mark_local_vips_for_report(v);
         if (cluster_is_changed(v->cluster)) {
                 r = cluster_build(v->cluster);
                 if (r < 0)
                         return r;
-                judge_own_node(v);
-                for (struct vip *p = v->vips; p; p = p->hh.next)
+                update_node_eligibility(v);
+                for (struct view_vip *p = v->vips; p; p = p->hh.next)
                         view_mark_vip(v, p);
         }
         r = run_services(v, now_ms);
@@ -583,80 +583,80 @@ bool view_is_dirty(const struct view *v)
 
 uint64_t view_deadline(const struct view *v)
 {
-        uint64_t due = MIN(cluster_deadline(v->cluster), voices_deadline(&v->voices));
+        uint64_t due = MIN(cluster_deadline(v->cluster), link_health_deadline(&v->link_health));
 
-        return v->held ? MIN(due, v->held->hold_until_ms) : due;
+        return v->grace_head ? MIN(due, v->grace_head->grace_until_ms) : due;
 }
 
-size_t view_others(const struct view *v, struct ip *ips, size_t max)
+size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max)
 {
         size_t n = 0;
 
-        for (const struct vip *p = v->vips; p && n < max; p = p->hh.next)
-                if (p->claims && !p->taken && p->ip.family == IP_V4)
+        for (const struct view_vip *p = v->vips; p && n < max; p = p->hh.next)
+                if (p->claims && !p->active && p->ip.family == IP_V4)
                         ips[n++] = p->ip;
         return n;
 }
 
-void view_each_holder(
-        struct view *v, const struct ip *ip, void (*fn)(void *ctx, const struct view_holder *h), void *ctx)
+void view_each_service_of(
+        struct view *v, const struct ip *ip, void (*fn)(void *ctx, const struct view_service_ref *h), void *ctx)
 {
-        struct vip *p;
+        struct view_vip *p;
 
         HASH_FIND(hh, v->vips, ip, sizeof(*ip), p);
-        for (const struct claim *c = p ? p->claims : NULL; c; c = c->next_in_vip)
+        for (const struct view_claim *c = p ? p->claims : NULL; c; c = c->next_in_vip)
                 if (c->s->o)
-                        fn(ctx, &(struct view_holder){ c->s->key, c->s->name, c->s->o->meta.uid });
+                        fn(ctx, &(struct view_service_ref){ c->s->key, c->s->name, c->s->o->meta.uid });
 }
 
-static void set_taken(struct view *v, struct vip *p, bool taken)
+static void set_active(struct view *v, struct view_vip *p, bool active)
 {
-        p->taken = taken;
+        p->active = active;
         if (!p->claims) /* The entry may now be unused and due to be freed. */
                 view_mark_vip(v, p);
-        for (struct claim *c = p->claims; c; c = c->next_in_vip)
+        for (struct view_claim *c = p->claims; c; c = c->next_in_vip)
                 view_mark_report(v, c->s);
 }
 
-int view_taken(struct view *v, const struct ip *ip)
+int view_set_active(struct view *v, const struct ip *ip)
 {
-        struct vip *p = view_vip_at(v, ip);
+        struct view_vip *p = view_get_vip(v, ip);
 
         if (!p)
                 return -ENOMEM;
-        forget_heir(v, p);
-        set_taken(v, p, true);
+        clear_owner(v, p);
+        set_active(v, p, true);
         return 0;
 }
 
-void view_lost(struct view *v, const struct ip *ip, const char *to, bool stranger)
+void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owner, bool foreign)
 {
-        struct vip *p;
+        struct view_vip *p;
 
         HASH_FIND(hh, v->vips, ip, sizeof(*ip), p);
         if (!p)
                 return;
-        forget_heir(v, p);
-        if (to && ifset_get(&p->heir, &v->names_kept, &to, 1) < 0)
-                p->heir = NULL; /* Without memory, only the owner's name is missing from reports. */
-        p->stranger = stranger;
-        set_taken(v, p, false);
+        clear_owner(v, p);
+        if (new_owner && ifset_get(&p->owner_name, &v->owner_names, &new_owner, 1) < 0)
+                p->owner_name = NULL; /* Without memory, only the owner's name is missing from reports. */
+        p->foreign_owner = foreign;
+        set_active(v, p, false);
 }
 
-void view_each_mine(const struct view *v, void (*fn)(void *ctx, const struct view_mine *m), void *ctx)
+void view_each_active_vip(const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *m), void *ctx)
 {
         for (size_t i = 0; i < v->n_sorted; i++) {
-                const struct vip *p = v->sorted[i];
-                struct view_mine m = { .ip = p->ip };
+                const struct view_vip *p = v->sorted[i];
+                struct view_active_vip m = { .ip = p->ip };
 
-                if (!p->taken)
+                if (!p->active)
                         continue;
                 m.interfaces = ifset_names(p->interfaces);
                 m.n_interfaces = ifset_count(p->interfaces);
-                for (const struct claim *c = p->claims; c; c = c->next_in_vip) {
+                for (const struct view_claim *c = p->claims; c; c = c->next_in_vip) {
                         m.ns = c->s->key;
                         m.name = c->s->name;
-                        if (c->reason == ELECT_ANNOUNCED || (v->lines && c->reason == ELECT_NOT_OWNER))
+                        if (c->reason == ELECT_ANNOUNCED || (v->use_candidate_lists && c->reason == ELECT_NOT_OWNER))
                                 fn(ctx, &m);
                 }
         }
@@ -664,9 +664,9 @@ void view_each_mine(const struct view *v, void (*fn)(void *ctx, const struct vie
 
 bool view_is_announced(struct view *v, const char *ns, const char *name, const struct ip *ip)
 {
-        struct vservice *s = key_fits(ns, name) ? service_at(v, ns, name, false) : NULL;
+        struct view_service *s = key_fits(ns, name) ? get_service(v, ns, name, false) : NULL;
 
-        for (const struct claim *c = s ? s->claims : NULL; c; c = c->next)
+        for (const struct view_claim *c = s ? s->claims : NULL; c; c = c->next)
                 if (ip_equal(&c->ip, ip))
                         return c->state == VIEW_ANNOUNCED;
         return false;

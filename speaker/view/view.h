@@ -35,19 +35,19 @@ struct view_conf { /* Copied by view_new(), including the strings. `members` is 
          * is re-created or EndpointSlices are briefly empty. The former ranges of a pool count for longer;
          * see common/election/cluster.h. Only withdrawals and moves are delayed. 0 disables the grace
          * period. */
-        uint32_t hold_ms;
+        uint32_t grace_ms;
         const struct members *members;
         /* If true, view_desired() returns a candidate list with each VIP. If false, view_desired() returns
          * only the VIPs for which this node is elected. In both cases a VIP is reported as announced only
          * after view_set_active(). */
-        bool lines;
+        bool use_candidate_lists;
         /* Returns how well @node can announce @ip on @interfaces (all interfaces if @n is 0), according to
          * the node's metadata. NULL if that information is not available. Called only when there are more
          * eligible nodes than fit in a candidate list. Call view_members_changed() when the results
          * change. */
-        enum node_meta_reach (*able)(
+        enum node_meta_reach (*reachability)(
                 void *ctx, const char *node, const struct ip *ip, const char *const *interfaces, size_t n);
-        void *able_ctx;
+        void *reachability_ctx;
 };
 
 int view_new(struct view **ret, const struct view_conf *conf) MUST_CHECK; /* Returns 0 or -ENOMEM. */
@@ -57,27 +57,27 @@ DEFINE_CLEANUP(struct view, view_free);
 /* The following functions apply one object update. @old is NULL for a new object, and @now is NULL for a
  * deleted object. Passing the same object as both is allowed. They return 0 or -ENOMEM; after -ENOMEM the
  * view lacks @now, and the caller should pass that object again. A deletion never fails. */
-int view_service(struct view *v, const struct object *old, const struct object *now) MUST_CHECK;
-int view_slice(struct view *v, const struct object *old, const struct object *now) MUST_CHECK;
-int view_pool(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-int view_l2adv(
+int view_update_service(struct view *v, const struct object *old, const struct object *now) MUST_CHECK;
+int view_update_endpointslice(struct view *v, const struct object *old, const struct object *now) MUST_CHECK;
+int view_update_pool(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
+int view_update_l2adv(
         struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
-int view_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
+int view_update_node(struct view *v, const struct object *old, const struct object *now, uint64_t now_ms) MUST_CHECK;
 /* Records the complete list of this node's interfaces. Returns 0 or -ENOMEM. After -ENOMEM, as before the
  * first call, all interfaces are assumed to be usable. */
-int view_links(struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
+int view_update_links(struct view *v, const struct link_state_iface *links, size_t n, uint64_t now_ms) MUST_CHECK;
 /* Tells the view that the results of view_conf.members have changed. */
 void view_members_changed(struct view *v);
 /* Records that this node now answers for @ip. The call may precede the Service that claims the address, and
  * the state persists while the address passes from one Service to another. Returns 0, or -ENOMEM if the state
  * was not recorded. */
-int view_taken(struct view *v, const struct ip *ip) MUST_CHECK;
+int view_set_active(struct view *v, const struct ip *ip) MUST_CHECK;
 /* Records that this node does not answer for @ip. @new_owner is the node that does, or NULL if there is no
  * owner or the owner is unknown. @foreign is true if the owner is a host that is not a speaker. */
-void view_lost(struct view *v, const struct ip *ip, const char *to, bool stranger);
+void view_set_inactive(struct view *v, const struct ip *ip, const char *new_owner, bool foreign);
 
 enum view_state {
-        VIEW_SILENT, /* This node does not answer for the address. */
+        VIEW_NOT_ANNOUNCED, /* This node does not answer for the address. */
         VIEW_ANNOUNCED,
         /* This node should announce the address, but has no interface, carrier or packet socket for it. */
         VIEW_FAILED,
@@ -88,11 +88,11 @@ struct view_address { /* The state of one IP address of a Service. */
         enum view_state was, now;
         /* ELECT_ANNOUNCED, or the reason why this node does not announce the address. */
         enum elect_reason reason;
-        enum elect_node_status here; /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
-        bool other_reason; /* reason or local_reason differs from the last report. */
+        enum elect_node_status local_reason; /* With ELECT_NO_CANDIDATE, the reason why this node is not a candidate. */
+        bool reason_changed; /* reason or local_reason differs from the last report. */
         /* The elected node, or the node that owns the address instead; NULL if there is none. */
         const char *winner;
-        bool stranger; /* A host that is not a speaker owns the address. */
+        bool foreign_owner; /* A host that is not a speaker owns the address. */
         const char *pool; /* Pool name; "" if the address is in no pool. */
         /* Sorted interface names, set if this node should announce the address. n_interfaces == 0 means all
          * interfaces. */
@@ -108,7 +108,7 @@ struct view_change { /* A change to one Service. All pointers are valid only dur
         size_t n;
         /* The reason why the Service has no address to announce; ELECT_ANNOUNCED if the Service has an
          * address. */
-        enum elect_reason nothing;
+        enum elect_reason no_address_reason;
         bool reasons_only; /* Only reasons have changed, not states or interfaces. */
 };
 
@@ -132,9 +132,9 @@ int view_desired(const struct view *v, struct desired **ret) MUST_CHECK;
 /* Builds the next set to publish: either a full set, or a partial set with the changes since the previous
  * call. The dataplane thread must receive every set that this function returns. Returns 0 or -ENOMEM; no
  * change is lost on failure. */
-int view_next(struct view *v, struct desired **ret) MUST_CHECK;
+int view_next_desired(struct view *v, struct desired **ret) MUST_CHECK;
 
-struct view_mine { /* One VIP that this node answers for, and one Service that uses the VIP. */
+struct view_active_vip { /* One VIP that this node answers for, and one Service that uses the VIP. */
         struct ip ip;
         const char *const *interfaces; /* Sorted interface names; n_interfaces == 0 means all interfaces. */
         size_t n_interfaces;
@@ -142,19 +142,19 @@ struct view_mine { /* One VIP that this node answers for, and one Service that u
 };
 /* Calls @fn for each active VIP and each of its Services. The Services of one VIP are consecutive. @fn must
  * not update the view. */
-void view_each_mine(const struct view *v, void (*fn)(void *ctx, const struct view_mine *m), void *ctx);
+void view_each_active_vip(const struct view *v, void (*fn)(void *ctx, const struct view_active_vip *m), void *ctx);
 /* True if the state last reported to on_change for this address of this Service is VIEW_ANNOUNCED. */
 bool view_is_announced(struct view *v, const char *ns, const char *name, const struct ip *ip);
 
 /* Stores in @ips the IPv4 addresses that Services claim and that this node does not answer for, and returns
  * their number. If there are more than @max, every call selects the same addresses. */
-size_t view_others(const struct view *v, struct ip *ips, size_t max);
+size_t view_inactive_vips(const struct view *v, struct ip *ips, size_t max);
 
-struct view_holder { /* A Service that claims an address. Valid only during the callback. */
+struct view_service_ref { /* A Service that claims an address. Valid only during the callback. */
         const char *ns, *name, *uid;
 };
-void view_each_holder(
-        struct view *v, const struct ip *ip, void (*fn)(void *ctx, const struct view_holder *h), void *ctx);
+void view_each_service_of(
+        struct view *v, const struct ip *ip, void (*fn)(void *ctx, const struct view_service_ref *h), void *ctx);
 
 struct view_counts {
         /* Number of Service addresses for each reason. A Service without an address counts once. */

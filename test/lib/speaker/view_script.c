@@ -39,11 +39,11 @@ int story_feed(struct view *v, enum story_kind kind, const struct object *old, c
         uint64_t now_ms)
 {
         switch (kind) {
-        case STORY_SERVICE: return view_service(v, old, now);
-        case STORY_SLICE: return view_slice(v, old, now);
-        case STORY_NODE: return view_node(v, old, now, now_ms);
-        case STORY_POOL: return view_pool(v, old, now, now_ms);
-        case STORY_AD: return view_l2adv(v, old, now, now_ms);
+        case STORY_SERVICE: return view_update_service(v, old, now);
+        case STORY_SLICE: return view_update_endpointslice(v, old, now);
+        case STORY_NODE: return view_update_node(v, old, now, now_ms);
+        case STORY_POOL: return view_update_pool(v, old, now, now_ms);
+        case STORY_AD: return view_update_l2adv(v, old, now, now_ms);
         }
         return -EINVAL;
 }
@@ -282,7 +282,7 @@ static void line_links(struct story *w, const struct words *in)
                         l->arp++;
                 l->ndp = l->arp;
         }
-        ck_assert_int_eq(view_links(w->view, links, in->n - 1, w->now_ms), 0);
+        ck_assert_int_eq(view_update_links(w->view, links, in->n - 1, w->now_ms), 0);
 }
 
 /* Records each change as text:
@@ -307,7 +307,7 @@ static void on_change(void *ctx, const struct view_change *c)
                         (void)snprintf(interfaces + strlen(interfaces),
                                 sizeof(interfaces) - strlen(interfaces), "%s%s%s", k == 0 ? "[" : ",",
                                 a->interfaces[k], k + 1 == a->n_interfaces ? "]" : "");
-                if (a->now == VIEW_SILENT)
+                if (a->now == VIEW_NOT_ANNOUNCED)
                         (void)snprintf(line, sizeof(line), "-%s %s %s%s%s; ", c->name,
                                 ip_format(&a->ip, text), elect_reason_name(a->reason), a->winner ? " " : "",
                                 a->winner ? a->winner : "");
@@ -342,10 +342,10 @@ void story_run(struct story *w)
         ck_assert_int_eq(view_desired(w->view, &now), 0);
         for (size_t i = 0; i < now->n; i++)
                 if (!now->vips[i].candidates)
-                        ck_assert_int_eq(view_taken(w->view, &now->vips[i].ip), 0);
+                        ck_assert_int_eq(view_set_active(w->view, &now->vips[i].ip), 0);
         for (size_t i = 0; w->taken && i < w->taken->n; i++)
                 if (!w->taken->vips[i].candidates && !desired_find(now, &w->taken->vips[i].ip))
-                        view_lost(w->view, &w->taken->vips[i].ip, NULL, false);
+                        view_set_inactive(w->view, &w->taken->vips[i].ip, NULL, false);
         (void)desired_free(w->taken);
         w->taken = now;
         run(w);
@@ -452,9 +452,9 @@ void story_obey(struct story *w, const char *line, const char *story)
 
                 ck_assert_int_eq(ip_parse(&ip, in.v[1]), 0);
                 if (in.v[0][0] == 't')
-                        ck_assert_int_eq(view_taken(w->view, &ip), 0);
+                        ck_assert_int_eq(view_set_active(w->view, &ip), 0);
                 else
-                        view_lost(w->view, &ip, in.n > 2 ? in.v[2] : NULL, false);
+                        view_set_inactive(w->view, &ip, in.n > 2 ? in.v[2] : NULL, false);
         } else if (strcmp(in.v[0], "desired") == 0) {
                 story_run(w);
                 story_desired(w->view, text);

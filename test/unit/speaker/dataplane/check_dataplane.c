@@ -412,7 +412,7 @@ START_TEST(without_net_raw)
         for (unsigned i = 0; i < 3000; i++) /* Wait a few seconds, until the second attempt has failed too. */
                 bench_turn(&b);
         ck_assert_uint_eq(b.n_warnings, 1); /* One warning covers all four sockets. */
-        ck_assert(voice_is_refused(b.links, b.n_links));
+        ck_assert(link_health_no_sockets(b.links, b.n_links));
         bench_stop(&b);
 }
 END_TEST

@@ -84,7 +84,7 @@ START_TEST(what_is_logged)
         ck_assert_int_eq(
                 view_new(&w.view,
                         &(struct view_conf){
-                                .node = "n1", .lb_class = "", .members = &everybody, .lines = true }),
+                                .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = true }),
                 0);
         for (size_t i = 0; i < ARRAY_LEN(stories[0].lines) && stories[_i].lines[i]; i++) {
                 const char *line = stories[_i].lines[i];

@@ -8,8 +8,8 @@
 #include "test/lib/alloc_fault.h"
 #include "test/lib/unit.h"
 
-#define HOLD VOICE_HOLD_MS
-#define GONE VOICE_GONE_MS
+#define HOLD LINK_HEALTH_DEBOUNCE_MS
+#define GONE LINK_HEALTH_RETAIN_MS
 
 static const struct {
         const char *name;
@@ -106,10 +106,10 @@ static size_t make(const char *told, struct link_state_iface links[static 2])
 START_TEST(who_is_heard)
 {
         const char *const *only = &stories[_i].only;
-        struct voices t = { .n = 0 };
+        struct link_health t = { .n = 0 };
 
-        ck_assert_int_eq(voices_of(&t, &vip, only, *only != NULL), LINK_STATE_USABLE);
-        ck_assert_uint_eq(voices_deadline(&t), UINT64_MAX);
+        ck_assert_int_eq(link_health_state(&t, &vip, only, *only != NULL), LINK_STATE_USABLE);
+        ck_assert_uint_eq(link_health_deadline(&t), UINT64_MAX);
         for (size_t i = 0; stories[_i].steps[i].want; i++) {
                 const char *told = stories[_i].steps[i].told;
                 uint64_t now = stories[_i].steps[i].at_ms;
@@ -117,15 +117,15 @@ START_TEST(who_is_heard)
                 enum link_state got;
 
                 if (told)
-                        ck_assert_int_eq(voices_set(&t, links, make(told, links), now), 0);
+                        ck_assert_int_eq(link_health_set(&t, links, make(told, links), now), 0);
                 else
-                        (void)voices_tick(&t, now);
-                got = voices_of(&t, &vip, only, *only != NULL);
+                        (void)link_health_tick(&t, now);
+                got = link_health_state(&t, &vip, only, *only != NULL);
                 ck_assert_msg(got == voice(stories[_i].steps[i].want), "%s: step %zu: %d", stories[_i].name,
                         i, got);
-                ck_assert_uint_gt(voices_deadline(&t), now);
+                ck_assert_uint_gt(link_health_deadline(&t), now);
         }
-        voices_fini(&t);
+        link_health_fini(&t);
 }
 END_TEST
 
@@ -134,29 +134,29 @@ END_TEST
 START_TEST(what_is_gone_is_forgotten_some_day)
 {
         struct link_state_iface l = { .arp = LINK_STATE_USABLE };
-        struct voices t = { .n = 0 };
+        struct link_health t = { .n = 0 };
 
         for (unsigned i = 0; i < 1000; i++) {
                 (void)snprintf(l.name, sizeof(l.name), "br-%u", i);
-                ck_assert_int_eq(voices_set(&t, &l, 1, i), 0);
+                ck_assert_int_eq(link_health_set(&t, &l, 1, i), 0);
         }
         ck_assert_uint_lt(t.n, 50);
-        voices_fini(&t);
+        link_health_fini(&t);
 }
 END_TEST
 
 START_TEST(without_memory_nothing_is_told)
 {
         struct link_state_iface l = { .name = "eth0", .arp = LINK_STATE_NO_CARRIER };
-        struct voices t = { .n = 0 };
+        struct link_health t = { .n = 0 };
 
-        ck_assert_int_eq(voices_set(&t, &l, 1, 0), 0);
+        ck_assert_int_eq(link_health_set(&t, &l, 1, 0), 0);
         fault_arm(0);
-        ck_assert_int_lt(voices_set(&t, &l, 1, 9000), 0);
+        ck_assert_int_lt(link_health_set(&t, &l, 1, 9000), 0);
         ck_assert(fault_disarm());
-        ck_assert_int_eq(voices_of(&t, &vip, NULL, 0), LINK_STATE_USABLE);
-        ck_assert(!voices_tick(&t, 99000));
-        voices_fini(&t);
+        ck_assert_int_eq(link_health_state(&t, &vip, NULL, 0), LINK_STATE_USABLE);
+        ck_assert(!link_health_tick(&t, 99000));
+        link_health_fini(&t);
 }
 END_TEST
 
@@ -176,7 +176,7 @@ START_TEST(when_all_is_refused)
         const enum link_state *v = refusals[_i].voices;
         const struct link_state_iface links[2] = { { .arp = v[0], .ndp = v[1] }, { .arp = v[2], .ndp = v[3] } };
 
-        ck_assert_int_eq(voice_is_refused(links, 2), refusals[_i].refused);
+        ck_assert_int_eq(link_health_no_sockets(links, 2), refusals[_i].refused);
 }
 END_TEST
 

@@ -57,7 +57,7 @@ START_TEST(the_view_hands_over_what_changed)
         static struct story w;
         CLEANUP(desired_freep) struct desired *have = NULL;
         const struct view_conf conf = {
-                .node = "n1", .lb_class = "", .members = &everybody, .lines = _i > 0
+                .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = _i > 0
         };
         struct rng rng = { 5 };
         unsigned n_partial = 0, n_whole = 0;
@@ -77,7 +77,7 @@ START_TEST(the_view_hands_over_what_changed)
                 put_service(&w, &rng, step % SERVICES);
                 story_run(&w);
                 if (view_desired_changed(w.view) || !have) {
-                        ck_assert_int_eq(view_next(w.view, &d), 0);
+                        ck_assert_int_eq(view_next_desired(w.view, &d), 0);
                         /* At most the Service's old VIP and its new VIP. */
                         ck_assert(!d->is_partial || d->n <= 2);
                         n_partial += d->is_partial;
@@ -110,7 +110,7 @@ static bool says_out(struct story *w, const char *line)
 
         story_obey(w, line, "");
         story_run(w);
-        ck_assert_int_eq(view_next(w->view, &next), 0);
+        ck_assert_int_eq(view_next_desired(w->view, &next), 0);
         ck_assert_int_eq(view_desired(w->view, &whole), 0);
         ck_assert(next->node_ineligible == whole->node_ineligible);
         return next->node_ineligible;
@@ -121,7 +121,7 @@ START_TEST(every_set_says_whether_the_node_is_out)
         static const struct members everybody;
         static struct story w;
         const struct view_conf conf = {
-                .node = "n1", .lb_class = "", .members = &everybody, .lines = own_nodes[_i].lines
+                .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = own_nodes[_i].lines
         };
 
         w = (struct story){ .by_hand = true };

@@ -257,7 +257,7 @@ static struct view *new_view(struct story *w, uint32_t hold_ms)
         ck_assert_int_eq(
                 view_new(&v,
                         &(struct view_conf){
-                                .node = "n1", .lb_class = "", .hold_ms = hold_ms, .members = &members }),
+                                .node = "n1", .lb_class = "", .grace_ms = hold_ms, .members = &members }),
                 0);
         return v;
 }
@@ -412,7 +412,7 @@ START_TEST(lines_and_what_is_taken)
         members = (struct members){ .is_alive = story_alive, .ctx = &w };
         ck_assert_int_eq(view_new(&w.view,
                                  &(struct view_conf){
-                                         .node = "n1", .lb_class = "", .members = &members, .lines = true }),
+                                         .node = "n1", .lb_class = "", .members = &members, .use_candidate_lists = true }),
                 0);
         for (size_t i = 0; i < ARRAY_LEN(line_stories[0].lines) && line_stories[_i].lines[i]; i++) {
                 const char *line = line_stories[_i].lines[i];
@@ -442,7 +442,7 @@ START_TEST(lines_of_others_are_no_change)
         ck_assert_int_eq(
                 view_new(&w.view,
                         &(struct view_conf){
-                                .node = "n1", .lb_class = "", .members = &everybody, .lines = true }),
+                                .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = true }),
                 0);
         for (size_t i = 0; i < ARRAY_LEN(lines); i++)
                 story_obey(&w, lines[i], "");
@@ -489,8 +489,8 @@ START_TEST(the_only_able_one_is_in_line)
                                                  &(struct view_conf){ .node = "n3",
                                                          .lb_class = "",
                                                          .members = &everybody,
-                                                         .lines = true,
-                                                         .able = able ? only_n3 : NULL }),
+                                                         .use_candidate_lists = true,
+                                                         .reachability = able ? only_n3 : NULL }),
                                 0);
                         for (unsigned k = 1; k <= 12; k++) {
                                 (void)snprintf(line, sizeof(line), "node n%u", k);
@@ -627,12 +627,12 @@ START_TEST(tells_what_others_announce)
         story_obey(&w, "svc a 192.168.1.200,2001:db8::1", "");
         story_obey(&w, "slice sa a n2=ready", "");
         story_run(&w);
-        ck_assert_uint_eq(view_others(w.view, ips, 4), 0);
+        ck_assert_uint_eq(view_inactive_vips(w.view, ips, 4), 0);
         story_obey(&w, "svc b 10.4.11.7", "");
         story_obey(&w, "svc c 10.4.11.8", "");
         story_run(&w);
-        ck_assert_uint_eq(view_others(w.view, ips, 1), 1);
-        ck_assert_uint_eq(view_others(w.view, ips, 4), 2);
+        ck_assert_uint_eq(view_inactive_vips(w.view, ips, 1), 1);
+        ck_assert_uint_eq(view_inactive_vips(w.view, ips, 4), 2);
         ck_assert_int_eq(ip_parse(&want, "10.4.11.7"), 0);
         ck_assert(ip_equal(&ips[0], &want) != ip_equal(&ips[1], &want));
         story_fini(&w);
@@ -760,7 +760,7 @@ START_TEST(a_change_of_the_set_is_said)
         ck_assert_int_eq(
                 view_new(&w.view,
                         &(struct view_conf){
-                                .node = "n1", .lb_class = "", .members = &everybody, .lines = _i % 2 > 0 }),
+                                .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = _i % 2 > 0 }),
                 0);
         for (unsigned step = 0; step < 3000; step++) {
                 CLEANUP(desired_freep) struct desired *d = NULL;
@@ -801,21 +801,21 @@ static int try_it_all(struct story *w, struct view **ret)
         struct ip ip;
         int r = view_new(&v,
                 &(struct view_conf){
-                        .node = "n1", .lb_class = "", .members = &everybody, .lines = w->lines });
+                        .node = "n1", .lb_class = "", .members = &everybody, .use_candidate_lists = w->lines });
 
         if (r < 0)
                 return r;
         *ret = v;
         if (ip_parse(&ip, "192.168.1.200") < 0)
                 return -EINVAL;
-        while ((r = view_taken(v, &ip)) < 0)
+        while ((r = view_set_active(v, &ip)) < 0)
                 if (r != -ENOMEM)
                         return r;
         for (size_t i = 0; i < w->n; i++)
                 while ((r = story_feed(v, w->objects[i].kind, NULL, w->objects[i].o, 0)) < 0)
                         if (r != -ENOMEM)
                                 return r;
-        while ((r = view_links(v, &eth0, 1, 0)) < 0)
+        while ((r = view_update_links(v, &eth0, 1, 0)) < 0)
                 if (r != -ENOMEM)
                         return r;
         while ((r = view_run(v, 0, SIZE_MAX, on_change_quiet, NULL)) != 0)
