@@ -23,7 +23,7 @@ static char name[65];
 /* First the listening sockets (TCP, then UDP, for each port), followed by the accepted connections. */
 static struct pollfd fds[MAX_FDS];
 
-static void end(int sig)
+static void exit_on_signal(int sig)
 {
         (void)sig;
         _exit(0);
@@ -31,9 +31,9 @@ static void end(int sig)
 
 /* Signals have no default action in process 1, so every signal that should have an effect needs an explicit
  * handler. */
-static void on_signals(void)
+static void install_signal_handlers(void)
 {
-        struct sigaction stop = { .sa_handler = end },
+        struct sigaction stop = { .sa_handler = exit_on_signal },
                          orphan = { .sa_handler = SIG_IGN, .sa_flags = SA_NOCLDWAIT };
 
         sigaction(SIGTERM, &stop, NULL);
@@ -112,7 +112,7 @@ static void serve(nfds_t listeners)
 
 int main(int argc, char **argv)
 {
-        on_signals();
+        install_signal_handlers();
         gethostname(name, sizeof(name) - 1);
         if (argc < 2)
                 for (;;)
