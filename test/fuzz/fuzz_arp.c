@@ -8,29 +8,29 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const uint8_t mine[6] = { 2, 0, 0, 0, 0, 1 };
+static const uint8_t local_mac[6] = { 2, 0, 0, 0, 0, 1 };
 
-static void require(bool what)
+static void require(bool condition)
 {
-        if (!what)
+        if (!condition)
                 abort();
 }
 
-static void check_heard(const uint8_t *frame, size_t len)
+static void check_reply(const uint8_t *frame, size_t len)
 {
         struct frame_info h, back;
         uint8_t out[ARP_FRAME_LEN];
         struct arp_msg m;
 
-        if (arp_classify(&h, frame, len, mine) != FRAME_OK)
+        if (arp_classify(&h, frame, len, local_mac) != FRAME_OK)
                 return;
         require(h.target.family == IP_V4 || (h.target.family == IP_NONE && h.claimed.family == IP_V4));
-        require(eth_mac_is_unicast(h.sender_mac) && !eth_mac_equal(h.sender_mac, mine));
+        require(eth_mac_is_unicast(h.sender_mac) && !eth_mac_equal(h.sender_mac, local_mac));
         if (h.target.family == IP_NONE)
                 return;
-        arp_build_reply(out, &h, mine);
+        arp_build_reply(out, &h, local_mac);
         require(arp_parse(&m, out, sizeof(out)) == 0 && m.op == ARP_REPLY);
-        require(eth_mac_equal(m.eth_dst, h.sender_mac) && eth_mac_equal(m.eth_src, mine) && eth_mac_equal(m.sha, mine));
+        require(eth_mac_equal(m.eth_dst, h.sender_mac) && eth_mac_equal(m.eth_src, local_mac) && eth_mac_equal(m.sha, local_mac));
         require(memcmp(m.spa, h.target.b, 4) == 0 && memcmp(m.tpa, h.sender.b, 4) == 0);
         /* The requester must read the reply as an announcement of the address. */
         if (m.spa[0] != 0 && m.spa[0] != 127 && !ip_is_multicast(&h.target))
@@ -51,9 +51,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 require(memcmp(out, exact, 42) == 0);
                 require(arp_parse(&again, out, sizeof(out)) == 0 && memcmp(&m, &again, sizeof(m)) == 0);
         } else {
-                require(arp_classify(&(struct frame_info){ .target.family = 0 }, exact, size, mine) == FRAME_MALFORMED);
+                require(arp_classify(&(struct frame_info){ .target.family = 0 }, exact, size, local_mac) == FRAME_MALFORMED);
         }
-        check_heard(exact, size);
+        check_reply(exact, size);
         free(exact);
         return 0;
 }

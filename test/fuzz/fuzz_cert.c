@@ -17,13 +17,13 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void require(bool holds)
+static void require(bool condition)
 {
-        if (!holds)
+        if (!condition)
                 abort();
 }
 
-static char *pem_of(const uint8_t *data, size_t size)
+static char *input_to_pem(const uint8_t *data, size_t size)
 {
         struct buf b = BUF_INIT;
         unsigned char line[65];
@@ -42,7 +42,7 @@ static char *pem_of(const uint8_t *data, size_t size)
         return buf_take(&b);
 }
 
-static void judge(const struct cert_set *s)
+static void check_validation(const struct cert_set *s)
 {
         const struct cert_params t = { .dns = "a.b.svc", .alt_dns = "c.b.svc", .now_s = NOW, .lifetime_s = 86400 };
         struct cert_result v;
@@ -55,7 +55,7 @@ static void judge(const struct cert_set *s)
         require(ERR_peek_error() == 0);
 }
 
-static void keep(const struct cert_set *s)
+static void check_secret_round_trip(const struct cert_set *s)
 {
         CLEANUP(object_freep) struct object *o = NULL;
         CLEANUP(json_deletep) cJSON *json = NULL;
@@ -69,34 +69,34 @@ static void keep(const struct cert_set *s)
         buf_fini(&body);
 }
 
-static void serve(const char *pem)
+static void check_tls_context(const char *pem)
 {
         const struct http_server_tls tls = { .cert_pem = pem, .key_pem = pem };
-        struct tlsctx_config *source = NULL;
+        struct tlsctx_config *config = NULL;
         int64_t begin_s, end_s;
         SSL_CTX *ctx = NULL;
         struct err e = { "" };
 
-        require(tlsctx_config_new(&source, &tls) == 0);
-        if (tlsctx_new(&ctx, source, &e) == 0)
+        require(tlsctx_config_new(&config, &tls) == 0);
+        if (tlsctx_new(&ctx, config, &e) == 0)
                 tlsctx_validity(ctx, &begin_s, &end_s);
         else
                 require(!ctx && e.text[0] != '\0');
         require(ERR_peek_error() == 0);
         SSL_CTX_free(ctx);
-        tlsctx_config_unref(source);
+        tlsctx_config_unref(config);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        char *pem = size < 16384 ? pem_of(data, size) : NULL;
+        char *pem = size < 16384 ? input_to_pem(data, size) : NULL;
 
         if (pem) {
                 const struct cert_set s = { pem, pem, pem, pem };
 
-                judge(&s);
-                keep(&s);
-                serve(pem);
+                check_validation(&s);
+                check_secret_round_trip(&s);
+                check_tls_context(pem);
         }
         free(pem);
         return 0;

@@ -9,32 +9,32 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const uint8_t *at, *end; /* Bounds of the input. Decoded pointers must lie within these bounds. */
+static const uint8_t *input_start, *input_end; /* Bounds of the input. Decoded pointers must lie within these bounds. */
 
-static void require(bool what)
+static void require(bool condition)
 {
-        if (!what)
+        if (!condition)
                 abort();
 }
 
-static void inside(struct memberlist_bytes b)
+static void require_in_input(struct memberlist_bytes b)
 {
-        require(b.n == 0 || (b.p >= at && b.p + b.n <= end));
+        require(b.n == 0 || (b.p >= input_start && b.p + b.n <= input_end));
 }
 
-static bool same(struct memberlist_bytes a, struct memberlist_bytes b)
+static bool bytes_equal(struct memberlist_bytes a, struct memberlist_bytes b)
 {
         return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
 }
 
-static void same_msg(const struct memberlist_msg *a, const struct memberlist_msg *b)
+static void require_same_msg(const struct memberlist_msg *a, const struct memberlist_msg *b)
 {
         require(a->type == b->type && a->seq == b->seq && a->incarnation == b->incarnation);
         require(a->port == b->port && a->source_port == b->source_port && a->nack == b->nack);
-        require(same(a->node, b->node) && same(a->from, b->from) && same(a->addr, b->addr));
-        require(same(a->meta, b->meta) && same(a->vsn, b->vsn) && same(a->payload, b->payload));
-        require(same(a->source_addr, b->source_addr) && same(a->source_node, b->source_node));
-        require(same(a->error, b->error));
+        require(bytes_equal(a->node, b->node) && bytes_equal(a->from, b->from) && bytes_equal(a->addr, b->addr));
+        require(bytes_equal(a->meta, b->meta) && bytes_equal(a->vsn, b->vsn) && bytes_equal(a->payload, b->payload));
+        require(bytes_equal(a->source_addr, b->source_addr) && bytes_equal(a->source_node, b->source_node));
+        require(bytes_equal(a->error, b->error));
 }
 
 static void check_msg(const uint8_t *bytes, size_t n)
@@ -49,17 +49,17 @@ static void check_msg(const uint8_t *bytes, size_t n)
         require(r == 0 || r == -EBADMSG || r == -ENOTSUP);
         if (r < 0)
                 return;
-        inside(m.node), inside(m.from), inside(m.addr), inside(m.meta), inside(m.vsn), inside(m.payload);
-        inside(m.source_addr), inside(m.source_node), inside(m.error);
+        require_in_input(m.node), require_in_input(m.from), require_in_input(m.addr), require_in_input(m.meta), require_in_input(m.vsn), require_in_input(m.payload);
+        require_in_input(m.source_addr), require_in_input(m.source_node), require_in_input(m.error);
         require(m.type != MEMBERLIST_MSG_ALIVE || m.vsn.n == MEMBERLIST_VSN_LEN);
         require(memberlist_msg_encode(&out, &m) == 0);
         require(memberlist_msg_decode(&back, (uint8_t *)out.p, out.len) == 0);
-        same_msg(&m, &back);
+        require_same_msg(&m, &back);
         require(memberlist_msg_encode(&twice, &back) == 0);
         require(out.len == twice.len && memcmp(out.p, twice.p, out.len) == 0);
 }
 
-static void check_list(const uint8_t *bytes, size_t n)
+static void check_push_pull(const uint8_t *bytes, size_t n)
 {
         struct memberlist_reader r = { bytes, n, 0 };
         struct memberlist_push_pull head;
@@ -72,14 +72,14 @@ static void check_list(const uint8_t *bytes, size_t n)
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
                 struct memberlist_reader again = { 0 };
 
-                inside(e.name), inside(e.addr), inside(e.meta), inside(e.vsn);
+                require_in_input(e.name), require_in_input(e.addr), require_in_input(e.meta), require_in_input(e.vsn);
                 require(r.offset <= n && (e.vsn.n == 0 || e.vsn.n == MEMBERLIST_VSN_LEN));
                 require(memberlist_entry_encode(&out, &e) == 0);
                 again.p = (uint8_t *)out.p;
                 again.n = out.len;
                 require(memberlist_entry_decode(&back, &again) == 0 && again.offset == out.len);
-                require(same(e.name, back.name) && same(e.addr, back.addr) && same(e.meta, back.meta));
-                require(same(e.vsn, back.vsn) && e.port == back.port && e.state == back.state);
+                require(bytes_equal(e.name, back.name) && bytes_equal(e.addr, back.addr) && bytes_equal(e.meta, back.meta));
+                require(bytes_equal(e.vsn, back.vsn) && e.port == back.port && e.state == back.state);
                 require(e.incarnation == back.incarnation);
         }
 }
@@ -91,10 +91,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (!exact)
                 return 0;
         memcpy(exact, data, size);
-        at = exact;
-        end = exact + size;
+        input_start = exact;
+        input_end = exact + size;
         check_msg(exact, size);
-        check_list(exact, size);
+        check_push_pull(exact, size);
         free(exact);
         return 0;
 }

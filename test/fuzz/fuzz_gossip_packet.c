@@ -10,9 +10,9 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void require(bool what)
+static void require(bool condition)
 {
-        if (!what)
+        if (!condition)
                 abort();
 }
 
@@ -25,7 +25,7 @@ static void on_message(void *ctx, const uint8_t *bytes, size_t n)
         require(memberlist_msg_decode(&m, bytes, n) <= 0); /* fuzz_gossip_msg.c checks messages in more detail. */
 }
 
-static void take_apart(const uint8_t *bytes, size_t n)
+static void split_messages(const uint8_t *bytes, size_t n)
 {
         size_t seen = 0;
         unsigned bad = 0;
@@ -34,16 +34,16 @@ static void take_apart(const uint8_t *bytes, size_t n)
         require(seen <= n + PACKET_PLAIN_MAX);
 }
 
-static void open_it(const struct packet_conf *c, const uint8_t *bytes, size_t n)
+static void check_open(const struct packet_conf *c, const uint8_t *bytes, size_t n)
 {
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         struct memberlist_bytes plain = { 0 };
-        enum packet_drop_reason why = PACKET_N_DROPS;
-        int r = packet_decode(&plain, c, bytes, n, &scratch, &why);
+        enum packet_drop_reason reason = PACKET_N_DROPS;
+        int r = packet_decode(&plain, c, bytes, n, &scratch, &reason);
 
-        require(r == 0 ? why == PACKET_OK : r == -EBADMSG && why != PACKET_OK && why < PACKET_N_DROPS);
+        require(r == 0 ? reason == PACKET_OK : r == -EBADMSG && reason != PACKET_OK && reason < PACKET_N_DROPS);
         if (r == 0)
-                take_apart(plain.p, plain.n);
+                split_messages(plain.p, plain.n);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -58,17 +58,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (!exact)
                 return 0;
         memcpy(exact, data, size);
-        open_it(&c, exact, size);
+        check_open(&c, exact, size);
         if (size > 0 && packet_encode(&out, &c, exact, size, false, nonce) == 0)
-                open_it(&c, (uint8_t *)out.p, out.len);
+                check_open(&c, (uint8_t *)out.p, out.len);
         c.verify_incoming = false;
-        open_it(&c, exact, size);
+        check_open(&c, exact, size);
         c.label = "lab1";
-        open_it(&c, exact, size);
+        check_open(&c, exact, size);
         c.keys = NULL;
-        open_it(&c, exact, size);
+        check_open(&c, exact, size);
         c.label = NULL;
-        open_it(&c, exact, size);
+        check_open(&c, exact, size);
         free(exact);
         return 0;
 }

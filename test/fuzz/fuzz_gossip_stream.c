@@ -9,26 +9,26 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void require(bool what)
+static void require(bool condition)
 {
-        if (!what)
+        if (!condition)
                 abort();
 }
 
 /* Passes up to @n bytes to the decoder, @step bytes at a time. */
-static int arrive(const struct packet_conf *c, bool dialer, const uint8_t *bytes, size_t n, size_t step,
+static int read_in_pieces(const struct packet_conf *c, bool dialer, const uint8_t *bytes, size_t n, size_t step,
         struct buf *ret)
 {
         CLEANUP(buf_fini) struct buf scratch = BUF_INIT;
         struct packet_stream s = { .outbound = dialer };
         struct memberlist_bytes plain = { 0 };
-        const char *words;
+        const char *message;
         int r = -EAGAIN;
 
         for (size_t len = MIN(step, n);; len = MIN(len + step, n)) {
-                r = packet_decode_stream(&plain, c, &s, bytes, len, &scratch, &words);
+                r = packet_decode_stream(&plain, c, &s, bytes, len, &scratch, &message);
                 require(r == 0 || r == -EAGAIN || r == -EBADMSG);
-                require(r == -EBADMSG || !words);
+                require(r == -EBADMSG || !message);
                 if (r != -EAGAIN || len == n)
                         break;
         }
@@ -39,10 +39,10 @@ static int arrive(const struct packet_conf *c, bool dialer, const uint8_t *bytes
         return r;
 }
 
-static void both_ways(const struct packet_conf *c, bool dialer, const uint8_t *bytes, size_t n, size_t step)
+static void compare_whole_and_pieces(const struct packet_conf *c, bool dialer, const uint8_t *bytes, size_t n, size_t step)
 {
         CLEANUP(buf_fini) struct buf once = BUF_INIT, pieces = BUF_INIT;
-        int r = arrive(c, dialer, bytes, n, n ? n : 1, &once), p = arrive(c, dialer, bytes, n, step, &pieces);
+        int r = read_in_pieces(c, dialer, bytes, n, n ? n : 1, &once), p = read_in_pieces(c, dialer, bytes, n, step, &pieces);
 
         require(r == p || (r == -EBADMSG && p == -EAGAIN) || (r == -EAGAIN && p == -EBADMSG));
         require(r != 0 || (once.len == pieces.len && memcmp(once.p, pieces.p, once.len) == 0));
@@ -59,13 +59,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (!exact)
                 return 0;
         memcpy(exact, data + (size > 0), n);
-        both_ways(&c, false, exact, n, step);
-        both_ways(&c, true, exact, n, step);
+        compare_whole_and_pieces(&c, false, exact, n, step);
+        compare_whole_and_pieces(&c, true, exact, n, step);
         c.keys = NULL;
-        both_ways(&c, false, exact, n, step);
-        both_ways(&c, true, exact, n, step);
+        compare_whole_and_pieces(&c, false, exact, n, step);
+        compare_whole_and_pieces(&c, true, exact, n, step);
         c.label = "lab1";
-        both_ways(&c, false, exact, n, step);
+        compare_whole_and_pieces(&c, false, exact, n, step);
         free(exact);
         return 0;
 }

@@ -8,28 +8,28 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void require(bool what)
+static void require(bool condition)
 {
-        if (!what)
+        if (!condition)
                 abort();
 }
 
 static void check_body(const char *p, size_t len)
 {
-        struct buf whole = { .max = 4096 }, parts = { .max = 4096 };
+        struct buf at_once = { .max = 4096 }, bytewise = { .max = 4096 };
         struct http_chunks a = { 0 }, b = { 0 };
-        int r = http_chunks_read(&a, &whole, p, len), one = 0;
+        int r = http_chunks_read(&a, &at_once, p, len), r_byte = 0;
         size_t at = 0;
 
-        while (at < len && one >= 0 && !http_chunks_done(&b)) {
-                one = http_chunks_read(&b, &parts, p + at, 1);
-                at += one > 0;
+        while (at < len && r_byte >= 0 && !http_chunks_done(&b)) {
+                r_byte = http_chunks_read(&b, &bytewise, p + at, 1);
+                at += r_byte > 0;
         }
-        require(r < 0 ? one == r : at == (size_t)r);
+        require(r < 0 ? r_byte == r : at == (size_t)r);
         require(http_chunks_done(&a) == http_chunks_done(&b));
-        require(whole.len == parts.len && whole.len <= 4096 && strcmp(buf_str(&whole), buf_str(&parts)) == 0);
-        buf_fini(&whole);
-        buf_fini(&parts);
+        require(at_once.len == bytewise.len && at_once.len <= 4096 && strcmp(buf_str(&at_once), buf_str(&bytewise)) == 0);
+        buf_fini(&at_once);
+        buf_fini(&bytewise);
 }
 
 static void check_head(const struct http_head *h, const char *bytes, size_t len)
@@ -49,15 +49,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         char *exact = malloc(size ? size : 1);
         struct http_head h;
-        size_t end, parts = 0;
+        size_t end, bytewise_end = 0;
 
         if (!exact)
                 return 0;
         memcpy(exact, data, size);
         end = http_head_end(exact, size, 0);
-        for (size_t len = 1; len <= size && parts == 0; len++)
-                parts = http_head_end(exact, len, len - 1);
-        require(end == parts);
+        for (size_t len = 1; len <= size && bytewise_end == 0; len++)
+                bytewise_end = http_head_end(exact, len, len - 1);
+        require(end == bytewise_end);
         if (end > 0 && http_head_parse(&h, exact, end) == 0)
                 check_head(&h, exact, end);
         check_body(exact + end, size - end);

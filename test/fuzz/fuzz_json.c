@@ -14,13 +14,13 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void require(bool holds)
+static void require(bool condition)
 {
-        if (!holds)
+        if (!condition)
                 abort();
 }
 
-static size_t walk_texts(const struct str_list *l)
+static size_t walk_strings(const struct str_list *l)
 {
         size_t sum = 0;
 
@@ -58,7 +58,7 @@ static void walk_service(const struct object *o)
 {
         const struct service *s = service_of(o);
 
-        (void)walk_texts(&s->cluster_ips);
+        (void)walk_strings(&s->cluster_ips);
         walk_pairs(&s->selector);
         walk_conditions(&s->conditions);
         for (size_t i = 0; i < s->n_ports; i++)
@@ -68,7 +68,7 @@ static void walk_service(const struct object *o)
         (void)service_annotation(o, "address-pool");
 }
 
-static void walk_slice(const struct object *o)
+static void walk_endpointslice(const struct object *o)
 {
         const struct endpointslice *s = endpointslice_of(o);
 
@@ -93,7 +93,7 @@ static void walk_pool(const struct object *o)
         for (size_t i = 0; i < p->n_ranges && !p->error; i++)
                 for (size_t j = 0; j < i; j++)
                         require(!ip_range_overlaps(&p->ranges[i], &p->ranges[j]));
-        (void)walk_texts(&p->namespaces);
+        (void)walk_strings(&p->namespaces);
         walk_selectors(&p->ns_selectors, &o->labels);
         walk_selectors(&p->service_selectors, &o->labels);
         walk_conditions(&p->conditions);
@@ -103,7 +103,7 @@ static void walk_l2adv(const struct object *o)
 {
         const struct l2adv *l = l2adv_of(o);
 
-        (void)walk_texts(&l->pools);
+        (void)walk_strings(&l->pools);
         for (size_t i = 1; i < l->interfaces.n; i++)
                 require(strcmp(l->interfaces.v[i - 1], l->interfaces.v[i]) < 0);
         walk_selectors(&l->node_selectors, &o->labels);
@@ -120,10 +120,10 @@ static void walk_pod(const struct object *o)
 
 static void walk_l2status(const struct object *o)
 {
-        (void)walk_texts(&l2status_of(o)->interfaces);
+        (void)walk_strings(&l2status_of(o)->interfaces);
 }
 
-static void walk_nothing(const struct object *o)
+static void walk_metadata(const struct object *o)
 {
         require(o->name[0] != '\0');
 }
@@ -136,13 +136,13 @@ static const struct {
         { 's', service_decode, walk_service },
         { 'b', service_decode_brief, walk_service },
         { 'B', service_decode_announced, walk_service },
-        { 'e', endpointslice_decode, walk_slice },
+        { 'e', endpointslice_decode, walk_endpointslice },
         { 'n', node_decode, walk_node },
         { 'p', pool_decode, walk_pool },
         { 'a', l2adv_decode, walk_l2adv },
         { 'o', pod_decode, walk_pod },
         { 'l', l2status_decode, walk_l2status },
-        { 'm', metadata_decode, walk_nothing },
+        { 'm', metadata_decode, walk_metadata },
 };
 
 static void decode(size_t kind, const cJSON *json)

@@ -12,7 +12,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void try_program(struct kube_conf *conf, const char *bytes, size_t size)
+static void check_exec_plugin(struct kube_conf *conf, const char *bytes, size_t size)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(256);
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
@@ -54,7 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 if (r == 0 && kube_conf_copy(&copy, &conf) < 0)
                         abort();
                 if (r == 0 && copy.exec)
-                        try_program(&copy, exact, size);
+                        check_exec_plugin(&copy, exact, size);
                 kube_conf_fini(&copy);
                 kube_conf_fini(&conf);
                 cJSON_Delete(file.tree);

@@ -9,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void again(const struct node_meta *m)
+static void check_round_trip(const struct node_meta *m)
 {
         uint8_t bytes[NODE_META_MAX];
         size_t n = node_meta_encode(bytes, m);
@@ -33,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(m);
         assert(node_meta_reachability(m, &ip, NULL, 0) <= node_meta_reachability_with_dampened(m, &ip, NULL, 0));
         if (m->native && size <= NODE_META_MAX)
-                again(m);
+                check_round_trip(m);
         free(m);
         return 0;
 }

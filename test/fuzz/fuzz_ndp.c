@@ -10,11 +10,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const uint8_t mine[6] = { 2, 0, 0, 0, 0, 1 };
+static const uint8_t local_mac[6] = { 2, 0, 0, 0, 0, 1 };
 
-static void require(bool what)
+static void require(bool condition)
 {
-        if (!what)
+        if (!condition)
                 abort();
 }
 
@@ -39,14 +39,14 @@ static void fix_checksum(uint8_t *frame, size_t size)
         eth_put_be16(frame + 56, (uint16_t)~sum);
 }
 
-static void check_answer(const struct frame_info *h)
+static void check_reply(const struct frame_info *h)
 {
         uint8_t out[NDP_FRAME_LEN];
         struct ndp_msg m;
 
-        ndp_build_reply(out, h, mine);
+        ndp_build_reply(out, h, local_mac);
         require(ndp_parse(&m, out, sizeof(out)) == 0 && m.type == NDP_ADVERT);
-        require(eth_mac_equal(m.eth_src, mine) && m.has_lladdr && eth_mac_equal(m.lladdr, mine));
+        require(eth_mac_equal(m.eth_src, local_mac) && m.has_lladdr && eth_mac_equal(m.lladdr, local_mac));
         require(memcmp(m.target, h->target.b, 16) == 0 && memcmp(m.src, h->target.b, 16) == 0);
         require(!(m.flags & NDP_ROUTER) && (m.flags & NDP_OVERRIDE));
         if (h->sender.family == IP_V6)
@@ -56,7 +56,7 @@ static void check_answer(const struct frame_info *h)
                 require(!(m.flags & NDP_SOLICITED) && m.eth_dst[0] == 0x33 && m.dst[0] == 0xff);
 }
 
-static void check(const uint8_t *frame, size_t size)
+static void check_frame(const uint8_t *frame, size_t size)
 {
         uint8_t out[NDP_FRAME_LEN];
         struct ndp_msg m, again;
@@ -70,12 +70,12 @@ static void check(const uint8_t *frame, size_t size)
         require(m.type == again.type && m.flags == again.flags && memcmp(m.target, again.target, 16) == 0);
         require(m.has_lladdr == again.has_lladdr &&
                 memcmp(m.lladdr, again.lladdr, m.has_lladdr ? 6 : 0) == 0);
-        if (ndp_classify(&h, frame, size, mine) != FRAME_OK)
+        if (ndp_classify(&h, frame, size, local_mac) != FRAME_OK)
                 return;
-        require(eth_mac_is_unicast(h.sender_mac) && !eth_mac_equal(h.sender_mac, mine));
+        require(eth_mac_is_unicast(h.sender_mac) && !eth_mac_equal(h.sender_mac, local_mac));
         require(h.target.family == IP_V6 || h.claimed.family == IP_V6);
         if (h.target.family == IP_V6 && h.target.b[0] != 0) /* Addresses such as :: are never announced. */
-                check_answer(&h);
+                check_reply(&h);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -85,9 +85,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (!exact)
                 return 0;
         memcpy(exact, data, size);
-        check(exact, size);
+        check_frame(exact, size);
         fix_checksum(exact, size);
-        check(exact, size);
+        check_frame(exact, size);
         free(exact);
         return 0;
 }

@@ -10,23 +10,23 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void require(bool what)
+static void require(bool condition)
 {
-        if (!what)
+        if (!condition)
                 abort();
 }
 
-static void feed(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *news)
+static void apply_datagram(struct linktab *t, const uint8_t *p, size_t len, struct linktab_result *changes)
 {
         uint8_t *exact = malloc(len ? len : 1);
 
         require(exact != NULL);
         memcpy(exact, p, len);
-        require(linktab_apply(t, exact, len, news) == 0);
+        require(linktab_apply(t, exact, len, changes) == 0);
         free(exact);
 }
 
-static void check(const struct linktab *t)
+static void check_invariants(const struct linktab *t)
 {
         for (size_t i = 0; i < linktab_count(t); i++) {
                 const struct linktab_link *l = linktab_at(t, i);
@@ -48,22 +48,22 @@ static void check(const struct linktab *t)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
         struct linktab *t = NULL;
-        struct linktab_result news;
-        size_t cut;
+        struct linktab_result changes;
+        size_t split;
 
         if (size < 2 || linktab_new(&t) < 0)
                 return 0;
-        cut = MIN((size_t)eth_get_be16(data), size - 2);
+        split = MIN((size_t)eth_get_be16(data), size - 2);
         data += 2;
-        feed(t, data, cut, &news);
-        check(t);
-        feed(t, data + cut, size - 2 - cut, &news);
+        apply_datagram(t, data, split, &changes);
+        check_invariants(t);
+        apply_datagram(t, data + split, size - 2 - split, &changes);
         linktab_propagate_notify(t);
-        check(t);
+        check_invariants(t);
         linktab_mark(t);
-        feed(t, data, cut, &news);
+        apply_datagram(t, data, split, &changes);
         (void)linktab_sweep(t);
-        check(t);
+        check_invariants(t);
         linktab_mark(t);
         require(linktab_sweep(t) || linktab_count(t) == 0);
         require(linktab_count(t) == 0);

@@ -9,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void again(struct nodereport *r)
+static void check_round_trip(struct nodereport *r)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(4096);
         CLEANUP(buf_fini) struct buf first = BUF_INIT, second = BUF_INIT;
@@ -40,7 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         memcpy(text, data, size);
         text[size] = '\0';
         if (nodereport_decode(&r, a, text) == 0)
-                again(&r);
+                check_round_trip(&r);
         free(text);
         return 0;
 }

@@ -17,9 +17,9 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void require(bool holds)
+static void require(bool condition)
 {
-        if (!holds)
+        if (!condition)
                 abort();
 }
 
@@ -49,21 +49,21 @@ static const struct {
         { WEBHOOK_BGP_PEERS, bgppeer_decode, "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"bfdProfile\":\"used\"}}" },
 };
 
-struct world {
+struct fixture {
         const struct object *v[WEBHOOK_N_KINDS][ARRAY_LEN(stored)];
         struct object *all[ARRAY_LEN(stored)];
-        struct webhook_snapshot w;
+        struct webhook_snapshot state;
 };
 
-static void world_init(struct world *w)
+static void fixture_init(struct fixture *w)
 {
         memset(w, 0, sizeof(*w));
-        w->w.ns = "lb";
-        w->w.lb_class = "";
+        w->state.ns = "lb";
+        w->state.lb_class = "";
         for (size_t k = 0; k < WEBHOOK_N_KINDS; k++)
-                w->w.lists[k] = (struct webhook_object_list){ w->v[k], 0, true };
+                w->state.lists[k] = (struct webhook_object_list){ w->v[k], 0, true };
         for (size_t i = 0; i < ARRAY_LEN(stored); i++) {
-                struct webhook_object_list *view = &w->w.lists[stored[i].kind];
+                struct webhook_object_list *view = &w->state.lists[stored[i].kind];
                 cJSON *json = NULL;
 
                 require(json_parse(&json, stored[i].json, strlen(stored[i].json)) == 0 &&
@@ -73,7 +73,7 @@ static void world_init(struct world *w)
         }
 }
 
-static void world_fini(struct world *w)
+static void fixture_fini(struct fixture *w)
 {
         for (size_t i = 0; i < ARRAY_LEN(stored); i++)
                 object_free(w->all[i]);
@@ -81,7 +81,7 @@ static void world_fini(struct world *w)
 
 /* ---- Response checks ---- */
 
-static char *judge(const struct webhook_snapshot *w, const char *path, const char *body, size_t len)
+static char *run_admission(const struct webhook_snapshot *w, const char *path, const char *body, size_t len)
 {
         CLEANUP(webhook_review_freep) struct webhook_review *a = NULL;
         struct buf out = BUF_INIT;
@@ -97,7 +97,7 @@ static char *judge(const struct webhook_snapshot *w, const char *path, const cha
         return buf_take(&out);
 }
 
-static void check_answer(const char *text)
+static void check_response(const char *text)
 {
         cJSON *tree = NULL;
         const cJSON *response = NULL, *allowed;
@@ -111,23 +111,23 @@ static void check_answer(const char *text)
 
 static void check_review(const char *path, const char *body, size_t len)
 {
-        const struct webhook_snapshot nothing = { .ns = "lb", .lb_class = "" };
-        struct world w;
+        const struct webhook_snapshot empty_state = { .ns = "lb", .lb_class = "" };
+        struct fixture w;
         char *once, *twice;
 
-        world_init(&w);
-        once = judge(&w.w, path, body, len);
-        twice = judge(&w.w, path, body, len);
+        fixture_init(&w);
+        once = run_admission(&w.state, path, body, len);
+        twice = run_admission(&w.state, path, body, len);
         require(!once == !twice && (!once || strcmp(once, twice) == 0));
         if (once)
-                check_answer(once);
+                check_response(once);
         free(once);
         free(twice);
-        once = judge(&nothing, path, body, len);
+        once = run_admission(&empty_state, path, body, len);
         if (once)
-                check_answer(once);
+                check_response(once);
         free(once);
-        world_fini(&w);
+        fixture_fini(&w);
 }
 
 static void check_conversion(const char *body, size_t len)

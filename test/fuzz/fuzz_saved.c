@@ -43,7 +43,7 @@ static void write_back(struct state_file_writer *w, const struct state_file *s)
 }
 
 /* Parsed state is already sorted, so writing, parsing and writing again must give identical text. */
-static void check(const struct state_file *s)
+static void check_round_trip(const struct state_file *s)
 {
         struct state_file_writer w = { .n = 0 }, twice = { .n = 0 };
         struct state_file *again = NULL;
@@ -71,7 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (void)snprintf(sum, sizeof(sum), "%08x\n", crc(data, size));
         memcpy(exact + size, sum, 9);
         if (state_file_parse(&s, exact, size + 9, &e) == 0)
-                check(s);
+                check_round_trip(s);
         else if (s || e.text[0] == '\0')
                 abort();
         (void)state_file_free(s);

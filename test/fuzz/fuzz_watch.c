@@ -14,13 +14,13 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-struct seen {
+struct run_result {
         uint64_t hash;
         size_t n, max;
-        int fed, end;
+        int feed_result, end_result;
 };
 
-static uint64_t mix(uint64_t h, const void *bytes, size_t len)
+static uint64_t hash_bytes(uint64_t h, const void *bytes, size_t len)
 {
         const uint8_t *p = bytes;
 
@@ -29,19 +29,19 @@ static uint64_t mix(uint64_t h, const void *bytes, size_t len)
         return h;
 }
 
-static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
+static int on_object(void *ctx, const char *bytes, size_t len, bool truncated)
 {
-        struct seen *s = ctx;
+        struct run_result *s = ctx;
         cJSON *tree = NULL;
         struct peek p;
 
-        if (len > s->max || (cut && len != s->max))
+        if (len > s->max || (truncated && len != s->max))
                 /* No object may exceed the limit, and a truncated object has exactly the limit's size. */
                 abort();
         s->n++;
-        s->hash = mix(mix(mix(s->hash, &len, sizeof(len)), &cut, sizeof(cut)), bytes, len);
+        s->hash = hash_bytes(hash_bytes(hash_bytes(s->hash, &len, sizeof(len)), &truncated, sizeof(truncated)), bytes, len);
         peek_names(&p, bytes, len);
-        if (!cut && json_parse(&tree, bytes, len) == 0) {
+        if (!truncated && json_parse(&tree, bytes, len) == 0) {
                 if (!cJSON_IsObject(tree))
                         abort(); /* The text starts with a brace, so any valid JSON must be an object. */
                 cJSON_Delete(tree);
@@ -49,7 +49,7 @@ static int on_object(void *ctx, const char *bytes, size_t len, bool cut)
         return 0;
 }
 
-static void run(struct seen *s, enum stream_mode mode, const uint8_t *data, size_t size, struct rng *rng)
+static void run(struct run_result *s, enum stream_mode mode, const uint8_t *data, size_t size, struct rng *rng)
 {
         struct stream *st = NULL;
         const char *metadata;
@@ -57,7 +57,7 @@ static void run(struct seen *s, enum stream_mode mode, const uint8_t *data, size
 
         if (stream_new(&st, mode, s->max, on_object, s) < 0)
                 abort();
-        for (size_t at = 0; at < size && s->fed == 0;) {
+        for (size_t at = 0; at < size && s->feed_result == 0;) {
                 size_t n = rng ? 1 + rng_below(rng, 9) : size;
                 char *exact;
 
@@ -67,20 +67,20 @@ static void run(struct seen *s, enum stream_mode mode, const uint8_t *data, size
                 if (!exact)
                         abort();
                 memcpy(exact, data + at, n);
-                s->fed = stream_write(st, exact, n);
+                s->feed_result = stream_write(st, exact, n);
                 free(exact);
                 at += n;
         }
-        s->end = stream_end(st);
+        s->end_result = stream_end(st);
         metadata = stream_metadata(st, &len);
         if (metadata)
-                s->hash = mix(s->hash, metadata, len);
+                s->hash = hash_bytes(s->hash, metadata, len);
         (void)stream_free(st);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-        struct seen whole = { .hash = 1 }, cut = { .hash = 1 };
+        struct run_result at_once = { .hash = 1 }, chunked = { .hash = 1 };
         struct rng rng;
         enum stream_mode mode;
 
@@ -88,10 +88,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 return 0;
         mode = data[0] & 1 ? STREAM_WATCH : STREAM_LIST;
         rng.state = data[0] >> 1;
-        whole.max = cut.max = 1 + (size_t)data[1] * 16;
-        run(&whole, mode, data + 2, size - 2, NULL);
-        run(&cut, mode, data + 2, size - 2, &rng);
-        if (whole.n != cut.n || whole.hash != cut.hash || whole.fed != cut.fed || whole.end != cut.end)
+        at_once.max = chunked.max = 1 + (size_t)data[1] * 16;
+        run(&at_once, mode, data + 2, size - 2, NULL);
+        run(&chunked, mode, data + 2, size - 2, &rng);
+        if (at_once.n != chunked.n || at_once.hash != chunked.hash || at_once.feed_result != chunked.feed_result || at_once.end_result != chunked.end_result)
                 abort();
         return 0;
 }

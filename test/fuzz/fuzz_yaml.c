@@ -7,7 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void check(const cJSON *tree)
+static void check_json_round_trip(const cJSON *tree)
 {
         cJSON *again = NULL;
         char *text = cJSON_PrintUnformatted(tree);
@@ -36,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 /* Input that parses as a single document must also parse as a multi-document stream. */
                 abort();
         if (all)
-                check(all);
+                check_json_round_trip(all);
         cJSON_Delete(one);
         cJSON_Delete(all);
         free(exact);
