@@ -17,7 +17,7 @@
 struct program {
         uv_loop_t loop;
         uv_pipe_t in;
-        struct memberlist *g;
+        struct memberlist *ml;
         struct metrics *reg;
         struct memberlist_conf conf;
         char name[256];
@@ -28,7 +28,7 @@ struct program {
         char chunk[4096];
 };
 
-static void say(struct buf *b)
+static void print_line(struct buf *b)
 {
         buf_addc(b, '\n');
         (void)fwrite(b->p, 1, b->len, stdout);
@@ -48,18 +48,18 @@ static void on_event(void *ctx, const struct swim_event *ev)
         buf_addf(&b, "{\"event\":\"%s\",\"name\":", names[ev->type]);
         buf_add_json(&b, ev->member ? ev->member->name : "");
         buf_addc(&b, '}');
-        say(&b);
+        print_line(&b);
 }
 
-static void on_warning(void *ctx, const char *words)
+static void on_warning(void *ctx, const char *message)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
         (void)ctx;
         buf_adds(&b, "{\"warning\":");
-        buf_add_json(&b, words);
+        buf_add_json(&b, message);
         buf_addc(&b, '}');
-        say(&b);
+        print_line(&b);
 }
 
 static void on_left(void *ctx)
@@ -68,21 +68,21 @@ static void on_left(void *ctx)
 
         (void)ctx;
         buf_adds(&b, "{\"answer\":\"leave\",\"left\":true}");
-        say(&b);
+        print_line(&b);
 }
 
 /* ---- Commands ---- */
 
-static void say_members(struct program *p, struct buf *b)
+static void append_members(struct program *p, struct buf *b)
 {
         char ip[IP_TEXT_MAX];
         struct swim_stats c;
         struct swim_member m;
         bool any = false;
 
-        swim_get_stats(memberlist_swim(p->g), &c);
+        swim_get_stats(memberlist_swim(p->ml), &c);
         buf_addf(b, "\"health\":%zu,\"members\":[", c.health);
-        for (size_t i = 0; swim_member_at(memberlist_swim(p->g), i, &m); i++) {
+        for (size_t i = 0; swim_member_at(memberlist_swim(p->ml), i, &m); i++) {
                 if (m.status != SWIM_ALIVE && m.status != SWIM_SUSPECT)
                         continue;
                 buf_adds(b, any ? ",{\"name\":" : "{\"name\":");
@@ -99,7 +99,7 @@ static void say_members(struct program *p, struct buf *b)
         buf_addc(b, ']');
 }
 
-static void say_metrics(struct program *p, struct buf *b)
+static void append_metrics(struct program *p, struct buf *b)
 {
         CLEANUP(buf_fini) struct buf page = BUF_INIT;
 
@@ -109,23 +109,23 @@ static void say_metrics(struct program *p, struct buf *b)
 }
 
 /* Runs the speaker's election for @ip, assuming that every member's node has a speaker. */
-static int say_winner(struct program *p, const char *ip, struct buf *b)
+static int append_winner(struct program *p, const char *ip, struct buf *b)
 {
         static struct elect_node nodes[MEMBERS_MAX];
-        static struct elect_node_result places[MEMBERS_MAX];
+        static struct elect_node_result candidates[MEMBERS_MAX];
         static uint64_t all[ELECT_BITMAP_WORDS(MEMBERS_MAX)];
-        const struct elect_l2adv ad = { .selected_nodes = all }, *ads[] = { &ad };
-        const struct elect_claim claim = { .any_endpoint = true, .l2advs = ads, .n_l2advs = 1 };
+        const struct elect_l2adv l2adv = { .selected_nodes = all }, *l2advs[] = { &l2adv };
+        const struct elect_claim claim = { .any_endpoint = true, .l2advs = l2advs, .n_l2advs = 1 };
         struct elect_input in = { .key = ip, .nodes = nodes, .claims = &claim, .n_claims = 1 };
         CLEANUP(elect_freep) struct elect *e = NULL;
         struct elect_result r;
         struct swim_member m;
 
         memset(all, 0xff, sizeof(all));
-        for (size_t i = 0; swim_member_at(memberlist_swim(p->g), i, &m) && in.n_nodes < MEMBERS_MAX; i++)
+        for (size_t i = 0; swim_member_at(memberlist_swim(p->ml), i, &m) && in.n_nodes < MEMBERS_MAX; i++)
                 if (m.status == SWIM_ALIVE || m.status == SWIM_SUSPECT)
                         nodes[in.n_nodes++] = (struct elect_node){ .name = m.name, .has_speaker = true };
-        if (elect_new(&e) < 0 || elect_run(&r, e, &in, places) < 0 || r.reason != ELECT_ANNOUNCED)
+        if (elect_new(&e) < 0 || elect_run(&r, e, &in, candidates) < 0 || r.reason != ELECT_ANNOUNCED)
                 return -EINVAL;
         buf_adds(b, "\"winner\":");
         buf_add_json(b, nodes[r.chosen].name);
@@ -151,7 +151,7 @@ static int parse_keys(struct keyring *ret, const char *text)
 {
         /* Without this prefix, the text is a list of hex keys, primary key first. */
         static const char secret[] = "secret:";
-        struct keyring ring = { .n = 0 };
+        struct keyring keys = { .n = 0 };
 
         if (strncmp(text, secret, strlen(secret)) == 0) {
                 struct keyring_key k;
@@ -170,49 +170,49 @@ static int parse_keys(struct keyring *ret, const char *text)
 
                 for (; k.n < sizeof(k.bytes) && sscanf(text, "%2x", &byte) == 1; text += 2)
                         k.bytes[k.n++] = (uint8_t)byte;
-                r = keyring_add(&ring, &k);
+                r = keyring_add(&keys, &k);
                 if (r < 0)
                         return r;
                 text += *text == ',';
         }
-        *ret = ring;
+        *ret = keys;
         return 0;
 }
 
-static int join(struct program *p, char *words)
+static int cmd_join(struct program *p, char *args)
 {
-        char *rest = words, *one;
+        char *rest = args, *token;
 
-        while ((one = strsep(&rest, " ")))
-                if (*one && p->n_peers < ARRAY_LEN(p->peers) && parse_addr(&p->peers[p->n_peers++], one) < 0)
+        while ((token = strsep(&rest, " ")))
+                if (*token && p->n_peers < ARRAY_LEN(p->peers) && parse_addr(&p->peers[p->n_peers++], token) < 0)
                         return -EINVAL;
-        return memberlist_set_peers(p->g, p->peers, p->n_peers);
+        return memberlist_set_peers(p->ml, p->peers, p->n_peers);
 }
 
 /* Starts fast pings with the settings that the speaker uses for VIP owners. */
-static int watch(struct program *p, char *words)
+static int cmd_fast_ping(struct program *p, char *args)
 {
         const char *names[256];
         struct swim_fast_ping_conf w = { .names = names, .interval_ms = 100, .timeout_ms = 80, .max_per_s = 200 };
-        char *rest = words, *one;
+        char *rest = args, *token;
 
-        while ((one = strsep(&rest, " ")))
-                if (*one && w.n < ARRAY_LEN(names))
-                        names[w.n++] = one;
-        return memberlist_set_fast_ping(p->g, &w);
+        while ((token = strsep(&rest, " ")))
+                if (*token && w.n < ARRAY_LEN(names))
+                        names[w.n++] = token;
+        return memberlist_set_fast_ping(p->ml, &w);
 }
 
-static int rotate(struct program *p, const char *text)
+static int cmd_set_keys(struct program *p, const char *text)
 {
-        struct keyring ring;
-        int r = parse_keys(&ring, text);
+        struct keyring keys;
+        int r = parse_keys(&keys, text);
 
         if (r == 0)
-                memberlist_set_keys(p->g, &ring);
+                memberlist_set_keys(p->ml, &keys);
         return r;
 }
 
-static void obey(struct program *p, char *line)
+static void run_command(struct program *p, char *line)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         char *arg = strchr(line, ' ');
@@ -223,28 +223,28 @@ static void obey(struct program *p, char *line)
         else
                 arg = line + strlen(line);
         if (strcmp(line, "leave") == 0) {
-                memberlist_leave(p->g, 5000, on_left, p);
+                memberlist_leave(p->ml, 5000, on_left, p);
                 return;
         }
         buf_addf(&b, "{\"answer\":\"%s\",", line);
         if (strcmp(line, "join") == 0)
-                r = join(p, arg);
+                r = cmd_join(p, arg);
         else if (strcmp(line, "meta") == 0)
-                r = memberlist_set_meta(p->g, (const uint8_t *)arg, strlen(arg));
+                r = memberlist_set_meta(p->ml, (const uint8_t *)arg, strlen(arg));
         else if (strcmp(line, "keys") == 0)
-                r = rotate(p, arg);
+                r = cmd_set_keys(p, arg);
         else if (strcmp(line, "watch") == 0)
-                r = watch(p, arg);
+                r = cmd_fast_ping(p, arg);
         else if (strcmp(line, "members") == 0)
-                say_members(p, &b);
+                append_members(p, &b);
         else if (strcmp(line, "metrics") == 0)
-                say_metrics(p, &b);
+                append_metrics(p, &b);
         else if (strcmp(line, "winner") == 0)
-                r = say_winner(p, arg, &b);
+                r = append_winner(p, arg, &b);
         else
                 r = -ENOSYS;
         buf_addf(&b, "%s\"rc\":%d}", b.p[b.len - 1] == ',' ? "" : ",", r);
-        say(&b);
+        print_line(&b);
 }
 
 /* ---- Startup and shutdown ---- */
@@ -253,7 +253,7 @@ static void stop(struct program *p)
 {
         if (!uv_is_closing((uv_handle_t *)&p->in))
                 uv_close((uv_handle_t *)&p->in, NULL);
-        memberlist_close(p->g, NULL, NULL);
+        memberlist_close(p->ml, NULL, NULL);
 }
 
 static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
@@ -281,7 +281,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
                 p->line[p->n] = '\0';
                 p->n = 0;
                 if (p->line[0])
-                        obey(p, p->line);
+                        run_command(p, p->line);
         }
 }
 
@@ -292,7 +292,7 @@ static int parse_delegate(uint8_t ret[static 3], const char *text)
 }
 
 /* Returns the short timings of peer/main.go, with which every test takes only seconds. */
-static struct tuning quick(void)
+static struct tuning fast_tuning(void)
 {
         struct tuning t = tuning_lan;
 
@@ -305,7 +305,7 @@ static struct tuning quick(void)
         return t;
 }
 
-static int parse(struct program *p, int argc, char **argv, const char **ret_meta)
+static int parse_args(struct program *p, int argc, char **argv, const char **ret_meta)
 {
         for (int i = 1; i < argc; i++) {
                 const char *value = strchr(argv[i], '=');
@@ -342,20 +342,20 @@ int main(int argc, char **argv)
         struct err e = { "" };
 
         log_set_fd(2);
-        p.conf.tuning = quick();
+        p.conf.tuning = fast_tuning();
         p.conf.name = p.name;
         p.conf.event = on_event;
         p.conf.warning = on_warning;
         p.conf.ctx = &p;
-        if (parse(&p, argc, argv, &meta) < 0 || metrics_new(&p.reg) < 0 || uv_loop_init(&p.loop) < 0)
+        if (parse_args(&p, argc, argv, &meta) < 0 || metrics_new(&p.reg) < 0 || uv_loop_init(&p.loop) < 0)
                 return 2;
         p.conf.reg = p.reg;
-        if (memberlist_new(&p.g, &p.loop, &p.conf, &e) < 0) {
+        if (memberlist_new(&p.ml, &p.loop, &p.conf, &e) < 0) {
                 (void)fprintf(stderr, "%s\n", e.text);
                 (void)uv_run(&p.loop, UV_RUN_DEFAULT);
                 return 1;
         }
-        if (*meta && memberlist_set_meta(p.g, (const uint8_t *)meta, strlen(meta)) < 0)
+        if (*meta && memberlist_set_meta(p.ml, (const uint8_t *)meta, strlen(meta)) < 0)
                 return 1;
         (void)uv_pipe_init(&p.loop, &p.in, 0);
         p.in.data = &p;
