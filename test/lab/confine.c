@@ -36,38 +36,38 @@
 static struct sock_filter code[BPF_MAXINSNS];
 static size_t n;
 
-static void add(uint16_t op, uint32_t k, uint8_t yes, uint8_t no)
+static void emit(uint16_t op, uint32_t k, uint8_t jump_true, uint8_t jump_false)
 {
-        code[n++] = (struct sock_filter){ op, yes, no, k };
+        code[n++] = (struct sock_filter){ op, jump_true, jump_false, k };
 }
 
 /* Emits one rule. The accumulator holds the system call number both before and after the rule's
  * instructions. */
-static void add_rule(uint32_t call, char how, uint32_t value)
+static void add_rule(uint32_t syscall_nr, char rule_type, uint32_t value)
 {
-        bool asks = how == '=' || how == '&';
+        bool checks_arg = rule_type == '=' || rule_type == '&';
 
-        add(BPF_JMP | BPF_JEQ | BPF_K, call, 0, asks ? 4 : 1);
-        if (asks) {
+        emit(BPF_JMP | BPF_JEQ | BPF_K, syscall_nr, 0, checks_arg ? 4 : 1);
+        if (checks_arg) {
                 /* Load the lower 32 bits of the first argument. */
-                add(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args), 0, 0);
-                add(BPF_JMP | (how == '=' ? BPF_JEQ : BPF_JSET) | BPF_K, value, how == '&', how == '=');
+                emit(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args), 0, 0);
+                emit(BPF_JMP | (rule_type == '=' ? BPF_JEQ : BPF_JSET) | BPF_K, value, rule_type == '&', rule_type == '=');
         }
-        add(BPF_RET | BPF_K, how == '!' ? SECCOMP_RET_ERRNO | value : SECCOMP_RET_ALLOW, 0, 0);
-        if (asks)
-                add(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr), 0, 0);
+        emit(BPF_RET | BPF_K, rule_type == '!' ? SECCOMP_RET_ERRNO | value : SECCOMP_RET_ALLOW, 0, 0);
+        if (checks_arg)
+                emit(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr), 0, 0);
 }
 
 /* Returns false if @p is not a valid list of rules. */
 static bool add_rules(char *p)
 {
         do {
-                uint32_t call = (uint32_t)strtoul(p, &p, 10), value = 0;
-                char how = *p;
+                uint32_t syscall_nr = (uint32_t)strtoul(p, &p, 10), value = 0;
+                char rule_type = *p;
 
-                if (how == '=' || how == '&' || how == '!')
+                if (rule_type == '=' || rule_type == '&' || rule_type == '!')
                         value = (uint32_t)strtoul(p + 1, &p, 10);
-                add_rule(call, how, value);
+                add_rule(syscall_nr, rule_type, value);
         } while (*p++ == ',' && n < BPF_MAXINSNS - RULE_LEN - 1);
         return p[-1] == '\0';
 }
@@ -76,15 +76,15 @@ int main(int argc, char **argv)
 {
         struct sock_fprog prog = { .filter = code };
 
-        add(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch), 0, 0);
-        add(BPF_JMP | BPF_JEQ | BPF_K, ARCH, 1, 0);
-        add(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS, 0, 0);
-        add(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr), 0, 0);
+        emit(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch), 0, 0);
+        emit(BPF_JMP | BPF_JEQ | BPF_K, ARCH, 1, 0);
+        emit(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS, 0, 0);
+        emit(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr), 0, 0);
         if (argc < 3 || !add_rules(argv[1])) {
                 fprintf(stderr, "usage: confine RULE,... PROGRAM ARGS...\n");
                 return 2;
         }
-        add(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS, 0, 0);
+        emit(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS, 0, 0);
         prog.len = (unsigned short)n;
         if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0 ||
                 prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &prog) < 0) {

@@ -16,21 +16,21 @@
 #include <unistd.h>
 
 static pcap_t *handle;
-static unsigned char mac[6], mine[16];
+static unsigned char mac[6], own_ip[16];
 
 static void on_arp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
 {
         unsigned char r[60] = { 0 };
 
         (void)ctx;
-        if (h->caplen < 42 || f[20] != 0 || f[21] != 1 || memcmp(f + 38, mine, 4) != 0)
+        if (h->caplen < 42 || f[20] != 0 || f[21] != 1 || memcmp(f + 38, own_ip, 4) != 0)
                 return;
         memcpy(r, f + 22, 6);
         memcpy(r + 6, mac, 6);
         memcpy(r + 12, f + 12, 8);
         r[21] = 2;
         memcpy(r + 22, mac, 6);
-        memcpy(r + 28, mine, 4);
+        memcpy(r + 28, own_ip, 4);
         memcpy(r + 32, f + 22, 10);
         (void)pcap_inject(handle, r, sizeof(r));
 }
@@ -41,14 +41,14 @@ static void on_ndp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
         unsigned sum = 32 + 58;
 
         (void)ctx;
-        if (h->caplen < 86 || memcmp(f + 62, mine, 16) != 0)
+        if (h->caplen < 86 || memcmp(f + 62, own_ip, 16) != 0)
                 return;
         memcpy(r, f + 6, 6);
         memcpy(r + 6, mac, 6);
         memcpy(r + 12, f + 12, 10);
-        memcpy(r + 22, mine, 16);
+        memcpy(r + 22, own_ip, 16);
         memcpy(r + 38, f + 22, 16);
-        memcpy(r + 62, mine, 16);
+        memcpy(r + 62, own_ip, 16);
         memcpy(r + 80, mac, 6);
         for (size_t i = 22; i < sizeof(r); i += 2)
                 sum += (unsigned)(r[i] << 8 | r[i + 1]);
@@ -61,13 +61,13 @@ static void on_ndp(u_char *ctx, const struct pcap_pkthdr *h, const u_char *f)
 
 int main(int argc, char **argv)
 {
-        char text[PCAP_ERRBUF_SIZE], only[128];
+        char text[PCAP_ERRBUF_SIZE], filter_text[128];
         struct bpf_program filter;
         struct ifreq ifr = { 0 };
         int s = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         int is_v6 = argc == 3 && strchr(argv[2], ':');
 
-        if (argc != 3 || s < 0 || inet_pton(is_v6 ? AF_INET6 : AF_INET, argv[2], mine) != 1)
+        if (argc != 3 || s < 0 || inet_pton(is_v6 ? AF_INET6 : AF_INET, argv[2], own_ip) != 1)
                 return 2;
         (void)snprintf(ifr.ifr_name, sizeof(ifr.ifr_name), "%s", argv[1]);
         if (ioctl(s, SIOCGIFHWADDR, &ifr) < 0)
@@ -75,14 +75,14 @@ int main(int argc, char **argv)
         (void)close(s);
         memcpy(mac, ifr.ifr_hwaddr.sa_data, 6);
         if (is_v6)
-                (void)snprintf(only, sizeof(only),
-                        "icmp6 and ip6[40] = 135 and ip6[60:4] = 0x%02x%02x%02x%02x", mine[12], mine[13],
-                        mine[14], mine[15]);
+                (void)snprintf(filter_text, sizeof(filter_text),
+                        "icmp6 and ip6[40] = 135 and ip6[60:4] = 0x%02x%02x%02x%02x", own_ip[12], own_ip[13],
+                        own_ip[14], own_ip[15]);
         else
-                (void)snprintf(only, sizeof(only), "arp and dst host %s", argv[2]);
+                (void)snprintf(filter_text, sizeof(filter_text), "arp and dst host %s", argv[2]);
         handle = pcap_create(argv[1], text);
         if (!handle || pcap_set_immediate_mode(handle, 1) != 0 || pcap_set_snaplen(handle, 128) != 0 ||
-                pcap_activate(handle) < 0 || pcap_compile(handle, &filter, only, 1, 0) < 0 ||
+                pcap_activate(handle) < 0 || pcap_compile(handle, &filter, filter_text, 1, 0) < 0 ||
                 pcap_setfilter(handle, &filter) < 0)
                 return 1;
         puts("ready");

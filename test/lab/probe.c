@@ -46,19 +46,19 @@ struct addr {
 
 struct target {
         struct addr addr;
-        uint64_t asked, answered, doubled; /* Numbers of requests sent, answered, and answered by two MACs. */
+        uint64_t sent, answered, duplicated; /* Numbers of requests sent, answered, and answered by two MACs. */
         /* Times in ns of the current request, the first reply and the latest reply. */
-        uint64_t asked_at, first_at, last_at;
+        uint64_t sent_at, first_at, last_at;
         /* Time in ns of the first request that is still unanswered; 0 if there is none. */
-        uint64_t waits_since;
-        uint64_t longest, longest_at; /* Duration and start of the longest silence, in ns. */
-        bool got; /* The current request has been answered. */
-        uint8_t got_mac[6];
-        uint64_t double_first, double_last;
-        bool two; /* The current request has been answered by two different MACs. */
+        uint64_t silent_since;
+        uint64_t longest_silence, longest_silence_at; /* Duration and start of the longest silence, in ns. */
+        bool has_reply; /* The current request has been answered. */
+        uint8_t reply_mac[6];
+        uint64_t first_duplicate_at, last_duplicate_at;
+        bool has_duplicate; /* The current request has been answered by two different MACs. */
         /* Split-brain periods, during which every request was answered by two MACs or not at all. In ns: the
          * start of the current period, and the duration and start of the longest period. */
-        uint64_t two_since, two_longest, two_longest_at;
+        uint64_t duplicate_since, longest_duplicate, longest_duplicate_at;
         struct {
                 uint64_t at;
                 uint8_t mac[6];
@@ -66,7 +66,7 @@ struct target {
                 /* One entry for each change of the replying MAC and each unsolicited announcement. */
         } events[EVENTS_MAX];
         size_t n_events;
-        uint8_t now_mac[6];
+        uint8_t current_mac[6];
         uint64_t unsolicited;
 };
 
@@ -74,13 +74,13 @@ static int fd, ifindex;
 static uint8_t my_mac[6], my4[4], my6[16];
 static struct target *targets;
 static size_t n_targets;
-static uint64_t begun;
-static volatile sig_atomic_t ended;
+static uint64_t start_ns;
+static volatile sig_atomic_t stop_requested;
 
 static void on_term(int number)
 {
         (void)number;
-        ended = 1;
+        stop_requested = 1;
 }
 
 static uint64_t now_ns(void)
@@ -162,7 +162,7 @@ static uint16_t icmp6_sum(const uint8_t *ip6, const uint8_t *icmp, size_t len)
         return (uint16_t)~sum;
 }
 
-static size_t build(uint8_t *f, const struct addr *a)
+static size_t build_request(uint8_t *f, const struct addr *a)
 {
         uint16_t sum;
 
@@ -194,18 +194,18 @@ static size_t build(uint8_t *f, const struct addr *a)
         return 86;
 }
 
-static void ask(struct target *t)
+static void send_request(struct target *t)
 {
         uint8_t f[128];
-        size_t len = build(f, &t->addr);
+        size_t len = build_request(f, &t->addr);
 
-        if (t->got && !t->two)
-                t->two_since = 0;
-        t->asked++;
-        t->got = t->two = false;
-        t->asked_at = now_ns();
-        if (!t->waits_since)
-                t->waits_since = t->asked_at;
+        if (t->has_reply && !t->has_duplicate)
+                t->duplicate_since = 0;
+        t->sent++;
+        t->has_reply = t->has_duplicate = false;
+        t->sent_at = now_ns();
+        if (!t->silent_since)
+                t->silent_since = t->sent_at;
         if (send(fd, f, len, 0) < 0 && errno != ENOBUFS && errno != ENETDOWN)
                 die("send");
 }
@@ -218,55 +218,55 @@ static struct target *find(bool v6, const uint8_t *b)
         return NULL;
 }
 
-static void heard(struct target *t, const uint8_t *mac, bool unsolicited, uint64_t at)
+static void record_reply(struct target *t, const uint8_t *mac, bool unsolicited, uint64_t at)
 {
-        if (memcmp(t->now_mac, mac, 6) != 0 || unsolicited) {
+        if (memcmp(t->current_mac, mac, 6) != 0 || unsolicited) {
                 if (t->n_events < EVENTS_MAX) {
                         t->events[t->n_events].at = at;
                         t->events[t->n_events].unsolicited = unsolicited;
                         memcpy(t->events[t->n_events++].mac, mac, 6);
                 }
-                memcpy(t->now_mac, mac, 6);
+                memcpy(t->current_mac, mac, 6);
         }
         if (unsolicited) {
                 t->unsolicited++;
                 return;
         }
-        if (t->waits_since && at > t->waits_since && at - t->waits_since > t->longest) {
-                t->longest_at = t->waits_since;
-                t->longest = at - t->longest_at;
+        if (t->silent_since && at > t->silent_since && at - t->silent_since > t->longest_silence) {
+                t->longest_silence_at = t->silent_since;
+                t->longest_silence = at - t->longest_silence_at;
         }
-        t->waits_since = 0;
+        t->silent_since = 0;
         if (!t->first_at)
                 t->first_at = at;
         t->last_at = at;
-        if (at < t->asked_at) {
+        if (at < t->sent_at) {
                 /* The reply belongs to an earlier request: the next request was sent before the reply was
                  * read. */
-                t->waits_since = t->asked_at;
+                t->silent_since = t->sent_at;
                 return;
         }
-        if (!t->got) {
-                t->got = true;
+        if (!t->has_reply) {
+                t->has_reply = true;
                 t->answered++;
-                memcpy(t->got_mac, mac, 6);
-        } else if (memcmp(t->got_mac, mac, 6) != 0) {
-                t->doubled++;
-                t->two = true;
-                if (!t->double_first)
-                        t->double_first = at;
-                t->double_last = at;
-                if (!t->two_since)
-                        t->two_since = t->asked_at;
-                if (at - t->two_since > t->two_longest) {
-                        t->two_longest = at - t->two_since;
-                        t->two_longest_at = t->two_since;
+                memcpy(t->reply_mac, mac, 6);
+        } else if (memcmp(t->reply_mac, mac, 6) != 0) {
+                t->duplicated++;
+                t->has_duplicate = true;
+                if (!t->first_duplicate_at)
+                        t->first_duplicate_at = at;
+                t->last_duplicate_at = at;
+                if (!t->duplicate_since)
+                        t->duplicate_since = t->sent_at;
+                if (at - t->duplicate_since > t->longest_duplicate) {
+                        t->longest_duplicate = at - t->duplicate_since;
+                        t->longest_duplicate_at = t->duplicate_since;
                 }
         }
 }
 
 /* Returns the time at which the kernel received the frame, converted to the monotonic clock. */
-static uint64_t came_at(struct msghdr *m)
+static uint64_t receive_time(struct msghdr *m)
 {
         uint64_t now = now_ns(), age;
         struct timespec real, came;
@@ -285,7 +285,7 @@ static uint64_t came_at(struct msghdr *m)
 
 /* Reads one frame if any arrives before @until. Returns true if the frame is a solicited reply for @only, or
  * for any target if @only is NULL. */
-static bool hear(uint64_t until, const struct target *only)
+static bool receive_frame(uint64_t until, const struct target *only)
 {
         struct pollfd p = { .fd = fd, .events = POLLIN };
         struct sockaddr_ll from;
@@ -314,7 +314,7 @@ static bool hear(uint64_t until, const struct target *only)
         n = recvmsg(fd, &m, MSG_DONTWAIT);
         if (n < 42 || from.sll_pkttype == PACKET_OUTGOING)
                 return false;
-        now = came_at(&m);
+        now = receive_time(&m);
         if (f[12] == 8 && f[13] == 6 && memcmp(f + 28, my4, 4) != 0) {
                 bool to_me = f[21] == 2 && memcmp(f + 38, my4, 4) == 0 && memcmp(f, my_mac, 6) == 0;
 
@@ -328,7 +328,7 @@ static bool hear(uint64_t until, const struct target *only)
         }
         if (!t)
                 return false;
-        heard(t, mac, unsolicited, now);
+        record_reply(t, mac, unsolicited, now);
         return !unsolicited && (!only || t == only);
 }
 
@@ -351,15 +351,15 @@ static void print_targets(uint64_t rounds, uint64_t longest_pause)
                 printf("%s\n  {\"address\": \"%s\", \"asked\": %lu, \"answered\": %lu, \"doubled\": %lu, "
                        "\"double_ms\": %.3f, \"longest_double_ms\": %.3f, \"first_ms\": %.3f, \"last_ms\": %.3f, \"longest_silence_ms\": %.3f, "
                        "\"longest_silence_at_ms\": %.3f, \"longest_double_at_ms\": %.3f, \"unsolicited\": %lu, \"events\": [",
-                        i ? "," : "", t->addr.text, t->asked, t->answered, t->doubled,
-                        ms(t->double_last - t->double_first), ms(t->two_longest),
-                        t->first_at ? ms(t->first_at - begun) : -1.0,
-                        t->last_at ? ms(t->last_at - begun) : -1.0, ms(t->longest),
-                        t->longest_at ? ms(t->longest_at - begun) : 0.0,
-                        t->two_longest_at ? ms(t->two_longest_at - begun) : 0.0, t->unsolicited);
+                        i ? "," : "", t->addr.text, t->sent, t->answered, t->duplicated,
+                        ms(t->last_duplicate_at - t->first_duplicate_at), ms(t->longest_duplicate),
+                        t->first_at ? ms(t->first_at - start_ns) : -1.0,
+                        t->last_at ? ms(t->last_at - start_ns) : -1.0, ms(t->longest_silence),
+                        t->longest_silence_at ? ms(t->longest_silence_at - start_ns) : 0.0,
+                        t->longest_duplicate_at ? ms(t->longest_duplicate_at - start_ns) : 0.0, t->unsolicited);
                 for (size_t e = 0; e < t->n_events; e++) {
                         printf("%s{\"ms\": %.3f, \"unsolicited\": %s, \"mac\": ", e ? ", " : "",
-                                ms(t->events[e].at - begun), t->events[e].unsolicited ? "true" : "false");
+                                ms(t->events[e].at - start_ns), t->events[e].unsolicited ? "true" : "false");
                         print_mac(t->events[e].mac);
                         printf("}");
                 }
@@ -375,7 +375,7 @@ static int cmp_u64(const void *a, const void *b)
         return (*x > *y) - (*x < *y);
 }
 
-static int ratio(unsigned count)
+static int compare_latency(unsigned count)
 {
         uint64_t *took[2] = { calloc(count, sizeof(uint64_t)), calloc(count, sizeof(uint64_t)) };
         unsigned n[2] = { 0 }, lost[2] = { 0 };
@@ -386,12 +386,12 @@ static int ratio(unsigned count)
                 struct target *t = &targets[i % 2];
                 uint64_t until;
 
-                ask(t);
-                until = t->asked_at + 200000000u;
-                while (!t->got && now_ns() < until)
-                        (void)hear(until, t);
-                if (t->got)
-                        took[i % 2][n[i % 2]++] = t->last_at - t->asked_at;
+                send_request(t);
+                until = t->sent_at + 200000000u;
+                while (!t->has_reply && now_ns() < until)
+                        (void)receive_frame(until, t);
+                if (t->has_reply)
+                        took[i % 2][n[i % 2]++] = t->last_at - t->sent_at;
                 else
                         lost[i % 2]++;
                 /* Let the responder become idle, so that every measurement starts from the same state. */
@@ -413,26 +413,26 @@ static int ratio(unsigned count)
 
 static int watch(double total_ms, double every_ms)
 {
-        uint64_t end = begun + (uint64_t)(total_ms * 1e6), step = (uint64_t)(every_ms * 1e6), due = begun;
-        uint64_t rounds = 0, last = begun, longest = 0;
+        uint64_t end = start_ns + (uint64_t)(total_ms * 1e6), step = (uint64_t)(every_ms * 1e6), due = start_ns;
+        uint64_t rounds = 0, last = start_ns, longest = 0;
 
-        while (now_ns() < end && !ended) {
+        while (now_ns() < end && !stop_requested) {
                 if (now_ns() >= due) {
                         longest = now_ns() - last > longest ? now_ns() - last : longest;
                         last = now_ns();
                         rounds++;
                         for (size_t i = 0; i < n_targets; i++)
-                                ask(&targets[i]);
+                                send_request(&targets[i]);
                         due = now_ns() + step;
                 }
-                (void)hear(due < end ? due : end, NULL);
+                (void)receive_frame(due < end ? due : end, NULL);
         }
         for (size_t i = 0; i < n_targets; i++) {
                 /* A silence that lasts until the end of the run counts too. */
                 struct target *t = &targets[i];
-                if (t->waits_since && now_ns() - t->waits_since > t->longest) {
-                        t->longest = now_ns() - t->waits_since;
-                        t->longest_at = t->waits_since;
+                if (t->silent_since && now_ns() - t->silent_since > t->longest_silence) {
+                        t->longest_silence = now_ns() - t->silent_since;
+                        t->longest_silence_at = t->silent_since;
                 }
         }
         print_targets(rounds, longest);
@@ -441,31 +441,31 @@ static int watch(double total_ms, double every_ms)
 
 static int load(double total_ms, double rate)
 {
-        uint64_t end = begun + (uint64_t)(total_ms * 1e6), gap = (uint64_t)(1e9 / rate), due = begun;
-        uint64_t asked = 0, answered = 0, silent = 0;
+        uint64_t end = start_ns + (uint64_t)(total_ms * 1e6), gap = (uint64_t)(1e9 / rate), due = start_ns;
+        uint64_t sent = 0, answered = 0, silent = 0;
         size_t next = 0;
 
         while (now_ns() < end) {
                 if (now_ns() >= due) {
-                        ask(&targets[next]);
+                        send_request(&targets[next]);
                         next = (next + 1) % n_targets;
                         /* Late requests are caught up, so that the average rate is the requested rate. */
                         due += gap;
-                        asked++;
+                        sent++;
                 }
-                while (hear(0, NULL))
+                while (receive_frame(0, NULL))
                         ;
                 if (now_ns() + 200000u < due)
-                        (void)hear(due, NULL);
+                        (void)receive_frame(due, NULL);
         }
         end = now_ns() + 500000000u;
         while (now_ns() < end)
-                (void)hear(end, NULL);
+                (void)receive_frame(end, NULL);
         for (size_t i = 0; i < n_targets; i++) {
                 answered += targets[i].answered;
                 silent += targets[i].answered == 0;
         }
-        printf("{\"asked\": %lu, \"answered\": %lu, \"silent_addresses\": %lu}\n", asked, answered, silent);
+        printf("{\"asked\": %lu, \"answered\": %lu, \"silent_addresses\": %lu}\n", sent, answered, silent);
         return 0;
 }
 
@@ -486,9 +486,9 @@ int main(int argc, char **argv)
         if (n_targets == 0)
                 return 2;
         (void)signal(SIGTERM, on_term);
-        begun = now_ns();
+        start_ns = now_ns();
         if (strcmp(argv[1], "ratio") == 0 && n_targets == 2)
-                return ratio((unsigned)strtoul(argv[3], NULL, 10));
+                return compare_latency((unsigned)strtoul(argv[3], NULL, 10));
         if (strcmp(argv[1], "watch") == 0)
                 return watch(strtod(argv[3], NULL), strtod(argv[4], NULL));
         if (strcmp(argv[1], "load") == 0)
