@@ -17,23 +17,23 @@ void *__wrap_realloc(void *p, size_t size);
 char *__wrap_strdup(const char *s);
 char *__wrap_strndup(const char *s, size_t n);
 
-static _Thread_local bool armed, hit;
-static _Thread_local unsigned left;
+static _Thread_local bool armed, triggered;
+static _Thread_local unsigned remaining;
 
-void fault_arm(unsigned n)
+void alloc_fault_arm(unsigned n)
 {
         armed = true;
-        hit = false;
-        left = n;
+        triggered = false;
+        remaining = n;
 }
 
-bool fault_disarm(void)
+bool alloc_fault_disarm(void)
 {
         armed = false;
-        return hit;
+        return triggered;
 }
 
-bool fault_pause(void)
+bool alloc_fault_pause(void)
 {
         bool was = armed;
 
@@ -41,56 +41,56 @@ bool fault_pause(void)
         return was;
 }
 
-void fault_resume(bool paused)
+void alloc_fault_resume(bool was_armed)
 {
-        armed = paused;
+        armed = was_armed;
 }
 
-static bool fails(void)
+static bool should_fail(void)
 {
-        if (!armed || hit || left-- > 0)
+        if (!armed || triggered || remaining-- > 0)
                 return false;
-        hit = true;
+        triggered = true;
         errno = ENOMEM;
         return true;
 }
 
-void *fault_malloc(size_t size)
+void *alloc_fault_malloc(size_t size)
 {
-        return fails() ? NULL : __real_malloc(size);
+        return should_fail() ? NULL : __real_malloc(size);
 }
 
-void *fault_calloc(size_t n, size_t size)
+void *alloc_fault_calloc(size_t n, size_t size)
 {
-        return fails() ? NULL : __real_calloc(n, size);
+        return should_fail() ? NULL : __real_calloc(n, size);
 }
 
-void *fault_realloc(void *p, size_t size)
+void *alloc_fault_realloc(void *p, size_t size)
 {
-        return fails() ? NULL : __real_realloc(p, size);
+        return should_fail() ? NULL : __real_realloc(p, size);
 }
 
 void *__wrap_malloc(size_t size)
 {
-        return fault_malloc(size);
+        return alloc_fault_malloc(size);
 }
 
 void *__wrap_calloc(size_t n, size_t size)
 {
-        return fault_calloc(n, size);
+        return alloc_fault_calloc(n, size);
 }
 
 void *__wrap_realloc(void *p, size_t size)
 {
-        return fault_realloc(p, size);
+        return alloc_fault_realloc(p, size);
 }
 
 char *__wrap_strdup(const char *s)
 {
-        return fails() ? NULL : __real_strdup(s);
+        return should_fail() ? NULL : __real_strdup(s);
 }
 
 char *__wrap_strndup(const char *s, size_t n)
 {
-        return fails() ? NULL : __real_strndup(s, n);
+        return should_fail() ? NULL : __real_strndup(s, n);
 }

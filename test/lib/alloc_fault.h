@@ -15,13 +15,13 @@
  *     } */
 #include "common/base/base.h"
 
-void fault_arm(unsigned n); /* Lets @n allocations succeed and makes the next one fail. */
+void alloc_fault_arm(unsigned n); /* Lets @n allocations succeed and makes the next one fail. */
 /* Stops the injection. Returns true if an allocation was made to fail since alloc_fault_arm(). */
-bool fault_disarm(void);
+bool alloc_fault_disarm(void);
 /* Call these two functions around test code that runs while a fault is armed. Allocations in between succeed
  * and are not counted. Pass the result of the first function to the second. */
-bool fault_pause(void);
-void fault_resume(bool paused);
-void *fault_malloc(size_t size);
-void *fault_calloc(size_t n, size_t size);
-void *fault_realloc(void *p, size_t size);
+bool alloc_fault_pause(void);
+void alloc_fault_resume(bool was_armed);
+void *alloc_fault_malloc(size_t size);
+void *alloc_fault_calloc(size_t n, size_t size);
+void *alloc_fault_realloc(void *p, size_t size);

@@ -27,37 +27,37 @@
 
 enum {
         QUIET_MS = 2, /* Time jumps only after this many real ms without I/O. */
-        NS = 1000000000,
+        NS_PER_S = 1000000000,
         N_CLOCKS = CLOCK_TAI + 1,
 };
 
 static bool is_virtual; /* This variable and the next two are set once, before any thread starts. */
-static int64_t begun_ns; /* CLOCK_MONOTONIC when virtual time was enabled. */
+static int64_t start_ns; /* CLOCK_MONOTONIC when virtual time was enabled. */
 static int64_t base_ns[N_CLOCKS]; /* Value of each clock when virtual time was enabled. */
-static _Atomic int64_t ahead_ns; /* Sum of all jumps so far. */
-static _Atomic int64_t slept_ns;
+static _Atomic int64_t skipped_ns; /* Sum of all jumps so far. */
+static _Atomic int64_t suspended_ns;
 
-static int64_t machine_ns(clockid_t id)
+static int64_t real_ns(clockid_t id)
 {
         struct timespec t = { 0 };
 
         (void)syscall(CALL_CLOCK, id, &t);
-        return (int64_t)t.tv_sec * NS + t.tv_nsec;
+        return (int64_t)t.tv_sec * NS_PER_S + t.tv_nsec;
 }
 
 /* True if clock @id follows virtual time. Wall-clock and elapsed-time clocks do; the CPU-time clocks of the
  * process and its threads do not. */
-static bool jumps(clockid_t id)
+static bool is_virtual_clock(clockid_t id)
 {
         return is_virtual && id >= 0 && id < N_CLOCKS && id != CLOCK_PROCESS_CPUTIME_ID &&
                 id != CLOCK_THREAD_CPUTIME_ID;
 }
 
-void clock_virtual(void)
+void clock_enable_virtual(void)
 {
         for (clockid_t id = 0; id < N_CLOCKS; id++)
-                base_ns[id] = machine_ns(id);
-        begun_ns = machine_ns(CLOCK_MONOTONIC);
+                base_ns[id] = real_ns(id);
+        start_ns = real_ns(CLOCK_MONOTONIC);
         is_virtual = true;
 }
 
@@ -72,20 +72,20 @@ int clock_gettime(clockid_t id, struct timespec *t)
 {
         int64_t ns;
 
-        if (!jumps(id) && id != CLOCK_BOOTTIME)
+        if (!is_virtual_clock(id) && id != CLOCK_BOOTTIME)
                 return (int)syscall(CALL_CLOCK, id, t);
-        ns = !jumps(id) ? machine_ns(id)
-                        : base_ns[id] + (machine_ns(CLOCK_MONOTONIC) - begun_ns) / CLOCK_SLOWER +
-                        atomic_load(&ahead_ns);
-        ns += id == CLOCK_BOOTTIME ? atomic_load(&slept_ns) : 0;
-        t->tv_sec = ns / NS;
-        t->tv_nsec = ns % NS;
+        ns = !is_virtual_clock(id) ? real_ns(id)
+                        : base_ns[id] + (real_ns(CLOCK_MONOTONIC) - start_ns) / CLOCK_SLOWDOWN +
+                        atomic_load(&skipped_ns);
+        ns += id == CLOCK_BOOTTIME ? atomic_load(&suspended_ns) : 0;
+        t->tv_sec = ns / NS_PER_S;
+        t->tv_nsec = ns % NS_PER_S;
         return 0;
 }
 
-void clock_slept(int64_t ms)
+void clock_simulate_suspend(int64_t ms)
 {
-        atomic_fetch_add(&slept_ns, ms * (NS / 1000));
+        atomic_fetch_add(&suspended_ns, ms * (NS_PER_S / 1000));
 }
 
 time_t time(time_t *t)
@@ -108,9 +108,9 @@ int gettimeofday(struct timeval *restrict t, void *restrict zone UNUSED)
 }
 
 /* True if another thread of this process is running, is runnable or is waiting for a disk. */
-static bool others_work(void)
+static bool other_threads_busy(void)
 {
-        long me = syscall(SYS_gettid);
+        long own_tid = syscall(SYS_gettid);
         DIR *tasks = opendir("/proc/self/task");
         const struct dirent *e;
         bool found = false;
@@ -120,7 +120,7 @@ static bool others_work(void)
                 const char *state;
                 FILE *f;
 
-                if (e->d_name[0] == '.' || strtol(e->d_name, NULL, 10) == me)
+                if (e->d_name[0] == '.' || strtol(e->d_name, NULL, 10) == own_tid)
                         continue;
                 (void)snprintf(path, sizeof(path), "/proc/self/task/%s/stat", e->d_name);
                 f = fopen(path, "re");
@@ -137,9 +137,9 @@ static bool others_work(void)
 }
 
 /* Performs one blocking system call, with the arguments in @ctx. */
-typedef int (*waiter)(void *ctx, int timeout_ms);
+typedef int (*wait_fn)(void *ctx, int timeout_ms);
 
-static int wait_or_jump(waiter wait, void *ctx, int timeout_ms)
+static int wait_or_jump(wait_fn wait, void *ctx, int timeout_ms)
 {
         int n;
 
@@ -148,14 +148,14 @@ static int wait_or_jump(waiter wait, void *ctx, int timeout_ms)
         n = wait(ctx, 0);
         while (n == 0) {
                 n = wait(ctx, QUIET_MS);
-                if (n != 0 || others_work())
+                if (n != 0 || other_threads_busy())
                         continue;
                 /* Pick up events that other threads produced just before their state was checked. */
                 n = wait(ctx, 0);
                 break;
         }
         if (n == 0)
-                atomic_fetch_add(&ahead_ns, (int64_t)timeout_ms * (NS / 1000));
+                atomic_fetch_add(&skipped_ns, (int64_t)timeout_ms * (NS_PER_S / 1000));
         return n;
 }
 
@@ -192,7 +192,7 @@ struct poll_args {
 static int wait_poll(void *ctx, int timeout_ms)
 {
         const struct poll_args *a = ctx;
-        struct timespec t = { .tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * (NS / 1000) };
+        struct timespec t = { .tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * (NS_PER_S / 1000) };
 
         return (int)syscall(CALL_PPOLL, a->fds, a->n, timeout_ms < 0 ? NULL : &t, NULL, 0);
 }

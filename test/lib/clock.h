@@ -12,9 +12,9 @@
  * Do not use virtual time in tests that wait for another loop, another process or a kernel timer. */
 #include "common/base/base.h"
 
-enum { CLOCK_SLOWER = 32 };
+enum { CLOCK_SLOWDOWN = 32 };
 
-void clock_virtual(void); /* Forked child processes inherit virtual time. */
+void clock_enable_virtual(void); /* Forked child processes inherit virtual time. */
 bool clock_is_virtual(void);
 /* Simulates a system suspend of @ms milliseconds: only CLOCK_BOOTTIME advances. */
-void clock_slept(int64_t ms);
+void clock_simulate_suspend(int64_t ms);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int digit(char c)
+static int digit_value(char c)
 {
         const char *digits = "0123456789abcdef";
         const char *at = strchr(digits, c);
@@ -25,7 +25,7 @@ uint8_t *hex_bytes(const char *hex, size_t *ret_n)
         for (const char *p = hex; *p; p++) {
                 if (*p == ' ')
                         continue;
-                out[n++] = (uint8_t)(digit(p[0]) << 4 | digit(p[1]));
+                out[n++] = (uint8_t)(digit_value(p[0]) << 4 | digit_value(p[1]));
                 p++;
         }
         exact = malloc(n ? n : 1);

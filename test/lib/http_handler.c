@@ -12,54 +12,54 @@
 
 /* An assertion for use in callbacks. libcheck's assertions allocate memory and would consume injected
  * allocation failures. */
-static void require(bool what)
+static void require(bool condition)
 {
-        if (!what)
+        if (!condition)
                 abort();
 }
 
-void owner_on_closed(void *ctx)
+void http_handler_on_closed(void *ctx)
 {
-        struct owner *o = ctx;
+        struct http_handler *h = ctx;
 
-        o->n_closed++;
-        o->s = NULL;
+        h->n_closed++;
+        h->s = NULL;
 }
 
-static void forget(struct owner *o, struct http_server_request *r)
+static void remove_pending(struct http_handler *h, struct http_server_request *r)
 {
-        for (unsigned i = 0; i < o->n_waiting; i++) {
-                if (o->waiting[i] == r) {
-                        o->waiting[i] = o->waiting[--o->n_waiting];
+        for (unsigned i = 0; i < h->n_pending; i++) {
+                if (h->pending[i] == r) {
+                        h->pending[i] = h->pending[--h->n_pending];
                         return;
                 }
         }
         require(false); /* on_abort was called for a request that was not pending. */
 }
 
-void owner_on_request(void *ctx, struct http_server_request *r)
+void http_handler_on_request(void *ctx, struct http_server_request *r)
 {
         CLEANUP(buf_fini) struct buf text = BUF_INIT;
-        struct owner *o = ctx;
+        struct http_handler *h = ctx;
         const char *body;
         size_t len;
 
-        o->n_requests++;
+        h->n_requests++;
         require(http_server_user_data(r) == NULL);
-        http_server_set_user_data(r, o);
-        if (o->close_in_request)
-                http_server_close(o->s, owner_on_closed, o);
+        http_server_set_user_data(r, h);
+        if (h->close_in_request)
+                http_server_close(h->s, http_handler_on_closed, h);
         if (strcmp(http_server_path(r), "/later") == 0 || strcmp(http_server_path(r), "/never") == 0) {
-                require(o->n_waiting < ARRAY_LEN(o->waiting));
-                o->waiting[o->n_waiting++] = r;
+                require(h->n_pending < ARRAY_LEN(h->pending));
+                h->pending[h->n_pending++] = r;
                 return;
         }
         if (strcmp(http_server_path(r), "/big") == 0) {
-                http_server_reply(r, 200, "text/plain", o->big, OWNER_BIG);
+                http_server_reply(r, 200, "text/plain", h->big, HTTP_HANDLER_BIG_SIZE);
                 return;
         }
         if (strcmp(http_server_path(r), "/taken") == 0) {
-                buf_add(&text, o->big, OWNER_BIG);
+                buf_add(&text, h->big, HTTP_HANDLER_BIG_SIZE);
                 http_server_reply_take(r, 200, "text/plain", &text);
                 require(text.len == 0);
                 return;
@@ -71,121 +71,121 @@ void owner_on_request(void *ctx, struct http_server_request *r)
         http_server_reply(r, 200, "text/plain", text.p, text.len);
 }
 
-static void on_gone(void *ctx, struct http_server_request *r)
+static void on_abort(void *ctx, struct http_server_request *r)
 {
-        struct owner *o = ctx;
+        struct http_handler *h = ctx;
 
-        require(http_server_user_data(r) == o);
-        o->n_gone++;
-        forget(o, r);
-        if (o->close_in_gone)
-                http_server_close(o->s, owner_on_closed, o);
+        require(http_server_user_data(r) == h);
+        h->n_aborted++;
+        remove_pending(h, r);
+        if (h->close_in_abort)
+                http_server_close(h->s, http_handler_on_closed, h);
 }
 
-void owner_answer(struct owner *o)
+void http_handler_reply_all(struct http_handler *h)
 {
-        while (o->n_waiting > 0) {
-                struct http_server_request *r = o->waiting[--o->n_waiting];
+        while (h->n_pending > 0) {
+                struct http_server_request *r = h->pending[--h->n_pending];
 
                 http_server_reply(r, 200, "text/plain", "at last", 7);
         }
 }
 
-void owner_start(struct owner *o, struct http_server_conf conf)
+void http_handler_start(struct http_handler *h, struct http_server_conf conf)
 {
         struct err e = { "" };
 
-        memset(o, 0, sizeof(*o));
+        memset(h, 0, sizeof(*h));
         log_set_fd(2);
         ck_assert_int_eq(log_set_level("none"), 0);
-        ck_assert_int_eq(uv_loop_init(&o->loop), 0);
-        ck_assert_int_eq(metrics_new(&o->reg), 0);
-        o->big = malloc(OWNER_BIG);
-        ck_assert_ptr_nonnull(o->big);
-        for (size_t i = 0; i < OWNER_BIG; i++)
-                o->big[i] = (char)('a' + i % 26);
+        ck_assert_int_eq(uv_loop_init(&h->loop), 0);
+        ck_assert_int_eq(metrics_new(&h->reg), 0);
+        h->big = malloc(HTTP_HANDLER_BIG_SIZE);
+        ck_assert_ptr_nonnull(h->big);
+        for (size_t i = 0; i < HTTP_HANDLER_BIG_SIZE; i++)
+                h->big[i] = (char)('a' + i % 26);
         if (!conf.address)
                 conf.address = "127.0.0.1";
-        conf.on_request = owner_on_request;
-        conf.on_abort = on_gone;
-        conf.ctx = o;
-        conf.reg = o->reg;
-        ck_assert_msg(http_server_new(&o->s, &o->loop, &conf, &e) == 0, "%s", e.text);
-        ck_assert_uint_gt(http_server_port(o->s), 0);
+        conf.on_request = http_handler_on_request;
+        conf.on_abort = on_abort;
+        conf.ctx = h;
+        conf.reg = h->reg;
+        ck_assert_msg(http_server_new(&h->s, &h->loop, &conf, &e) == 0, "%s", e.text);
+        ck_assert_uint_gt(http_server_port(h->s), 0);
 }
 
-void owner_stop(struct owner *o)
+void http_handler_stop(struct http_handler *h)
 {
-        if (o->s)
-                http_server_close(o->s, owner_on_closed, o);
-        ck_assert_uint_eq(o->n_closed, 0);
-        (void)uv_run(&o->loop, UV_RUN_DEFAULT);
-        ck_assert_uint_eq(o->n_closed, 1);
-        ck_assert_uint_eq(o->n_waiting, 0);
-        ck_assert_int_eq(uv_loop_close(&o->loop), 0);
-        metrics_free(o->reg);
-        free(o->big);
+        if (h->s)
+                http_server_close(h->s, http_handler_on_closed, h);
+        ck_assert_uint_eq(h->n_closed, 0);
+        (void)uv_run(&h->loop, UV_RUN_DEFAULT);
+        ck_assert_uint_eq(h->n_closed, 1);
+        ck_assert_uint_eq(h->n_pending, 0);
+        ck_assert_int_eq(uv_loop_close(&h->loop), 0);
+        metrics_free(h->reg);
+        free(h->big);
 }
 
-double owner_counted(struct owner *o, const char *family, const char *label, const char *value)
+double http_handler_counter(struct http_handler *h, const char *family, const char *label, const char *value)
 {
         const char *labels[] = { label, NULL };
-        struct metrics_family *f = metrics_family(o->reg, METRIC_COUNTER, family, "", label ? labels : NULL, NULL, 0);
+        struct metrics_family *f = metrics_family(h->reg, METRIC_COUNTER, family, "", label ? labels : NULL, NULL, 0);
 
         return series_value(metrics_series(f, label ? (const char *const[]){ value, NULL } : NULL));
 }
 
-double owner_dropped(struct owner *o, const char *reason)
+double http_handler_dropped(struct http_handler *h, const char *reason)
 {
-        return owner_counted(o, "metallb_http_dropped_total", "reason", reason);
+        return http_handler_counter(h, "metallb_http_dropped_total", "reason", reason);
 }
 
-struct pair pair_new(void)
+struct http_handler_keypair http_handler_keypair_new(void)
 {
-        struct pair p;
+        struct http_handler_keypair p;
 
         ck_assert_int_eq(tlsctx_self_signed(&p.cert, &p.key), 0);
         return p;
 }
 
-void pair_free(struct pair *p)
+void http_handler_keypair_free(struct http_handler_keypair *p)
 {
         free(p->cert);
         free(p->key);
 }
 
-void owner_start_tls(struct owner *o, struct http_server_conf conf, struct http_server_tls tls)
+void http_handler_start_tls(struct http_handler *h, struct http_server_conf conf, struct http_server_tls tls)
 {
-        struct pair p = pair_new();
+        struct http_handler_keypair p = http_handler_keypair_new();
 
         tls.cert_pem = p.cert;
         tls.key_pem = p.key;
         conf.tls = &tls;
-        owner_start(o, conf);
-        pair_free(&p);
+        http_handler_start(h, conf);
+        http_handler_keypair_free(&p);
 }
 
-void owner_read_big(struct owner *o, struct client *c, const char *before, size_t turns)
+void http_handler_read_big(struct http_handler *h, struct tcp_client *c, const char *request, size_t iterations)
 {
         CLEANUP(freep) char *got = NULL;
         int size = 65536;
 
         (void)setsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
-        client_say(c, before);
-        for (size_t i = 0; i < turns; i++)
-                (void)uv_run(&o->loop, UV_RUN_NOWAIT);
-        got = client_response(c, false);
+        tcp_client_send_text(c, request);
+        for (size_t i = 0; i < iterations; i++)
+                (void)uv_run(&h->loop, UV_RUN_NOWAIT);
+        got = tcp_client_read_response(c, false);
         ck_assert_ptr_nonnull(got);
-        ck_assert_uint_eq(strlen(strstr(got, "\r\n\r\n") + 4), OWNER_BIG);
-        ck_assert(memcmp(strstr(got, "\r\n\r\n") + 4, o->big, OWNER_BIG) == 0);
+        ck_assert_uint_eq(strlen(strstr(got, "\r\n\r\n") + 4), HTTP_HANDLER_BIG_SIZE);
+        ck_assert(memcmp(strstr(got, "\r\n\r\n") + 4, h->big, HTTP_HANDLER_BIG_SIZE) == 0);
 }
 
-bool owner_one_waits(void *ctx)
+bool http_handler_one_pending(void *ctx)
 {
-        return ((struct owner *)ctx)->n_waiting == 1;
+        return ((struct http_handler *)ctx)->n_pending == 1;
 }
 
-bool owner_one_is_gone(void *ctx)
+bool http_handler_one_aborted(void *ctx)
 {
-        return ((struct owner *)ctx)->n_gone == 1;
+        return ((struct http_handler *)ctx)->n_aborted == 1;
 }

@@ -10,43 +10,43 @@
 #include "common/http/server.h"
 #include "test/lib/tcp_client.h"
 
-#define OWNER_BIG ((size_t)1024 * 1024)
+#define HTTP_HANDLER_BIG_SIZE ((size_t)1024 * 1024)
 #define GET(path) "GET " path " HTTP/1.1\r\nHost: x\r\n\r\n"
 
-struct owner {
+struct http_handler {
         uv_loop_t loop;
         struct http_server *s;
         struct metrics *reg;
-        struct http_server_request *waiting[64];
-        unsigned n_waiting, n_requests, n_gone, n_closed;
-        bool close_in_request, close_in_gone;
+        struct http_server_request *pending[64];
+        unsigned n_pending, n_requests, n_aborted, n_closed;
+        bool close_in_request, close_in_abort;
         char *big;
 };
 
 /* Starts the server, on 127.0.0.1 unless @conf has an address. The fixture replaces the callbacks in
  * @conf. */
-void owner_start(struct owner *o, struct http_server_conf conf);
+void http_handler_start(struct http_handler *h, struct http_server_conf conf);
 /* Starts the server with a self-signed certificate. */
-void owner_start_tls(struct owner *o, struct http_server_conf conf, struct http_server_tls tls);
+void http_handler_start_tls(struct http_handler *h, struct http_server_conf conf, struct http_server_tls tls);
 /* Closes the server if it is still open, runs the loop until it ends, and asserts that no request or handle
  * remains. */
-void owner_stop(struct owner *o);
-void owner_answer(struct owner *o); /* Replies to all pending requests. */
+void http_handler_stop(struct http_handler *h);
+void http_handler_reply_all(struct http_handler *h); /* Replies to all pending requests. */
 /* Sends @request, such as GET("/big"), and runs @iterations loop iterations without reading. Then reads the
  * large response and verifies it. */
-void owner_read_big(struct owner *o, struct client *c, const char *before, size_t turns);
+void http_handler_read_big(struct http_handler *h, struct tcp_client *c, const char *request, size_t iterations);
 
-void owner_on_request(void *ctx, struct http_server_request *r);
-void owner_on_closed(void *ctx);
-bool owner_one_waits(void *ctx); /* This function and the next are predicates for tcp_client_run_until(). */
-bool owner_one_is_gone(void *ctx);
+void http_handler_on_request(void *ctx, struct http_server_request *r);
+void http_handler_on_closed(void *ctx);
+bool http_handler_one_pending(void *ctx); /* This function and the next are predicates for tcp_client_run_until(). */
+bool http_handler_one_aborted(void *ctx);
 
 /* Returns the value of one of the server's counters. @label is NULL for a counter without labels. */
-double owner_counted(struct owner *o, const char *family, const char *label, const char *value);
-double owner_dropped(struct owner *o, const char *reason);
+double http_handler_counter(struct http_handler *h, const char *family, const char *label, const char *value);
+double http_handler_dropped(struct http_handler *h, const char *reason);
 
-struct pair { /* A self-signed certificate and its key, as PEM. */
+struct http_handler_keypair { /* A self-signed certificate and its key, as PEM. */
         char *cert, *key;
 };
-struct pair pair_new(void);
-void pair_free(struct pair *p);
+struct http_handler_keypair http_handler_keypair_new(void);
+void http_handler_keypair_free(struct http_handler_keypair *p);

@@ -10,7 +10,7 @@ enum { N_KEYS = 5, BITS = 2048 }; /* Five keys cover one certificate set, its re
 
 static EVP_PKEY *keys[N_KEYS];
 static _Atomic unsigned next;
-static _Atomic bool slow;
+static _Atomic bool real_keygen;
 
 EVP_PKEY *__real_EVP_PKEY_Q_keygen(OSSL_LIB_CTX *lib, const char *query, const char *type, ...);
 EVP_PKEY *__wrap_EVP_PKEY_Q_keygen(OSSL_LIB_CTX *lib, const char *query, const char *type, ...);
@@ -25,20 +25,20 @@ EVP_PKEY *__wrap_EVP_PKEY_Q_keygen(OSSL_LIB_CTX *lib, const char *query, const c
         va_start(ap, type);
         bits = va_arg(ap, size_t);
         va_end(ap);
-        if (!key || atomic_load(&slow) || bits != BITS)
+        if (!key || atomic_load(&real_keygen) || bits != BITS)
                 return __real_EVP_PKEY_Q_keygen(lib, query, type, bits);
         return EVP_PKEY_up_ref(key) == 1 ? key : NULL;
 }
 
-void keys_make(void)
+void keys_pregenerate(void)
 {
         for (size_t i = 0; i < N_KEYS; i++)
                 keys[i] = __real_EVP_PKEY_Q_keygen(NULL, NULL, "RSA", (size_t)BITS);
 }
 
-void keys_slow(bool yes)
+void keys_set_real_keygen(bool enable)
 {
-        atomic_store(&slow, yes);
+        atomic_store(&real_keygen, enable);
 }
 
 void keys_free(void)

@@ -8,6 +8,6 @@
  * keys_set_real_keygen(true) to get fresh keys. */
 #include "common/base/base.h"
 
-void keys_make(void);
-void keys_slow(bool yes);
+void keys_pregenerate(void);
+void keys_set_real_keygen(bool enable);
 void keys_free(void);

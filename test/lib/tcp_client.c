@@ -24,18 +24,18 @@ static uint64_t now_ms(void)
         return uv_hrtime() / 1000000;
 }
 
-void client_open(struct client *c, uv_loop_t *loop, uint16_t port)
+void tcp_client_open(struct tcp_client *c, uv_loop_t *loop, uint16_t port)
 {
-        struct sockaddr_in at = { .sin_family = AF_INET, .sin_port = htons(port) };
+        struct sockaddr_in addr = { .sin_family = AF_INET, .sin_port = htons(port) };
 
-        *c = (struct client){ .loop = loop, .fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0) };
+        *c = (struct tcp_client){ .loop = loop, .fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0) };
         ck_assert_int_ge(c->fd, 0);
-        at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-        if (connect(c->fd, (struct sockaddr *)&at, sizeof(at)) < 0)
+        addr.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+        if (connect(c->fd, (struct sockaddr *)&addr, sizeof(addr)) < 0)
                 ck_assert_int_eq(errno, EINPROGRESS);
 }
 
-static void read_some(struct client *c)
+static void read_some(struct tcp_client *c)
 {
         char bytes[16384];
         ssize_t n;
@@ -60,34 +60,34 @@ static void read_some(struct client *c)
 
 /* Runs one loop iteration, then waits for the server's sockets and timers. The wait is kept short because it
  * does not include the client's socket. */
-static void turn(uv_loop_t *loop)
+static void run_loop_once(uv_loop_t *loop)
 {
         struct pollfd p = { .fd = uv_backend_fd(loop), .events = POLLIN };
-        int moment_ms = clock_is_virtual() ? 20 : 1, timer_ms;
+        int max_wait_ms = clock_is_virtual() ? 20 : 1, timer_ms;
 
         if (uv_run(loop, UV_RUN_NOWAIT) == 0)
                 return;
         timer_ms = uv_backend_timeout(loop);
-        (void)poll(&p, 1, timer_ms < 0 ? moment_ms : MIN(timer_ms, moment_ms));
+        (void)poll(&p, 1, timer_ms < 0 ? max_wait_ms : MIN(timer_ms, max_wait_ms));
 }
 
-void client_pump(struct client *c)
+void tcp_client_poll(struct tcp_client *c)
 {
-        turn(c->loop);
+        run_loop_once(c->loop);
         read_some(c);
 }
 
-void client_run_until(uv_loop_t *loop, bool (*done)(void *ctx), void *ctx)
+void tcp_client_run_until(uv_loop_t *loop, bool (*done)(void *ctx), void *ctx)
 {
         uint64_t end = now_ms() + WAIT_MS;
 
         while (!done(ctx)) {
                 ck_assert_msg(now_ms() < end, "waited too long");
-                turn(loop);
+                run_loop_once(loop);
         }
 }
 
-bool client_handshake(struct client *c, const struct client_tls *tls)
+bool tcp_client_handshake(struct tcp_client *c, const struct tcp_client_tls *tls)
 {
         SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
         uint64_t end = now_ms() + WAIT_MS;
@@ -116,35 +116,35 @@ bool client_handshake(struct client *c, const struct client_tls *tls)
                 if (r != SSL_ERROR_WANT_READ && r != SSL_ERROR_WANT_WRITE &&
                         !(r == SSL_ERROR_SYSCALL && errno == ENOTCONN))
                         return false;
-                turn(c->loop);
+                run_loop_once(c->loop);
         }
         ck_abort_msg("handshake took too long");
 }
 
-void client_send(struct client *c, const char *bytes, size_t len)
+void tcp_client_send(struct tcp_client *c, const char *bytes, size_t len)
 {
         uint64_t end = now_ms() + WAIT_MS;
-        size_t at = 0;
+        size_t pos = 0;
 
-        while (at < len && !c->eof) {
-                ssize_t n = c->ssl ? SSL_write(c->ssl, bytes + at, (int)(len - at))
-                                   : send(c->fd, bytes + at, len - at, MSG_NOSIGNAL);
+        while (pos < len && !c->eof) {
+                ssize_t n = c->ssl ? SSL_write(c->ssl, bytes + pos, (int)(len - pos))
+                                   : send(c->fd, bytes + pos, len - pos, MSG_NOSIGNAL);
 
                 if (n > 0)
-                        at += (size_t)n;
+                        pos += (size_t)n;
                 else
-                        client_pump(c);
+                        tcp_client_poll(c);
                 ck_assert_msg(now_ms() < end, "sending took too long");
         }
 }
 
-void client_say(struct client *c, const char *text)
+void tcp_client_send_text(struct tcp_client *c, const char *text)
 {
-        client_send(c, text, strlen(text));
+        tcp_client_send(c, text, strlen(text));
 }
 
 /* Returns the length of the first response in c->in, or 0 if that response is incomplete. */
-static size_t response_len(const struct client *c, bool head)
+static size_t response_len(const struct tcp_client *c, bool head)
 {
         const char *end = c->in.len > 0 ? memmem(c->in.p, c->in.len, "\r\n\r\n", 4) : NULL, *length;
         size_t n;
@@ -158,7 +158,7 @@ static size_t response_len(const struct client *c, bool head)
         return c->in.len >= n ? n : 0;
 }
 
-char *client_response(struct client *c, bool head)
+char *tcp_client_read_response(struct tcp_client *c, bool head)
 {
         uint64_t end = now_ms() + WAIT_MS;
         size_t n;
@@ -166,7 +166,7 @@ char *client_response(struct client *c, bool head)
 
         while ((n = response_len(c, head)) == 0 && !c->eof) {
                 ck_assert_msg(now_ms() < end, "no response; so far: %.300s", buf_str(&c->in));
-                client_pump(c);
+                tcp_client_poll(c);
         }
         if (n == 0)
                 return NULL;
@@ -179,14 +179,14 @@ char *client_response(struct client *c, bool head)
         return text;
 }
 
-void client_expect(struct client *c, const char *text, int status, const char *body)
+void tcp_client_expect(struct tcp_client *c, const char *text, int status, const char *body)
 {
         CLEANUP(freep) char *got = NULL;
         char start[32];
 
         if (text)
-                client_say(c, text);
-        got = client_response(c, !text || strncmp(text, "HEAD ", 5) == 0);
+                tcp_client_send_text(c, text);
+        got = tcp_client_read_response(c, !text || strncmp(text, "HEAD ", 5) == 0);
         ck_assert_msg(got != NULL, "closed without a response to: %s", text ? text : "HEAD");
         (void)snprintf(start, sizeof(start), "HTTP/1.1 %d ", status);
         ck_assert_msg(strncmp(got, start, strlen(start)) == 0, "want %d, got: %.300s", status, got);
@@ -194,17 +194,17 @@ void client_expect(struct client *c, const char *text, int status, const char *b
                 ck_assert_str_eq(strstr(got, "\r\n\r\n") + 4, body);
 }
 
-void client_wait_closed(struct client *c)
+void tcp_client_wait_closed(struct tcp_client *c)
 {
         uint64_t end = now_ms() + WAIT_MS;
 
         while (!c->eof) {
                 ck_assert_msg(now_ms() < end, "still open");
-                client_pump(c);
+                tcp_client_poll(c);
         }
 }
 
-void client_close(struct client *c)
+void tcp_client_close(struct tcp_client *c)
 {
         SSL_free(c->ssl);
         c->ssl = NULL;

@@ -7,7 +7,7 @@
 
 #include "common/base/buf.h"
 
-struct client {
+struct tcp_client {
         uv_loop_t *loop;
         int fd; /* -1 after closing. */
         SSL *ssl;
@@ -15,29 +15,29 @@ struct client {
         bool eof; /* The server closed or reset the connection. */
 };
 
-struct client_tls { /* Client TLS settings. Zero values select OpenSSL's defaults. */
+struct tcp_client_tls { /* Client TLS settings. Zero values select OpenSSL's defaults. */
         int max_version;
         const char *alpn; /* A single ALPN protocol name. */
         const char *ciphers;
 };
 
-void client_open(struct client *c, uv_loop_t *loop, uint16_t port);
+void tcp_client_open(struct tcp_client *c, uv_loop_t *loop, uint16_t port);
 /* Performs the TLS handshake. Returns false if the server rejects the handshake. */
-bool client_handshake(struct client *c, const struct client_tls *tls);
-void client_send(struct client *c, const char *bytes, size_t len);
-void client_say(struct client *c, const char *text);
+bool tcp_client_handshake(struct tcp_client *c, const struct tcp_client_tls *tls);
+void tcp_client_send(struct tcp_client *c, const char *bytes, size_t len);
+void tcp_client_send_text(struct tcp_client *c, const char *text);
 /* Runs the loop until a complete response has arrived, according to its Content-Length. If @head is true, no
  * body is expected. Returns the response as a NUL-terminated string that the caller frees, or NULL if the
  * connection ended first. */
-char *client_response(struct client *c, bool head);
+char *tcp_client_read_response(struct tcp_client *c, bool head);
 /* Sends @text and asserts that the response starts with "HTTP/1.1 <status>" and has exactly @body (NULL
  * accepts any body). A NULL @text means that a HEAD request has already been sent. */
-void client_expect(struct client *c, const char *text, int status, const char *body);
+void tcp_client_expect(struct tcp_client *c, const char *text, int status, const char *body);
 /* Runs the loop until the server has closed the connection. */
-void client_wait_closed(struct client *c);
-void client_close(struct client *c); /* Idempotent. */
+void tcp_client_wait_closed(struct tcp_client *c);
+void tcp_client_close(struct tcp_client *c); /* Idempotent. */
 
 /* Runs one loop iteration and reads any data that has arrived for @c. */
-void client_pump(struct client *c);
+void tcp_client_poll(struct tcp_client *c);
 /* Runs the loop until @done(@ctx) returns true. */
-void client_run_until(uv_loop_t *loop, bool (*done)(void *ctx), void *ctx);
+void tcp_client_run_until(uv_loop_t *loop, bool (*done)(void *ctx), void *ctx);

@@ -21,18 +21,18 @@ int unit_main(Suite *s)
 
 int unit_main_virtual(Suite *s)
 {
-        clock_virtual();
+        clock_enable_virtual();
         return unit_main(s);
 }
 
-unsigned unit_logged(FILE *log, const char *words)
+unsigned unit_count_log_lines(FILE *log, const char *text)
 {
         char line[1024];
         unsigned n = 0;
 
         rewind(log);
         while (fgets(line, sizeof(line), log))
-                n += strstr(line, words) != NULL;
+                n += strstr(line, text) != NULL;
         return n;
 }
 

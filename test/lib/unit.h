@@ -11,7 +11,7 @@
 int unit_main(Suite *s);
 int unit_main_virtual(Suite *s);
 
-unsigned unit_logged(FILE *log, const char *words); /* Counts the lines of @log that contain @text. */
+unsigned unit_count_log_lines(FILE *log, const char *text); /* Counts the lines of @log that contain @text. */
 /* Returns the CPU time used so far in seconds, for tests that limit the amount of work. The limits are
  * calibrated for ASan. Under TSan or qemu the same work takes six times as long, so only a quarter of the
  * time is counted. */

@@ -102,7 +102,7 @@ START_TEST(never_goes_back)
 
         for (size_t i = 0; i < ARRAY_LEN(threads); i++)
                 ck_assert_int_eq(pthread_create(&threads[i], NULL, reads, &r), 0);
-        for (end = read_ns() + 300000000 / CLOCK_SLOWER; read_ns() < end;)
+        for (end = read_ns() + 300000000 / CLOCK_SLOWDOWN; read_ns() < end;)
                 ;
         atomic_store(&r.end, true);
         for (size_t i = 0; i < ARRAY_LEN(threads); i++)
@@ -143,7 +143,7 @@ int main(void)
         Suite *s = suite_create("clock");
         TCase *tc = tcase_create("clock");
 
-        clock_virtual();
+        clock_enable_virtual();
         tcase_add_test(tc, half_an_hour_passes_at_once);
         tcase_add_test(tc, names_no_time_of_an_unknown_clock);
         tcase_add_test(tc, never_goes_back);

@@ -64,7 +64,7 @@ static inline UNUSED void answer(void *ctx, struct fake_conn *c, const struct fa
 static inline UNUSED void on_done(void *ctx, const struct kube_response *res)
 {
         struct seen *s = ctx;
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
 
         ck_assert(!s->inside_send);
         s->req = NULL;
@@ -75,7 +75,7 @@ static inline UNUSED void on_done(void *ctx, const struct kube_response *res)
         ck_assert_uint_eq(strlen(res->body), res->len);
         buf_adds(&s->body, res->body);
         buf_adds(&s->error, res->error);
-        fault_resume(paused);
+        alloc_fault_resume(paused);
 }
 
 static inline UNUSED int on_data(void *ctx, const char *bytes, size_t len)

@@ -222,17 +222,17 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
                 conn_shut(c);
                 return;
         }
-        paused = fault_pause();
+        paused = alloc_fault_pause();
         buf_add(&c->in, buf->base, (size_t)n);
         while (!c->closing && take_request(c))
                 ;
-        fault_resume(paused);
+        alloc_fault_resume(paused);
 }
 
 static void on_connection(uv_stream_t *server, int status)
 {
         struct fake *f = server->data;
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
         struct fake_conn *c = calloc(1, sizeof(*c));
 
         ck_assert_int_eq(status, 0);
@@ -248,7 +248,7 @@ static void on_connection(uv_stream_t *server, int status)
         f->n_connections++;
         if (!f->frozen)
                 ck_assert_int_eq(uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read), 0);
-        fault_resume(paused);
+        alloc_fault_resume(paused);
 }
 
 void fake_freeze(struct fake *f, bool frozen)

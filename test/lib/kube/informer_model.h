@@ -343,7 +343,7 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
 {
         struct model *m = ctx;
         const struct object *o = now ? now : old;
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
         int name = (int)strtol(o->name + 1, NULL, 10);
 
         ck_assert(!m->closing);
@@ -370,26 +370,26 @@ static inline UNUSED void on_change(void *ctx, const struct object *old, const s
         (void)snprintf(m->told[name], sizeof(m->told[name]), "%s", now ? now->resource_version : "");
         if (m->close_when == CLOSE_IN_CHANGE)
                 close_informer(m);
-        fault_resume(paused);
+        alloc_fault_resume(paused);
 }
 
 static inline UNUSED void on_synced(void *ctx)
 {
         struct model *m = ctx;
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
 
         ck_assert(!m->closing);
         ck_assert(informer_is_synced(m->inf));
         m->n_synced++;
         if (m->close_when == CLOSE_IN_SYNCED)
                 close_informer(m);
-        fault_resume(paused);
+        alloc_fault_resume(paused);
 }
 
 static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *words)
 {
         struct model *m = ctx;
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
 
         ck_assert(!m->closing);
         /* on_state() may only be called when the state changes, except that a denial may follow a different
@@ -404,13 +404,13 @@ static inline UNUSED void on_state(void *ctx, bool ok, int code, const char *wor
         m->n_states++;
         if (m->close_when == CLOSE_IN_STATE)
                 close_informer(m);
-        fault_resume(paused);
+        alloc_fault_resume(paused);
 }
 
 static inline UNUSED void on_bad(void *ctx, const char *ns UNUSED, const char *name, const char *words)
 {
         struct model *m = ctx;
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
 
         ck_assert(!m->closing);
         ck_assert_str_ne(words, "");
@@ -418,7 +418,7 @@ static inline UNUSED void on_bad(void *ctx, const char *ns UNUSED, const char *n
         m->n_bad++;
         if (m->close_when == CLOSE_IN_BAD)
                 close_informer(m);
-        fault_resume(paused);
+        alloc_fault_resume(paused);
 }
 
 /* The model that decode() consults, in order to reject the object named broken_name. */

@@ -52,7 +52,7 @@ static void adopt_one(struct desired *have, const struct desired_vip *v, struct 
 
 void sets_adopt(struct desired **have, struct desired *d, struct failover *duty, uint64_t now_ms)
 {
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
 
         if (d->is_partial) {
                 ck_assert(!duty || failover_begin_partial(duty, d) == 0);
@@ -66,5 +66,5 @@ void sets_adopt(struct desired **have, struct desired *d, struct failover *duty,
                 (void)desired_free(*have);
                 *have = d;
         }
-        fault_resume(paused);
+        alloc_fault_resume(paused);
 }

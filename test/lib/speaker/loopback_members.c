@@ -37,7 +37,7 @@ struct swim_addr loopring_addr(unsigned i)
 static void on_event(void *ctx, const struct swim_event *ev)
 {
         struct loopring_member *m = ctx;
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
         unsigned n = 0;
 
         m->n_events[ev->type]++;
@@ -48,7 +48,7 @@ static void on_event(void *ctx, const struct swim_event *ev)
                 ck_assert_uint_gt(strlen(ev->member->name), 0);
         if (n == m->close_at_event)
                 loopring_close(m->ring, (unsigned)(m - m->ring->m));
-        fault_resume(paused);
+        alloc_fault_resume(paused);
 }
 
 static void on_warning(void *ctx, const char *words)

@@ -59,7 +59,7 @@ static void keep_message(void *ctx, const uint8_t *bytes, size_t n)
 static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes, size_t n, bool crc)
 {
         struct swimbox *b = ctx;
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
         unsigned bad = 0;
 
         b->n_bytes += n;
@@ -75,7 +75,7 @@ static void on_send(void *ctx, const struct swim_addr *to, const uint8_t *bytes,
                 ck_assert_uint_eq(bad, 0);
                 b->n_datagrams++;
         }
-        fault_resume(paused);
+        alloc_fault_resume(paused);
 }
 
 static void on_push_pull(void *ctx, const struct swim_addr *to, bool join)
@@ -176,10 +176,10 @@ void box_give(struct swimbox *b, unsigned from, const struct memberlist_msg *m)
 {
         CLEANUP(buf_fini) struct buf out = BUF_INIT;
         struct swim_addr at = box_at(from);
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
 
         ck_assert_int_eq(memberlist_msg_encode(&out, m), 0);
-        fault_resume(paused);
+        alloc_fault_resume(paused);
         swim_handle_packet(b->s, &at, (const uint8_t *)out.p, out.len, b->now_ms);
 }
 

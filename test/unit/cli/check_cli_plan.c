@@ -149,11 +149,11 @@ static int run_plan_as(struct buf *out, const struct snapshot *now, const char *
 {
         struct snapshot change = SNAPSHOT_INIT;
         struct cli_output p = { .buf = out };
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
         int r;
 
         read_into(&change, files);
-        fault_resume(paused);
+        alloc_fault_resume(paused);
         r = cli_cmd_plan(&p, now, &change, prune, f, e);
         if (r >= 0 && !buf_ok(out))
                 r = -ENOMEM;

@@ -97,10 +97,10 @@ static inline void survive(int (*ask)(struct buf *out, const struct snapshot *s,
                 struct buf out = BUF_INIT;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = ask(&out, s, i);
                 buf_fini(&out);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, want);
                         return;
                 }

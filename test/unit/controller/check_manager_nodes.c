@@ -147,9 +147,9 @@ START_TEST(nodes_that_may_not_be_watched)
         fake_run_for(&s.loop, 1000);
         s.fault = 403;
         fake_run_for(&s.loop, 25000);
-        ck_assert_uint_eq(unit_logged(log, "may not watch nodes"), 0);
+        ck_assert_uint_eq(unit_count_log_lines(log, "may not watch nodes"), 0);
         fake_run_for(&s.loop, 10 * 60000);
-        ck_assert_uint_eq(unit_logged(log, "may not watch nodes"), _i > 0);
+        ck_assert_uint_eq(unit_count_log_lines(log, "may not watch nodes"), _i > 0);
         fakecluster_put(s.api, "nodes",
                 "{\"metadata\":{\"name\":\"n2\"},\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":\"10.0.0.2\"}]}}");
         fake_run_for(&s.loop, _i == 0 ? 100 : 61000);

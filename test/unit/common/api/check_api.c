@@ -816,7 +816,7 @@ END_TEST
 static void decode_with_faults(object_decode_fn decode, const char *text, unsigned at_least)
 {
         CLEANUP(json_deletep) cJSON *json = NULL;
-        cJSON_Hooks hooks = { fault_malloc, free };
+        cJSON_Hooks hooks = { alloc_fault_malloc, free };
         unsigned n;
 
         cJSON_InitHooks(&hooks);
@@ -825,9 +825,9 @@ static void decode_with_faults(object_decode_fn decode, const char *text, unsign
                 struct object *o = NULL;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = decode(&o, json);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         (void)object_free(o);
                         break;

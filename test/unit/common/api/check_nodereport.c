@@ -203,7 +203,7 @@ END_TEST
 
 START_TEST(no_memory)
 {
-        cJSON_Hooks hooks = { fault_malloc, free };
+        cJSON_Hooks hooks = { alloc_fault_malloc, free };
 
         cJSON_InitHooks(&hooks);
         for (unsigned n = 0;; n++) {
@@ -212,9 +212,9 @@ START_TEST(no_memory)
                 int code;
 
                 ck_assert_ptr_nonnull(a);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 code = nodereport_decode(&r, a, whole);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(code, 0);
                         (void)arena_free(a);
                         break;

@@ -114,9 +114,9 @@ START_TEST(copy_outlives_its_original)
                 ck_assert_int_eq(selector_parse(&s, a, json, NULL), 0);
                 own = arena_free(own);
                 own = arena_new(1);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = selector_list_dup(&copy, own, &l);
-                ck_assert_int_eq(r, fault_disarm() ? -ENOMEM : 0);
+                ck_assert_int_eq(r, alloc_fault_disarm() ? -ENOMEM : 0);
                 ck_assert_uint_eq(copy.n, r < 0 ? 77 : 1);
                 a = arena_free(a);
         }
@@ -335,9 +335,9 @@ START_TEST(parse_survives_failing_allocations)
                 int r;
 
                 ck_assert_ptr_nonnull(a);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = selector_list_parse(&l, a, json, "x", false, NULL);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         break;
                 }

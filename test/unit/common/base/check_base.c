@@ -175,12 +175,12 @@ START_TEST(buf_survives_failing_allocations)
         for (n = 0;; n++) {
                 CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 for (int i = 0; i < 100; i++)
                         buf_addf(&b, "%03d", i);
                 buf_add_json(&b, "x\n");
                 buf_add_url(&b, "x y");
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert(buf_ok(&b));
                         break;
                 }
@@ -348,11 +348,11 @@ START_TEST(arena_survives_failing_allocations)
         for (n = 0;; n++) {
                 CLEANUP(arena_freep) struct arena *a = NULL;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 a = arena_new(8);
                 for (int i = 0; a && i < 500; i++)
                         (void)arena_printf(a, "%d", i);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert(arena_ok(a));
                         break;
                 }
@@ -585,10 +585,10 @@ START_TEST(log_survives_failing_allocations)
         for (unsigned n = 0;; n++) {
                 const char *text;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 log_info("message",
                         F_STR("pool", "a text of some length that makes the buffer grow at least once"));
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 text = logged();
                 if (text[0] != '\0') {

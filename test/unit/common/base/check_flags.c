@@ -218,9 +218,9 @@ START_TEST(usage_without_memory)
         for (unsigned n = 0;; n++) {
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 flags_usage(&out, &set, "speaker");
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert(!buf_ok(&out));
         }

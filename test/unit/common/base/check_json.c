@@ -126,16 +126,16 @@ END_TEST
 START_TEST(parse_survives_failing_allocations)
 {
         static const char text[] = "{\"a\":[1,\"two\",{\"three\":\"x\\u0000\"}],\"b\":null}";
-        cJSON_Hooks hooks = { fault_malloc, free };
+        cJSON_Hooks hooks = { alloc_fault_malloc, free };
         cJSON *tree = NULL;
         unsigned n;
         int r;
 
         cJSON_InitHooks(&hooks);
         for (n = 0;; n++) {
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = json_parse(&tree, text, strlen(text));
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
                 ck_assert_ptr_null(tree);

@@ -308,16 +308,16 @@ END_TEST
 START_TEST(survives_failing_allocations)
 {
         static const char yaml[] = "a: &x [1, yes, 'q', ~]\nb: *x\nc: {d: !!int 5, e: {f: 1.5}}\n";
-        cJSON_Hooks hooks = { fault_malloc, free };
+        cJSON_Hooks hooks = { alloc_fault_malloc, free };
         cJSON *tree = NULL;
         unsigned n;
         int r;
 
         cJSON_InitHooks(&hooks);
         for (n = 0;; n++) {
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = yaml_parse(&tree, yaml, strlen(yaml), NULL);
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
                 ck_assert_ptr_null(tree);

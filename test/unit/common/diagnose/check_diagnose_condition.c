@@ -513,11 +513,11 @@ START_TEST(any_allocation_may_fail)
                 struct announced_result why;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = announced_new(&a, &s.l);
                 if (r == 0)
                         r = announced_diagnose(a, service_of(s.v[0][0]), &why);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         (void)announced_free(a);
                         break;
@@ -540,10 +540,10 @@ START_TEST(any_allocation_may_fail_of_what_speakers_say)
                 struct announced_speakers said = { .arena = NULL };
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = announced_collect_speakers(&said, &s.l);
                 announced_speakers_fini(&said);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         break;
                 }

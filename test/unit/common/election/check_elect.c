@@ -446,14 +446,14 @@ START_TEST(survives_no_memory)
                 struct elect *e = NULL;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = elect_new(&e);
                 if (r == 0)
                         r = elect_run(&res, e, &in, places);
                 if (r == 0)
                         r = elect_rank(e, &in, places);
                 elect_free(e);
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
         }

@@ -372,7 +372,7 @@ START_TEST(without_memory)
                 bool failed;
 
                 start(&api);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 v = ask(&api, "t");
                 if (v == AUTHZ_PENDING) {
                         answer(&api, 0, 201, KNOWN);
@@ -380,7 +380,7 @@ START_TEST(without_memory)
                                 answer(&api, 0, 201, MAY);
                         v = api.verdicts[0];
                 }
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 ck_assert_int_eq(v, failed ? AUTHZ_FAILED : AUTHZ_ALLOWED);
                 authz_free(api.a);
                 if (!failed)

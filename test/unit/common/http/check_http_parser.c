@@ -252,9 +252,9 @@ START_TEST(chunks_without_memory)
                 struct http_chunks c = { 0 };
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = http_chunks_read(&c, &body, "5\r\nhello\r\n0\r\n\r\n", 15);
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
         }

@@ -21,28 +21,28 @@
 
 START_TEST(serves_tls)
 {
-        struct client c;
-        struct owner o;
+        struct tcp_client c;
+        struct http_handler o;
 
-        owner_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
-        client_open(&c, &o.loop, http_server_port(o.s));
-        ck_assert(client_handshake(&c, NULL));
-        client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
-        client_expect(&c, "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200,
+        http_handler_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        ck_assert(tcp_client_handshake(&c, NULL));
+        tcp_client_expect(&c, GET("/a"), 200, "GET /a? [-] ");
+        tcp_client_expect(&c, "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhello", 200,
                 "POST /v? [-] hello");
-        owner_read_big(&o, &c, GET("/big"), 50);
-        client_expect(&c, "GET /a HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", 200, NULL);
-        client_wait_closed(&c);
+        http_handler_read_big(&o, &c, GET("/big"), 50);
+        tcp_client_expect(&c, "GET /a HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", 200, NULL);
+        tcp_client_wait_closed(&c);
         ck_assert_int_eq(SSL_get_shutdown(c.ssl) & SSL_RECEIVED_SHUTDOWN, SSL_RECEIVED_SHUTDOWN);
-        client_close(&c);
-        owner_stop(&o);
+        tcp_client_close(&c);
+        http_handler_stop(&o);
 }
 END_TEST
 
 static const struct {
         const char *name;
         struct http_server_tls server;
-        struct client_tls client;
+        struct tcp_client_tls client;
         bool works;
 } handshakes[] = {
         { "1.3 only, 1.3", { .min_version = TLS1_3_VERSION }, { 0 }, true },
@@ -59,19 +59,19 @@ static const struct {
 
 START_TEST(shakes_hands)
 {
-        struct client c;
-        struct owner o;
+        struct tcp_client c;
+        struct http_handler o;
 
-        owner_start_tls(&o, (struct http_server_conf){ 0 }, handshakes[_i].server);
-        client_open(&c, &o.loop, http_server_port(o.s));
-        ck_assert_msg(client_handshake(&c, &handshakes[_i].client) == handshakes[_i].works, "%s",
+        http_handler_start_tls(&o, (struct http_server_conf){ 0 }, handshakes[_i].server);
+        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        ck_assert_msg(tcp_client_handshake(&c, &handshakes[_i].client) == handshakes[_i].works, "%s",
                 handshakes[_i].name);
         if (handshakes[_i].works)
-                client_expect(&c, GET("/a"), 200, NULL);
+                tcp_client_expect(&c, GET("/a"), 200, NULL);
         else
-                ck_assert(owner_dropped(&o, "tls") == 1);
-        client_close(&c);
-        owner_stop(&o);
+                ck_assert(http_handler_dropped(&o, "tls") == 1);
+        tcp_client_close(&c);
+        http_handler_stop(&o);
 }
 END_TEST
 
@@ -90,9 +90,9 @@ static const struct {
 
 START_TEST(refuses_settings)
 {
-        struct pair p = pair_new(), other = pair_new();
+        struct http_handler_keypair p = http_handler_keypair_new(), other = http_handler_keypair_new();
         struct http_server_tls tls = bad_settings[_i].tls;
-        struct http_server_conf conf = { .address = "127.0.0.1", .tls = &tls, .on_request = owner_on_request };
+        struct http_server_conf conf = { .address = "127.0.0.1", .tls = &tls, .on_request = http_handler_on_request };
         struct err e = { "" };
         struct http_server *s;
         uv_loop_t loop;
@@ -103,28 +103,28 @@ START_TEST(refuses_settings)
         ck_assert_int_eq(http_server_new(&s, &loop, &conf, &e), bad_settings[_i].want);
         ck_assert_str_ne(e.text, "");
         ck_assert_int_eq(uv_loop_close(&loop), 0);
-        pair_free(&p);
-        pair_free(&other);
+        http_handler_keypair_free(&p);
+        http_handler_keypair_free(&other);
 }
 END_TEST
 
 START_TEST(plain_text_on_a_tls_port)
 {
-        struct client c;
-        struct owner o;
+        struct tcp_client c;
+        struct http_handler o;
 
-        owner_start_tls(&o, (struct http_server_conf){ .request_timeout_ms = 1000 }, (struct http_server_tls){ 0 });
-        client_open(&c, &o.loop, http_server_port(o.s));
-        client_say(&c, GET("/a"));
-        client_wait_closed(&c);
+        http_handler_start_tls(&o, (struct http_server_conf){ .request_timeout_ms = 1000 }, (struct http_server_tls){ 0 });
+        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        tcp_client_send_text(&c, GET("/a"));
+        tcp_client_wait_closed(&c);
         ck_assert_uint_eq(o.n_requests, 0);
-        client_close(&c);
-        client_open(&c, &o.loop, http_server_port(o.s)); /* A client that sends nothing is closed too. */
-        client_wait_closed(&c);
-        client_close(&c);
-        ck_assert(owner_dropped(&o, "tls") == 1);
-        ck_assert(owner_dropped(&o, "timeout") == 1);
-        owner_stop(&o);
+        tcp_client_close(&c);
+        tcp_client_open(&c, &o.loop, http_server_port(o.s)); /* A client that sends nothing is closed too. */
+        tcp_client_wait_closed(&c);
+        tcp_client_close(&c);
+        ck_assert(http_handler_dropped(&o, "tls") == 1);
+        ck_assert(http_handler_dropped(&o, "timeout") == 1);
+        http_handler_stop(&o);
 }
 END_TEST
 
@@ -143,13 +143,13 @@ static void write_file(const char *dir, const char *name, const char *text)
 }
 
 /* True if the server presents @cert to a new connection. */
-static bool shows(struct owner *o, const char *cert)
+static bool shows(struct http_handler *o, const char *cert)
 {
-        struct client c;
+        struct tcp_client c;
         bool same = false;
 
-        client_open(&c, &o->loop, http_server_port(o->s));
-        if (client_handshake(&c, NULL)) {
+        tcp_client_open(&c, &o->loop, http_server_port(o->s));
+        if (tcp_client_handshake(&c, NULL)) {
                 X509 *peer = SSL_get1_peer_certificate(c.ssl);
                 BIO *bio = BIO_new(BIO_s_mem());
                 char *text;
@@ -161,62 +161,62 @@ static bool shows(struct owner *o, const char *cert)
                 BIO_free(bio);
                 X509_free(peer);
         }
-        client_close(&c);
+        tcp_client_close(&c);
         return same;
 }
 
 static bool reads_changed(void *ctx)
 {
-        struct owner *o = ctx;
+        struct http_handler *o = ctx;
 
-        return owner_counted(o, "certwatcher_read_certificate_total", NULL, NULL) +
-                owner_counted(o, "certwatcher_read_certificate_errors_total", NULL, NULL) >
-                o->n_gone;
+        return http_handler_counter(o, "certwatcher_read_certificate_total", NULL, NULL) +
+                http_handler_counter(o, "certwatcher_read_certificate_errors_total", NULL, NULL) >
+                o->n_aborted;
 }
 
 START_TEST(reloads_certificates)
 {
-        struct pair first = pair_new(), second = pair_new();
+        struct http_handler_keypair first = http_handler_keypair_new(), second = http_handler_keypair_new();
         char dir[] = "/tmp/check-serve-XXXXXX", cert[64], key[64];
         struct http_server_tls tls = { .cert_file = cert, .key_file = key };
-        struct client old;
-        struct owner o;
+        struct tcp_client old;
+        struct http_handler o;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(cert, sizeof(cert), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
-        owner_start(&o, (struct http_server_conf){ .tls = &tls });
+        http_handler_start(&o, (struct http_server_conf){ .tls = &tls });
         ck_assert(!shows(&o, first.cert)); /* The files do not exist yet, so the connection is refused. */
-        ck_assert(owner_dropped(&o, "refused") == 1);
+        ck_assert(http_handler_dropped(&o, "refused") == 1);
         write_file(dir, "tls.key", first.key);
         write_file(dir, "tls.crt", first.cert);
-        o.n_gone = 0; /* Reused as the baseline that reload_was_attempted() compares with. */
-        client_run_until(&o.loop, reads_changed, &o);
+        o.n_aborted = 0; /* Reused as the baseline that reload_was_attempted() compares with. */
+        tcp_client_run_until(&o.loop, reads_changed, &o);
         ck_assert(shows(&o, first.cert));
-        client_open(&old, &o.loop, http_server_port(o.s));
-        ck_assert(client_handshake(&old, NULL));
-        client_expect(&old, GET("/a"), 200, NULL);
+        tcp_client_open(&old, &o.loop, http_server_port(o.s));
+        ck_assert(tcp_client_handshake(&old, NULL));
+        tcp_client_expect(&old, GET("/a"), 200, NULL);
 
         /* Only the certificate has changed, so loading fails and the old pair stays in use. */
         write_file(dir, "tls.crt", second.cert);
-        o.n_gone = 1;
-        client_run_until(&o.loop, reads_changed, &o);
-        ck_assert(owner_counted(&o, "certwatcher_read_certificate_errors_total", NULL, NULL) == 1);
+        o.n_aborted = 1;
+        tcp_client_run_until(&o.loop, reads_changed, &o);
+        ck_assert(http_handler_counter(&o, "certwatcher_read_certificate_errors_total", NULL, NULL) == 1);
         ck_assert(shows(&o, first.cert));
         write_file(dir, "tls.key", second.key);
-        o.n_gone = 2;
-        client_run_until(&o.loop, reads_changed, &o);
+        o.n_aborted = 2;
+        tcp_client_run_until(&o.loop, reads_changed, &o);
         ck_assert(shows(&o, second.cert));
-        client_expect(&old, GET("/a"), 200, NULL); /* The reload did not drop this connection. */
-        o.n_gone = 0;
+        tcp_client_expect(&old, GET("/a"), 200, NULL); /* The reload did not drop this connection. */
+        o.n_aborted = 0;
 
-        client_close(&old);
-        owner_stop(&o);
+        tcp_client_close(&old);
+        http_handler_stop(&o);
         (void)unlink(cert);
         (void)unlink(key);
         ck_assert_int_eq(rmdir(dir), 0);
-        pair_free(&first);
-        pair_free(&second);
+        http_handler_keypair_free(&first);
+        http_handler_keypair_free(&second);
 }
 END_TEST
 
@@ -242,42 +242,42 @@ START_TEST(says_why_there_is_no_certificate)
         char dir[] = "/tmp/check-serve-XXXXXX", cert[64], key[64];
         struct http_server_tls tls = { .cert_file = cert, .key_file = key };
         struct cert_words words = { .want = "No such file" };
-        struct owner o;
+        struct http_handler o;
 
         ck_assert_ptr_nonnull(mkdtemp(dir));
         (void)snprintf(cert, sizeof(cert), "%s/tls.crt", dir);
         (void)snprintf(key, sizeof(key), "%s/tls.key", dir);
-        owner_start(&o, (struct http_server_conf){ .tls = &tls });
+        http_handler_start(&o, (struct http_server_conf){ .tls = &tls });
         words.s = o.s;
         ck_assert(says_why(&words));
         write_file(dir, "tls.key", "nonsense");
         write_file(dir, "tls.crt", "nonsense");
         words.want = "no start line";
-        client_run_until(&o.loop, says_why, &words);
+        tcp_client_run_until(&o.loop, says_why, &words);
         (void)unlink(cert);
         (void)unlink(key);
         words.want = "No such file";
-        client_run_until(&o.loop, says_why, &words);
-        owner_stop(&o);
+        tcp_client_run_until(&o.loop, says_why, &words);
+        http_handler_stop(&o);
         ck_assert_int_eq(rmdir(dir), 0);
 }
 END_TEST
 
 START_TEST(takes_other_certificates)
 {
-        struct pair second = pair_new();
+        struct http_handler_keypair second = http_handler_keypair_new();
         struct http_server_tls tls = { .cert_pem = second.cert, .key_pem = "nonsense" };
         struct err e = { "" };
-        struct owner o;
+        struct http_handler o;
 
-        owner_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+        http_handler_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
         ck_assert_int_eq(http_server_set_tls(o.s, &tls, &e), ERR_MALFORMED);
         ck_assert(!shows(&o, second.cert));
         tls.key_pem = second.key;
         ck_assert_int_eq(http_server_set_tls(o.s, &tls, &e), 0);
         ck_assert(shows(&o, second.cert));
-        owner_stop(&o);
-        pair_free(&second);
+        http_handler_stop(&o);
+        http_handler_keypair_free(&second);
 }
 END_TEST
 
@@ -289,24 +289,24 @@ static void close_at_step(unsigned step, bool tls)
         static const char *const say[] = { "", "GET / HT", GET("/a"), GET("/big"), GET("/never"),
                 "POST /v HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nhe",
                 "GET /a HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", "\r\rnonsense\r\n\r\n" };
-        struct client c[ARRAY_LEN(say)];
-        struct owner o;
+        struct tcp_client c[ARRAY_LEN(say)];
+        struct http_handler o;
 
         if (tls)
-                owner_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
+                http_handler_start_tls(&o, (struct http_server_conf){ 0 }, (struct http_server_tls){ 0 });
         else
-                owner_start(&o, (struct http_server_conf){ 0 });
+                http_handler_start(&o, (struct http_server_conf){ 0 });
         for (size_t i = 0; i < ARRAY_LEN(c); i++) {
-                client_open(&c[i], &o.loop, http_server_port(o.s));
+                tcp_client_open(&c[i], &o.loop, http_server_port(o.s));
                 if (tls && step > 8)
-                        ck_assert(client_handshake(&c[i], NULL));
-                client_say(&c[i], say[i]);
+                        ck_assert(tcp_client_handshake(&c[i], NULL));
+                tcp_client_send_text(&c[i], say[i]);
         }
         for (unsigned i = 0; i < step; i++)
                 (void)uv_run(&o.loop, UV_RUN_NOWAIT);
-        owner_stop(&o);
+        http_handler_stop(&o);
         for (size_t i = 0; i < ARRAY_LEN(c); i++)
-                client_close(&c[i]);
+                tcp_client_close(&c[i]);
 }
 
 START_TEST(closes_at_any_step)
@@ -319,55 +319,55 @@ END_TEST
 START_TEST(closes_inside_a_request)
 {
         static const char *const paths[] = { GET("/a"), GET("/big"), GET("/never"), GET("/a") GET("/a") };
-        struct client c;
-        struct owner o;
+        struct tcp_client c;
+        struct http_handler o;
 
-        owner_start(&o, (struct http_server_conf){ 0 });
+        http_handler_start(&o, (struct http_server_conf){ 0 });
         o.close_in_request = true;
-        client_open(&c, &o.loop, http_server_port(o.s));
-        client_say(&c, paths[_i]);
-        client_wait_closed(&c);
+        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        tcp_client_send_text(&c, paths[_i]);
+        tcp_client_wait_closed(&c);
         (void)uv_run(&o.loop, UV_RUN_DEFAULT);
         ck_assert_uint_eq(o.n_closed, 1);
         ck_assert_uint_eq(o.n_requests, 1);
-        ck_assert_uint_eq(o.n_gone, _i == 2);
+        ck_assert_uint_eq(o.n_aborted, _i == 2);
         ck_assert_int_eq(uv_loop_close(&o.loop), 0);
         metrics_free(o.reg);
         free(o.big);
-        client_close(&c);
+        tcp_client_close(&c);
 }
 END_TEST
 
 START_TEST(answer_after_close)
 {
-        struct client c;
-        struct owner o;
+        struct tcp_client c;
+        struct http_handler o;
 
-        owner_start(&o, (struct http_server_conf){ 0 });
-        client_open(&c, &o.loop, http_server_port(o.s));
-        client_say(&c, GET("/later"));
-        client_run_until(&o.loop, owner_one_waits, &o);
-        http_server_close(o.s, owner_on_closed, &o);
-        http_server_close(o.s, owner_on_closed, &o); /* A second close does nothing. */
-        owner_answer(&o); /* Reply before on_abort has been called. */
+        http_handler_start(&o, (struct http_server_conf){ 0 });
+        tcp_client_open(&c, &o.loop, http_server_port(o.s));
+        tcp_client_send_text(&c, GET("/later"));
+        tcp_client_run_until(&o.loop, http_handler_one_pending, &o);
+        http_server_close(o.s, http_handler_on_closed, &o);
+        http_server_close(o.s, http_handler_on_closed, &o); /* A second close does nothing. */
+        http_handler_reply_all(&o); /* Reply before on_abort has been called. */
         (void)uv_run(&o.loop, UV_RUN_DEFAULT);
-        ck_assert_uint_eq(o.n_gone, 0);
+        ck_assert_uint_eq(o.n_aborted, 0);
         ck_assert_uint_eq(o.n_closed, 1);
         ck_assert_int_eq(uv_loop_close(&o.loop), 0);
         metrics_free(o.reg);
         free(o.big);
-        client_close(&c);
+        tcp_client_close(&c);
 }
 END_TEST
 
 START_TEST(starts_without_memory)
 {
-        struct pair p = pair_new();
+        struct http_handler_keypair p = http_handler_keypair_new();
         struct http_server_tls tls = { .cert_pem = p.cert, .key_pem = p.key };
         struct http_server_conf conf = {
-                .address = "127.0.0.1", .tls = _i ? &tls : NULL, .on_request = owner_on_request
+                .address = "127.0.0.1", .tls = _i ? &tls : NULL, .on_request = http_handler_on_request
         };
-        struct owner o = { 0 };
+        struct http_handler o = { 0 };
         unsigned n;
 
         ck_assert_int_eq(uv_loop_init(&o.loop), 0);
@@ -376,11 +376,11 @@ START_TEST(starts_without_memory)
                 struct err e;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = http_server_new(&s, &o.loop, &conf, &e);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
-                        http_server_close(s, owner_on_closed, &o);
+                        http_server_close(s, http_handler_on_closed, &o);
                         break;
                 }
                 ck_assert_int_eq(r, -ENOMEM);
@@ -388,7 +388,7 @@ START_TEST(starts_without_memory)
         ck_assert_uint_ge(n, _i ? 4 : 1);
         (void)uv_run(&o.loop, UV_RUN_DEFAULT);
         ck_assert_int_eq(uv_loop_close(&o.loop), 0);
-        pair_free(&p);
+        http_handler_keypair_free(&p);
 }
 END_TEST
 
@@ -396,26 +396,26 @@ END_TEST
  * Nothing else is affected. */
 START_TEST(exchanges_without_memory)
 {
-        struct owner o;
+        struct http_handler o;
         bool failed = true;
 
-        owner_start(&o, (struct http_server_conf){ 0 });
+        http_handler_start(&o, (struct http_server_conf){ 0 });
         for (unsigned n = 0; failed; n++) {
                 CLEANUP(freep) char *got = NULL;
-                struct client c;
+                struct tcp_client c;
 
-                client_open(&c, &o.loop, http_server_port(o.s));
-                client_say(&c,
+                tcp_client_open(&c, &o.loop, http_server_port(o.s));
+                tcp_client_send_text(&c,
                         "POST /v HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nhel\r\n0\r\n\r\n");
-                fault_arm(n);
+                alloc_fault_arm(n);
                 for (int i = 0; i < 50; i++)
                         (void)uv_run(&o.loop, UV_RUN_NOWAIT);
-                failed = fault_disarm();
-                got = client_response(&c, false);
+                failed = alloc_fault_disarm();
+                got = tcp_client_read_response(&c, false);
                 ck_assert(failed || got);
-                client_close(&c);
+                tcp_client_close(&c);
         }
-        owner_stop(&o);
+        http_handler_stop(&o);
 }
 END_TEST
 
@@ -500,25 +500,25 @@ START_TEST(curl_agrees)
 {
         struct curl_run run = { .tls = _i == 1 };
         pthread_t thread;
-        struct owner o;
+        struct http_handler o;
 
         if (run.tls)
-                owner_start_tls(
+                http_handler_start_tls(
                         &o, (struct http_server_conf){ 0 }, (struct http_server_tls){ .min_version = TLS1_3_VERSION });
         else
-                owner_start(&o, (struct http_server_conf){ 0 });
+                http_handler_start(&o, (struct http_server_conf){ 0 });
         run.port = http_server_port(o.s);
         ck_assert_int_eq(curl_global_init(CURL_GLOBAL_DEFAULT), 0);
         ck_assert_int_eq(uv_async_init(&o.loop, &run.wake, on_wake), 0);
         ck_assert_int_eq(pthread_create(&thread, NULL, curl_thread, &run), 0);
-        client_run_until(&o.loop, curl_done, &run);
+        tcp_client_run_until(&o.loop, curl_done, &run);
         ck_assert_int_eq(pthread_join(thread, NULL), 0);
         for (int i = 0; i < 3; i++)
                 ck_assert_int_eq(run.status[i], 200);
         ck_assert_str_eq(run.text[0], "GET /c? [-] ");
         ck_assert_str_eq(run.text[1], "GET /c? [tok] ");
         ck_assert_str_eq(run.text[2], "PUT /c? [tok] abcabcabc");
-        owner_stop(&o);
+        http_handler_stop(&o);
         curl_global_cleanup();
 }
 END_TEST

@@ -183,15 +183,15 @@ static const struct {
 
 START_TEST(answers_probes)
 {
-        struct client c;
+        struct tcp_client c;
         struct owner o;
 
         start(&o, true);
         o.alive = probes[_i].alive;
         o.ready = probes[_i].ready;
-        client_open(&c, &o.loop, telemetry_health_port(o.t));
-        client_expect(&c, probes[_i].text, probes[_i].status, probes[_i].body);
-        client_close(&c);
+        tcp_client_open(&c, &o.loop, telemetry_health_port(o.t));
+        tcp_client_expect(&c, probes[_i].text, probes[_i].status, probes[_i].body);
+        tcp_client_close(&c);
         stop(&o);
 }
 END_TEST
@@ -199,15 +199,15 @@ END_TEST
 START_TEST(no_checks_and_no_reasons)
 {
         struct telemetry_conf conf;
-        struct client c;
+        struct tcp_client c;
         struct owner o;
 
         start(&o, true);
         o.ready = false;
         o.no_reason = true;
-        client_open(&c, &o.loop, telemetry_health_port(o.t));
-        client_expect(&c, GET("/readyz"), 503, "not yet");
-        client_close(&c);
+        tcp_client_open(&c, &o.loop, telemetry_health_port(o.t));
+        tcp_client_expect(&c, GET("/readyz"), 503, "not yet");
+        tcp_client_close(&c);
         stop(&o);
         prepare(&o);
         conf = conf_of(&o);
@@ -215,10 +215,10 @@ START_TEST(no_checks_and_no_reasons)
         conf.metrics_port = 0;
         ck_assert_int_eq(telemetry_new(&o.t, &o.loop, &conf, NULL), 0);
         ck_assert_uint_eq(telemetry_metrics_port(o.t), 0);
-        client_open(&c, &o.loop, telemetry_health_port(o.t));
-        client_expect(&c, GET("/healthz"), 200, "ok");
-        client_expect(&c, GET("/readyz"), 200, "ok");
-        client_close(&c);
+        tcp_client_open(&c, &o.loop, telemetry_health_port(o.t));
+        tcp_client_expect(&c, GET("/healthz"), 200, "ok");
+        tcp_client_expect(&c, GET("/readyz"), 200, "ok");
+        tcp_client_close(&c);
         stop(&o);
 }
 END_TEST
@@ -228,25 +228,25 @@ END_TEST
 START_TEST(plain_metrics_for_everybody)
 {
         CLEANUP(freep) char *got = NULL;
-        struct client c;
+        struct tcp_client c;
         struct owner o;
 
         start(&o, true);
         series_set(
                 metrics_series(metrics_family(o.reg, METRIC_GAUGE, "metallb_x", "X.", NULL, NULL, 0), NULL),
                 7);
-        client_open(&c, &o.loop, telemetry_metrics_port(o.t));
-        client_say(&c, GET("/metrics"));
-        got = client_response(&c, false);
+        tcp_client_open(&c, &o.loop, telemetry_metrics_port(o.t));
+        tcp_client_send_text(&c, GET("/metrics"));
+        got = tcp_client_read_response(&c, false);
         ck_assert_ptr_nonnull(strstr(got, "\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\n"));
         ck_assert_ptr_nonnull(strstr(got, "\n# HELP metallb_x X.\n# TYPE metallb_x gauge\nmetallb_x 7\n"));
         ck_assert_ptr_nonnull(strstr(got, "\nprocess_resident_memory_bytes "));
         ck_assert_uint_eq(o.n_scrapes, 1);
         ck_assert_uint_eq(o.n_sent, 0);
-        client_expect(&c, "HEAD /metrics HTTP/1.1\r\nHost: x\r\n\r\n", 200, "");
-        client_expect(&c, "POST /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", 405, NULL);
-        client_expect(&c, GET("/healthz"), 404, NULL);
-        client_close(&c);
+        tcp_client_expect(&c, "HEAD /metrics HTTP/1.1\r\nHost: x\r\n\r\n", 200, "");
+        tcp_client_expect(&c, "POST /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", 405, NULL);
+        tcp_client_expect(&c, GET("/healthz"), 404, NULL);
+        tcp_client_close(&c);
         stop(&o);
 }
 END_TEST
@@ -272,45 +272,45 @@ static const struct {
 
 START_TEST(checks_who_scrapes)
 {
-        struct client c;
+        struct tcp_client c;
         struct owner o;
 
         start(&o, false);
-        client_open(&c, &o.loop, telemetry_metrics_port(o.t));
-        ck_assert(client_handshake(&c, NULL));
-        client_say(&c, scrapes[_i].text);
+        tcp_client_open(&c, &o.loop, telemetry_metrics_port(o.t));
+        ck_assert(tcp_client_handshake(&c, NULL));
+        tcp_client_send_text(&c, scrapes[_i].text);
         if (scrapes[_i].token) {
-                client_run_until(&o.loop, one_open, &o);
+                tcp_client_run_until(&o.loop, one_open, &o);
                 review(&o, 0, scrapes[_i].token);
         }
         if (scrapes[_i].access) {
-                client_run_until(&o.loop, one_open, &o);
+                tcp_client_run_until(&o.loop, one_open, &o);
                 review(&o, 0, scrapes[_i].access);
         }
-        client_expect(&c, "", scrapes[_i].status, NULL);
+        tcp_client_expect(&c, "", scrapes[_i].status, NULL);
         if (scrapes[_i].status == 200) { /* The second scrape uses the cached authorization. */
-                client_expect(&c, SCRAPE("t"), 200, NULL);
+                tcp_client_expect(&c, SCRAPE("t"), 200, NULL);
                 ck_assert_uint_eq(o.n_sent, 2);
         }
         ck_assert_uint_eq(o.n_scrapes, scrapes[_i].status == 200 ? 2 : 0);
-        client_close(&c);
+        tcp_client_close(&c);
         stop(&o);
 }
 END_TEST
 
 START_TEST(scraper_leaves)
 {
-        struct client c;
+        struct tcp_client c;
         struct owner o;
 
         start(&o, false);
-        client_open(&c, &o.loop, telemetry_metrics_port(o.t));
-        ck_assert(client_handshake(&c, NULL));
-        client_say(&c, SCRAPE("t"));
-        client_run_until(&o.loop, one_open, &o);
-        client_close(&c);
+        tcp_client_open(&c, &o.loop, telemetry_metrics_port(o.t));
+        ck_assert(tcp_client_handshake(&c, NULL));
+        tcp_client_send_text(&c, SCRAPE("t"));
+        tcp_client_run_until(&o.loop, one_open, &o);
+        tcp_client_close(&c);
         for (int i = 0; i < 100; i++)
-                client_pump(&c);
+                tcp_client_poll(&c);
         review(&o, 0, KNOWN);
         /* No SubjectAccessReview is sent for a scraper that has disconnected. */
         ck_assert_uint_eq(o.n_open, 0);
@@ -321,14 +321,14 @@ END_TEST
 
 START_TEST(needs_tls_1_3)
 {
-        struct client_tls old = { .max_version = TLS1_2_VERSION };
-        struct client c;
+        struct tcp_client_tls old = { .max_version = TLS1_2_VERSION };
+        struct tcp_client c;
         struct owner o;
 
         start(&o, false);
-        client_open(&c, &o.loop, telemetry_metrics_port(o.t));
-        ck_assert(!client_handshake(&c, &old));
-        client_close(&c);
+        tcp_client_open(&c, &o.loop, telemetry_metrics_port(o.t));
+        ck_assert(!tcp_client_handshake(&c, &old));
+        tcp_client_close(&c);
         stop(&o);
 }
 END_TEST
@@ -349,7 +349,7 @@ START_TEST(uses_a_certificate_directory)
 {
         char dir[] = "/tmp/check-telemetry-XXXXXX", path[64], *cert, *key;
         struct telemetry_conf conf;
-        struct client c;
+        struct tcp_client c;
         struct owner o;
         X509 *peer, *want;
         BIO *bio;
@@ -362,8 +362,8 @@ START_TEST(uses_a_certificate_directory)
         conf = conf_of(&o);
         conf.cert_dir = dir;
         ck_assert_int_eq(telemetry_new(&o.t, &o.loop, &conf, NULL), 0);
-        client_open(&c, &o.loop, telemetry_metrics_port(o.t));
-        ck_assert(client_handshake(&c, NULL));
+        tcp_client_open(&c, &o.loop, telemetry_metrics_port(o.t));
+        ck_assert(tcp_client_handshake(&c, NULL));
         bio = BIO_new_mem_buf(cert, -1);
         want = PEM_read_bio_X509(bio, NULL, NULL, NULL);
         peer = SSL_get1_peer_certificate(c.ssl);
@@ -371,8 +371,8 @@ START_TEST(uses_a_certificate_directory)
         X509_free(want);
         X509_free(peer);
         BIO_free(bio);
-        client_expect(&c, GET("/metrics"), 401, NULL);
-        client_close(&c);
+        tcp_client_expect(&c, GET("/metrics"), 401, NULL);
+        tcp_client_close(&c);
         stop(&o);
         for (int i = 0; i < 2; i++) {
                 (void)snprintf(path, sizeof(path), "%s/%s", dir, i ? "tls.key" : "tls.crt");
@@ -431,13 +431,13 @@ static bool probe_says(void *ctx)
         const struct probe *p = ctx;
         CLEANUP(freep) char *got = NULL;
         const char *body;
-        struct client c;
+        struct tcp_client c;
         char start[32];
 
-        client_open(&c, &p->o->loop, telemetry_health_port(p->o->t));
-        client_say(&c, GET("/readyz"));
-        got = client_response(&c, false);
-        client_close(&c);
+        tcp_client_open(&c, &p->o->loop, telemetry_health_port(p->o->t));
+        tcp_client_send_text(&c, GET("/readyz"));
+        got = tcp_client_read_response(&c, false);
+        tcp_client_close(&c);
         ck_assert_ptr_nonnull(got);
         (void)snprintf(start, sizeof(start), "HTTP/1.1 %d ", p->status);
         body = strstr(got, "\r\n\r\n") + 4;
@@ -449,7 +449,7 @@ static void expect_probe(struct owner *o, int status, const char *words)
 {
         struct probe p = { o, status, words };
 
-        client_run_until(&o->loop, probe_says, &p);
+        tcp_client_run_until(&o->loop, probe_says, &p);
 }
 
 START_TEST(tells_of_certificates)
@@ -522,21 +522,21 @@ END_TEST
 
 START_TEST(closes_at_any_step)
 {
-        struct client probe, scraper;
+        struct tcp_client probe, scraper;
         struct owner o;
 
         start(&o, _i % 2);
-        client_open(&probe, &o.loop, telemetry_health_port(o.t));
-        client_say(&probe, GET("/readyz") GET("/healthz"));
-        client_open(&scraper, &o.loop, telemetry_metrics_port(o.t));
+        tcp_client_open(&probe, &o.loop, telemetry_health_port(o.t));
+        tcp_client_send_text(&probe, GET("/readyz") GET("/healthz"));
+        tcp_client_open(&scraper, &o.loop, telemetry_metrics_port(o.t));
         if (_i % 2 == 0 && _i > 6)
-                ck_assert(client_handshake(&scraper, NULL));
-        client_say(&scraper, SCRAPE("t"));
+                ck_assert(tcp_client_handshake(&scraper, NULL));
+        tcp_client_send_text(&scraper, SCRAPE("t"));
         for (int i = 0; i < _i; i++)
                 (void)uv_run(&o.loop, UV_RUN_NOWAIT);
         stop(&o);
-        client_close(&probe);
-        client_close(&scraper);
+        tcp_client_close(&probe);
+        tcp_client_close(&scraper);
 }
 END_TEST
 
@@ -589,9 +589,9 @@ START_TEST(starts_without_memory)
 
                 prepare(&o);
                 conf = conf_of(&o);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = telemetry_new(&o.t, &o.loop, &conf, NULL);
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 ck_assert(r == 0 || (failed && r == -ENOMEM));
                 if (r == 0) {
                         /* Startup can succeed despite a failed allocation, because metrics that cannot be

@@ -110,10 +110,10 @@ START_TEST(without_memory)
                 struct tlsopt o = { 0 };
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = tlsopt_parse(
                         &o, "VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA," R256 "," E128, "4588,29", NULL);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         tlsopt_fini(&o);
                         break;
                 }

@@ -84,7 +84,7 @@ static int try_once(struct world *w, const char *line, unsigned n, bool *failed)
         if (strcmp(verb, "pool") == 0) {
                 for (size_t i = 0; i < w->n_pools; i++)
                         pools[i] = pool_of(w->pools[i].o);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = ipam_set_pools(w->m, pools, w->n_pools, 0);
         } else if (strcmp(verb, "nodes") == 0) {
                 const char *p = strchr(line, ' ') + 1;
@@ -95,21 +95,21 @@ static int try_once(struct world *w, const char *line, unsigned n, bool *failed)
                         ck_assert_int_eq(ip_parse_n(&ips[n_ips++], p, len), 0);
                         p += len + (p[len] == ' ');
                 }
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = ipam_set_nodes(w->m, ips, n_ips);
         } else if (strcmp(verb, "shown") == 0) {
                 ck_assert_int_eq(ip_parse(&ips[0], rest), 0);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = ipam_set_pending_release(w->m, key, ips, 1);
         } else {
                 ck_assert_int_eq(request_init(&q, a, world_service(world_svc(w, key)), NULL), 0);
                 if (*rest)
                         ck_assert_int_eq(ip_parse(&ips[n_ips++], rest), 0);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = strcmp(verb, "claim") == 0 ? ipam_claim(w->m, &q, ips, n_ips, 0, NULL)
                                                : ipam_allocate(w->m, &q, 0, NULL);
         }
-        *failed = fault_disarm();
+        *failed = alloc_fault_disarm();
         return r;
 }
 

@@ -660,9 +660,9 @@ static int plan_once(struct world *w, const char *key, unsigned n, bool *failed,
         int r;
 
         ck_assert_ptr_nonnull(a);
-        fault_arm(n);
+        alloc_fault_arm(n);
         r = s ? plan_service(p, a, w->m, &w->conf, &in, 0) : plan_deleted(p, a, w->m, key, 0);
-        *failed = fault_disarm();
+        *failed = alloc_fault_disarm();
         if (r == 0 && p->needs_write) { /* A plan that succeeds must be complete. */
                 ck_assert_uint_eq(p->n_ingress > 0, p->state == PLAN_ASSIGNED || p->state == PLAN_DEGRADED);
                 ck_assert(p->state == PLAN_UNMANAGED || p->state == PLAN_FOREIGN || p->condition);
@@ -738,9 +738,9 @@ START_TEST(memory_fails_at_the_start)
         for (unsigned n = 0; failed; n++) {
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = plan_claim_all(w->m, &w->conf, v, 3, 0);
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 ck_assert_int_eq(r, failed ? -ENOMEM : 0);
                 ipam_audit(w->m);
         }

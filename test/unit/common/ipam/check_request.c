@@ -208,9 +208,9 @@ START_TEST(survives_failing_allocations)
                 int r;
 
                 ck_assert_ptr_nonnull(a);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = request_init(&q, a, service_of(o), NULL);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         break;
                 }

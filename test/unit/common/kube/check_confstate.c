@@ -272,10 +272,10 @@ START_TEST(survives_no_memory_at_birth)
                 bool failed;
                 int code;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 code = confstate_new(
                         &c, &r.loop, &(struct confstate_conf){ .kube = r.kube, .ns = "lb", .node = "n1" });
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 ck_assert_int_eq(code, failed ? -ENOMEM : 0);
                 if (!failed) {
                         confstate_close(r.state, on_closed, &r);

@@ -424,7 +424,7 @@ START_TEST(any_allocation_of_the_book_may_fail)
                 struct event_correlator *b = NULL;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = event_correlator_new(&b);
                 if (r == 0)
                         r = say(b, 0, "web", "m");
@@ -435,7 +435,7 @@ START_TEST(any_allocation_of_the_book_may_fail)
                         /* A cached entry has no strings, so the repeat must allocate them again. */
                         r = say(b, 0, "web", "m");
                 }
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         (void)event_correlator_free(b);
                         return;
@@ -736,9 +736,9 @@ START_TEST(any_allocation_may_fail)
                 unsigned closed = 0;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = events_new(&ev, w.k, "c", "h", NULL);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         events_close(ev, on_closed, &closed);
                         fake_run_for(&w.loop, 5);
@@ -750,11 +750,11 @@ START_TEST(any_allocation_may_fail)
         }
         for (unsigned n = 0; n < 100;
                 n++) { /* Recording never fails; at worst, the event is dropped or retried. */
-                fault_arm(n);
+                alloc_fault_arm(n);
                 events_record(w.ev, &service, EVENT_NORMAL, "Reason", "m%u", n % 20);
                 for (unsigned i = 0; i < 4; i++)
                         (void)uv_run(&w.loop, UV_RUN_NOWAIT);
-                (void)fault_disarm();
+                (void)alloc_fault_disarm();
         }
         world_close(&w);
 }

@@ -150,7 +150,7 @@ START_TEST(any_allocation_may_fail)
                 int64_t until;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 a = arena_new(16);
                 r = a ? execcred_parse_config(&x, a, &conf, NULL) : -ENOMEM;
                 if (r == 0)
@@ -160,7 +160,7 @@ START_TEST(any_allocation_may_fail)
                 if (r == 0)
                         r = execcred_apply_response(
                                 &conf, &until, &x, answers[3].answer, strlen(answers[3].answer), NULL);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         (void)arena_free(a);
                         break;

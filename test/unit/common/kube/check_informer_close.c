@@ -71,9 +71,9 @@ START_TEST(any_allocation_may_fail)
                 open_client(&m);
                 fill(&m);
                 conf = informer_conf(&m);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = informer_new(&m.inf, m.k, &conf);
-                hit = fault_disarm();
+                hit = alloc_fault_disarm();
                 ck_assert_int_eq(r, hit ? -ENOMEM : 0);
                 ck_assert_int_eq(m.inf != NULL, !hit);
                 finish(&m);
@@ -84,19 +84,19 @@ START_TEST(any_allocation_may_fail)
          * retried. */
         for (unsigned n = 0; n < 400; n += 1 + n / 8) {
                 struct model m = { .rng = { 1 } };
-                const cJSON_Hooks hooks = { fault_malloc, free };
+                const cJSON_Hooks hooks = { alloc_fault_malloc, free };
                 cJSON_Hooks set = hooks;
 
                 cJSON_InitHooks(&set);
                 open_client(&m);
                 fill(&m);
                 start(&m);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 for (unsigned i = 0; i < 100 && !m.n_synced; i++) {
                         (void)uv_run(&m.loop, UV_RUN_NOWAIT);
                         (void)usleep(100);
                 }
-                (void)fault_disarm();
+                (void)alloc_fault_disarm();
                 wait_for(&m, is_watching);
                 ck_assert_uint_eq(m.n_synced, 1);
                 finish(&m);

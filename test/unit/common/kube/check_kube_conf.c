@@ -201,11 +201,11 @@ START_TEST(any_allocation_of_a_pick_may_fail)
                 struct kube_conf conf = { .server = NULL }, copy = { .server = NULL };
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = kubeconfig_resolve(&conf, &file, 1, NULL, NULL);
                 if (r == 0)
                         r = kube_conf_copy(&copy, &conf);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         ck_assert_uint_ge(n, 10);
                         kube_conf_fini(&conf);

@@ -111,7 +111,7 @@ START_TEST(each_is_sent_once_under_the_name_of_the_service)
         ck_assert_str_eq(buf_str(&s.w.last_body), "{}");
         (void)snprintf(host, sizeof(host), "Host: 127.0.0.1:%u\r\n", s.service_port);
         ck_assert_ptr_nonnull(strstr(buf_str(&s.w.last_headers), host));
-        ck_assert_uint_eq(unit_logged(log, "asked directly"), 1);
+        ck_assert_uint_eq(unit_count_log_lines(log, "asked directly"), 1);
         scene_close(&s);
         log_set_fd(STDOUT_FILENO);
         (void)fclose(log);

@@ -338,7 +338,7 @@ END_TEST
 
 static char *fault_strdup(const char *text)
 {
-        char *p = fault_malloc(strlen(text) + 1);
+        char *p = alloc_fault_malloc(strlen(text) + 1);
 
         return p ? memcpy(p, text, strlen(text) + 1) : NULL;
 }
@@ -350,8 +350,8 @@ START_TEST(any_allocation_of_new_may_fail)
                 .token = (char[]){ "x" },
                 .tls_server_name = (char[]){ "kubernetes" } };
 
-        ck_assert_int_eq(curl_global_init_mem(CURL_GLOBAL_DEFAULT, fault_malloc, free, fault_realloc,
-                                 fault_strdup, fault_calloc),
+        ck_assert_int_eq(curl_global_init_mem(CURL_GLOBAL_DEFAULT, alloc_fault_malloc, free, alloc_fault_realloc,
+                                 fault_strdup, alloc_fault_calloc),
                 0);
         for (unsigned n = 0;; n++) {
                 struct kube *k = NULL;
@@ -361,9 +361,9 @@ START_TEST(any_allocation_of_new_may_fail)
                 int r;
 
                 ck_assert_int_eq(uv_loop_init(&loop), 0);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = kube_new(&k, &loop, &conf, NULL, NULL, &e);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         kube_close(k, on_closed, &closed);
                         fake_finish(&loop);
@@ -387,8 +387,8 @@ START_TEST(any_allocation_of_a_request_may_fail)
 {
         unsigned n_failed = 0;
 
-        ck_assert_int_eq(curl_global_init_mem(CURL_GLOBAL_DEFAULT, fault_malloc, free, fault_realloc,
-                                 fault_strdup, fault_calloc),
+        ck_assert_int_eq(curl_global_init_mem(CURL_GLOBAL_DEFAULT, alloc_fault_malloc, free, alloc_fault_realloc,
+                                 fault_strdup, alloc_fault_calloc),
                 0);
         for (unsigned n = 0;; n++) {
                 const struct kube_limits limits = { .request_ms = 2000, .silence_ms = 300 };
@@ -403,11 +403,11 @@ START_TEST(any_allocation_of_a_request_may_fail)
 
                 world_open(&w, answer, &limits);
                 w.body = "{\"a\":1}";
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = send_call(&w, 0, call);
                 if (r == 0)
                         (void)fake_run_until(&w.loop, is_done, &w.seen[0]);
-                hit = fault_disarm();
+                hit = alloc_fault_disarm();
                 ck_assert_uint_eq(w.seen[0].n_done, r == 0);
                 ck_assert(r == 0 || r == -ENOMEM);
                 n_failed += r < 0 || w.seen[0].code < 0;

@@ -167,13 +167,13 @@ START_TEST(any_allocation_may_fail)
                 bool replaced;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = store_new(&s);
                 for (; r == 0 && i < 400; i++) {
                         (void)snprintf(name, sizeof(name), "n%u", i);
                         r = put(s, "x", name, "1", &replaced);
                 }
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         (void)store_free(s);
                         return;

@@ -265,11 +265,11 @@ START_TEST(any_allocation_may_fail)
                 unsigned seen = 0;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = stream_new(&s, STREAM_LIST, 100, count_object, &seen);
                 if (r == 0)
                         r = stream_write(s, text, sizeof(text) - 1);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         ck_assert_uint_ge(n, 3);
                         (void)stream_free(s);

@@ -318,9 +318,9 @@ START_TEST(survives_no_memory)
         for (n = 0;; n++) {
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = use_all();
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
         }

@@ -311,9 +311,9 @@ START_TEST(why_there_is_no_lease_is_said)
         s.a = lead(&s, "pod-a", on_a);
         ck_assert(fake_run_until(&s.loop, a_leads, &s));
         fake_run_for(&s.loop, 1000);
-        ck_assert_uint_ge(unit_logged(log, causes[_i].said), 1);
-        ck_assert_uint_eq(unit_logged(log, causes[_i].unsaid), 0);
-        ck_assert_uint_eq(unit_logged(log, "\"error\":\"\""), 0);
+        ck_assert_uint_ge(unit_count_log_lines(log, causes[_i].said), 1);
+        ck_assert_uint_eq(unit_count_log_lines(log, causes[_i].unsaid), 0);
+        ck_assert_uint_eq(unit_count_log_lines(log, "\"error\":\"\""), 0);
         ck_assert_int_eq(log_set_level("none"), 0);
         log_set_fd(STDOUT_FILENO);
         ck_assert_int_eq(fclose(log), 0);

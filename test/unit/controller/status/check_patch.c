@@ -325,7 +325,7 @@ START_TEST(survives_failing_allocations)
         static const char patch[] =
                 "{\"m\":{\"n\":{\"o\":1}},\"status\":{\"conditions\":[{\"type\":\"a\",\"b\":[1,2]},"
                 "{\"type\":\"c\"}],\"x\":\"y\"}}";
-        cJSON_Hooks hooks = { .malloc_fn = fault_malloc, .free_fn = free };
+        cJSON_Hooks hooks = { .malloc_fn = alloc_fault_malloc, .free_fn = free };
 
         ck_assert_int_eq(json_parse(&p, patch, strlen(patch)), 0);
         cJSON_InitHooks(&hooks);
@@ -334,9 +334,9 @@ START_TEST(survives_failing_allocations)
                 int r;
 
                 ck_assert_int_eq(json_parse(&o, object, strlen(object)), 0);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = patch_apply(o, p, true);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         break;
                 }
@@ -346,9 +346,9 @@ START_TEST(survives_failing_allocations)
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
                 struct service s = { .meta = { .resource_version = "77" } };
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 patch_service(&out, &s, &service_cases[0].plan, NULL, NOW_S);
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert(!buf_ok(&out));
         }

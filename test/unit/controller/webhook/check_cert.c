@@ -292,9 +292,9 @@ START_TEST(out_of_memory)
                 CLEANUP(cert_set_fini) struct cert_set s = CERT_SET_INIT;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = cert_generate(&s, &first, CERT_RENEW_LEAF, &terms, 7);
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 ck_assert_msg(r == 0 || (failed && r == -ENOMEM), "allocation %u: %d", n, r);
         }
 }

@@ -102,7 +102,7 @@ START_TEST(only_a_missing_right_is_said)
         fake_run_for(&loop, 60000);
         ck_assert_uint_eq(r.n_certs, _i == 0);
         ck_assert_uint_eq(r.n_denied, _i == 1);
-        ck_assert_uint_eq(unit_logged(log, "rbac.create=true"), (unsigned)_i);
+        ck_assert_uint_eq(unit_count_log_lines(log, "rbac.create=true"), (unsigned)_i);
         cert_rotator_close(s, on_closed, &r);
         cluster_close(&loop, &r, conf.kube, api);
         log_set_fd(STDOUT_FILENO);

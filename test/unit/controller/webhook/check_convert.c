@@ -174,7 +174,7 @@ START_TEST(out_of_memory)
         static const char head[] =
                 "{'kind':'ConversionReview','apiVersion':'apiextensions.k8s.io/v1','request':{'uid':'u',"
                 "'desiredAPIVersion':'metallb.io/%s','objects':[%s]}}";
-        cJSON_Hooks hooks = { fault_malloc, free };
+        cJSON_Hooks hooks = { alloc_fault_malloc, free };
         CLEANUP(freep) char *text = NULL;
         struct buf b = BUF_INIT;
         bool failed = true;
@@ -193,9 +193,9 @@ START_TEST(out_of_memory)
                 struct err e;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = convert_review(&out, text, strlen(text), &e);
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 ck_assert_msg(failed ? r == -ENOMEM : r == 0, "allocation %u: %d", n, r);
         }
         cJSON_InitHooks(NULL);

@@ -779,7 +779,7 @@ static const struct row *const fault_rows[] = { &pool_rows[0], &pool_rows[8], &a
 /* Fails each allocation in turn. The result must be success or -ENOMEM, with no leak. */
 START_TEST(out_of_memory)
 {
-        cJSON_Hooks hooks = { fault_malloc, free };
+        cJSON_Hooks hooks = { alloc_fault_malloc, free };
         CLEANUP(freep) char *text = review(fault_rows[_i]);
         struct world w;
         bool failed = true;
@@ -793,11 +793,11 @@ START_TEST(out_of_memory)
                 struct err e;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = webhook_review_new(&a, fault_rows[_i]->path, text, strlen(text), &e);
                 if (r == 0)
                         r = webhook_review_respond(a, &w.w, &out);
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 ck_assert_msg(r == 0 || (failed && r == -ENOMEM), "allocation %u: %d", n, r);
                 webhook_review_free(a);
                 buf_fini(&out);

@@ -111,7 +111,7 @@ static void rig_fini(struct rig *r)
 {
         if (r->w) {
                 webhook_server_close(r->w, on_closed, r);
-                client_run_until(&r->loop, one_closed, r);
+                tcp_client_run_until(&r->loop, one_closed, r);
         } else {
                 r->n_closed++;
         }
@@ -135,7 +135,7 @@ static bool is_ready(void *ctx)
 
 static void wait_ready(struct rig *r)
 {
-        client_run_until(&r->loop, is_ready, r);
+        tcp_client_run_until(&r->loop, is_ready, r);
 }
 
 static int on_fault(void *ctx, const struct fakecluster_request *q)
@@ -162,7 +162,7 @@ static void set_fault(struct rig *r, const char *method, const char *resource, i
 
 /* Sends a POST with the body @text, in which a single quote stands for a double quote. Does not wait for the
  * response. */
-static void say(struct client *c, const char *path, const char *text)
+static void say(struct tcp_client *c, const char *path, const char *text)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
         size_t head;
@@ -174,25 +174,25 @@ static void say(struct client *c, const char *path, const char *text)
         for (char *p = b.p + head; *p; p++)
                 if (*p == '\'')
                         *p = '"';
-        client_send(c, b.p, b.len);
+        tcp_client_send(c, b.p, b.len);
 }
 
-static void connect_to(struct rig *r, struct client *c)
+static void connect_to(struct rig *r, struct tcp_client *c)
 {
-        client_open(c, &r->loop, webhook_server_port(r->w));
-        ck_assert(client_handshake(c, NULL));
+        tcp_client_open(c, &r->loop, webhook_server_port(r->w));
+        ck_assert(tcp_client_handshake(c, NULL));
 }
 
 static char *ask(struct rig *r, const char *path, const char *text)
 {
-        struct client c;
+        struct tcp_client c;
         char *answer;
 
         connect_to(r, &c);
         say(&c, path, text);
-        answer = client_response(&c, false);
+        answer = tcp_client_read_response(&c, false);
         ck_assert_ptr_nonnull(answer);
-        client_close(&c);
+        tcp_client_close(&c);
         return answer;
 }
 
@@ -295,7 +295,7 @@ END_TEST
  * certificate. In case 1, the Secret already holds a certificate without that name. */
 START_TEST(is_asked_by_another_name)
 {
-        struct client c;
+        struct tcp_client c;
         struct rig r;
 
         rig_init(&r);
@@ -311,7 +311,7 @@ START_TEST(is_asked_by_another_name)
                 ck_assert_int_eq(X509_check_host(SSL_get0_peer_certificate(c.ssl),
                                          i == 0 ? DNS : "webhook-service." NS ".svc", 0, 0, NULL),
                         1);
-        client_close(&c);
+        tcp_client_close(&c);
         ck_assert_uint_eq(fakecluster_requests(r.api, _i == 0 ? "POST" : "PATCH", "secrets"), 1);
         rig_fini(&r);
 }
@@ -338,7 +338,7 @@ static void wait_renewed(struct rig *r)
 
         (void)json_str(json_at(fakecluster_get(r->api, "secrets", NS, "cert"), "data"), "tls.crt", &now);
         before = strdup(now);
-        client_run_until(&r->loop, another_is_stored, &(struct served){ r, before });
+        tcp_client_run_until(&r->loop, another_is_stored, &(struct served){ r, before });
 }
 
 /* Invalid certificates are replaced both at startup (cases 0 and 1) and while the server is running (case
@@ -371,7 +371,7 @@ END_TEST
 static char *served(struct rig *r)
 {
         BIO *bio = BIO_new(BIO_s_mem());
-        struct client c;
+        struct tcp_client c;
         char *p, *text;
         long n;
 
@@ -380,7 +380,7 @@ static char *served(struct rig *r)
         n = BIO_get_mem_data(bio, &p);
         text = strndup(p, (size_t)n);
         BIO_free(bio);
-        client_close(&c);
+        tcp_client_close(&c);
         return text;
 }
 
@@ -408,7 +408,7 @@ START_TEST(changes_the_ca_without_a_gap)
         wait_ready(&r);
         before = strdup(bundle_of(&r, "validatingwebhookconfigurations", HOOKS, "clientConfig.caBundle", 0));
         put_secret(&r, &next);
-        client_run_until(&r.loop, bundle_is_new, &(struct served){ &r, before });
+        tcp_client_run_until(&r.loop, bundle_is_new, &(struct served){ &r, before });
         first = served(&r);
         ck_assert_str_eq(first, good.tls_crt);
         ck_assert(is_ready(&r) && cert_is_trusted(next.ca_crt, first, t.now_s));
@@ -440,7 +440,7 @@ START_TEST(puts_the_bundle_back)
         fakecluster_put(r.api, "validatingwebhookconfigurations",
                 "{\"metadata\":{\"name\":\"" HOOKS "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
                 "{\"name\":\"b\",\"clientConfig\":{}}]}");
-        client_run_until(&r.loop, bundle_is_back, &r);
+        tcp_client_run_until(&r.loop, bundle_is_back, &r);
         check_bundles(&r);
         rig_fini(&r);
 }
@@ -467,7 +467,7 @@ START_TEST(a_passing_refusal_ends_no_care)
         fakecluster_put(r.api, "validatingwebhookconfigurations",
                 "{\"metadata\":{\"name\":\"" HOOKS "\"},\"webhooks\":[{\"name\":\"a\",\"clientConfig\":{}},"
                 "{\"name\":\"b\",\"clientConfig\":{}}]}");
-        client_run_until(&r.loop, bundle_is_back, &r);
+        tcp_client_run_until(&r.loop, bundle_is_back, &r);
         check_bundles(&r);
         rig_fini(&r);
 }
@@ -587,7 +587,7 @@ START_TEST(an_expired_file)
         rig_init(&r);
         log_set_fd(fileno(log));
         open_webhook(&r, (struct webhook_server_conf){ .cert_dir = dir });
-        client_run_until(&r.loop, is_served, &r);
+        tcp_client_run_until(&r.loop, is_served, &r);
         expect(&r, REVIEW("CREATE", "p", POOL("p", "10.0.0.0/24"), "null"), "\"allowed\":true");
         ck_assert(!is_ready(&r));
         rewind(log);
@@ -658,7 +658,7 @@ START_TEST(answers)
                         "'desiredAPIVersion':'metallb.io/v1beta1','objects':[]}}",
                         "\"convertedObjects\":[]" },
         };
-        struct client c;
+        struct tcp_client c;
         struct rig r;
 
         rig_ready(&r);
@@ -668,8 +668,8 @@ START_TEST(answers)
                 ck_assert_msg(strstr(answer, rows[i].want), "row %zu: %s", i, answer);
         }
         connect_to(&r, &c);
-        client_expect(&c, "GET " POOLS " HTTP/1.1\r\nHost: x\r\n\r\n", 405, NULL);
-        client_close(&c);
+        tcp_client_expect(&c, "GET " POOLS " HTTP/1.1\r\nHost: x\r\n\r\n", 405, NULL);
+        tcp_client_close(&c);
         rig_fini(&r);
 }
 END_TEST
@@ -678,7 +678,7 @@ END_TEST
  * pool. */
 START_TEST(waits_for_what_it_admitted)
 {
-        struct client a;
+        struct tcp_client a;
         struct rig r;
         char *answer;
 
@@ -687,16 +687,16 @@ START_TEST(waits_for_what_it_admitted)
         connect_to(&r, &a);
         say(&a, POOLS, REVIEW("CREATE", "q", POOL("q", "10.1.0.6/31"), "null"));
         for (int i = 0; i < 5; i++)
-                client_pump(&a);
+                tcp_client_poll(&a);
         /* In case 0 the first pool is stored. In case 1 a later admission step has rejected it. */
         if (_i == 0)
                 fakecluster_put(r.api, "ipaddresspools", STORED("p", "10.1.0.0/24"));
-        answer = client_response(&a, false);
+        answer = tcp_client_read_response(&a, false);
         ck_assert_ptr_nonnull(answer);
         ck_assert_msg(
                 strstr(answer, _i == 0 ? "of the older pool \\\"p\\\"" : "\"allowed\":true"), "%s", answer);
         free(answer);
-        client_close(&a);
+        tcp_client_close(&a);
         rig_fini(&r);
 }
 END_TEST
@@ -723,7 +723,7 @@ END_TEST
 /* While a request waits for a list, the client disconnects (case 0) or the server is closed (case 1). */
 START_TEST(gone_while_it_waits)
 {
-        struct client c;
+        struct tcp_client c;
         struct rig r;
 
         rig_ready(&r);
@@ -731,16 +731,16 @@ START_TEST(gone_while_it_waits)
         connect_to(&r, &c);
         say(&c, POOLS, SHRINK);
         for (int i = 0; i < 20; i++)
-                client_pump(&c);
+                tcp_client_poll(&c);
         if (_i == 0) {
-                client_close(&c);
+                tcp_client_close(&c);
                 fake_run_for(&r.loop, 100);
                 fakecluster_release(r.api);
                 expect(&r, REVIEW("CREATE", "x", POOL("x", "10.9.0.0/24"), "null"), "\"allowed\":true");
         }
         rig_fini(&r);
         if (_i == 1)
-                client_close(&c);
+                tcp_client_close(&c);
 }
 END_TEST
 
@@ -772,7 +772,7 @@ END_TEST
 
 START_TEST(closes_while_keys_are_made)
 {
-        keys_slow(true);
+        keys_set_real_keygen(true);
         for (unsigned n = 0; n < 12; n += 3) {
                 struct rig r;
 
@@ -782,7 +782,7 @@ START_TEST(closes_while_keys_are_made)
                         step(&r.loop);
                 rig_fini(&r);
         }
-        keys_slow(false);
+        keys_set_real_keygen(false);
 }
 END_TEST
 
@@ -815,10 +815,10 @@ static void inert_fini(struct inert_rig *i)
 {
         i->r.n_closed = 0;
         bgp_unsupported_close(i->inert, on_closed, &i->r);
-        client_run_until(&i->r.loop, one_closed, &i->r);
+        tcp_client_run_until(&i->r.loop, one_closed, &i->r);
         i->r.n_closed = 0;
         events_close(i->events, on_closed, &i->r);
-        client_run_until(&i->r.loop, one_closed, &i->r);
+        tcp_client_run_until(&i->r.loop, one_closed, &i->r);
         i->r.n_closed = 0;
         rig_fini(&i->r);
 }
@@ -828,7 +828,7 @@ START_TEST(tells_bgp_objects)
         struct inert_rig i = { .want = 2 };
 
         inert_init(&i);
-        client_run_until(&i.r.loop, has_events, &i);
+        tcp_client_run_until(&i.r.loop, has_events, &i);
         fake_run_for(&i.r.loop, 100);
         ck_assert(has_events(&i));
         inert_fini(&i);
@@ -852,7 +852,7 @@ START_TEST(tells_the_kinds_that_it_may_see)
         fake_run_for(&i.r.loop, 300);
         fakecluster_set_fault(i.r.api, NULL, NULL);
         fakecluster_release(i.r.api);
-        client_run_until(&i.r.loop, has_events, &i);
+        tcp_client_run_until(&i.r.loop, has_events, &i);
         inert_fini(&i);
 }
 END_TEST
@@ -877,7 +877,7 @@ int main(void)
         TCase *tc = tcase_create("webhook");
         int failed;
 
-        keys_make();
+        keys_pregenerate();
         /* Generate once, before the test processes are forked. */
         if (cert_generate(&good, NULL, CERT_RENEW_ALL, &terms, 1) < 0)
                 return 1;

@@ -695,9 +695,9 @@ START_TEST(survives_no_memory_at_birth)
                 bool failed;
                 int code;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 code = start(&r, &r.control);
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 ck_assert(code == 0 || (code == -ENOMEM && failed));
                 if (r.control)
                         rig_stop(&r);
@@ -719,10 +719,10 @@ START_TEST(survives_no_memory_at_work)
         rig_start(&r);
         expect_desired(&r, "");
         put_service(&r, "web", "192.168.1.200");
-        fault_arm((unsigned)_i);
+        alloc_fault_arm((unsigned)_i);
         for (int i = 0; i < 40; i++)
                 (void)uv_run(&r.loop, UV_RUN_NOWAIT);
-        (void)fault_disarm();
+        (void)alloc_fault_disarm();
         expect_desired(&r, "192.168.1.200");
         ck_assert(fake_run_until(&r.loop, has_state, &r));
         rig_fini(&r);

@@ -77,17 +77,17 @@ START_TEST(a_right_that_is_gone_is_said_once)
         fakekube_fail(w.api, "GET", "endpointslices", 500, 100000);
         fakekube_cut(w.api);
         fake_run_for(&w.loop, 1000);
-        ck_assert_uint_eq(unit_logged(w.log, "cannot be used; trying again"), 1);
+        ck_assert_uint_eq(unit_count_log_lines(w.log, "cannot be used; trying again"), 1);
         fakekube_fail(w.api, "GET", "endpointslices", 403, _i == 0 ? 10 : 100000);
         fake_run_for(&w.loop, 15 * 60000);
-        ck_assert_uint_eq(unit_logged(w.log, "lacks a right"), (unsigned)_i);
-        ck_assert_uint_eq(unit_logged(w.log, "can be used again"), _i == 0);
+        ck_assert_uint_eq(unit_count_log_lines(w.log, "lacks a right"), (unsigned)_i);
+        ck_assert_uint_eq(unit_count_log_lines(w.log, "can be used again"), _i == 0);
         /* The other resources can still be read. */
-        ck_assert_uint_eq(unit_logged(w.log, "what is announced stays as it is"), 0);
-        ck_assert((unit_logged(w.log, "\"resource\":\"endpointslices\",\"seconds\"") > 0) == (_i == 1));
+        ck_assert_uint_eq(unit_count_log_lines(w.log, "what is announced stays as it is"), 0);
+        ck_assert((unit_count_log_lines(w.log, "\"resource\":\"endpointslices\",\"seconds\"") > 0) == (_i == 1));
         fakekube_fail(w.api, "GET", "", 0, 0);
         fake_run_for(&w.loop, 10000);
-        ck_assert_uint_eq(unit_logged(w.log, "can be used again"), 1);
+        ck_assert_uint_eq(unit_count_log_lines(w.log, "can be used again"), 1);
         world_close(&w);
 }
 END_TEST
@@ -101,12 +101,12 @@ START_TEST(an_outage_is_said_although_a_right_lacks)
         fakekube_fail(w.api, "GET", "endpointslices", 403, 100000);
         fakekube_cut(w.api);
         fake_run_for(&w.loop, 15 * 60000);
-        ck_assert_uint_eq(unit_logged(w.log, "lacks a right"), 1);
-        said = unit_logged(w.log, "cannot be used; trying again");
+        ck_assert_uint_eq(unit_count_log_lines(w.log, "lacks a right"), 1);
+        said = unit_count_log_lines(w.log, "cannot be used; trying again");
         fakekube_fail(w.api, "GET", "", 500, 100000);
         fakekube_cut(w.api);
         fake_run_for(&w.loop, 5000);
-        ck_assert_uint_eq(unit_logged(w.log, "cannot be used; trying again"), said + 1);
+        ck_assert_uint_eq(unit_count_log_lines(w.log, "cannot be used; trying again"), said + 1);
         world_close(&w);
 }
 END_TEST

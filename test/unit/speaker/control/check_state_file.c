@@ -23,11 +23,11 @@ static void add(
 {
         char text[128], *rest = text;
         const char *v[8];
-        bool paused = fault_pause();
+        bool paused = alloc_fault_pause();
         struct ip ip = ip_of(ip_text);
         size_t n = 0;
 
-        fault_resume(paused);
+        alloc_fault_resume(paused);
         (void)snprintf(text, sizeof(text), "%s", names);
         while (*names && (v[n] = strsep(&rest, ",")))
                 n++;
@@ -304,9 +304,9 @@ START_TEST(without_memory)
                 struct state_file *s = NULL;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = state_file_parse(&s, some, strlen(some), NULL);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         state_file_free(s);
                         break;
@@ -317,9 +317,9 @@ START_TEST(without_memory)
         for (unsigned n = 0;; n++) {
                 struct state_file_writer w = { .n = 0 };
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 write_some(&w);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_str_eq(buf_str(&w.out), some);
                         buf_fini(&w.out);
                         break;

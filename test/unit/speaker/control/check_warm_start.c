@@ -494,11 +494,11 @@ START_TEST(without_memory)
 
                 rig_init(&r);
                 put_saved(&r, "n1");
-                fault_arm(n);
+                alloc_fault_arm(n);
                 e = start_conf(&r, r.path, 1);
                 if (e == 0)
                         (void)uv_run(&r.loop, UV_RUN_ONCE); /* Runs the timer that builds the desired set. */
-                bool hit = fault_disarm();
+                bool hit = alloc_fault_disarm();
                 ck_assert(e == 0 || (e == -ENOMEM && hit));
                 if (!hit)
                         ck_assert_str_eq(r.posted, "192.0.2.1? 2001:db8::1?eth0");

@@ -568,9 +568,9 @@ START_TEST(no_memory)
                 bool hit;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = dataplane_new(&w, &loop, &conf, &e);
-                hit = fault_disarm();
+                hit = alloc_fault_disarm();
                 ck_assert_msg(r == (hit ? -ENOMEM : 0), "allocation %u: %s", n, e.text);
                 if (w)
                         dataplane_close(w, noted, &closed);
@@ -602,9 +602,9 @@ START_TEST(no_memory_for_a_set)
                 struct bench b;
 
                 bench_start_here(&b);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 engine_set_desired(b.engine, d);
-                hit = fault_disarm();
+                hit = alloc_fault_disarm();
                 bench_until(&b, taken, NULL, "the set is in force");
                 bench_stop(&b);
         }

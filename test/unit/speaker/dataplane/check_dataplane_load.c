@@ -218,12 +218,12 @@ START_TEST(single_changes)
                 struct desired *d = change(changes[i]);
 
                 if (_i > 0 && i == 0)
-                        fault_arm((unsigned)_i - 1);
+                        alloc_fault_arm((unsigned)_i - 1);
                 if (_i == 0)
                         dataplane_publish(b.wire, d);
                 else
                         engine_set_desired(b.engine, d);
-                (void)fault_disarm();
+                (void)alloc_fault_disarm();
         }
         (void)bench_until_answered(&b, b0, "10.9.7.7");
         (void)bench_until_answered(&b, b0, "2001:db8::7");

@@ -290,9 +290,9 @@ START_TEST(groups_of_a_late_socket)
                 struct bench b;
 
                 bench_start_here(&b);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 engine_set_desired(b.engine, d);
-                hit = fault_disarm();
+                hit = alloc_fault_disarm();
                 until_group(&b, "a0", G10, true);
                 bench_stop(&b);
         }

@@ -314,7 +314,7 @@ START_TEST(the_machine_has_slept)
         bench_until(&b, two_members, NULL, "the other member is known");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         ck_assert_uint_eq(b.n_resumed, 0);
-        clock_slept(60000);
+        clock_simulate_suspend(60000);
         bench_until(&b, resumed, NULL, "the LAN is asked before it goes on");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         memberlist_close(other, NULL, NULL);
@@ -398,7 +398,7 @@ START_TEST(the_machine_has_slept_without_a_ring)
         bench_start(&b, NULL);
         BENCH_OWN(&b, NULL, "192.0.2.10");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
-        clock_slept(60000);
+        clock_simulate_suspend(60000);
         bench_until(&b, resumed, NULL, "the LAN is asked before it goes on");
         (void)bench_until_answered(&b, b0, "192.0.2.10");
         bench_stop(&b);

@@ -155,9 +155,9 @@ START_TEST(no_memory)
                 bool hit;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = candidate_list_get(&l, &known, &place, 1);
-                hit = fault_disarm();
+                hit = alloc_fault_disarm();
                 ck_assert(r == 0 || (hit && r == -ENOMEM && !l));
                 candidate_list_unref(l);
                 candidate_list_table_fini(&known);

@@ -186,9 +186,9 @@ START_TEST(no_memory)
                 bool hit;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = build(&d);
-                hit = fault_disarm();
+                hit = alloc_fault_disarm();
                 ck_assert_int_eq(r, hit ? -ENOMEM : 0);
                 (void)desired_free(d);
                 if (!hit)

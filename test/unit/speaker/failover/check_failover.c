@@ -814,11 +814,11 @@ START_TEST(no_memory)
                 struct failover_conf conf = { .node = "n0", .use_memberlist = true };
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = failover_new(&d, &conf, 1);
                 if (r == 0)
                         r = failover_update_peer(d, "n1", FAILOVER_PEER_ALIVE, NULL, 1);
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
         }

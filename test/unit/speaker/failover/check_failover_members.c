@@ -561,9 +561,9 @@ START_TEST(macs_without_memory)
         dw_start(&w, 1);
         d = w.nodes[1].duty;
         ck_assert(!failover_is_owner_mac(d, 0, w.nodes[0].mac));
-        fault_arm(0);
+        alloc_fault_arm(0);
         ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 1), -ENOMEM);
-        ck_assert(fault_disarm());
+        ck_assert(alloc_fault_disarm());
         ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 1), 0);
         ck_assert_int_eq(failover_set_peer_macs(d, "n0", macs, 0), 0); /* nothing learned: as before */
         ck_assert_int_eq(failover_set_peer_macs(d, "n9", macs, 1), 0);

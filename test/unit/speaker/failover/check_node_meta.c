@@ -235,9 +235,9 @@ START_TEST(roster_tells_who_came_and_went)
 
                 m[0].alive = true;
                 h.text[0] = '\0';
-                fault_arm(n);
+                alloc_fault_arm(n);
                 code = control_members_set(&r, m, 3, on_change, &h);
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_lt(code, 0);
                 ck_assert(!control_members_has(&r, "b") && h.text[0] == '\0');

@@ -244,9 +244,9 @@ START_TEST(odd_settings)
 
         ck_assert_int_eq(selftest_new(&t, &conf), -EINVAL);
         conf.interval_ms = 1000;
-        fault_arm(0);
+        alloc_fault_arm(0);
         ck_assert_int_eq(selftest_new(&t, &conf), -ENOMEM);
-        ck_assert(fault_disarm());
+        ck_assert(alloc_fault_disarm());
         ck_assert_ptr_null(t);
 }
 END_TEST

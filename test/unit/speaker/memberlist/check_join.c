@@ -153,9 +153,9 @@ START_TEST(no_memory)
 
         join_list_init(&j, 5);
         set(&j, "a", 0);
-        fault_arm(0);
+        alloc_fault_arm(0);
         ck_assert_int_eq(join_set_peers(&j, &one, 1, 0), -ENOMEM);
-        ck_assert(fault_disarm());
+        ck_assert(alloc_fault_disarm());
         ck_assert(j.n == 1 && j.has_list);
         join_list_fini(&j);
 }

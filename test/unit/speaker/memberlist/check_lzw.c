@@ -214,11 +214,11 @@ START_TEST(no_memory)
                 uint8_t zeros[1000] = { 0 };
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = lzw_encode(&out, zeros, sizeof(zeros));
                 if (r == 0)
                         r = lzw_decode(&back, (uint8_t *)out.p, out.len, sizeof(zeros));
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
         }

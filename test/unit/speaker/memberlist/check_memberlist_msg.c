@@ -564,9 +564,9 @@ START_TEST(no_memory)
                         CLEANUP(buf_fini) struct buf out = BUF_INIT;
                         int r;
 
-                        fault_arm(n);
+                        alloc_fault_arm(n);
                         r = memberlist_msg_encode(&out, &vectors[i].m);
-                        if (!fault_disarm())
+                        if (!alloc_fault_disarm())
                                 break;
                         ck_assert_int_eq(r, -ENOMEM);
                 }
@@ -574,13 +574,13 @@ START_TEST(no_memory)
                 CLEANUP(buf_fini) struct buf out = BUF_INIT;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = memberlist_push_pull_encode(&out, true, 1);
                 if (r == 0)
                         r = memberlist_entry_encode(&out, &entry_b);
                 if (r == 0)
                         r = memberlist_compress_encode(&out, entry_b.meta);
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
         }

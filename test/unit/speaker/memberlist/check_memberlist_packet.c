@@ -687,9 +687,9 @@ START_TEST(no_memory)
         for (unsigned n = 0;; n++) {
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = everything();
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
                 ck_assert_int_eq(r, -ENOMEM);
         }

@@ -664,9 +664,9 @@ START_TEST(no_memory_at_the_start)
 
                 loopring_init(&r);
                 ck_assert_int_eq(metrics_new(&r.m[0].reg), 0);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 rc = loopring_try_open(&r, 0);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(rc, 0);
                         loopring_fini(&r);
                         break;
@@ -689,11 +689,11 @@ START_TEST(no_memory_under_way)
         loopring_open(&r, 0);
         loopring_open(&r, 1);
         loopring_peers(&r, 1, 0, 1);
-        fault_arm((unsigned)_i);
+        alloc_fault_arm((unsigned)_i);
         /* No libcheck calls here, because libcheck exits if an allocation fails. */
         for (int turn = 0; turn < 30; turn++)
                 (void)uv_run(&r.loop, UV_RUN_ONCE);
-        (void)fault_disarm();
+        (void)alloc_fault_disarm();
         if (_i % 8 == 0) {
                 loopring_until_status(&r, 0, 1, SWIM_ALIVE);
                 loopring_until_status(&r, 1, 0, SWIM_ALIVE);

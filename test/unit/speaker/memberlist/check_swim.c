@@ -744,9 +744,9 @@ START_TEST(constructor)
         for (unsigned n = 0;; n++) {
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = swim_new(&s, &ok, 0);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         break;
                 }
@@ -795,9 +795,9 @@ START_TEST(no_memory)
                 bool failed;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 live_a_little(b, &r);
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 if (!failed) {
                         ck_assert_int_eq(r, 0);
                         ck_assert_uint_gt(n, 20);
@@ -808,9 +808,9 @@ START_TEST(no_memory)
                         box_alive(b, k, 9);
                 for (unsigned k = 1; k < 4; k++)
                         ck_assert_int_eq(box_member(b, k).status, SWIM_ALIVE);
-                fault_arm(0);
+                alloc_fault_arm(0);
                 ck_assert_int_eq(swim_local_state(b->s, false, &out), -ENOMEM);
-                ck_assert(fault_disarm());
+                ck_assert(alloc_fault_disarm());
         }
 }
 END_TEST

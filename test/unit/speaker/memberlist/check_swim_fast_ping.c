@@ -434,9 +434,9 @@ START_TEST(list_without_memory)
                 CLEANUP(box_freep) struct swimbox *b = watching(4);
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = watch(b, two, 2);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         break;
                 }

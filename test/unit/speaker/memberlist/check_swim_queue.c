@@ -144,9 +144,9 @@ START_TEST(no_memory)
 {
         fresh();
         put(0, 10, false);
-        fault_arm(0);
+        alloc_fault_arm(0);
         ck_assert_int_eq(swim_queue_add(&q, &slots[0], false, (const uint8_t *)"x", 1), -ENOMEM);
-        ck_assert(fault_disarm());
+        ck_assert(alloc_fault_disarm());
         expect(100, 9, "a"); /* the old item is still queued */
         swim_queue_fini(&q);
 }

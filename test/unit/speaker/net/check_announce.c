@@ -667,11 +667,11 @@ START_TEST(no_memory)
                 int r;
 
                 world_new(&w, UINT32_MAX, 500);
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = announce_add_iface(w.a, IP_V4, 3);
                 for (unsigned i = 0; r == 0 && i < 20; i++) /* the arrays grow twice */
                         r = announce_add(w.a, &(struct ip){ IP_V4, { 10, 0, 0, (uint8_t)i } });
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_int_eq(r, 0);
                         world_end(&w);
                         break;

@@ -287,9 +287,9 @@ START_TEST(no_memory)
                 struct err e = { "" };
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = exclude_parse(&x, yaml, strlen(yaml), &e);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         ck_assert_msg(r == 0, "%s", e.text);
                         (void)exclude_free(x);
                         break;

@@ -683,11 +683,11 @@ START_TEST(no_memory)
                 bool hit;
                 int r;
 
-                fault_arm(k);
+                alloc_fault_arm(k);
                 r = linktab_new(&t);
                 if (r == 0)
                         r = linktab_apply(t, n.b, n.len, &news);
-                hit = fault_disarm();
+                hit = alloc_fault_disarm();
                 ck_assert_int_eq(r, hit ? -ENOMEM : 0);
                 if (t && hit) { /* The next dump supplies whatever was missed. */
                         ck_assert_int_eq(linktab_apply(t, n.b, n.len, &news), 0);

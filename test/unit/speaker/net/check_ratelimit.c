@@ -105,9 +105,9 @@ START_TEST(constructor)
 
         ck_assert_int_eq(ratelimit_new(&l, 0, 5), -EINVAL);
         ck_assert_ptr_null(l);
-        fault_arm(0);
+        alloc_fault_arm(0);
         r = ratelimit_new(&l, 1, 5);
-        ck_assert(fault_disarm());
+        ck_assert(alloc_fault_disarm());
         ck_assert_int_eq(r, -ENOMEM);
         ck_assert_ptr_null(l);
         ck_assert_ptr_null(ratelimit_free(NULL));

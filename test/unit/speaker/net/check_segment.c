@@ -141,9 +141,9 @@ START_TEST(no_memory)
         struct segment *s = NULL;
         int r;
 
-        fault_arm(0);
+        alloc_fault_arm(0);
         r = segment_new(&s);
-        ck_assert(fault_disarm());
+        ck_assert(alloc_fault_disarm());
         ck_assert_int_eq(r, -ENOMEM);
         ck_assert_ptr_null(segment_free(s));
 }

@@ -187,9 +187,9 @@ START_TEST(survives_no_memory)
                 struct object *o = NULL;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = l2object_decode(&o, tree);
-                if (!fault_disarm()) {
+                if (!alloc_fault_disarm()) {
                         object_free(o);
                         break;
                 }

@@ -368,7 +368,7 @@ START_TEST(says_so_without_the_kind)
         fake_run_for(&r.loop, 45000);
         ck_assert(l2status_is_synced(r.writer));
         ck_assert_str_eq(r.told, without[_i].told);
-        ck_assert_uint_eq(unit_logged(log, "cannot be kept"), without[_i].logged);
+        ck_assert_uint_eq(unit_count_log_lines(log, "cannot be kept"), without[_i].logged);
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(fclose(log), 0);
         rig_fini(&r);
@@ -389,7 +389,7 @@ START_TEST(only_a_missing_right_is_said)
         l2status_start(r.writer);
         fake_run_for(&r.loop, 10 * 60000);
         ck_assert_uint_eq(fakekube_count(r.api, STATES), _i == 0);
-        ck_assert_uint_eq(unit_logged(log, "rbac.create=true"), (unsigned)_i);
+        ck_assert_uint_eq(unit_count_log_lines(log, "rbac.create=true"), (unsigned)_i);
         log_set_fd(open("/dev/null", O_WRONLY));
         ck_assert_int_eq(fclose(log), 0);
         rig_fini(&r);
@@ -757,9 +757,9 @@ START_TEST(survives_no_memory_at_birth)
                 int code;
 
                 r.writer = NULL;
-                fault_arm(n);
+                alloc_fault_arm(n);
                 code = l2status_new(&r.writer, &conf);
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 ck_assert_int_eq(code, failed ? -ENOMEM : 0);
                 if (code == 0)
                         rig_stop(&r);

@@ -315,12 +315,12 @@ START_TEST(no_memory)
 
         rig_init(&r, true);
         for (unsigned n = 0;; n++) {
-                fault_arm(n);
+                alloc_fault_arm(n);
                 give(&r, (struct dataplane_event){ .type = DATAPLANE_LINKS, .links = &eth0, .n_links = 1 });
                 give(&r, (struct dataplane_event){ .type = DATAPLANE_MEMBERS, .members = members, .n_members = 4 });
                 give(&r, (struct dataplane_event){ .type = DATAPLANE_NODE_STATUS, .node_status = &self });
                 settle(&r);
-                if (!fault_disarm())
+                if (!alloc_fault_disarm())
                         break;
         }
         ck_assert_ptr_nonnull(strstr(r.text, "n4"));

@@ -151,9 +151,9 @@ START_TEST(without_memory_nothing_is_told)
         struct link_health t = { .n = 0 };
 
         ck_assert_int_eq(link_health_set(&t, &l, 1, 0), 0);
-        fault_arm(0);
+        alloc_fault_arm(0);
         ck_assert_int_lt(link_health_set(&t, &l, 1, 9000), 0);
-        ck_assert(fault_disarm());
+        ck_assert(alloc_fault_disarm());
         ck_assert_int_eq(link_health_state(&t, &vip, NULL, 0), LINK_STATE_USABLE);
         ck_assert(!link_health_tick(&t, 99000));
         link_health_fini(&t);

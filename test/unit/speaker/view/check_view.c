@@ -859,9 +859,9 @@ START_TEST(survives_no_memory)
                 bool failed;
                 int r;
 
-                fault_arm(n);
+                alloc_fault_arm(n);
                 r = try_it_all(&w, &v);
-                failed = fault_disarm();
+                failed = alloc_fault_disarm();
                 ck_assert(r == 0 || (r == -ENOMEM && failed));
                 if (!v)
                         continue;
