@@ -5,7 +5,7 @@
 
 #include "common/ipam/internal.h"
 
-static void audit_hold(const struct ipam *m, const struct ipam_alloc *h)
+static void audit_alloc(const struct ipam *m, const struct ipam_alloc *h)
 {
         const struct ipam_range *r = ipam_range_at(m, &h->ip);
         char ip[IP_TEXT_MAX];
@@ -21,19 +21,19 @@ static void audit_hold(const struct ipam *m, const struct ipam_alloc *h)
                         MUST_MSG(h->group && u->svc->group == h->group, "%s: users without a common key", ip);
                 MUST(u->svc->group == h->group);
                 for (const struct ipam_slot *v = u->next; v; v = v->next) {
-                        const struct ipam_svc *who;
+                        const struct ipam_svc *blocker;
                         uint32_t port;
 
                         MUST(u->svc != v->svc);
                         if (v->next == NULL)
                                 MUST_MSG(!ipam_share_check(h, u->svc, u->svc->group, u->svc->ports,
-                                                 u->svc->n_ports, &who, &port),
-                                        "%s: %s and %s collide", ip, u->svc->key, who->key);
+                                                 u->svc->n_ports, &blocker, &port),
+                                        "%s: %s and %s collide", ip, u->svc->key, blocker->key);
                 }
         }
 }
 
-static void audit_spans(const struct ipam *m, const struct ipam_pool *p, size_t f)
+static void audit_free_ranges(const struct ipam *m, const struct ipam_pool *p, size_t f)
 {
         struct u128 sum = { 0, 0 };
         const struct ipam_free_range *last = NULL;
@@ -102,7 +102,7 @@ static void audit_pool(const struct ipam *m, const struct ipam_pool *p)
                 struct u128 used = ipam_u128_add_sat(p->n_free[f], ipam_u128_of(p->n_assigned[f]));
 
                 MUST(assigned[f] == p->n_assigned[f]);
-                audit_spans(m, p, f);
+                audit_free_ranges(m, p, f);
                 if (p->error)
                         MUST(p->free[f].root == NULL);
                 else
@@ -122,13 +122,13 @@ static bool audit_svc(const struct ipam_svc *s)
 
 void ipam_audit(const struct ipam *m)
 {
-        size_t n_cooling = 0, n_hot = 0, n_watches = 0, n_groups = 0, n_svcs = 0, n_waits = 0;
+        size_t n_reuse_delayed = 0, n_awake = 0, n_watches = 0, n_groups = 0, n_svcs = 0, n_waiters = 0;
 
         TREE_FOREACH (n, &m->allocs) {
-                audit_hold(m, container_of(n, struct ipam_alloc, by_ip));
-                n_cooling += container_of(n, struct ipam_alloc, by_ip)->owners == NULL;
+                audit_alloc(m, container_of(n, struct ipam_alloc, by_ip));
+                n_reuse_delayed += container_of(n, struct ipam_alloc, by_ip)->owners == NULL;
         }
-        MUST(n_cooling == m->n_reuse_delayed);
+        MUST(n_reuse_delayed == m->n_reuse_delayed);
         for (size_t i = 0; i < m->n_pools; i++)
                 audit_pool(m, m->by_name[i]);
         for (size_t i = 0; i < m->n_buckets; i++) {
@@ -151,19 +151,19 @@ void ipam_audit(const struct ipam *m)
 
                         MUST(w->svc->waiter == w && w->queue == l);
                         MUST(w->svc->group == l->oldest->group && w->svc->n_ports == l->oldest->n_ports);
-                        n_waits++;
+                        n_waiters++;
                 }
-                n_hot += l->wake_state != IPAM_QUEUE_IDLE;
+                n_awake += l->wake_state != IPAM_QUEUE_IDLE;
                 for (size_t i = 0; i < ARRAY_LEN(l->watches); i++)
                         n_watches += l->watches[i].ip->family != IP_NONE;
         }
-        MUST(n_waits == m->n_waiters);
-        MUST(n_hot == m->awake_queues.n);
+        MUST(n_waiters == m->n_waiters);
+        MUST(n_awake == m->awake_queues.n);
         MUST(n_watches == m->watches.n);
         MUST(m->queues_by_age.n == m->queues_by_need.n);
 }
 
-size_t ipam_n_asked(const struct ipam *m)
+size_t ipam_audit_n_checked_queues(const struct ipam *m)
 {
         size_t n = 0;
 

@@ -20,4 +20,4 @@
 
 void ipam_audit(const struct ipam *m);
 /* Returns the number of wait queues that were checked since the last event. */
-size_t ipam_n_asked(const struct ipam *m);
+size_t ipam_audit_n_checked_queues(const struct ipam *m);

@@ -11,7 +11,7 @@
 #include "common/api/misc.h"
 #include "test/lib/kube/objects.h"
 
-void world_init(struct world *w, uint64_t reuse_delay_ms)
+void ipam_fixture_init(struct ipam_fixture *w, uint64_t reuse_delay_ms)
 {
         memset(w, 0, sizeof(*w));
         w->conf.lb_class = "";
@@ -20,12 +20,12 @@ void world_init(struct world *w, uint64_t reuse_delay_ms)
         ck_assert_int_eq(ipam_new(&w->m, &w->ipam_conf), 0);
 }
 
-static void svc_fini(struct world_svc *s)
+static void svc_fini(struct ipam_fixture_svc *s)
 {
         free(s->key);
         free(s->meta);
         free(s->spec);
-        free(s->notes);
+        free(s->annotations);
         free(s->ingress);
         free(s->pool);
         free(s->condition);
@@ -33,7 +33,7 @@ static void svc_fini(struct world_svc *s)
         memset(s, 0, sizeof(*s));
 }
 
-void world_fini(struct world *w)
+void ipam_fixture_fini(struct ipam_fixture *w)
 {
         for (size_t i = 0; i < w->n_pools; i++) {
                 free(w->pools[i].name);
@@ -47,9 +47,9 @@ void world_fini(struct world *w)
         w->m = ipam_free(w->m);
 }
 
-int world_set_pools(struct world *w)
+int ipam_fixture_set_pools(struct ipam_fixture *w)
 {
-        const struct pool *v[WORLD_POOLS];
+        const struct pool *v[IPAM_FIXTURE_POOLS_MAX];
         int r;
 
         for (size_t i = 0; i < w->n_pools; i++)
@@ -59,21 +59,21 @@ int world_set_pools(struct world *w)
         return r;
 }
 
-void world_restart(struct world *w)
+void ipam_fixture_restart(struct ipam_fixture *w)
 {
         w->m = ipam_free(w->m);
         ck_assert_int_eq(ipam_new(&w->m, &w->ipam_conf), 0);
-        world_set_pools(w);
+        ipam_fixture_set_pools(w);
         ck_assert_int_ge(ipam_set_nodes(w->m, w->nodes, w->n_nodes), 0);
 }
 
 /* ---- argument parsing, pools, nodes and namespaces ---- */
 
-static const char *value_of(const char *word, const char *name)
+static const char *value_of(const char *arg, const char *name)
 {
         size_t len = strlen(name);
 
-        return strncmp(word, name, len) == 0 && word[len] == '=' ? word + len + 1 : NULL;
+        return strncmp(arg, name, len) == 0 && arg[len] == '=' ? arg + len + 1 : NULL;
 }
 
 /* Appends "a:b" as 'a':'b'. */
@@ -94,41 +94,41 @@ static void add_list(struct buf *b, const char *text)
         buf_addc(b, '\'');
 }
 
-static void pool_words(struct buf *meta, struct buf *spec, struct buf *allocation, char *rest, int64_t *age)
+static void parse_pool_args(struct buf *meta, struct buf *spec, struct buf *allocation, char *args, int64_t *age)
 {
-        const char *sep = "", *word, *v;
+        const char *sep = "", *arg, *v;
 
         buf_adds(spec, "'addresses':[");
-        while ((word = strsep(&rest, " "))) {
-                if (!*word)
+        while ((arg = strsep(&args, " "))) {
+                if (!*arg)
                         continue;
-                if (strcmp(word, "noauto") == 0 || strcmp(word, "buggy") == 0 || strcmp(word, "pin") == 0)
+                if (strcmp(arg, "noauto") == 0 || strcmp(arg, "buggy") == 0 || strcmp(arg, "pin") == 0)
                         continue;
-                if (strcmp(word, "broken") == 0)
-                        word = "10.0.0.0/99";
-                if (strchr(word, '=')) {
-                        if ((v = value_of(word, "age"))) {
+                if (strcmp(arg, "broken") == 0)
+                        arg = "10.0.0.0/99";
+                if (strchr(arg, '=')) {
+                        if ((v = value_of(arg, "age"))) {
                                 *age = strtoll(v, NULL, 10);
-                        } else if ((v = value_of(word, "reserve"))) {
+                        } else if ((v = value_of(arg, "reserve"))) {
                                 buf_addf(meta, "'annotations':{'metallb.io/reserved-addresses':'%s'}", v);
-                        } else if ((v = value_of(word, "prio"))) {
+                        } else if ((v = value_of(arg, "prio"))) {
                                 buf_addf(allocation, ",'priority':%s", v);
-                        } else if ((v = value_of(word, "ns"))) {
+                        } else if ((v = value_of(arg, "ns"))) {
                                 buf_adds(allocation, ",'namespaces':[");
                                 add_list(allocation, v);
                                 buf_addc(allocation, ']');
-                        } else if ((v = value_of(word, "nssel")) || (v = value_of(word, "svcsel"))) {
+                        } else if ((v = value_of(arg, "nssel")) || (v = value_of(arg, "svcsel"))) {
                                 buf_addf(allocation, ",'%s':[{'matchLabels':{",
-                                        word[0] == 'n' ? "namespaceSelectors" : "serviceSelectors");
+                                        arg[0] == 'n' ? "namespaceSelectors" : "serviceSelectors");
                                 add_pair(allocation, v);
                                 buf_adds(allocation, "}}]");
                         } else {
-                                ck_abort_msg("unknown word %s", word);
+                                ck_abort_msg("unknown word %s", arg);
                         }
                         continue;
                 }
                 buf_adds(spec, sep);
-                add_list(spec, word);
+                add_list(spec, arg);
                 sep = ",";
         }
         buf_addc(spec, ']');
@@ -140,7 +140,7 @@ static struct object *pool_from(const char *name, const char *text)
         CLEANUP(freep) char *copy = strdup(text);
         int64_t age = 0;
 
-        pool_words(&meta, &spec, &allocation, copy, &age);
+        parse_pool_args(&meta, &spec, &allocation, copy, &age);
         if (strstr(text, " noauto"))
                 buf_adds(&spec, ",'autoAssign':false");
         if (strstr(text, " buggy"))
@@ -151,9 +151,9 @@ static struct object *pool_from(const char *name, const char *text)
                 &(struct object_text){ "metallb-system", name, age, buf_str(&meta), buf_str(&spec), NULL });
 }
 
-static void line_pool(struct world *w, const char *name, const char *rest)
+static void cmd_pool(struct ipam_fixture *w, const char *name, const char *args)
 {
-        struct object *o = pool_from(name, rest);
+        struct object *o = pool_from(name, args);
 
         for (size_t i = 0; i < w->n_pools; i++)
                 if (strcmp(w->pools[i].name, name) == 0) {
@@ -161,21 +161,21 @@ static void line_pool(struct world *w, const char *name, const char *rest)
                         w->pools[i].o = o;
                         return;
                 }
-        ck_assert_uint_lt(w->n_pools, WORLD_POOLS);
-        w->pools[w->n_pools++] = (struct world_pool){ strdup(name), o };
+        ck_assert_uint_lt(w->n_pools, IPAM_FIXTURE_POOLS_MAX);
+        w->pools[w->n_pools++] = (struct ipam_fixture_pool){ strdup(name), o };
 }
 
-void world_describe_pool(struct world *w, const char *line)
+void ipam_fixture_describe_pool(struct ipam_fixture *w, const char *line)
 {
         CLEANUP(freep) char *copy = strdup(line);
-        char *rest = copy, *name;
+        char *args = copy, *name;
 
-        (void)strsep(&rest, " ");
-        name = strsep(&rest, " ");
-        line_pool(w, name, strchr(strchr(line, ' ') + 1, ' '));
+        (void)strsep(&args, " ");
+        name = strsep(&args, " ");
+        cmd_pool(w, name, strchr(strchr(line, ' ') + 1, ' '));
 }
 
-static void del_pool(struct world *w, const char *name)
+static void del_pool(struct ipam_fixture *w, const char *name)
 {
         for (size_t i = 0; i < w->n_pools; i++) {
                 if (strcmp(w->pools[i].name, name) != 0)
@@ -187,48 +187,48 @@ static void del_pool(struct world *w, const char *name)
         }
 }
 
-void world_rename_pool(struct world *w, const char *name, const char *now)
+void ipam_fixture_rename_pool(struct ipam_fixture *w, const char *name, const char *new_name)
 {
         for (size_t i = 0; i < w->n_pools; i++)
                 if (strcmp(w->pools[i].name, name) == 0) {
                         free(w->pools[i].name);
-                        w->pools[i].name = strdup(now);
+                        w->pools[i].name = strdup(new_name);
                         /* Patch the decoded object, because its JSON source is not kept. */
                         w->pools[i].o->name = w->pools[i].name;
                 }
-        world_set_pools(w);
+        ipam_fixture_set_pools(w);
 }
 
-static void line_nodes(struct world *w, char *rest)
+static void cmd_nodes(struct ipam_fixture *w, char *args)
 {
-        const char *word;
+        const char *arg;
 
         w->n_nodes = 0;
-        while ((word = strsep(&rest, " ")))
-                if (*word)
+        while ((arg = strsep(&args, " ")))
+                if (*arg)
                         ck_assert_msg(
-                                w->n_nodes < WORLD_NODES && ip_parse(&w->nodes[w->n_nodes++], word) == 0,
-                                "no address: %s", word);
+                                w->n_nodes < IPAM_FIXTURE_NODES_MAX && ip_parse(&w->nodes[w->n_nodes++], arg) == 0,
+                                "no address: %s", arg);
         ck_assert_int_ge(ipam_set_nodes(w->m, w->nodes, w->n_nodes), 0);
 }
 
-static void line_ns(struct world *w, const char *name, char *rest)
+static void cmd_ns(struct ipam_fixture *w, const char *name, char *args)
 {
         CLEANUP(buf_fini) struct buf meta = BUF_INIT;
-        const char *word;
+        const char *arg;
         size_t i;
 
         buf_adds(&meta, "'labels':{");
-        while ((word = strsep(&rest, " ")))
-                if (*word) {
+        while ((arg = strsep(&args, " ")))
+                if (*arg) {
                         buf_adds(&meta, meta.p[meta.len - 1] == '{' ? "" : ",");
-                        add_pair(&meta, word);
+                        add_pair(&meta, arg);
                 }
         buf_addc(&meta, '}');
         for (i = 0; i < w->n_namespaces; i++)
                 if (strcmp(w->namespaces[i]->name, name) == 0)
                         break;
-        ck_assert_uint_lt(i, WORLD_NS);
+        ck_assert_uint_lt(i, IPAM_FIXTURE_NS_MAX);
         if (i < w->n_namespaces)
                 object_free(w->namespaces[i]);
         else
@@ -237,7 +237,7 @@ static void line_ns(struct world *w, const char *name, char *rest)
                 metadata_decode, &(struct object_text){ NULL, name, 0, buf_str(&meta), NULL, NULL });
 }
 
-const struct kv_list *world_ns_labels(const struct world *w, const char *ns)
+const struct kv_list *ipam_fixture_ns_labels(const struct ipam_fixture *w, const char *ns)
 {
         for (size_t i = 0; i < w->n_namespaces; i++)
                 if (strcmp(w->namespaces[i]->name, ns) == 0)
@@ -248,7 +248,7 @@ const struct kv_list *world_ns_labels(const struct world *w, const char *ns)
 /* ---- Services ---- */
 
 struct svc_text {
-        struct buf spec, notes, labels;
+        struct buf spec, annotations, labels;
         const char *type, *families, *ip_policy;
         int64_t age;
 };
@@ -267,49 +267,49 @@ static void add_ports(struct buf *b, const char *text)
         buf_addc(b, ']');
 }
 
-static void svc_word(struct svc_text *t, const char *word)
+static void parse_svc_arg(struct svc_text *t, const char *arg)
 {
         const char *v;
 
-        if (strcmp(word, "4") == 0 || strcmp(word, "6") == 0 || strcmp(word, "46") == 0 ||
-                strcmp(word, "64") == 0 || strcmp(word, "0") == 0 || strcmp(word, "none") == 0) {
-                t->families = word;
-        } else if (strcmp(word, "prefer") == 0) {
+        if (strcmp(arg, "4") == 0 || strcmp(arg, "6") == 0 || strcmp(arg, "46") == 0 ||
+                strcmp(arg, "64") == 0 || strcmp(arg, "0") == 0 || strcmp(arg, "none") == 0) {
+                t->families = arg;
+        } else if (strcmp(arg, "prefer") == 0) {
                 t->ip_policy = "PreferDualStack";
-        } else if (strcmp(word, "require") == 0) {
+        } else if (strcmp(arg, "require") == 0) {
                 t->ip_policy = "RequireDualStack";
-        } else if (strcmp(word, "local") == 0) {
+        } else if (strcmp(arg, "local") == 0) {
                 buf_adds(&t->spec, ",'externalTrafficPolicy':'Local'");
-        } else if ((v = value_of(word, "sel"))) {
+        } else if ((v = value_of(arg, "sel"))) {
                 buf_adds(&t->spec, ",'selector':{");
                 add_pair(&t->spec, v);
                 buf_addc(&t->spec, '}');
-        } else if ((v = value_of(word, "ports"))) {
+        } else if ((v = value_of(arg, "ports"))) {
                 add_ports(&t->spec, v);
-        } else if ((v = value_of(word, "ext"))) {
+        } else if ((v = value_of(arg, "ext"))) {
                 buf_addf(&t->spec, ",'externalIPs':['%s']", v);
-        } else if ((v = value_of(word, "lbip"))) {
+        } else if ((v = value_of(arg, "lbip"))) {
                 buf_addf(&t->spec, ",'loadBalancerIP':'%s'", v);
-        } else if ((v = value_of(word, "class"))) {
+        } else if ((v = value_of(arg, "class"))) {
                 buf_addf(&t->spec, ",'loadBalancerClass':'%s'", v);
-        } else if ((v = value_of(word, "type"))) {
+        } else if ((v = value_of(arg, "type"))) {
                 t->type = v;
-        } else if ((v = value_of(word, "ip"))) {
-                buf_addf(&t->notes, "'metallb.io/loadBalancerIPs':'%s',", v);
-        } else if ((v = value_of(word, "pool"))) {
-                buf_addf(&t->notes, "'metallb.io/address-pool':'%s',", v);
-        } else if ((v = value_of(word, "key"))) {
-                buf_addf(&t->notes, "'metallb.io/allow-shared-ip':'%s',", v);
-        } else if ((v = value_of(word, "note"))) {
-                add_pair(&t->notes, v);
-                buf_addc(&t->notes, ',');
-        } else if ((v = value_of(word, "label"))) {
+        } else if ((v = value_of(arg, "ip"))) {
+                buf_addf(&t->annotations, "'metallb.io/loadBalancerIPs':'%s',", v);
+        } else if ((v = value_of(arg, "pool"))) {
+                buf_addf(&t->annotations, "'metallb.io/address-pool':'%s',", v);
+        } else if ((v = value_of(arg, "key"))) {
+                buf_addf(&t->annotations, "'metallb.io/allow-shared-ip':'%s',", v);
+        } else if ((v = value_of(arg, "note"))) {
+                add_pair(&t->annotations, v);
+                buf_addc(&t->annotations, ',');
+        } else if ((v = value_of(arg, "label"))) {
                 buf_adds(&t->labels, t->labels.len ? "," : "");
                 add_pair(&t->labels, v);
-        } else if ((v = value_of(word, "age"))) {
+        } else if ((v = value_of(arg, "age"))) {
                 t->age = strtoll(v, NULL, 10);
         } else {
-                ck_abort_msg("unknown word %s", word);
+                ck_abort_msg("unknown word %s", arg);
         }
 }
 
@@ -323,30 +323,30 @@ static const char *cluster_ips(const char *families)
                                                 : "'fd96::1','10.96.0.1'";
 }
 
-static void line_svc(struct world *w, const char *key, char *rest)
+static void cmd_svc(struct ipam_fixture *w, const char *key, char *args)
 {
         struct svc_text t = { BUF_INIT, BUF_INIT, BUF_INIT, "LoadBalancer", "4", "SingleStack", 0 };
-        struct world_svc *s = world_svc(w, key);
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
         CLEANUP(buf_fini) struct buf all = BUF_INIT;
-        const char *word;
+        const char *arg;
 
-        while ((word = strsep(&rest, " ")))
-                if (*word)
-                        svc_word(&t, word);
+        while ((arg = strsep(&args, " ")))
+                if (*arg)
+                        parse_svc_arg(&t, arg);
         if (!s) {
-                ck_assert_uint_lt(w->n_svcs, WORLD_SVCS);
+                ck_assert_uint_lt(w->n_svcs, IPAM_FIXTURE_SVCS_MAX);
                 s = &w->svcs[w->n_svcs++];
                 s->key = strdup(key);
         }
         free(s->meta);
         free(s->spec);
-        free(s->notes);
+        free(s->annotations);
         buf_addf(&all, "'labels':{%s}", buf_str(&t.labels));
         s->meta = buf_take(&all);
         buf_addf(&all, "'type':'%s','clusterIPs':[%s],'ipFamilyPolicy':'%s'%s", t.type,
                 cluster_ips(t.families), t.ip_policy, buf_str(&t.spec));
         s->spec = buf_take(&all);
-        s->notes = buf_take(&t.notes);
+        s->annotations = buf_take(&t.annotations);
         s->created_s = t.age ? t.age : s->created_s;
         s->o = object_free(s->o);
         buf_fini(&t.spec);
@@ -354,7 +354,7 @@ static void line_svc(struct world *w, const char *key, char *rest)
         ipam_invalidate_request(w->m, key);
 }
 
-struct world_svc *world_svc(struct world *w, const char *key)
+struct ipam_fixture_svc *ipam_fixture_find_svc(struct ipam_fixture *w, const char *key)
 {
         for (size_t i = 0; i < w->n_svcs; i++)
                 if (strcmp(w->svcs[i].key, key) == 0)
@@ -362,7 +362,7 @@ struct world_svc *world_svc(struct world *w, const char *key)
         return NULL;
 }
 
-const struct service *world_service(struct world_svc *s)
+const struct service *ipam_fixture_service(struct ipam_fixture_svc *s)
 {
         CLEANUP(buf_fini) struct buf meta = BUF_INIT, status = BUF_INIT;
         char ns[64];
@@ -372,7 +372,7 @@ const struct service *world_service(struct world_svc *s)
                 return service_of(s->o);
         ck_assert_ptr_nonnull(slash);
         (void)snprintf(ns, sizeof(ns), "%.*s", (int)(slash - s->key), s->key);
-        buf_addf(&meta, "%s,'annotations':{%s", s->meta, s->notes);
+        buf_addf(&meta, "%s,'annotations':{%s", s->meta, s->annotations);
         if (s->pool)
                 buf_addf(&meta, "'%s':'%s',", PLAN_POOL_ANNOTATION, s->pool);
         buf_adds(&meta, "'x':''}");
@@ -386,9 +386,9 @@ const struct service *world_service(struct world_svc *s)
         return service_of(s->o);
 }
 
-static void line_nosvc(struct world *w, const char *key)
+static void cmd_nosvc(struct ipam_fixture *w, const char *key)
 {
-        struct world_svc *s = world_svc(w, key);
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
 
         ck_assert_msg(s != NULL, "no Service %s", key);
         svc_fini(s);
@@ -396,35 +396,35 @@ static void line_nosvc(struct world *w, const char *key)
         memset(&w->svcs[w->n_svcs], 0, sizeof(*s));
 }
 
-bool world_line(struct world *w, const char *line)
+bool ipam_fixture_exec(struct ipam_fixture *w, const char *line)
 {
         CLEANUP(freep) char *copy = strdup(line);
-        char *rest = copy, *verb = strsep(&rest, " "), *name;
+        char *args = copy, *verb = strsep(&args, " "), *name;
         char key[128];
 
         if (strcmp(verb, "nodes") == 0) {
-                line_nodes(w, rest);
+                cmd_nodes(w, args);
                 return true;
         }
-        name = strsep(&rest, " ");
+        name = strsep(&args, " ");
         (void)snprintf(key, sizeof(key), "%s%s", name && strchr(name, '/') ? "" : "d/", name ? name : "");
         if (strcmp(verb, "pool") == 0) {
-                world_describe_pool(w, line);
-                world_set_pools(w);
+                ipam_fixture_describe_pool(w, line);
+                ipam_fixture_set_pools(w);
         } else if (strcmp(verb, "nopool") == 0) {
                 del_pool(w, name);
-                world_set_pools(w);
+                ipam_fixture_set_pools(w);
         } else if (strcmp(verb, "ns") == 0) {
-                line_ns(w, name, rest);
+                cmd_ns(w, name, args);
         } else if (strcmp(verb, "svc") == 0) {
-                line_svc(w, key, rest);
+                cmd_svc(w, key, args);
         } else if (strcmp(verb, "nosvc") == 0) {
-                line_nosvc(w, key);
+                cmd_nosvc(w, key);
         } else if (strcmp(verb, "tick") == 0) {
                 ipam_tick(w->m, w->now_ms += strtoull(name, NULL, 10));
         } else if (strcmp(verb, "orphans") == 0) {
                 w->ipam_conf.orphan_grace_ms = strtoull(name, NULL, 10);
-                world_restart(w);
+                ipam_fixture_restart(w);
         } else {
                 return false;
         }
@@ -433,19 +433,19 @@ bool world_line(struct world *w, const char *line)
 
 /* ---- transcript output ---- */
 
-void world_show_held(struct world *w, const char *key)
+void ipam_fixture_show_assigned(struct ipam_fixture *w, const char *key)
 {
-        struct ipam_assignment held;
+        struct ipam_assignment assigned;
         char ip[IP_TEXT_MAX];
 
         buf_adds(&w->out, strncmp(key, "d/", 2) == 0 ? key + 2 : key);
-        if (!ipam_get_assignment(w->m, key, &held) || held.n == 0)
+        if (!ipam_get_assignment(w->m, key, &assigned) || assigned.n == 0)
                 buf_adds(&w->out, " -");
-        for (size_t i = 0; i < held.n; i++)
-                buf_addf(&w->out, "%s%s@%s", i ? "," : " ", ip_format(&held.ips[i], ip), held.pools[i]);
+        for (size_t i = 0; i < assigned.n; i++)
+                buf_addf(&w->out, "%s%s@%s", i ? "," : " ", ip_format(&assigned.ips[i], ip), assigned.pools[i]);
 }
 
-void world_show_pools(struct world *w)
+void ipam_fixture_show_pools(struct ipam_fixture *w)
 {
         struct ipam_pool_info info;
 

@@ -21,20 +21,20 @@
 #include "common/ipam/ipam.h"
 #include "common/ipam/plan.h"
 
-#define WORLD_POOLS 96
-#define WORLD_SVCS  2048
-#define WORLD_NS    16
-#define WORLD_NODES 64
+#define IPAM_FIXTURE_POOLS_MAX 96
+#define IPAM_FIXTURE_SVCS_MAX  2048
+#define IPAM_FIXTURE_NS_MAX    16
+#define IPAM_FIXTURE_NODES_MAX 64
 
-struct world_pool {
+struct ipam_fixture_pool {
         char *name;
         struct object *o;
 };
 
-struct world_svc {
+struct ipam_fixture_svc {
         char *key;
         char *meta, *spec; /* JSON of the metadata and the spec, as the user wrote them. */
-        char *notes; /* JSON members of the annotations object: "", or ending with a comma. */
+        char *annotations; /* JSON members of the annotations object: "", or ending with a comma. */
         int64_t created_s;
         /* The fields that the controller writes. */
         char *ingress; /* JSON list, or NULL. */
@@ -43,15 +43,15 @@ struct world_svc {
         struct object *o; /* The decoded object; NULL if it must be decoded again. */
 };
 
-struct world {
+struct ipam_fixture {
         struct ipam *m;
-        struct world_pool pools[WORLD_POOLS];
+        struct ipam_fixture_pool pools[IPAM_FIXTURE_POOLS_MAX];
         size_t n_pools;
-        struct world_svc svcs[WORLD_SVCS];
+        struct ipam_fixture_svc svcs[IPAM_FIXTURE_SVCS_MAX];
         size_t n_svcs;
-        struct object *namespaces[WORLD_NS];
+        struct object *namespaces[IPAM_FIXTURE_NS_MAX];
         size_t n_namespaces;
-        struct ip nodes[WORLD_NODES];
+        struct ip nodes[IPAM_FIXTURE_NODES_MAX];
         size_t n_nodes;
         struct plan_conf conf;
         struct ipam_conf ipam_conf;
@@ -62,33 +62,33 @@ struct world {
         size_t n_writes, n_events;
 };
 
-void world_init(struct world *w, uint64_t reuse_delay_ms);
-void world_fini(struct world *w);
+void ipam_fixture_init(struct ipam_fixture *w, uint64_t reuse_delay_ms);
+void ipam_fixture_fini(struct ipam_fixture *w);
 /* Runs one of the commands listed above. Returns false for an unknown command. */
-bool world_line(struct world *w, const char *line);
-int world_set_pools(struct world *w); /* Passes the pools to the allocator. Every pool command does this. */
+bool ipam_fixture_exec(struct ipam_fixture *w, const char *line);
+int ipam_fixture_set_pools(struct ipam_fixture *w); /* Passes the pools to the allocator. Every pool command does this. */
 /* Runs a "pool" command without passing the pools to the allocator. */
-void world_describe_pool(struct world *w, const char *line);
+void ipam_fixture_describe_pool(struct ipam_fixture *w, const char *line);
 /* Renames a pool in a single update of the allocator. */
-void world_rename_pool(struct world *w, const char *name, const char *now);
-struct world_svc *world_svc(struct world *w, const char *key); /* Returns NULL if there is no such Service. */
-const struct service *world_service(struct world_svc *s);
+void ipam_fixture_rename_pool(struct ipam_fixture *w, const char *name, const char *new_name);
+struct ipam_fixture_svc *ipam_fixture_find_svc(struct ipam_fixture *w, const char *key); /* Returns NULL if there is no such Service. */
+const struct service *ipam_fixture_service(struct ipam_fixture_svc *s);
 /* Returns NULL if the namespace is unknown. */
-const struct kv_list *world_ns_labels(const struct world *w, const char *ns);
+const struct kv_list *ipam_fixture_ns_labels(const struct ipam_fixture *w, const char *ns);
 /* Replaces the allocator with a new one that knows only the pools and nodes. */
-void world_restart(struct world *w);
+void ipam_fixture_restart(struct ipam_fixture *w);
 /* Appends "KEY IP@POOL,IP@POOL" to the transcript, or "KEY -" if the Service has no address. */
-void world_show_held(struct world *w, const char *key);
+void ipam_fixture_show_assigned(struct ipam_fixture *w, const char *key);
 /* Appends "NAME assigned/available[-reserved]" for each pool, with the counters for IPv4 and then IPv6,
  * separated by "; ". */
-void world_show_pools(struct world *w);
+void ipam_fixture_show_pools(struct ipam_fixture *w);
 
 /* Plans one Service (with plan_deleted() if it does not exist) and stores the write as the API server would.
  * Appends "KEY STATE [ADDRESSES] pool=P CONDITION EVENTS" to the transcript, with only the parts that change,
  * or "quiet" if there is no write and no event. */
-void world_plan(struct world *w, const char *key);
+void ipam_fixture_plan(struct ipam_fixture *w, const char *key);
 /* Calls plan_claim_all() with all Services, shuffled by @seed. */
-void world_claim_all(struct world *w, uint64_t seed);
+void ipam_fixture_claim_all(struct ipam_fixture *w, uint64_t seed);
 /* Simulates another client writing the status. @ingress is the JSON of the ingress list with ' in place of ",
  * or NULL for no list. */
-void world_status(struct world *w, const char *key, const char *ingress);
+void ipam_fixture_set_status(struct ipam_fixture *w, const char *key, const char *ingress);

@@ -8,7 +8,7 @@
 #include "common/base/rng.h"
 #include "test/lib/ipam/fixture.h"
 
-static void store_ingress(struct world_svc *s, const struct plan *p)
+static void store_ingress(struct ipam_fixture_svc *s, const struct plan *p)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -34,15 +34,15 @@ static void store_ingress(struct world_svc *s, const struct plan *p)
 }
 
 /* Removes the deprecated pool annotation, as the real patch does whenever it writes the current one. */
-static void drop_old_pool(struct world_svc *s)
+static void drop_old_pool(struct ipam_fixture_svc *s)
 {
-        char *at = strstr(s->notes, "'" PLAN_OLD_POOL_ANNOTATION "'"), *end = at ? strchr(at, ',') : NULL;
+        char *at = strstr(s->annotations, "'" PLAN_OLD_POOL_ANNOTATION "'"), *end = at ? strchr(at, ',') : NULL;
 
         if (end)
                 memmove(at, end + 1, strlen(end));
 }
 
-static void store(struct world_svc *s, const struct plan *p)
+static void store(struct ipam_fixture_svc *s, const struct plan *p)
 {
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
 
@@ -67,7 +67,7 @@ static void store(struct world_svc *s, const struct plan *p)
         s->o = object_free(s->o);
 }
 
-static void show_ingress(struct world *w, const struct plan *p)
+static void show_ingress(struct ipam_fixture *w, const struct plan *p)
 {
         buf_adds(&w->out, " [");
         for (size_t i = 0; i < p->n_ingress; i++) {
@@ -84,7 +84,7 @@ static void show_ingress(struct world *w, const struct plan *p)
         buf_addc(&w->out, ']');
 }
 
-static void show_plan(struct world *w, const struct plan *p)
+static void show_plan(struct ipam_fixture *w, const struct plan *p)
 {
         static const char *const states[] = {
                 [PLAN_UNMANAGED] = "other",
@@ -139,16 +139,16 @@ static void check_plan(const struct plan *p)
         }
 }
 
-void world_plan(struct world *w, const char *key)
+void ipam_fixture_plan(struct ipam_fixture *w, const char *key)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(1024);
-        struct world_svc *s = world_svc(w, key);
-        const struct service *o = s ? world_service(s) : NULL;
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
+        const struct service *o = s ? ipam_fixture_service(s) : NULL;
         struct plan p;
 
         if (o)
                 ck_assert_int_eq(plan_service(&p, a, w->m, &w->conf,
-                                         &(struct plan_input){ o, world_ns_labels(w, o->meta.ns) }, w->now_ms),
+                                         &(struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) }, w->now_ms),
                         0);
         else
                 ck_assert_int_eq(plan_deleted(&p, a, w->m, key, w->now_ms), 0);
@@ -161,7 +161,7 @@ void world_plan(struct world *w, const char *key)
                 store(s, &p);
 }
 
-void world_claim_all(struct world *w, uint64_t seed)
+void ipam_fixture_claim_all(struct ipam_fixture *w, uint64_t seed)
 {
         CLEANUP(freep) struct plan_input *v = calloc(w->n_svcs + 1, sizeof(*v));
         struct rng rng = { seed };
@@ -169,17 +169,17 @@ void world_claim_all(struct world *w, uint64_t seed)
         ck_assert_ptr_nonnull(v);
         for (size_t i = 0; i < w->n_svcs; i++) {
                 size_t j = rng_below(&rng, i + 1);
-                const struct service *o = world_service(&w->svcs[i]);
+                const struct service *o = ipam_fixture_service(&w->svcs[i]);
 
                 v[i] = v[j];
-                v[j] = (struct plan_input){ o, world_ns_labels(w, o->meta.ns) };
+                v[j] = (struct plan_input){ o, ipam_fixture_ns_labels(w, o->meta.ns) };
         }
         ck_assert_int_eq(plan_claim_all(w->m, &w->conf, v, w->n_svcs, w->now_ms), 0);
 }
 
-void world_status(struct world *w, const char *key, const char *ingress)
+void ipam_fixture_set_status(struct ipam_fixture *w, const char *key, const char *ingress)
 {
-        struct world_svc *s = world_svc(w, key);
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
 
         ck_assert_msg(s != NULL, "no Service %s", key);
         free(s->ingress);

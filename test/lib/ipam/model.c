@@ -42,7 +42,7 @@ static bool older(const struct model *m, int a, int b)
         return m->pools[a].age != m->pools[b].age ? m->pools[a].age < m->pools[b].age : a < b;
 }
 
-void model_settle_pools(struct model *m)
+void model_validate_pools(struct model *m)
 {
         bool done[MODEL_POOLS] = { false };
 
@@ -55,18 +55,18 @@ void model_settle_pools(struct model *m)
                                 oldest = i;
                 done[oldest] = true;
                 p = &m->pools[oldest];
-                p->bad = p->broken || p->n == 0 || overlaps_itself(p);
+                p->is_invalid = p->broken || p->n == 0 || overlaps_itself(p);
                 for (int i = 0; i < MODEL_POOLS; i++)
-                        if (i != oldest && done[i] && m->pools[i].exists && !m->pools[i].bad &&
+                        if (i != oldest && done[i] && m->pools[i].exists && !m->pools[i].is_invalid &&
                                 overlap(p, &m->pools[i]))
-                                p->bad = true;
+                                p->is_invalid = true;
         }
 }
 
-int model_owner(const struct model *m, int ip)
+int model_pool_of(const struct model *m, int ip)
 {
         for (int i = 0; i < MODEL_POOLS; i++)
-                if (m->pools[i].exists && !m->pools[i].bad && covers(&m->pools[i], ip))
+                if (m->pools[i].exists && !m->pools[i].is_invalid && covers(&m->pools[i], ip))
                         return i;
         return MODEL_NONE;
 }
@@ -76,7 +76,7 @@ bool model_is_buggy(int ip)
         return ip < MODEL_V6 && (ip % 256 == 0 || ip % 256 == 255);
 }
 
-bool model_fits(const struct model *m, const struct model_pool *p, const struct model_svc *s)
+bool model_pool_allows(const struct model *m, const struct model_pool *p, const struct model_svc *s)
 {
         if (!p->pinned)
                 return true;
@@ -101,14 +101,14 @@ bool model_wants(const struct model_svc *s, int ip)
         return s->families == MODEL_UNKNOWN || (ip >= MODEL_V6 ? wants6(s) : wants4(s));
 }
 
-bool model_is_ours(const struct model_svc *s)
+bool model_is_managed(const struct model_svc *s)
 {
-        return s->exists && s->is_lb && !s->is_foreign;
+        return s->exists && s->is_lb && !s->is_other_class;
 }
 
 bool model_is_plain(const struct model_svc *s)
 {
-        return model_is_ours(s) && !model_faulty(s) && s->n_ips == 0 && s->key == 0 &&
+        return model_is_managed(s) && !model_request_is_invalid(s) && s->n_ips == 0 && s->key == 0 &&
                 s->external == MODEL_NONE;
 }
 
@@ -120,7 +120,7 @@ static bool is_node(const struct model *m, int ip)
         return false;
 }
 
-bool model_is_left(const struct model *m, const struct model_svc *s, int ip)
+bool model_looks_foreign(const struct model *m, const struct model_svc *s, int ip)
 {
         for (int i = 0; i < MODEL_POOLS && !is_node(m, ip); i++)
                 if (m->pools[i].exists && covers(&m->pools[i], ip))
@@ -134,7 +134,7 @@ bool model_keeps_nothing(const struct model_svc *s)
                 (s->policy == MODEL_REQUIRE && (s->families == MODEL_4 || s->families == MODEL_6));
 }
 
-static bool asks_other_families(const struct model_svc *s)
+static bool requests_other_families(const struct model_svc *s)
 {
         bool has4 = false, has6 = false;
 
@@ -145,9 +145,9 @@ static bool asks_other_families(const struct model_svc *s)
         return s->n_ips > 0 && (has4 != wants4(s) || has6 != wants6(s));
 }
 
-bool model_faulty(const struct model_svc *s)
+bool model_request_is_invalid(const struct model_svc *s)
 {
-        return s->families >= MODEL_UNKNOWN || model_keeps_nothing(s) || s->bad_ips || asks_other_families(s);
+        return s->families >= MODEL_UNKNOWN || model_keeps_nothing(s) || s->bad_ips || requests_other_families(s);
 }
 
 bool model_may_share(const struct model_svc *a, const struct model_svc *b)
@@ -157,24 +157,24 @@ bool model_may_share(const struct model_svc *a, const struct model_svc *b)
         return a->key != 0 && a->key == b->key && backend_a == backend_b && (a->ports & b->ports) == 0;
 }
 
-bool model_may_keep(const struct model *m, const struct model_svc *s, int ip, bool sure)
+bool model_may_keep(const struct model *m, const struct model_svc *s, int ip, bool strict)
 {
-        int owner = model_owner(m, ip);
+        int pool_index = model_pool_of(m, ip);
 
-        if (owner != MODEL_NONE)
-                return model_fits(m, &m->pools[owner], s) && !(m->pools[owner].buggy && model_is_buggy(ip));
+        if (pool_index != MODEL_NONE)
+                return model_pool_allows(m, &m->pools[pool_index], s) && !(m->pools[pool_index].buggy && model_is_buggy(ip));
         for (int i = 0; i < MODEL_POOLS; i++) {
                 const struct model_pool *p = &m->pools[i];
 
-                if (!p->exists || !p->bad)
+                if (!p->exists || !p->is_invalid)
                         continue;
-                if (!sure || covers(p, ip) || (s->was_from == i && s->n_was > 0 && s->was[0] == ip))
+                if (!strict || covers(p, ip) || (s->was_pool_annotation == i && s->n_was > 0 && s->was[0] == ip))
                         return true;
         }
         return false;
 }
 
-static bool is_withheld(const struct model *m, const struct model_pool *p, int ip)
+static bool is_reserved(const struct model *m, const struct model_pool *p, int ip)
 {
         return is_node(m, ip) || (p->has_reserved && in_range(&p->reserved, ip));
 }
@@ -190,43 +190,43 @@ bool model_has(const struct model_svc *s, int ip)
 }
 
 /* True if @t has a different class and its load balancer wrote @ip into its status. */
-static bool is_theirs(const struct model_svc *t, int ip)
+static bool in_other_class_status(const struct model_svc *t, int ip)
 {
-        return t->exists && t->is_lb && t->is_foreign && model_has(t, ip);
+        return t->exists && t->is_lb && t->is_other_class && model_has(t, ip);
 }
 
 /* True if @ip is an external IP of @t that blocks @s. @s can get such an address only by requesting it
  * explicitly, and only for different ports. */
 static bool is_external_of(const struct model_svc *t, const struct model_svc *s, int ip)
 {
-        bool asks = (s->n_ips > 0 && s->ips[0] == ip) || (s->n_ips > 1 && s->ips[1] == ip);
+        bool is_requested = (s->n_ips > 0 && s->ips[0] == ip) || (s->n_ips > 1 && s->ips[1] == ip);
 
-        return t->exists && t != s && t->external == ip && !(model_is_ours(t) && model_has(t, ip)) &&
-                (!asks || (t->ports & s->ports) != 0);
+        return t->exists && t != s && t->external == ip && !(model_is_managed(t) && model_has(t, ip)) &&
+                (!is_requested || (t->ports & s->ports) != 0);
 }
 
 bool model_is_external(const struct model *m, int ip)
 {
         for (int i = 0; i < MODEL_SVCS; i++)
-                if ((m->svcs[i].exists && m->svcs[i].external == ip) || is_theirs(&m->svcs[i], ip))
+                if ((m->svcs[i].exists && m->svcs[i].external == ip) || in_other_class_status(&m->svcs[i], ip))
                         return true;
         return false;
 }
 
 bool model_can_have(const struct model *m, const struct model_svc *s, int ip, bool on_request)
 {
-        int owner = model_owner(m, ip);
-        const struct model_pool *p = &m->pools[owner == MODEL_NONE ? 0 : owner];
+        int pool_index = model_pool_of(m, ip);
+        const struct model_pool *p = &m->pools[pool_index == MODEL_NONE ? 0 : pool_index];
 
-        if (owner == MODEL_NONE || (p->noauto && !on_request) || !model_fits(m, p, s) ||
-                (p->buggy && model_is_buggy(ip)) || is_withheld(m, p, ip))
+        if (pool_index == MODEL_NONE || (p->noauto && !on_request) || !model_pool_allows(m, p, s) ||
+                (p->buggy && model_is_buggy(ip)) || is_reserved(m, p, ip))
                 return false;
         for (int i = 0; i < MODEL_SVCS; i++) {
                 const struct model_svc *t = &m->svcs[i];
 
-                if (is_external_of(t, s, ip) || is_theirs(t, ip))
+                if (is_external_of(t, s, ip) || in_other_class_status(t, ip))
                         return false;
-                for (int j = 0; t->exists && t->is_lb && !t->is_foreign && t != s && j < t->n_now; j++)
+                for (int j = 0; t->exists && t->is_lb && !t->is_other_class && t != s && j < t->n_now; j++)
                         if (t->now[j] == ip && !model_may_share(s, t))
                                 return false;
         }
@@ -237,12 +237,12 @@ bool model_can_have(const struct model *m, const struct model_svc *s, int ip, bo
 static bool has_family(const struct model *m, const struct model_svc *s, bool v6)
 {
         for (int i = 0; i < s->n_now; i++) {
-                int owner = model_owner(m, s->now[i]);
+                int pool_index = model_pool_of(m, s->now[i]);
 
                 if ((s->now[i] >= MODEL_V6) == v6 &&
-                        (s->pool == MODEL_NONE || s->pool == owner ||
-                                (owner == MODEL_NONE && s->pool < MODEL_POOLS && m->pools[s->pool].exists &&
-                                        m->pools[s->pool].bad)))
+                        (s->pool == MODEL_NONE || s->pool == pool_index ||
+                                (pool_index == MODEL_NONE && s->pool < MODEL_POOLS && m->pools[s->pool].exists &&
+                                        m->pools[s->pool].is_invalid)))
                         return true;
         }
         return false;
@@ -252,7 +252,7 @@ bool model_satisfied(const struct model *m, const struct model_svc *s)
 {
         int n = (wants4(s) ? 1 : 0) + (wants6(s) ? 1 : 0);
 
-        if (model_faulty(s))
+        if (model_request_is_invalid(s))
                 return false;
         for (int i = 0; i < s->n_ips; i++)
                 if (!model_has(s, s->ips[i]))
@@ -270,10 +270,10 @@ static bool any_free(const struct model *m, const struct model_svc *s, bool v6)
                 /* A pool that already serves the Service is also tried for the other family. */
                 bool own = false;
 
-                if (!p->exists || p->bad || (s->pool != MODEL_NONE && s->pool != i))
+                if (!p->exists || p->is_invalid || (s->pool != MODEL_NONE && s->pool != i))
                         continue;
                 for (int j = 0; j < s->n_now; j++)
-                        own |= model_owner(m, s->now[j]) == i;
+                        own |= model_pool_of(m, s->now[j]) == i;
                 for (int k = 0; k < p->n; k++)
                         for (int ip = p->r[k].first; ip <= p->r[k].last; ip++)
                                 if ((ip >= MODEL_V6) == v6 && model_can_have(m, s, ip, own || s->pool == i))
@@ -282,18 +282,18 @@ static bool any_free(const struct model *m, const struct model_svc *s, bool v6)
         return false;
 }
 
-const char *model_missed(const struct model *m, const struct model_svc *s)
+const char *model_missed_allocation(const struct model *m, const struct model_svc *s)
 {
         bool want[2] = { wants4(s), wants6(s) }, missing[2], can[2];
 
-        if (model_faulty(s) || model_satisfied(m, s))
+        if (model_request_is_invalid(s) || model_satisfied(m, s))
                 return 0;
         if (s->n_ips > 0) {
                 for (int i = 0; i < s->n_ips; i++)
                         if (!(model_has(s, s->ips[i]) &&
-                                    (s->pool == MODEL_NONE || s->pool == model_owner(m, s->ips[i]))) &&
+                                    (s->pool == MODEL_NONE || s->pool == model_pool_of(m, s->ips[i]))) &&
                                 (!model_can_have(m, s, s->ips[i], true) ||
-                                        (s->pool != MODEL_NONE && s->pool != model_owner(m, s->ips[i]))))
+                                        (s->pool != MODEL_NONE && s->pool != model_pool_of(m, s->ips[i]))))
                                 return 0;
                 return "the requested addresses are to be had";
         }
@@ -310,7 +310,7 @@ const char *model_missed(const struct model *m, const struct model_svc *s)
         return can[0] ? "an IPv4 address is to be had" : can[1] ? "an IPv6 address is to be had" : 0;
 }
 
-bool model_could_exchange(struct model *m, struct model_svc *a, struct model_svc *b)
+bool model_could_swap(struct model *m, struct model_svc *a, struct model_svc *b)
 {
         const struct model_svc was_a = *a, was_b = *b;
         bool could = false;
@@ -324,11 +324,11 @@ bool model_could_exchange(struct model *m, struct model_svc *a, struct model_svc
         if (a->n_ips == 0 || b->n_ips == 0 || model_satisfied(m, a) || model_satisfied(m, b))
                 return false;
         a->n_now = b->n_now = 0;
-        if (model_missed(m, a)) {
+        if (model_missed_allocation(m, a)) {
                 a->n_now = a->n_ips;
                 a->now[0] = a->ips[0];
                 a->now[1] = a->ips[1];
-                could = model_missed(m, b) != 0;
+                could = model_missed_allocation(m, b) != 0;
         }
         *a = was_a;
         *b = was_b;
@@ -337,7 +337,7 @@ bool model_could_exchange(struct model *m, struct model_svc *a, struct model_svc
 
 /* Order of automatic selection: pinned pools by priority, then all others. Ties are broken by index, which is
  * also the name order. */
-static bool before(const struct model *m, int a, int b)
+static bool is_tried_before(const struct model *m, int a, int b)
 {
         const struct model_pool *p = &m->pools[a], *q = &m->pools[b];
         int pa = p->prio > 0 ? p->prio : 1000000, pb = q->prio > 0 ? q->prio : 1000000;
@@ -357,10 +357,10 @@ int model_first_fit(const struct model *m, const struct model_svc *s, bool v6)
                 int best = MODEL_NONE;
 
                 for (int i = 0; i < MODEL_POOLS; i++)
-                        if (!tried[i] && (best == MODEL_NONE || before(m, i, best)))
+                        if (!tried[i] && (best == MODEL_NONE || is_tried_before(m, i, best)))
                                 best = i;
                 tried[best] = true;
-                if (!m->pools[best].exists || m->pools[best].bad)
+                if (!m->pools[best].exists || m->pools[best].is_invalid)
                         continue;
                 for (int k = 0; k < m->pools[best].n; k++)
                         for (int ip = m->pools[best].r[k].first; ip <= m->pools[best].r[k].last; ip++)
@@ -370,7 +370,7 @@ int model_first_fit(const struct model *m, const struct model_svc *s, bool v6)
         return MODEL_NONE;
 }
 
-const char *ip_text(int ip, char out[static 32])
+const char *model_ip_text(int ip, char out[static 32])
 {
         if (ip < MODEL_V6)
                 (void)snprintf(out, 32, "10.0.%d.%d", ip / 256, ip % 256);
@@ -381,7 +381,7 @@ const char *ip_text(int ip, char out[static 32])
         return out;
 }
 
-int ip_number(const char *text)
+int model_ip_number(const char *text)
 {
         unsigned a, b;
 
@@ -392,7 +392,7 @@ int ip_number(const char *text)
         return strncmp(text, "fd00::", 6) == 0 ? MODEL_V6 : MODEL_NONE;
 }
 
-const char *key_text(int i, char out[static 16])
+const char *model_key_text(int i, char out[static 16])
 {
         (void)snprintf(out, 16, "n%d/s%02d", i % MODEL_NS, i);
         return out;

@@ -24,14 +24,14 @@ struct model_pool {
         int prio, ns, ns_label, svc_label; /* MODEL_NONE if the rule is not set. */
         struct model_range reserved;
         bool has_reserved;
-        bool bad; /* Computed by model_validate_pools(). */
+        bool is_invalid; /* Computed by model_validate_pools(). */
 };
 
 enum model_policy { MODEL_SINGLE, MODEL_PREFER, MODEL_REQUIRE };
 enum model_families { MODEL_4, MODEL_6, MODEL_46, MODEL_64, MODEL_UNKNOWN, MODEL_EMPTY };
 
 struct model_svc {
-        bool exists, is_lb, is_foreign; /* @is_other_class: the Service has a different loadBalancerClass. */
+        bool exists, is_lb, is_other_class; /* @is_other_class: the Service has a different loadBalancerClass. */
         int age, ns, label;
         enum model_families families;
         enum model_policy policy;
@@ -45,14 +45,14 @@ struct model_svc {
         int external; /* Address in spec.externalIPs, or MODEL_NONE. */
         /* The status, read after each operation. */
         int now[2], n_now;
-        int from; /* The pool that the annotation names, or MODEL_NONE. */
+        int pool_annotation; /* The pool that the annotation names, or MODEL_NONE. */
         /* The status before the operation. */
-        int was[2], n_was, was_from;
-        bool was_satisfied, was_touched; /* @was_edited: the current operation changed the Service. */
-        int was_owner[2];
+        int was[2], n_was, was_pool_annotation;
+        bool was_satisfied, was_edited; /* @was_edited: the current operation changed the Service. */
+        int was_pool[2];
         /* The Service had an address at some earlier time, so it may be served before older Services that
          * never had one. */
-        bool had_one;
+        bool ever_had_ip;
 };
 
 struct model {
@@ -62,25 +62,25 @@ struct model {
         int nodes[MODEL_NODES];
 };
 
-void model_settle_pools(struct model *m);
-int model_owner(const struct model *m, int ip); /* Returns the valid pool that contains @ip, or MODEL_NONE. */
+void model_validate_pools(struct model *m);
+int model_pool_of(const struct model *m, int ip); /* Returns the valid pool that contains @ip, or MODEL_NONE. */
 bool model_is_buggy(int ip);
-bool model_fits(const struct model *m, const struct model_pool *p, const struct model_svc *s);
-bool model_is_ours(const struct model_svc *s);
+bool model_pool_allows(const struct model *m, const struct model_pool *p, const struct model_svc *s);
+bool model_is_managed(const struct model_svc *s);
 /* True if the Service accepts any address of its families and shares none. */
 bool model_is_plain(const struct model_svc *s);
 /* True if, with @ip from outside all pools in its status, the Service would look as if another load balancer
  * served it. */
-bool model_is_left(const struct model *m, const struct model_svc *s, int ip);
+bool model_looks_foreign(const struct model *m, const struct model_svc *s, int ip);
 /* True if @ip is in spec.externalIPs of a Service, or in a status that another load balancer writes. */
 bool model_is_external(const struct model *m, int ip);
 bool model_wants(const struct model_svc *s, int ip); /* True if @ip is of one of the Service's families. */
-bool model_faulty(const struct model_svc *s);
+bool model_request_is_invalid(const struct model_svc *s);
 bool model_keeps_nothing(const struct model_svc *s);
 /* True if the two Services may share an address. */
 bool model_may_share(const struct model_svc *a, const struct model_svc *b);
 /* With @strict, true if the pools require that @s keeps @ip. Without @strict, true if they allow it. */
-bool model_may_keep(const struct model *m, const struct model_svc *s, int ip, bool sure);
+bool model_may_keep(const struct model *m, const struct model_svc *s, int ip, bool strict);
 /* True if @s could get @ip now, because the address is free or can be shared with all its owners. With
  * @on_request, autoAssign is ignored. */
 bool model_can_have(const struct model *m, const struct model_svc *s, int ip, bool on_request);
@@ -88,18 +88,18 @@ bool model_can_have(const struct model *m, const struct model_svc *s, int ip, bo
 bool model_satisfied(const struct model *m, const struct model_svc *s);
 /* Returns NULL if nothing that the Service still lacks is available. Otherwise returns a description of what
  * it could have been given. */
-const char *model_missed(const struct model *m, const struct model_svc *s);
+const char *model_missed_allocation(const struct model *m, const struct model_svc *s);
 /* True if both Services request addresses that they could get if both released their current ones. */
-bool model_could_exchange(struct model *m, struct model_svc *a, struct model_svc *b);
+bool model_could_swap(struct model *m, struct model_svc *a, struct model_svc *b);
 /* Returns the address of one family that a Service without a sharing key or specific request should get, or
  * MODEL_NONE. */
 int model_first_fit(const struct model *m, const struct model_svc *s, bool v6);
 
 /* Convert between a model address and its text. Parsing returns MODEL_NONE for an address outside the
  * model. */
-const char *ip_text(int ip, char out[static 32]);
-int ip_number(const char *text);
-const char *key_text(int i, char out[static 16]); /* Returns the "namespace/name" of Service @i. */
+const char *model_ip_text(int ip, char out[static 32]);
+int model_ip_number(const char *text);
+const char *model_key_text(int i, char out[static 16]); /* Returns the "namespace/name" of Service @i. */
 /* True if the Service had @ip before the current operation. */
 bool model_had(const struct model_svc *s, int ip);
 bool model_has(const struct model_svc *s, int ip);

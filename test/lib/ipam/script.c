@@ -16,99 +16,99 @@
 #include "test/lib/kube/objects.h"
 #include "test/lib/unit.h"
 
-static void read_request(struct request *q, struct arena *a, struct world *w, const char *key)
+static void read_request(struct request *q, struct arena *a, struct ipam_fixture *w, const char *key)
 {
-        struct world_svc *s = world_svc(w, key);
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
         const struct service *o;
 
         ck_assert_msg(s != NULL, "no Service %s", key);
-        o = world_service(s);
-        ck_assert_int_eq(request_init(q, a, o, world_ns_labels(w, o->meta.ns)), 0);
+        o = ipam_fixture_service(s);
+        ck_assert_int_eq(request_init(q, a, o, ipam_fixture_ns_labels(w, o->meta.ns)), 0);
         ck_assert_msg(q->error == REQUEST_OK, "%s", q->error_message);
 }
 
-static void show_why(struct world *w, const char *before, const struct ipam_rejection_list *why)
+static void show_rejections(struct ipam_fixture *w, const char *before, const struct ipam_rejection_list *rejections)
 {
         char text[IPAM_MESSAGE_MAX];
 
-        if (why->n == 0)
+        if (rejections->n == 0)
                 return;
-        ck_assert_str_ne(ipam_rejection_label(why), "");
-        buf_addf(&w->out, " %s %s", before, ipam_format_rejections(why, text));
+        ck_assert_str_ne(ipam_rejection_label(rejections), "");
+        buf_addf(&w->out, " %s %s", before, ipam_format_rejections(rejections, text));
 }
 
-static int claim(struct world *w, const char *key, const struct ip *ips, size_t n, struct ipam_rejection_list *why)
+static int claim(struct ipam_fixture *w, const char *key, const struct ip *ips, size_t n, struct ipam_rejection_list *rejections)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
         struct request q;
 
         read_request(&q, a, w, key);
-        return ipam_claim(w->m, &q, ips, n, w->now_ms, why);
+        return ipam_claim(w->m, &q, ips, n, w->now_ms, rejections);
 }
 
 /* Claims the Service's current addresses and then allocates, like plan_service(). */
-static int allocate(struct world *w, const char *key, struct ipam_rejection_list *lost, struct ipam_rejection_list *why)
+static int allocate(struct ipam_fixture *w, const char *key, struct ipam_rejection_list *lost, struct ipam_rejection_list *rejections)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        struct ipam_assignment held;
+        struct ipam_assignment assigned;
         struct request q;
         int r;
 
-        ipam_get_assignment(w->m, key, &held);
+        ipam_get_assignment(w->m, key, &assigned);
         read_request(&q, a, w, key);
-        r = ipam_claim(w->m, &q, held.ips, held.n, w->now_ms, lost);
-        return r < 0 ? r : ipam_allocate(w->m, &q, w->now_ms, why);
+        r = ipam_claim(w->m, &q, assigned.ips, assigned.n, w->now_ms, lost);
+        return r < 0 ? r : ipam_allocate(w->m, &q, w->now_ms, rejections);
 }
 
-static void do_alloc(struct world *w, const char *key)
+static void do_alloc(struct ipam_fixture *w, const char *key)
 {
-        struct ipam_rejection_list lost = { .n = 0 }, why = { .n = 0 };
-        int r = allocate(w, key, &lost, &why);
+        struct ipam_rejection_list lost = { .n = 0 }, rejections = { .n = 0 };
+        int r = allocate(w, key, &lost, &rejections);
         static const struct {
                 int code;
                 const char *word;
         } codes[] = { { 0, "without:" }, { ERR_FULL, "full:" }, { ERR_CONFLICT, "conflict:" },
                 { ERR_MISSING, "missing:" }, { ERR_REJECTED, "rejected:" } };
 
-        world_show_held(w, key);
-        show_why(w, "lost:", &lost);
+        ipam_fixture_show_assigned(w, key);
+        show_rejections(w, "lost:", &lost);
         for (size_t i = 0; i < ARRAY_LEN(codes); i++)
                 if (codes[i].code == r)
-                        show_why(w, codes[i].word, &why);
-        ck_assert_msg(r == 0 || why.n > 0, "%s: refused (%d) without a reason", key, r);
+                        show_rejections(w, codes[i].word, &rejections);
+        ck_assert_msg(r == 0 || rejections.n > 0, "%s: refused (%d) without a reason", key, r);
         ck_assert_msg(
-                r != ERR_FULL || strcmp(ipam_rejection_label(&why), "notAllowed") != 0, "%s: a wrong word", key);
+                r != ERR_FULL || strcmp(ipam_rejection_label(&rejections), "notAllowed") != 0, "%s: a wrong word", key);
 }
 
-static void do_claim(struct world *w, const char *key, char *rest)
+static void do_claim(struct ipam_fixture *w, const char *key, char *args)
 {
-        struct ipam_rejection_list why = { .n = 0 };
+        struct ipam_rejection_list rejections = { .n = 0 };
         struct ip ips[2];
         const char *word;
         size_t n = 0;
         int r;
 
-        while ((word = strsep(&rest, " ")))
+        while ((word = strsep(&args, " ")))
                 ck_assert_int_eq(ip_parse(&ips[n++], word), 0);
-        r = claim(w, key, ips, n, &why);
+        r = claim(w, key, ips, n, &rejections);
         ck_assert_int_ge(r, 0);
-        ck_assert_uint_eq((size_t)r + why.n, n);
-        world_show_held(w, key);
-        show_why(w, "lost:", &why);
+        ck_assert_uint_eq((size_t)r + rejections.n, n);
+        ipam_fixture_show_assigned(w, key);
+        show_rejections(w, "lost:", &rejections);
 }
 
-static void do_shown(struct world *w, const char *key, char *rest)
+static void do_pending_release(struct ipam_fixture *w, const char *key, char *args)
 {
         const char *word;
         struct ip ips[4];
         size_t n = 0;
 
-        while ((word = strsep(&rest, " ")))
+        while ((word = strsep(&args, " ")))
                 ck_assert_int_eq(ip_parse(&ips[n++], word), 0);
         ck_assert_int_ge(ipam_set_pending_release(w->m, key, ips, n), 0);
 }
 
-static void do_drain(struct world *w, int max)
+static void do_drain(struct ipam_fixture *w, int max)
 {
         const char *sep = "", *key;
         char copy[64];
@@ -122,7 +122,7 @@ static void do_drain(struct world *w, int max)
         }
 }
 
-static void do_woken(struct world *w)
+static void do_list_runnable(struct ipam_fixture *w)
 {
         const char *key;
 
@@ -133,7 +133,7 @@ static void do_woken(struct world *w)
         }
 }
 
-static void do_stats(struct world *w)
+static void do_stats(struct ipam_fixture *w)
 {
         struct ipam_stats s;
 
@@ -142,7 +142,7 @@ static void do_stats(struct world *w)
                 s.n_allocated, s.n_reuse_delayed);
 }
 
-static void do_delay(struct world *w, uint64_t ms)
+static void do_delay(struct ipam_fixture *w, uint64_t ms)
 {
         w->m = ipam_free(w->m);
         ck_assert_int_eq(ipam_new(&w->m, &(struct ipam_conf){ .reuse_delay_ms = ms }), 0);
@@ -152,100 +152,100 @@ static struct {
         char name[32];
         struct ipam_counts counts;
         size_t n_services;
-        uint64_t stamp;
-} seen[WORLD_POOLS];
+        uint64_t version;
+} seen[IPAM_FIXTURE_POOLS_MAX];
 
 /* Checks that no pool counter changes without a new version, because the pool status writer compares only the
  * version. */
-static void check_stamps(const struct ipam *m)
+static void check_versions(const struct ipam *m)
 {
         struct ipam_pool_info now;
 
         for (size_t i = 0; ipam_pool_at(m, i, &now); i++) {
-                if (strcmp(seen[i].name, now.name) == 0 && seen[i].stamp == now.version)
+                if (strcmp(seen[i].name, now.name) == 0 && seen[i].version == now.version)
                         ck_assert_msg(memcmp(&seen[i].counts, &now.counts, sizeof(now.counts)) == 0 &&
                                         seen[i].n_services == now.n_services,
                                 "the counts of %s changed, not its stamp", now.name);
                 (void)snprintf(seen[i].name, sizeof(seen[i].name), "%s", now.name);
                 seen[i].counts = now.counts;
                 seen[i].n_services = now.n_services;
-                seen[i].stamp = now.version;
+                seen[i].version = now.version;
         }
 }
 
-static void do_line(struct world *w, const char *line)
+static void run_command(struct ipam_fixture *w, const char *line)
 {
         CLEANUP(freep) char *copy = strdup(line);
-        char *rest = copy, *verb = strsep(&rest, " "), *name = strsep(&rest, " ");
+        char *args = copy, *verb = strsep(&args, " "), *name = strsep(&args, " ");
         size_t before = w->out.len;
         char key[128];
 
         (void)snprintf(key, sizeof(key), "%s%s", name && strchr(name, '/') ? "" : "d/", name ? name : "");
         if (strcmp(verb, "claim") == 0)
-                do_claim(w, key, rest);
+                do_claim(w, key, args);
         else if (strcmp(verb, "alloc") == 0)
                 do_alloc(w, key);
         else if (strcmp(verb, "show") == 0)
-                world_show_held(w, key);
+                ipam_fixture_show_assigned(w, key);
         else if (strcmp(verb, "hold") == 0)
                 ck_assert_int_eq(allocate(w, key, NULL, NULL), 0);
         else if (strcmp(verb, "free") == 0)
                 ck_assert(ipam_release(w->m, key, w->now_ms));
         else if (strcmp(verb, "woken") == 0)
-                do_woken(w);
+                do_list_runnable(w);
         else if (strcmp(verb, "drain") == 0)
                 do_drain(w, INT_MAX);
         else if (strcmp(verb, "step") == 0)
                 do_drain(w, 1);
         else if (strcmp(verb, "pools") == 0)
-                world_show_pools(w);
+                ipam_fixture_show_pools(w);
         else if (strcmp(verb, "stats") == 0)
                 do_stats(w);
         else if (strcmp(verb, "forget") == 0)
                 ipam_reset(w->m);
         else if (strcmp(verb, "restart") == 0) {
-                world_restart(w);
+                ipam_fixture_restart(w);
                 memset(seen, 0, sizeof(seen)); /* The new allocator has its own version numbers. */
         } else if (strcmp(verb, "hold-not") == 0)
                 ck_assert_int_eq(allocate(w, key, NULL, NULL), ERR_FULL);
         else if (strcmp(verb, "quit") == 0)
                 ipam_stop_waiting(w->m, key);
         else if (strcmp(verb, "set") == 0)
-                buf_addf(&w->out, "set %d", world_set_pools(w));
+                buf_addf(&w->out, "set %d", ipam_fixture_set_pools(w));
         else if (strcmp(verb, "rename") == 0)
-                world_rename_pool(w, name, rest);
+                ipam_fixture_rename_pool(w, name, args);
         else if (strcmp(verb, "shown") == 0)
-                do_shown(w, key, rest);
+                do_pending_release(w, key, args);
         else if (strcmp(verb, "stuck") == 0)
                 ipam_set_release_stuck(w->m, key);
         else if (strcmp(verb, "delay") == 0)
                 do_delay(w, strtoull(name, NULL, 10));
         else
-                ck_assert_msg(world_line(w, line), "unknown line: %s", line);
+                ck_assert_msg(ipam_fixture_exec(w, line), "unknown line: %s", line);
         if (w->out.len > before)
                 buf_addc(&w->out, '\n');
         ipam_audit(w->m);
-        check_stamps(w->m);
+        check_versions(w->m);
 }
 
-static void run(struct world *w, const char *script)
+static void run(struct ipam_fixture *w, const char *script)
 {
         CLEANUP(freep) char *copy = strdup(script);
-        char *rest = copy, *line;
+        char *args = copy, *line;
 
         memset(seen, 0, sizeof(seen));
-        while ((line = strsep(&rest, "\n")))
+        while ((line = strsep(&args, "\n")))
                 if (*line)
-                        do_line(w, line);
+                        run_command(w, line);
 }
 
 void script_check(const struct script *s)
 {
-        struct world w;
+        struct ipam_fixture w;
 
-        world_init(&w, 0);
+        ipam_fixture_init(&w, 0);
         run(&w, s->lines);
         ck_assert_msg(strcmp(buf_str(&w.out), s->want) == 0, "%s: got\n%s\nwant\n%s", s->name,
                 buf_str(&w.out), s->want);
-        world_fini(&w);
+        ipam_fixture_fini(&w);
 }

@@ -51,15 +51,15 @@ static const char *const failing[] = {
         "alloc d/f",
 };
 
-static void snapshot(struct world *w, struct buf *b)
+static void snapshot(struct ipam_fixture *w, struct buf *b)
 {
         struct ipam_stats s;
 
         buf_reset(&w->out);
-        world_show_pools(w);
+        ipam_fixture_show_pools(w);
         for (size_t i = 0; i < w->n_svcs; i++) {
                 buf_addc(&w->out, '\n');
-                world_show_held(w, w->svcs[i].key);
+                ipam_fixture_show_assigned(w, w->svcs[i].key);
         }
         ipam_get_stats(w->m, &s);
         /* The number of Services is left out: a Service may already be registered when its first allocation
@@ -70,10 +70,10 @@ static void snapshot(struct world *w, struct buf *b)
 }
 
 /* Runs one command while the n-th memory allocation fails. */
-static int try_once(struct world *w, const char *line, unsigned n, bool *failed)
+static int try_once(struct ipam_fixture *w, const char *line, unsigned n, bool *failed)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(512);
-        const struct pool *pools[WORLD_POOLS];
+        const struct pool *pools[IPAM_FIXTURE_POOLS_MAX];
         struct ip ips[4];
         struct request q;
         char verb[16], key[32], rest[64] = "";
@@ -102,7 +102,7 @@ static int try_once(struct world *w, const char *line, unsigned n, bool *failed)
                 alloc_fault_arm(n);
                 r = ipam_set_pending_release(w->m, key, ips, 1);
         } else {
-                ck_assert_int_eq(request_init(&q, a, world_service(world_svc(w, key)), NULL), 0);
+                ck_assert_int_eq(request_init(&q, a, ipam_fixture_service(ipam_fixture_find_svc(w, key)), NULL), 0);
                 if (*rest)
                         ck_assert_int_eq(ip_parse(&ips[n_ips++], rest), 0);
                 alloc_fault_arm(n);
@@ -115,25 +115,25 @@ static int try_once(struct world *w, const char *line, unsigned n, bool *failed)
 
 START_TEST(memory_fails)
 {
-        struct world *w = calloc(1, sizeof(*w)), *calm = calloc(1, sizeof(*calm));
+        struct ipam_fixture *w = calloc(1, sizeof(*w)), *calm = calloc(1, sizeof(*calm));
         CLEANUP(buf_fini) struct buf before = BUF_INIT, after = BUF_INIT;
         unsigned n_failed = 0;
         bool failed;
 
-        world_init(w, 0);
-        world_init(calm, 0);
+        ipam_fixture_init(w, 0);
+        ipam_fixture_init(calm, 0);
         for (size_t i = 0; i < ARRAY_LEN(failing); i++) {
                 bool is_svc = strncmp(failing[i], "svc", 3) == 0;
 
                 if (is_svc) {
-                        ck_assert(world_line(w, failing[i]));
-                        ck_assert(world_line(calm, failing[i]));
+                        ck_assert(ipam_fixture_exec(w, failing[i]));
+                        ck_assert(ipam_fixture_exec(calm, failing[i]));
                         continue;
                 }
                 snapshot(w, &before);
                 if (strncmp(failing[i], "pool", 4) == 0) {
-                        world_describe_pool(w, failing[i]);
-                        world_describe_pool(calm, failing[i]);
+                        ipam_fixture_describe_pool(w, failing[i]);
+                        ipam_fixture_describe_pool(calm, failing[i]);
                 }
                 for (unsigned n = 0;; n++) {
                         int r = try_once(w, failing[i], n, &failed);
@@ -157,8 +157,8 @@ START_TEST(memory_fails)
                         ;
         }
         ck_assert_uint_gt(n_failed, 60);
-        world_fini(w);
-        world_fini(calm);
+        ipam_fixture_fini(w);
+        ipam_fixture_fini(calm);
         free(w);
         free(calm);
 }
@@ -196,15 +196,15 @@ static int take_one(struct ipam *m, size_t i)
 START_TEST(fills_a_16)
 {
         enum { N = 65536 };
-        struct world *w = calloc(1, sizeof(*w));
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
         char(*keys)[32] = calloc(N, sizeof(*keys));
         struct ipam_pool_info info;
         struct request q;
         double start;
         int r = 0;
 
-        world_init(w, 0);
-        ck_assert(world_line(w, "pool a 10.0.0.0/16"));
+        ipam_fixture_init(w, 0);
+        ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/16"));
         for (size_t i = 0; i < N; i++)
                 fill_request(&q, keys[i], i);
         start = unit_cpu_s();
@@ -223,7 +223,7 @@ START_TEST(fills_a_16)
         if (getenv("SHOW_TIMES"))
                 printf("a /16 in %.1f ms\n", start * 1e3);
         free(keys);
-        world_fini(w);
+        ipam_fixture_fini(w);
         free(w);
 }
 END_TEST
@@ -232,11 +232,11 @@ END_TEST
 START_TEST(a_claim_is_small)
 {
         enum { N = 10000 };
-        struct world *w = calloc(1, sizeof(*w));
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
         size_t before;
 
-        world_init(w, 0);
-        ck_assert(world_line(w, "pool a 10.0.0.0/16"));
+        ipam_fixture_init(w, 0);
+        ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/16"));
         before = mallinfo2().uordblks;
         for (size_t i = 0; i < N; i++)
                 MUST(take_one(w->m, i) == (0));
@@ -244,7 +244,7 @@ START_TEST(a_claim_is_small)
         if (getenv("SHOW_TIMES"))
                 printf("%zu bytes a Service\n", before);
         ck_assert_uint_le(before, 400); /* The measured size is 0 under a sanitizer. */
-        world_fini(w);
+        ipam_fixture_fini(w);
         free(w);
 }
 END_TEST
@@ -255,12 +255,12 @@ END_TEST
 START_TEST(ten_thousand_wait)
 {
         enum { N = 10000, HELD = 256 };
-        struct world *w = calloc(1, sizeof(*w));
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
         double start = unit_cpu_s();
         char key[32];
 
-        world_init(w, 0);
-        ck_assert(world_line(w, "pool a 10.0.0.0/24"));
+        ipam_fixture_init(w, 0);
+        ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/24"));
         for (size_t i = 0; i < N; i++)
                 MUST(take_one(w->m, i) == (i < HELD ? 0 : ERR_FULL));
         for (size_t i = 0; i < N - HELD; i++) {
@@ -277,7 +277,7 @@ START_TEST(ten_thousand_wait)
         ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
         if (getenv("SHOW_TIMES"))
                 printf("10,000 waiting served in %.1f ms\n", (unit_cpu_s() - start) * 1e3);
-        world_fini(w);
+        ipam_fixture_fini(w);
         free(w);
 }
 END_TEST
@@ -286,12 +286,12 @@ END_TEST
 START_TEST(thousands_share)
 {
         enum { N = 3000 };
-        struct world *w = calloc(1, sizeof(*w));
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
         double start = unit_cpu_s();
         struct ipam_stats stats;
 
-        world_init(w, 0);
-        ck_assert(world_line(w, "pool a 10.0.0.0/16"));
+        ipam_fixture_init(w, 0);
+        ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/16"));
         for (size_t i = 0; i < N; i++) {
                 uint32_t port = request_port("TCP", i % 2 ? 80 : (uint16_t)(1000 + i));
                 struct request q;
@@ -308,7 +308,7 @@ START_TEST(thousands_share)
         ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
         if (getenv("SHOW_TIMES"))
                 printf("%d with one key in %.1f ms\n", N, (unit_cpu_s() - start) * 1e3);
-        world_fini(w);
+        ipam_fixture_fini(w);
         free(w);
 }
 END_TEST
@@ -331,15 +331,15 @@ static int share_one(struct ipam *m, size_t i)
 START_TEST(ten_thousand_wait_to_share)
 {
         enum { N = 10000, HELD = 256, FREED = 100 };
-        struct world *w = calloc(1, sizeof(*w));
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
         struct ipam_assignment held;
         size_t n_woken = 0;
         const char *woken;
         double took;
         char key[32];
 
-        world_init(w, 0);
-        ck_assert(world_line(w, "pool a 10.0.0.0/24"));
+        ipam_fixture_init(w, 0);
+        ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/24"));
         for (size_t i = 0; i < N; i++)
                 MUST(share_one(w->m, i) == (i < HELD ? 0 : ERR_FULL));
         took = unit_cpu_s();
@@ -356,7 +356,7 @@ START_TEST(ten_thousand_wait_to_share)
         ck_assert_msg(took < 0.01, "took %.2f ms", took * 1e3);
         if (getenv("SHOW_TIMES"))
                 printf("one of 10,000 with one key freed in %.3f ms\n", took * 1e3);
-        world_fini(w);
+        ipam_fixture_fini(w);
         free(w);
 }
 END_TEST
@@ -385,15 +385,15 @@ static int own_one(struct ipam *m, size_t i)
 START_TEST(ten_thousand_wait_each_for_its_own)
 {
         enum { FREED = 200 };
-        struct world *w = calloc(1, sizeof(*w));
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
         size_t n_woken = 0, n_asked = 0;
         struct ipam_assignment held;
         const char *woken;
         double took = 0;
         char key[32];
 
-        world_init(w, 0);
-        ck_assert(world_line(w, "pool a 10.0.0.0-10.0.19.255"));
+        ipam_fixture_init(w, 0);
+        ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0-10.0.19.255"));
         for (size_t i = 0; i < 3 * OWN; i++)
                 MUST(own_one(w->m, i) == (i < OWN ? 0 : i < 2 * OWN ? ERR_CONFLICT : ERR_FULL));
         for (size_t i = 0; i < FREED; i++) {
@@ -406,7 +406,7 @@ START_TEST(ten_thousand_wait_each_for_its_own)
                 for (; (woken = ipam_next_runnable(w->m)); n_woken++)
                         MUST(own_one(w->m, strtoul(strchr(woken, '-') + 1, NULL, 10)) != -ENOMEM);
                 took += unit_cpu_s();
-                n_asked += ipam_n_asked(w->m);
+                n_asked += ipam_audit_n_checked_queues(w->m);
                 (void)snprintf(key, sizeof(key), "ns/svc-%05zu", i % 2 ? 2 * OWN + i / 2 : OWN + i);
                 MUST(ipam_get_assignment(w->m, key, &held) && held.n == 1);
         }
@@ -414,7 +414,7 @@ START_TEST(ten_thousand_wait_each_for_its_own)
         ck_assert_uint_lt(n_asked, 20 * FREED);
         if (getenv("SHOW_TIMES"))
                 printf("one of 10,000 who wait each for its own freed in %.3f ms\n", took * 1e3 / FREED);
-        world_fini(w);
+        ipam_fixture_fini(w);
         free(w);
 }
 END_TEST
@@ -423,52 +423,52 @@ START_TEST(a_pool_of_many_ranges)
 {
         enum { N = 20000 };
         CLEANUP(buf_fini) struct buf b = BUF_INIT;
-        struct world *w = calloc(1, sizeof(*w));
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
         double start;
 
         for (int i = 0; i < N; i++)
                 buf_addf(&b, "%s'10.%d.%d.%d/32'", i ? "," : "", i >> 15, i >> 7 & 255, i * 2 & 255);
-        world_init(w, 0);
-        ck_assert(world_line(w, "pool a 192.0.2.0/32"));
+        ipam_fixture_init(w, 0);
+        ck_assert(ipam_fixture_exec(w, "pool a 192.0.2.0/32"));
         object_free(w->pools[0].o);
         w->pools[0].o =
                 object_from(pool_decode, "{'metadata':{'name':'a'},'spec':{'addresses':[%s]}}", buf_str(&b));
         start = unit_cpu_s();
-        ck_assert_int_eq(world_set_pools(w), 1);
+        ck_assert_int_eq(ipam_fixture_set_pools(w), 1);
         for (size_t i = 0; i < 1000; i++)
                 MUST(take_one(w->m, i) == (0));
         for (int i = 0; i < 20; i++)
-                ck_assert_int_eq(world_set_pools(w), 0);
-        ck_assert(world_line(w, "pool b 10.0.0.1/32"));
+                ck_assert_int_eq(ipam_fixture_set_pools(w), 0);
+        ck_assert(ipam_fixture_exec(w, "pool b 10.0.0.1/32"));
         ck_assert_msg(unit_cpu_s() - start < 10, "took %.2f s", unit_cpu_s() - start);
         if (getenv("SHOW_TIMES"))
                 printf("%d ranges, edited, in %.1f ms\n", N, (unit_cpu_s() - start) * 1e3);
-        world_fini(w);
+        ipam_fixture_fini(w);
         free(w);
 }
 END_TEST
 
 START_TEST(more_pools_than_bits)
 {
-        struct world *w = calloc(1, sizeof(*w));
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
         char line[64];
 
-        world_init(w, 0);
+        ipam_fixture_init(w, 0);
         for (int i = 0; i < 90; i++) {
                 (void)snprintf(line, sizeof(line), "pool p%02d 10.0.%d.0/32 ns=n%d", i, i, i);
-                ck_assert(world_line(w, line));
+                ck_assert(ipam_fixture_exec(w, line));
         }
         ck_assert(
-                world_line(w, "svc n3/x") && world_line(w, "svc n67/x") && world_line(w, "svc n67/w age=5"));
-        world_plan(w, "n3/x");
-        world_plan(w, "n67/x");
-        world_plan(w, "n67/w");
+                ipam_fixture_exec(w, "svc n3/x") && ipam_fixture_exec(w, "svc n67/x") && ipam_fixture_exec(w, "svc n67/w age=5"));
+        ipam_fixture_plan(w, "n3/x");
+        ipam_fixture_plan(w, "n67/x");
+        ipam_fixture_plan(w, "n67/w");
         /* Pools p03 and p67 have the same bit position, in different words of the bitmap. */
         ck_assert(ipam_release(w->m, "n3/x", 0));
         ck_assert_ptr_null(ipam_next_runnable(w->m));
         ck_assert(ipam_release(w->m, "n67/x", 0));
         ck_assert_str_eq(ipam_next_runnable(w->m), "n67/w");
-        world_fini(w);
+        ipam_fixture_fini(w);
         free(w);
 }
 END_TEST

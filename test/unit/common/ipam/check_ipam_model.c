@@ -25,7 +25,7 @@
 #define LOG_LINES 24
 
 struct run {
-        struct world w;
+        struct ipam_fixture w;
         struct ipam *standby; /* The allocator of another replica, which was the leader before. */
         struct model m;
         struct rng rng;
@@ -78,7 +78,7 @@ static void PRINTF_LIKE(2, 3) line(struct run *r, const char *fmt, ...)
         (void)vsnprintf(text, sizeof(r->log[0]), fmt, ap);
         va_end(ap);
         if (strncmp(text, "--", 2) != 0)
-                MUST_MSG(world_line(&r->w, text), "no such line: %s", text);
+                MUST_MSG(ipam_fixture_exec(&r->w, text), "no such line: %s", text);
 }
 
 /* ---- converting model objects to fixture commands ---- */
@@ -87,8 +87,8 @@ static void add_range(struct buf *b, const struct model_range *r)
 {
         char text[32];
 
-        buf_adds(b, ip_text(r->first, text));
-        buf_addf(b, "-%s", ip_text(r->last, text));
+        buf_adds(b, model_ip_text(r->first, text));
+        buf_addf(b, "-%s", model_ip_text(r->last, text));
 }
 
 static void tell_pool(struct run *r, int i)
@@ -127,14 +127,14 @@ static void tell_svc(struct run *r, int i)
         const struct model_svc *s = &r->m.svcs[i];
         char key[16], ip[2][32];
 
-        buf_addf(&b, "svc %s %s%s age=%d label=l:%d", key_text(i, key), families[s->families],
+        buf_addf(&b, "svc %s %s%s age=%d label=l:%d", model_key_text(i, key), families[s->families],
                 policies[s->policy], s->age, s->label);
         if (s->bad_ips)
                 buf_adds(&b, " ip=junk");
         else if (s->n_ips == 1)
-                buf_addf(&b, " ip=%s", ip_text(s->ips[0], ip[0]));
+                buf_addf(&b, " ip=%s", model_ip_text(s->ips[0], ip[0]));
         else if (s->n_ips == 2)
-                buf_addf(&b, " ip=%s,%s", ip_text(s->ips[0], ip[0]), ip_text(s->ips[1], ip[1]));
+                buf_addf(&b, " ip=%s,%s", model_ip_text(s->ips[0], ip[0]), model_ip_text(s->ips[1], ip[1]));
         if (s->pool != MODEL_NONE)
                 buf_addf(&b, " pool=p%d", s->pool);
         if (s->key)
@@ -147,10 +147,10 @@ static void tell_svc(struct run *r, int i)
                 if (s->ports >> p & 1)
                         buf_addf(&b, "%s%d", n++ ? "," : " ports=", 80 + p);
         if (s->external != MODEL_NONE)
-                buf_addf(&b, " ext=%s", ip_text(s->external, ip[0]));
+                buf_addf(&b, " ext=%s", model_ip_text(s->external, ip[0]));
         if (!s->is_lb)
                 buf_adds(&b, " type=ClusterIP");
-        if (s->is_foreign)
+        if (s->is_other_class)
                 buf_adds(&b, " class=z");
         line(r, "%s", buf_str(&b));
 }
@@ -159,7 +159,7 @@ static void tell_nodes(struct run *r)
 {
         char a[32], b[32];
 
-        line(r, "nodes %s %s", ip_text(r->m.nodes[0], a), ip_text(r->m.nodes[1], b));
+        line(r, "nodes %s %s", model_ip_text(r->m.nodes[0], a), model_ip_text(r->m.nodes[1], b));
 }
 
 /* ---- reading the fixture's state, and planning ---- */
@@ -170,16 +170,16 @@ static void read_status(struct run *r)
 
         for (int i = 0; i < MODEL_SVCS; i++) {
                 struct model_svc *s = &r->m.svcs[i];
-                const struct world_svc *there = s->exists ? world_svc(&r->w, key_text(i, key)) : NULL;
+                const struct ipam_fixture_svc *there = s->exists ? ipam_fixture_find_svc(&r->w, model_key_text(i, key)) : NULL;
                 const char *p = there && there->ingress ? there->ingress : "";
 
                 s->n_now = 0;
-                s->from = there && there->pool ? there->pool[1] - '0' : MODEL_NONE;
+                s->pool_annotation = there && there->pool ? there->pool[1] - '0' : MODEL_NONE;
                 while ((p = strstr(p, "'ip':'"))) {
                         p += strlen("'ip':'");
                         if (s->n_now == 2)
                                 breach(r, "%s has three addresses", key);
-                        s->now[s->n_now++] = ip_number(p);
+                        s->now[s->n_now++] = model_ip_number(p);
                 }
         }
 }
@@ -191,12 +191,12 @@ static void snapshot(struct run *r)
 
                 memcpy(s->was, s->now, sizeof(s->was));
                 s->n_was = s->n_now;
-                s->was_from = s->from;
+                s->was_pool_annotation = s->pool_annotation;
                 s->was_satisfied = s->exists && model_satisfied(&r->m, s);
-                s->was_touched = false;
-                s->had_one |= s->n_now > 0;
+                s->was_edited = false;
+                s->ever_had_ip |= s->n_now > 0;
                 for (int j = 0; j < s->n_now; j++)
-                        s->was_owner[j] = model_owner(&r->m, s->now[j]);
+                        s->was_pool[j] = model_pool_of(&r->m, s->now[j]);
                 r->slipped[i] = MODEL_NONE;
                 r->written[i] = 0;
                 r->may_collide[i] = false;
@@ -218,10 +218,10 @@ static void plan(struct run *r, int i)
 
         buf_reset(&r->w.out);
         r->w.stale |= r->lossy && chance(r, 30);
-        world_plan(&r->w, key_text(i, key));
+        ipam_fixture_plan(&r->w, model_key_text(i, key));
         if (r->w.n_writes > before) {
                 r->written[i]++;
-                r->m.svcs[i].was_touched |= r->w.stale;
+                r->m.svcs[i].was_edited |= r->w.stale;
         }
         r->w.stale = was_stale;
         if (r->w.n_writes > before)
@@ -313,14 +313,14 @@ static void op_create(struct run *r)
                 return;
         *s = (struct model_svc){ .exists = true,
                 .is_lb = !chance(r, 5),
-                .is_foreign = chance(r, 8),
+                .is_other_class = chance(r, 8),
                 .age = 1 + below(r, 9),
                 .ns = i % MODEL_NS,
                 .label = below(r, 2),
                 .external = chance(r, 8) ? some_ip(r, chance(r, 30)) : MODEL_NONE,
-                .from = MODEL_NONE,
-                .was_from = MODEL_NONE,
-                .was_touched = true };
+                .pool_annotation = MODEL_NONE,
+                .was_pool_annotation = MODEL_NONE,
+                .was_edited = true };
         pick_families(r, s);
         pick_request(r, s);
         pick_sharing(r, s);
@@ -339,8 +339,8 @@ static void op_delete(struct run *r)
 
         if (i == MODEL_NONE)
                 return;
-        r->m.svcs[i] = (struct model_svc){ .was_touched = true, .from = MODEL_NONE, .was_from = MODEL_NONE };
-        line(r, "nosvc %s", key_text(i, key));
+        r->m.svcs[i] = (struct model_svc){ .was_edited = true, .pool_annotation = MODEL_NONE, .was_pool_annotation = MODEL_NONE };
+        line(r, "nosvc %s", model_key_text(i, key));
         plan(r, i);
 }
 
@@ -351,7 +351,7 @@ static void op_edit(struct run *r)
 
         if (i == MODEL_NONE)
                 return;
-        s->was_touched = true;
+        s->was_edited = true;
         switch (below(r, 6)) {
         case 0:
                 pick_families(r, s);
@@ -379,8 +379,8 @@ static bool gave_up(struct run *r, int i)
         struct ip ip;
 
         for (int a = 0; a < s->n_now; a++)
-                if (ip_parse(&ip, ip_text(s->now[a], text)) == 0 &&
-                        !ipam_is_assigned(r->w.m, key_text(i, key), &ip))
+                if (ip_parse(&ip, model_ip_text(s->now[a], text)) == 0 &&
+                        !ipam_is_assigned(r->w.m, model_key_text(i, key), &ip))
                         return true;
         return false;
 }
@@ -394,7 +394,7 @@ static void op_cross(struct run *r)
                 struct model_svc *s = &r->m.svcs[v[i]];
                 const struct model_svc *t = &r->m.svcs[v[!i]];
 
-                s->was_touched = true;
+                s->was_edited = true;
                 memcpy(s->ips, t->now, sizeof(s->ips));
                 s->n_ips = t->n_now;
                 tell_svc(r, v[i]);
@@ -442,7 +442,7 @@ static void op_pool(struct run *r)
         } else {
                 pick_rules(r, p);
         }
-        model_settle_pools(&r->m);
+        model_validate_pools(&r->m);
         r->pools_changed = true;
         tell_pool(r, i);
 }
@@ -457,7 +457,7 @@ static void op_break(struct run *r)
         p->broken = !p->broken;
         if (chance(r, 20))
                 pick_ranges(r, p);
-        model_settle_pools(&r->m);
+        model_validate_pools(&r->m);
         r->pools_changed = true;
         tell_pool(r, i);
 }
@@ -469,7 +469,7 @@ static void op_nopool(struct run *r)
         if (!r->m.pools[i].exists)
                 return;
         r->m.pools[i] = (struct model_pool){ .age = 0 };
-        model_settle_pools(&r->m);
+        model_validate_pools(&r->m);
         r->pools_changed = true;
         line(r, "nopool p%d", i);
 }
@@ -483,7 +483,7 @@ static void op_ns(struct run *r)
         for (int i = 0; i < MODEL_SVCS; i++) {
                 if (!r->m.svcs[i].exists || r->m.svcs[i].ns != ns)
                         continue;
-                r->m.svcs[i].was_touched = true;
+                r->m.svcs[i].was_edited = true;
                 plan(r, i);
         }
 }
@@ -500,7 +500,7 @@ static void start(struct run *r)
 
         r->is_start = true;
         tell_nodes(r);
-        world_claim_all(&r->w, rng_next(&r->rng));
+        ipam_fixture_claim_all(&r->w, rng_next(&r->rng));
         for (int i = 0; i < MODEL_SVCS; i++)
                 if (r->m.svcs[(first + i * 7) % MODEL_SVCS].exists)
                         plan(r, (first + i * 7) % MODEL_SVCS);
@@ -509,7 +509,7 @@ static void start(struct run *r)
 static void op_restart(struct run *r)
 {
         line(r, "-- restart");
-        world_restart(&r->w);
+        ipam_fixture_restart(&r->w);
         start(r);
 }
 
@@ -521,7 +521,7 @@ static void op_takeover(struct run *r)
         r->w.m = r->standby;
         r->standby = mine;
         ipam_reset(r->w.m);
-        world_set_pools(&r->w);
+        ipam_fixture_set_pools(&r->w);
         start(r);
 }
 
@@ -551,11 +551,11 @@ static void op_crash(struct run *r)
         settle(r);
         r->lossy = false;
         for (int i = 0; i < MODEL_SVCS; i++)
-                lost[i] = r->m.svcs[i].was_touched;
+                lost[i] = r->m.svcs[i].was_edited;
         read_status(r);
         snapshot(r);
         for (int i = 0; i < MODEL_SVCS; i++)
-                r->m.svcs[i].was_touched = lost[i];
+                r->m.svcs[i].was_edited = lost[i];
         find_collisions(r);
         op_restart(r);
 }
@@ -567,16 +567,16 @@ static void op_status(struct run *r)
 
         if (i == MODEL_NONE)
                 return;
-        r->m.svcs[i].was_touched = true;
+        r->m.svcs[i].was_edited = true;
         r->slipped[i] = some_ip(r, chance(r, 30));
-        if (chance(r, 50) || model_is_left(&r->m, &r->m.svcs[i], r->slipped[i])) {
+        if (chance(r, 50) || model_looks_foreign(&r->m, &r->m.svcs[i], r->slipped[i])) {
                 r->slipped[i] = MODEL_NONE;
-                line(r, "-- %s: status is wiped", key_text(i, key));
-                world_status(&r->w, key, NULL);
+                line(r, "-- %s: status is wiped", model_key_text(i, key));
+                ipam_fixture_set_status(&r->w, key, NULL);
         } else {
-                (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", ip_text(r->slipped[i], ip));
-                line(r, "-- %s: somebody writes %s", key_text(i, key), text);
-                world_status(&r->w, key, text);
+                (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", model_ip_text(r->slipped[i], ip));
+                line(r, "-- %s: somebody writes %s", model_key_text(i, key), text);
+                ipam_fixture_set_status(&r->w, key, text);
         }
         plan(r, i);
 }
@@ -585,23 +585,23 @@ static void op_status(struct run *r)
 static void op_stale(struct run *r)
 {
         int i = some_svc(r);
-        struct world_svc *s;
+        struct ipam_fixture_svc *s;
         char *now, key[16], ip[32], text[64];
 
-        if (i == MODEL_NONE || r->m.svcs[i].is_foreign || !r->m.svcs[i].was_satisfied)
+        if (i == MODEL_NONE || r->m.svcs[i].is_other_class || !r->m.svcs[i].was_satisfied)
                 return;
-        s = world_svc(&r->w, key_text(i, key));
+        s = ipam_fixture_find_svc(&r->w, model_key_text(i, key));
         now = TAKE(s->ingress);
-        (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", ip_text(some_ip(r, false), ip));
+        (void)snprintf(text, sizeof(text), "[{'ip':'%s'}]", model_ip_text(some_ip(r, false), ip));
         line(r, "-- %s: stale %s", key, text);
-        world_status(&r->w, key, chance(r, 50) ? text : NULL);
+        ipam_fixture_set_status(&r->w, key, chance(r, 50) ? text : NULL);
         r->w.stale = true;
         plan(r, i);
         r->w.stale = false;
-        world_status(&r->w, key, now);
+        ipam_fixture_set_status(&r->w, key, now);
         free(now);
         r->written[i] = 0;
-        r->m.svcs[i].was_touched = false;
+        r->m.svcs[i].was_edited = false;
         plan(r, i);
 }
 
@@ -634,9 +634,9 @@ static void check_once(struct run *r, int i)
         char ip[32];
 
         for (int j = 0; j < i; j++)
-                for (int a = 0; a < s->n_now && !r->m.svcs[j].is_foreign; a++)
+                for (int a = 0; a < s->n_now && !r->m.svcs[j].is_other_class; a++)
                         if (model_has(&r->m.svcs[j], s->now[a]) && !model_may_share(s, &r->m.svcs[j]))
-                                breach(r, "%s is held by s%02d and s%02d", ip_text(s->now[a], ip), i, j);
+                                breach(r, "%s is held by s%02d and s%02d", model_ip_text(s->now[a], ip), i, j);
 }
 
 static void check_valid(struct run *r, int i)
@@ -644,15 +644,15 @@ static void check_valid(struct run *r, int i)
         const struct model_svc *s = &r->m.svcs[i];
         char ip[32];
 
-        if ((!model_is_ours(s) || model_keeps_nothing(s)) && (s->n_now > 0 || s->from != MODEL_NONE))
+        if ((!model_is_managed(s) || model_keeps_nothing(s)) && (s->n_now > 0 || s->pool_annotation != MODEL_NONE))
                 breach(r, "s%02d still has something", i);
         if (s->n_now == 2 && (s->now[0] >= MODEL_V6) == (s->now[1] >= MODEL_V6))
                 breach(r, "s%02d has two addresses of one family", i);
         for (int a = 0; a < s->n_now; a++) {
-                int owner = model_owner(&r->m, s->now[a]);
-                bool own = s->n_now == 2 && model_owner(&r->m, s->now[!a]) == owner;
+                int owner = model_pool_of(&r->m, s->now[a]);
+                bool own = s->n_now == 2 && model_pool_of(&r->m, s->now[!a]) == owner;
 
-                ip_text(s->now[a], ip);
+                model_ip_text(s->now[a], ip);
                 if (!model_wants(s, s->now[a]))
                         breach(r, "s%02d has %s of another family", i, ip);
                 if (model_had(s, s->now[a]) || r->slipped[i] == s->now[a]) {
@@ -662,10 +662,10 @@ static void check_valid(struct run *r, int i)
                                    &r->m, s, s->now[a], s->n_ips > 0 || s->pool != MODEL_NONE || own)) {
                         breach(r, "s%02d may not get %s", i, ip);
                 }
-                if (a == 0 && s->from != owner && (owner != MODEL_NONE || !r->m.pools[s->from].bad))
-                        breach(r, "s%02d: annotation says p%d, %s is of p%d", i, s->from, ip, owner);
+                if (a == 0 && s->pool_annotation != owner && (owner != MODEL_NONE || !r->m.pools[s->pool_annotation].is_invalid))
+                        breach(r, "s%02d: annotation says p%d, %s is of p%d", i, s->pool_annotation, ip, owner);
         }
-        if (s->n_now == 0 && model_is_ours(s) && s->from != MODEL_NONE)
+        if (s->n_now == 0 && model_is_managed(s) && s->pool_annotation != MODEL_NONE)
                 breach(r, "s%02d has an annotation without an address", i);
 }
 
@@ -674,7 +674,7 @@ static void check_valid(struct run *r, int i)
 static bool waited_with(const struct run *r, const struct model_svc *s, int ip)
 {
         return r->w.ipam_conf.orphan_grace_ms > 0 && model_had(s, ip) && !model_has(s, ip) &&
-                model_owner(&r->m, ip) == MODEL_NONE;
+                model_pool_of(&r->m, ip) == MODEL_NONE;
 }
 
 /* True if the Service lost @ip because of its own request. */
@@ -692,18 +692,18 @@ static bool moved_by_wish(const struct run *r, const struct model_svc *s, int ip
         if (s->n_ips > 0)
                 return all_there && s->n_now > 0 && s->n_now == s->n_ips - n_gone;
         for (int j = 0; s->pool != MODEL_NONE && j < s->n_now; j++)
-                all_there &= model_owner(&r->m, s->now[j]) == s->pool ||
-                        (model_owner(&r->m, s->now[j]) == MODEL_NONE &&
+                all_there &= model_pool_of(&r->m, s->now[j]) == s->pool ||
+                        (model_pool_of(&r->m, s->now[j]) == MODEL_NONE &&
                                 (model_had(s, s->now[j]) || r->slipped[s - r->m.svcs] == s->now[j]));
-        return s->pool != MODEL_NONE && s->n_now > 0 && all_there && model_owner(&r->m, ip) != s->pool;
+        return s->pool != MODEL_NONE && s->n_now > 0 && all_there && model_pool_of(&r->m, ip) != s->pool;
 }
 
 static bool lost_by_edit(const struct run *r, int i, int ip)
 {
         for (int j = 0; j < MODEL_SVCS; j++)
-                if (j != i && model_had(&r->m.svcs[j], ip) && model_is_ours(&r->m.svcs[j]) &&
+                if (j != i && model_had(&r->m.svcs[j], ip) && model_is_managed(&r->m.svcs[j]) &&
                         !model_may_share(&r->m.svcs[i], &r->m.svcs[j]))
-                        return r->m.svcs[i].was_touched;
+                        return r->m.svcs[i].was_edited;
         return false;
 }
 
@@ -713,53 +713,53 @@ static void check_kept(struct run *r, int i)
         char ip[32];
         bool sure;
 
-        if (!model_is_ours(s) || model_keeps_nothing(s) || r->may_collide[i])
+        if (!model_is_managed(s) || model_keeps_nothing(s) || r->may_collide[i])
                 return;
         for (int a = 0; a < s->n_was; a++) {
                 if (model_has(s, s->was[a]))
                         continue;
                 r->n_moved++;
                 /* The address belongs to an invalid pool. */
-                sure = r->is_start && !s->was_touched && s->was_owner[a] == MODEL_NONE;
+                sure = r->is_start && !s->was_edited && s->was_pool[a] == MODEL_NONE;
                 if (model_wants(s, s->was[a]) && (sure || model_may_keep(&r->m, s, s->was[a], true)) &&
                         !moved_by_wish(r, s, s->was[a]) && !lost_by_edit(r, i, s->was[a]))
-                        breach(r, "s%02d lost %s", i, ip_text(s->was[a], ip));
+                        breach(r, "s%02d lost %s", i, model_ip_text(s->was[a], ip));
         }
 }
 
 static void check_explained(struct run *r, int i)
 {
         const struct model_svc *s = &r->m.svcs[i];
-        bool reason = s->was_touched || !s->was_satisfied || !model_satisfied(&r->m, s) || r->may_collide[i];
+        bool reason = s->was_edited || !s->was_satisfied || !model_satisfied(&r->m, s) || r->may_collide[i];
 
         for (int a = 0; a < s->n_was; a++)
                 /* The address may have moved to another invalid pool. */
-                reason |= model_owner(&r->m, s->was[a]) != s->was_owner[a] ||
+                reason |= model_pool_of(&r->m, s->was[a]) != s->was_pool[a] ||
                         !model_may_keep(&r->m, s, s->was[a], true) ||
-                        (s->was_owner[a] == MODEL_NONE && (r->pools_changed || r->is_start));
+                        (s->was_pool[a] == MODEL_NONE && (r->pools_changed || r->is_start));
         if (r->written[i] && !reason)
                 breach(r, "s%02d was written without a reason", i);
         if (r->written[i] > 3) /* At most one write for a rejection, and two for a swap. */
                 breach(r, "s%02d was written %u times", i, r->written[i]);
-        if (s->is_foreign && s->is_lb && r->written[i])
+        if (s->is_other_class && s->is_lb && r->written[i])
                 breach(r, "s%02d of another class was written", i);
 }
 
 static void check_offered(struct run *r, int i)
 {
         const struct model_svc *s = &r->m.svcs[i], *t;
-        const char *missed = model_is_ours(s) ? model_missed(&r->m, s) : NULL;
+        const char *missed = model_is_managed(s) ? model_missed_allocation(&r->m, s) : NULL;
 
         if (missed)
                 breach(r, "s%02d was not offered: %s", i, missed);
-        for (int j = 0; model_is_ours(s) && j < i; j++)
-                if (model_is_ours(&r->m.svcs[j]) && model_could_exchange(&r->m, &r->m.svcs[i], &r->m.svcs[j]))
+        for (int j = 0; model_is_managed(s) && j < i; j++)
+                if (model_is_managed(&r->m.svcs[j]) && model_could_swap(&r->m, &r->m.svcs[i], &r->m.svcs[j]))
                         breach(r, "s%02d and s%02d could exchange their addresses", j, i);
-        if (r->is_start || !model_is_plain(s) || s->n_now > 0 || s->was_touched)
+        if (r->is_start || !model_is_plain(s) || s->n_now > 0 || s->was_edited)
                 return;
         for (int j = 0; j < MODEL_SVCS; j++) {
                 t = &r->m.svcs[j];
-                if (model_is_plain(t) && !t->was_touched && !(t->had_one && r->pools_changed) &&
+                if (model_is_plain(t) && !t->was_edited && !(t->ever_had_ip && r->pools_changed) &&
                         t->n_was == 0 && t->n_now > 0 && t->families == s->families &&
                         t->policy == s->policy && t->pool == s->pool && t->ns == s->ns &&
                         t->label == s->label && (t->age > s->age || (t->age == s->age && j > i)))
@@ -770,7 +770,7 @@ static void check_offered(struct run *r, int i)
 static bool is_held(const struct run *r, int ip)
 {
         for (int i = 0; i < MODEL_SVCS; i++)
-                if (model_is_ours(&r->m.svcs[i]) && model_has(&r->m.svcs[i], ip))
+                if (model_is_managed(&r->m.svcs[i]) && model_has(&r->m.svcs[i], ip))
                         return true;
         return false;
 }
@@ -789,9 +789,9 @@ static void check_counted(struct run *r)
                         breach(r, "%s is there or is not", name);
                 if (!p->exists)
                         continue;
-                if ((info.error != NULL) != p->bad)
-                        breach(r, "%s: bad is %d: %s", name, p->bad, info.error ? info.error : "-");
-                if (p->bad)
+                if ((info.error != NULL) != p->is_invalid)
+                        breach(r, "%s: bad is %d: %s", name, p->is_invalid, info.error ? info.error : "-");
+                if (p->is_invalid)
                         continue;
                 for (int k = 0; k < p->n; k++)
                         for (int ip = p->r[k].first; ip <= p->r[k].last; ip++) {
@@ -827,7 +827,7 @@ static void check_all(struct run *r)
                 const struct model_svc *s = &r->m.svcs[i];
 
                 check_explained(r, i);
-                if (s->exists && s->is_lb && s->is_foreign)
+                if (s->exists && s->is_lb && s->is_other_class)
                         continue;
                 check_once(r, i);
                 check_valid(r, i);
@@ -842,8 +842,8 @@ static void check_all(struct run *r)
 
                 if (got != r->expect_ip)
                         breach(r, "s%02d got %s instead of %s", r->expect_svc,
-                                got < 0 ? "nothing" : ip_text(got, a),
-                                r->expect_ip < 0 ? "nothing" : ip_text(r->expect_ip, b));
+                                got < 0 ? "nothing" : model_ip_text(got, a),
+                                r->expect_ip < 0 ? "nothing" : model_ip_text(r->expect_ip, b));
         }
 }
 
@@ -852,17 +852,17 @@ static void run_model(uint64_t seed, unsigned n_ops, uint64_t orphan_ms)
         struct run *r = calloc(1, sizeof(*r));
 
         ck_assert_ptr_nonnull(r);
-        world_init(&r->w, 0);
+        ipam_fixture_init(&r->w, 0);
         r->w.ipam_conf.orphan_grace_ms = orphan_ms;
-        world_restart(&r->w);
+        ipam_fixture_restart(&r->w);
         ck_assert_int_eq(ipam_new(&r->standby, &r->w.ipam_conf), 0);
         r->seed = seed;
         r->rng.state = seed;
         for (int i = 0; i < MODEL_SVCS; i++)
-                r->m.svcs[i].from = r->m.svcs[i].was_from = MODEL_NONE;
+                r->m.svcs[i].pool_annotation = r->m.svcs[i].was_pool_annotation = MODEL_NONE;
         for (int i = 0; i < MODEL_NS; i++)
                 line(r, "ns n%d e:0", i);
-        model_settle_pools(&r->m);
+        model_validate_pools(&r->m);
         tell_nodes(r);
         for (r->op = 0; r->op < n_ops; r->op++) {
                 snapshot(r);
@@ -874,7 +874,7 @@ static void run_model(uint64_t seed, unsigned n_ops, uint64_t orphan_ms)
         if (n_ops >= 10000 && (r->n_assigned < n_ops / 20 || r->n_moved < n_ops / 100))
                 breach(r, "an idle run: %zu assigned, %zu moved", r->n_assigned, r->n_moved);
         ipam_free(r->standby);
-        world_fini(&r->w);
+        ipam_fixture_fini(&r->w);
         free(r);
 }
 

@@ -31,19 +31,19 @@ static const char *full_key(char out[static 128], const char *name)
         return out;
 }
 
-static void do_plans(struct world *w, char *rest)
+static void do_plans(struct ipam_fixture *w, char *rest)
 {
         const char *word, *sep = "";
         char key[128];
 
         while ((word = strsep(&rest, " "))) {
                 buf_adds(&w->out, sep);
-                world_plan(w, full_key(key, word));
+                ipam_fixture_plan(w, full_key(key, word));
                 sep = "\n";
         }
 }
 
-static void do_drain(struct world *w)
+static void do_drain(struct ipam_fixture *w)
 {
         const char *key;
         char copy[128];
@@ -52,25 +52,25 @@ static void do_drain(struct world *w)
                 ck_assert_int_lt(i, 100);
                 (void)snprintf(copy, sizeof(copy), "%s", key);
                 buf_adds(&w->out, i ? "\n" : "");
-                world_plan(w, copy);
+                ipam_fixture_plan(w, copy);
         }
         if (w->out.len == 0 || w->out.p[w->out.len - 1] == '\n')
                 buf_adds(&w->out, "nobody");
 }
 
-static void do_restart(struct world *w, uint64_t seed)
+static void do_restart(struct ipam_fixture *w, uint64_t seed)
 {
         size_t writes = w->n_writes, events = w->n_events, len;
 
-        world_restart(w);
-        world_claim_all(w, seed);
+        ipam_fixture_restart(w);
+        ipam_fixture_claim_all(w, seed);
         buf_adds(&w->out, "restart");
         for (size_t i = 0; i < w->n_svcs; i++) {
                 size_t before = w->n_writes + w->n_events;
 
                 len = w->out.len;
                 buf_adds(&w->out, "\n");
-                world_plan(w, w->svcs[(i + seed) % w->n_svcs].key);
+                ipam_fixture_plan(w, w->svcs[(i + seed) % w->n_svcs].key);
                 if (before == w->n_writes + w->n_events) {
                         w->out.len = len;
                         w->out.p[len] = '\0';
@@ -80,34 +80,34 @@ static void do_restart(struct world *w, uint64_t seed)
                 buf_adds(&w->out, " quiet");
 }
 
-static void do_status(struct world *w, char *rest)
+static void do_status(struct ipam_fixture *w, char *rest)
 {
         const char *name = strsep(&rest, " ");
         char key[128];
 
-        world_status(w, full_key(key, name), rest);
+        ipam_fixture_set_status(w, full_key(key, name), rest);
 }
 
-static void do_wipe(struct world *w, const char *key)
+static void do_wipe(struct ipam_fixture *w, const char *key)
 {
-        struct world_svc *s = world_svc(w, key);
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
 
         free(s->pool);
         free(s->condition);
         s->pool = s->condition = NULL;
-        world_status(w, key, NULL);
+        ipam_fixture_set_status(w, key, NULL);
 }
 
-static void do_replace(struct world *w, const char *key)
+static void do_replace(struct ipam_fixture *w, const char *key)
 {
-        struct world_svc *s = world_svc(w, key);
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
 
         free(s->pool);
         s->pool = NULL;
         s->o = object_free(s->o);
 }
 
-static void do_line(struct world *w, const char *line)
+static void do_line(struct ipam_fixture *w, const char *line)
 {
         CLEANUP(freep) char *copy = strdup(line);
         char *rest = copy, *verb = strsep(&rest, " ");
@@ -135,9 +135,9 @@ static void do_line(struct world *w, const char *line)
         else if (strcmp(verb, "class") == 0)
                 w->conf.lb_class = strcmp(rest, "x") == 0 ? "x" : "";
         else if (strcmp(verb, "pools") == 0)
-                world_show_pools(w);
+                ipam_fixture_show_pools(w);
         else
-                ck_assert_msg(world_line(w, line), "unknown line: %s", line);
+                ck_assert_msg(ipam_fixture_exec(w, line), "unknown line: %s", line);
         if (w->out.len > before)
                 buf_addc(&w->out, '\n');
         ipam_audit(w->m);
@@ -151,16 +151,16 @@ static void check(const struct script *s)
 {
         CLEANUP(freep) char *copy = strdup(s->lines);
         char *rest = copy, *line;
-        struct world *w = calloc(1, sizeof(*w));
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
 
         ck_assert_ptr_nonnull(w);
-        world_init(w, 0);
+        ipam_fixture_init(w, 0);
         while ((line = strsep(&rest, "\n")))
                 if (*line)
                         do_line(w, line);
         ck_assert_msg(strcmp(buf_str(&w->out), s->want) == 0, "%s: got\n%s\nwant\n%s", s->name,
                 buf_str(&w->out), s->want);
-        world_fini(w);
+        ipam_fixture_fini(w);
         free(w);
 }
 
@@ -652,11 +652,11 @@ static const char *const failing[] = {
         "nosvc x",
 };
 
-static int plan_once(struct world *w, const char *key, unsigned n, bool *failed, struct plan *p)
+static int plan_once(struct ipam_fixture *w, const char *key, unsigned n, bool *failed, struct plan *p)
 {
         CLEANUP(arena_freep) struct arena *a = arena_new(64);
-        struct world_svc *s = world_svc(w, key);
-        struct plan_input in = { s ? world_service(s) : NULL, NULL };
+        struct ipam_fixture_svc *s = ipam_fixture_find_svc(w, key);
+        struct plan_input in = { s ? ipam_fixture_service(s) : NULL, NULL };
         int r;
 
         ck_assert_ptr_nonnull(a);
@@ -670,31 +670,31 @@ static int plan_once(struct world *w, const char *key, unsigned n, bool *failed,
         return r;
 }
 
-static const char *held_text(struct world *w, const char *key)
+static const char *held_text(struct ipam_fixture *w, const char *key)
 {
         buf_reset(&w->out);
-        world_show_held(w, key);
+        ipam_fixture_show_assigned(w, key);
         return buf_str(&w->out);
 }
 
 START_TEST(memory_fails)
 {
-        struct world *w = calloc(1, sizeof(*w)), *calm = calloc(1, sizeof(*calm));
+        struct ipam_fixture *w = calloc(1, sizeof(*w)), *calm = calloc(1, sizeof(*calm));
         static const char *const pools[] = { "pool a 10.0.0.0/30 fd00::/125 buggy",
                 "pool b 10.1.0.0/30 ns=d" };
         unsigned n_failed = 0;
 
-        world_init(w, 0);
-        world_init(calm, 0);
+        ipam_fixture_init(w, 0);
+        ipam_fixture_init(calm, 0);
         for (size_t i = 0; i < ARRAY_LEN(pools); i++)
-                ck_assert(world_line(w, pools[i]) && world_line(calm, pools[i]));
+                ck_assert(ipam_fixture_exec(w, pools[i]) && ipam_fixture_exec(calm, pools[i]));
         for (size_t i = 0; i < ARRAY_LEN(failing); i++) {
                 struct plan p, q;
                 char key[128];
                 bool failed = true;
 
                 (void)snprintf(key, sizeof(key), "d/%c", strchr(failing[i], ' ')[1]);
-                ck_assert(world_line(w, failing[i]) && world_line(calm, failing[i]));
+                ck_assert(ipam_fixture_exec(w, failing[i]) && ipam_fixture_exec(calm, failing[i]));
                 for (unsigned n = 0; failed; n++) {
                         int r = plan_once(w, key, n, &failed, &p);
 
@@ -706,12 +706,12 @@ START_TEST(memory_fails)
                 ck_assert_str_eq(held_text(w, key), held_text(calm, key));
                 ck_assert_msg(p.n_events == q.n_events && p.state == q.state && p.needs_write == q.needs_write,
                         "%s: another plan", failing[i]);
-                world_plan(w, key);
-                world_plan(calm, key);
+                ipam_fixture_plan(w, key);
+                ipam_fixture_plan(calm, key);
         }
         ck_assert_uint_gt(n_failed, 12);
-        world_fini(w);
-        world_fini(calm);
+        ipam_fixture_fini(w);
+        ipam_fixture_fini(calm);
         free(w);
         free(calm);
 }
@@ -719,22 +719,22 @@ END_TEST
 
 START_TEST(memory_fails_at_the_start)
 {
-        struct world *w = calloc(1, sizeof(*w));
+        struct ipam_fixture *w = calloc(1, sizeof(*w));
         struct plan_input v[3];
         bool failed = true;
 
-        world_init(w, 0);
+        ipam_fixture_init(w, 0);
         for (int i = 0; i < 3; i++) {
                 char line[64], key[16];
 
                 (void)snprintf(line, sizeof(line), "svc s%d age=%d", i, i + 1);
-                ck_assert(world_line(w, line));
+                ck_assert(ipam_fixture_exec(w, line));
                 (void)snprintf(key, sizeof(key), "d/s%d", i);
                 (void)snprintf(line, sizeof(line), "[{'ip':'10.0.0.%d'}]", i);
-                world_status(w, key, line);
-                v[i] = (struct plan_input){ world_service(world_svc(w, key)), NULL };
+                ipam_fixture_set_status(w, key, line);
+                v[i] = (struct plan_input){ ipam_fixture_service(ipam_fixture_find_svc(w, key)), NULL };
         }
-        ck_assert(world_line(w, "pool a 10.0.0.0/30"));
+        ck_assert(ipam_fixture_exec(w, "pool a 10.0.0.0/30"));
         for (unsigned n = 0; failed; n++) {
                 int r;
 
@@ -746,7 +746,7 @@ START_TEST(memory_fails_at_the_start)
         }
         ck_assert_str_eq(held_text(w, "d/s0"), "s0 10.0.0.0@a");
         ck_assert_str_eq(held_text(w, "d/s2"), "s2 10.0.0.2@a");
-        world_fini(w);
+        ipam_fixture_fini(w);
         free(w);
 }
 END_TEST
